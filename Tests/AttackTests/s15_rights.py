@@ -144,6 +144,8 @@ def adding_a_server_fails_if_the_right_is_revoked_meanwhile(target):
     policy.write_text(ALL)
     cluster = clusters.Cluster(target.workspace, 1, 1, 1, ["--acl-policy", str(policy), "--tls-reload", "0s"]).start()
     leader, added = cluster.leader(), cluster.another()
+    # It must not join by itself, so the leader's call back reaches nobody. AddServer names the right address.
+    added.flags += ["--advertise-rpc", f"127.0.0.1:{clusters.free_ports(1)[0]}"]
     added.start()
     payload = log_pb2.AddServerRequest(id=added.id, rpc_addr=added.address, role=log_pb2.SERVER_ROLE_VOTER)
     text = "access rules were reloaded"
@@ -157,6 +159,11 @@ def adding_a_server_fails_if_the_right_is_revoked_meanwhile(target):
         added.signal(signal.SIGCONT)
         equal(connection.reply(stream).status, PERMISSION_DENIED, "status")
     equal([server.id for server in clusters.servers_of(leader).servers], [leader.id], "members")
+    policy.write_text(ALL)
+    leader.signal(signal.SIGHUP)
+    within(10, lambda: leader.log().count(text) == 2, text)
+    with rawgrpc.Connection(leader.address, cluster.root) as connection:
+        equal(call(connection, ADD, payload.SerializeToString()).status, 0, "status of the same request with the right")
     for node in (added, leader):
         equal(node.terminate(), 0, "exit code")
 
