@@ -73,12 +73,13 @@ fix: ## format the Swift sources in place
 	swift format --in-place --recursive $(SWIFT_SOURCES)
 
 # The simulator only computes. It is built, in a folder of its own, and runs in the time that the tests with servers leave.
+# What has failed stands at the end of the output.
 ci: check deps-test certs ## what must pass before a change is merged
 	swift build --build-tests $(IMPORTS)
 	@log=$$(mktemp); trap 'rm -f "$$log"' EXIT; code=0; \
 	chrt --idle 0 $(MAKE) simulations SIM_BUILD=.build/simulations >"$$log" 2>&1 & simulations=$$!; \
 	$(MAKE) test || code=$$?; \
-	wait $$simulations || code=$$?; cat "$$log"; exit $$code
+	wait $$simulations || { cat "$$log"; exit 1; }; [ $$code -ne 0 ] || cat "$$log"; exit $$code
 
 simulations: # what the simulator does in CI
 	@$(MAKE) sim SEEDS=500 LENGTH=20
