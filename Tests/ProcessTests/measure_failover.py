@@ -1,9 +1,10 @@
-"""Measures how long nothing is acknowledged after the leader was killed, or stopped with SIGSTOP. Prints the median.
+"""Measures how long nothing is acknowledged after the leader was killed, stopped with SIGSTOP, or cut off. Prints the median.
 
-    measure_failover.py [--turns N] [--stops N]
+    measure_failover.py [--turns N] [--stops N] [--cuts N]
 
 One idempotent producer (`distlog-client produce --ack-output offsets`) writes single records at a constant rate. The
-leader is killed or stopped, and comes back before the next turn.
+leader fails, and comes back before the next turn. A cut loses all its packets, to servers and to the client; it needs network
+namespaces.
 """
 
 import argparse
@@ -19,6 +20,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
 import checks
 import clusters
+import network
 import servers
 
 RATE = 500  # records a second
@@ -65,24 +67,18 @@ class Stream:
         checks.equal(len(set(self.offsets)), len(self.offsets), "different offsets")
 
 
-def turn(cluster, stream, stops):
+def turn(cluster, stream, fail, recover):
     leader = cluster.leader()
     before = len(stream.times)
     checks.within(10, lambda: len(stream.times) > before + 100, "records are acknowledged")
     began = time.monotonic()
-    if stops:
-        leader.freeze()
-    else:
-        leader.kill()
+    fail(leader)
     others = [node for node in cluster.nodes if node is not leader]
     cluster.leader(among=others)
     count = len(stream.times)
     checks.within(20, lambda: len(stream.times) > count + 50, "records are acknowledged again")
     gap = stream.longest_gap(began)
-    if stops:
-        leader.signal(signal.SIGCONT)
-    else:
-        leader.start()
+    recover(leader)
     time.sleep(1)
     return gap
 
@@ -91,14 +87,23 @@ def main():
     options = argparse.ArgumentParser()
     options.add_argument("--turns", type=int, default=20, help="how often to kill the leader")
     options.add_argument("--stops", type=int, default=20, help="how often to stop it")
+    options.add_argument("--cuts", type=int, default=0, help="how often to cut it off")
     options = options.parse_args()
-    checks.give_up_after(120 + 20 * (options.turns + options.stops))
+    checks.give_up_after(120 + 20 * (options.turns + options.stops + options.cuts))
+    if options.cuts and not network.inside_own_network():
+        return "--cuts needs network namespaces: unshare and ip, as root or in a user namespace"
+    faults = [
+        ("killed (-9)", options.turns, clusters.Node.kill, clusters.Node.start),
+        ("stopped (SIGSTOP)", options.stops, clusters.Node.freeze, lambda node: node.signal(signal.SIGCONT)),
+        ("cut off", options.cuts, lambda node: node.place.unplug(), lambda node: node.place.plug_in())]
     with servers.Workspace() as workspace:
-        cluster = clusters.Cluster(workspace).start()
+        places = [network.Place(number) for number in (1, 2, 3) if options.cuts]
+        cluster = clusters.Cluster(workspace, places=places).start()
         stream = Stream(cluster)
-        for stops, turns in ((False, options.turns), (True, options.stops)):
-            gaps = sorted(turn(cluster, stream, stops) for _ in range(turns))
-            name = "stopped (SIGSTOP)" if stops else "killed (-9)"
+        for name, turns, fail, recover in faults:
+            if not turns:
+                continue
+            gaps = sorted(turn(cluster, stream, fail, recover) for _ in range(turns))
             print(f"leader {name}: gap median {statistics.median(gaps):.3f} s, min {gaps[0]:.3f}, max {gaps[-1]:.3f}, "
                   f"{turns} turns", flush=True)
         stream.finish()

@@ -13,6 +13,7 @@ import sys
 
 _MARK = "DISTLOG_OWN_NETWORK"
 _NOBODY = "02:00:00:00:00:fe"
+_BRIDGE = "02:00:00:00:00:01"  # by default, a bridge changes its link address when a port is removed
 
 
 def inside_own_network():
@@ -20,7 +21,7 @@ def inside_own_network():
     if os.environ.get(_MARK):
         _run("mount", "-t", "tmpfs", "tmpfs", "/run")  # `ip netns` stores names there
         _run("ip", "link", "set", "lo", "up")
-        _run("ip", "link", "add", "cut", "type", "bridge")
+        _run("ip", "link", "add", "cut", "address", _BRIDGE, "type", "bridge")
         _run("ip", "address", "add", "10.77.0.254/24", "dev", "cut")
         _run("ip", "link", "set", "cut", "up")
         return True
@@ -44,15 +45,23 @@ class Place:
         self.name, self.host = f"place{number}", f"10.77.0.{number}"
         self.wrapper = ["ip", "netns", "exec", self.name]
         self._deaf_to_us = set()
+        self._bridge_port = f"to{number}"
         _run("ip", "netns", "add", self.name)
-        _run("ip", "link", "add", f"to{number}", "type", "veth", "peer", "name", "net", "netns", self.name)
-        _run("ip", "link", "set", f"to{number}", "master", "cut", "up")
+        _run("ip", "link", "add", self._bridge_port, "type", "veth", "peer", "name", "net", "netns", self.name)
+        self.plug_in()
         self._ip("link", "set", "lo", "up")
         self._ip("address", "add", f"{self.host}/24", "dev", "net")
         self._ip("link", "set", "net", "up")
 
     def _ip(self, *words):
         _run("ip", "-netns", self.name, *words)
+
+    def plug_in(self):
+        _run("ip", "link", "set", self._bridge_port, "master", "cut", "up")
+
+    def unplug(self):
+        """From now on, all packets from and to this server are lost without an error."""
+        _run("ip", "link", "set", self._bridge_port, "nomaster")
 
     def cut_off_from(self, other):
         """From now on, nothing that this server sends arrives at `other`."""
