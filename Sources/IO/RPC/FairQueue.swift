@@ -8,7 +8,7 @@ package struct FairQueue<Owner: Hashable, Element> {
 
   package init() {}
 
-  package var isEmpty: Bool { turns.isEmpty }
+  package var isEmpty: Bool { elements.isEmpty }
 
   package mutating func append(_ element: Element, of owner: Owner) {
     if elements[owner] == nil { turns.append(owner) }

@@ -17,7 +17,9 @@ extension GroupRunner {
         ))
     }
     // Forgets files that retention has deleted in the meantime.
-    unrepairable = unrepairable.filter { replica.disk.engine.disk.exists($0) }
+    for file in unrepairable where !replica.disk.engine.disk.exists(file) {
+      unrepairable.remove(file)
+    }
     if !unrepairable.isEmpty {
       let files = unrepairable.sorted().joined(separator: ", ")
       found.append(
@@ -76,9 +78,8 @@ extension GroupRunner {
   /// The alarm that this log may lack acknowledged records, while there is no leader to confirm that it has them all
   /// (docs/raft-rules.md, rule 32).
   private func lossAlarm() -> ServerAlarm? {
-    let core = replica.core
-    guard core.isInDoubt, let loss = replica.loss, core.leader == nil,
-      Self.now().since(core.lastLeaderContact) > Self.lossAlarmDelay
+    guard replica.core.isInDoubt, let loss = replica.loss, replica.core.leader == nil,
+      Self.now().since(replica.core.lastLeaderContact) > Self.lossAlarmDelay
     else { return nil }
     let missing = replica.latest.members.filter { member in
       member.id != id && !member.isLearner && links[member.id]?.isConnected != true

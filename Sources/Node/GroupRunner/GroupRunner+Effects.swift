@@ -7,6 +7,7 @@ import RPC
 
 extension GroupRunner {
   func carryOut(_ effects: [ReplicaEffect]) {
+    guard !effects.isEmpty else { return }
     for link in links.values { link.set(groupLevel: replica.latest.featureLevel) }
     for effect in effects { carryOut(effect) }
   }

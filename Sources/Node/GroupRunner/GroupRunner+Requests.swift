@@ -176,7 +176,7 @@ extension GroupRunner {
   }
 
   func beginCommands() {
-    while runningCommands.count < Self.maxRunningCommands || isStopping,
+    while !queuedCommands.isEmpty, runningCommands.count < Self.maxRunningCommands || isStopping,
       let command = queuedCommands.popFirst()
     {
       begin(command)

@@ -338,7 +338,9 @@ package final class GroupRunner: @unchecked Sendable {
     now.diskFailure = replica.diskFailure
     now.isReady = core.role == .leader && core.hasCommittedInTerm
     now.membershipIndex = core.membershipIndex
-    reachable.formUnion(links.filter { $0.value.isConnected }.keys)
+    for (node, link) in links where link.isConnected && !reachable.contains(node) {
+      reachable.insert(node)
+    }
     now.reachable = reachable
     now.alarms = alarms()
     if case .cutOffFromLeader(let members) = replica.leaderAbsence {

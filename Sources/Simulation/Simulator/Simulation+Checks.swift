@@ -35,15 +35,15 @@ extension Simulation {
     if isLeader, nodes[node].hasFailedDisk {
       oracle.fail("n\(node + 1) is the leader although a write to its disk has failed")
     }
-    if isLeader { checkVoter(node, replica.core) }
+    if isLeader { checkVoter(node, replica) }
   }
 
   /// Checks that a leader is a voter in its committed membership or in a later one. A removed node that does not know
   /// that its removal is committed may win one more election, and leads until it learns of that (Raft thesis, 4.2.2).
-  private mutating func checkVoter(_ node: Int, _ core: RaftCore) {
-    guard !core.membership.isVoter(id(node)), core.membershipIndex <= core.commit else { return }
-    oracle.fail(
-      "n\(node + 1) leads, but is not a voter since the committed entry \(core.membershipIndex)")
+  private mutating func checkVoter(_ node: Int, _ replica: Replica<SimulatedDisk>) {
+    let index = replica.core.membershipIndex
+    guard !replica.core.membership.isVoter(id(node)), index <= replica.core.commit else { return }
+    oracle.fail("n\(node + 1) leads, but is not a voter since the committed entry \(index)")
   }
 
   /// Checks an acknowledgement: a majority of the voters must have the entry on disk.

@@ -187,7 +187,8 @@ package struct Heartbeat: Equatable, Sendable {
   package var term: UInt64
   /// The leader's commit index, or the last index at which the follower's log is known to match, whichever is lower.
   package var commit: UInt64
-  /// Number of the leader's heartbeat round. The response repeats it.
+  /// Number of the leader's heartbeat round. The response repeats it. 0: the leader only reports a commit, and needs no
+  /// response.
   package var round: UInt64
   /// Random id of the follower's process if that process has acknowledged all committed entries, else 0. If a follower
   /// may have lost entries, it trusts its log again when it finds its own id here (rule 32).

@@ -16,6 +16,7 @@ extension RaftCore {
     guard acceptLeader(node) else { return }
     commit(upTo: heartbeat.commit, known: verified)
     if heartbeat.complete == incarnation { confirmLog() }
+    guard heartbeat.round > 0 else { return }
     send(
       .heartbeatResponse(HeartbeatResponse(term: hard.term, round: heartbeat.round)), to: node)
   }

@@ -26,11 +26,11 @@ extension RaftCore {
   mutating func sendHeartbeats() {
     round += 1
     nextHeartbeat = now + settings.heartbeatInterval
-    for follower in progress { sendHeartbeat(to: follower) }
+    for follower in progress { sendHeartbeat(to: follower, round: round) }
     if membership.voters == [id] { confirmReads() }
   }
 
-  private mutating func sendHeartbeat(to follower: Progress) {
+  private mutating func sendHeartbeat(to follower: Progress, round: UInt64) {
     let isComplete = hasCommittedInTerm && follower.match >= follower.completeFrom
     let heartbeat = Heartbeat(
       term: hard.term, commit: min(commit, follower.match), round: round,
@@ -265,14 +265,14 @@ extension RaftCore {
   }
 
   /// Sends the new commit index at once to followers that have all entries, so that their readers need not wait for the
-  /// next heartbeat.
+  /// next heartbeat. They do not respond: they have just acknowledged these entries.
   mutating func notifyCommit() {
     for place in progress.indices where progress[place].needsCommitIndex {
       guard progress[place].state == .replicating, progress[place].next > log.lastIndex,
         progress[place].match >= commit
       else { continue }
       progress[place].needsCommitIndex = false
-      sendHeartbeat(to: progress[place])
+      sendHeartbeat(to: progress[place], round: 0)
     }
   }
 }
