@@ -307,7 +307,7 @@ package struct Simulation {
 
   mutating func setTimer(_ node: Int) {
     guard let replica = nodes[node].replica else { return }
-    let time = max(now, replica.deadline.nanoseconds - 1_000_000_000)
+    let time = now + replica.deadline.since(instant)
     guard time < nodes[node].timer || nodes[node].timer <= now else { return }
     nodes[node].timer = time
     queue.add(.timer(node: node, incarnation: nodes[node].incarnation), at: time)
