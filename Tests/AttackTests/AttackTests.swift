@@ -212,6 +212,8 @@ import Testing
       "waking_thousands_of_readers_does_not_block_others",
       "producers_that_start_at_a_follower_do_not_block_others",
       "producers_that_start_at_the_same_time_do_not_block_others",
+      "lists_of_cursors_that_nobody_reads_stay_within_the_memory_limit",
+      "changes_at_a_follower_are_limited_as_at_the_leader",
       "ended_reads_release_their_memory",
     ])
     #expect(faults == [])

@@ -3,6 +3,7 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s18_bursts.py [--strict] [NAME...]
 """
 
+import pathlib
 import sys
 import time
 
@@ -14,6 +15,7 @@ from checks import equal, true
 from stubs import log_pb2
 
 INIT_PRODUCER = "/log.v1.Producers/InitProducer"
+COMMIT, LIST_CURSORS = "/log.v1.Cursors/CommitCursor", "/log.v1.Cursors/ListCursors"
 AT_ONCE = 250  # streams of a connection
 CONNECTIONS = 200 if attack.STRICT else 40
 SLOWEST = 0.5 if attack.STRICT else 5.0  # seconds that another client may wait, while all cores are busy for seconds
@@ -118,6 +120,39 @@ def start_producers(victim, connections):
         for peer in peers:
             peer.send(rest)
     return time.monotonic() + 4, trigger
+
+
+def largest_commit(number):
+    return log_pb2.CommitCursorRequest(name=f"{number:0128}", metadata="m" * 256).SerializeToString()
+
+
+@check
+def lists_of_cursors_that_nobody_reads_stay_within_the_memory_limit(target):
+    server = target.workspace.server("--limits-memory-bytes", "64MiB", data="lists").start()
+    victim = attack.Target(server, target.workspace)
+    with victim.connect(timeout=60) as connection:
+        for stream in [connection.start(COMMIT, largest_commit(number)) for number in range(100)]:
+            equal(connection.reply(stream, 60).status, 0, "status")
+        before = server.resident_bytes()
+        peers = opened(victim, 20, headers(LIST_CURSORS), b"")
+        connection.reply(connection.start(LIST_CURSORS, b""), 120)  # the last in the queue
+    peak = 1024 * int(pathlib.Path(f"/proc/{server.pid}/status").read_text().partition("VmHWM:")[2].split()[0])
+    attack.figure(f"{len(peers) * AT_ONCE} lists of 41 KB: {(peak - before) / MIB:+.0f} MiB at most")
+    true(peak - before < 96 * MIB, f"the server grew by {(peak - before) / MIB:.0f} MiB")
+    server.kill()
+
+
+@check
+def changes_at_a_follower_are_limited_as_at_the_leader(target):
+    def burst(victim):
+        peers = victim.kept = opened(victim, 8, headers(COMMIT), largest_commit(0))
+
+        def is_refused(peer):
+            peer.drain(0.01)
+            return any("are queued" in answer.get("grpc-message", "") for answer in peer.answers.values())
+        checks.within(5, lambda: any(map(is_refused, peers)), "changes are refused")
+        return time.monotonic() + 0.2, None
+    check_others_during(target, burst, at_follower=True)
 
 
 @check

@@ -2926,7 +2926,7 @@ const ProtobufCMessageDescriptor log__v1__consume_request__descriptor =
   (ProtobufCMessageInit) log__v1__consume_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__consume_response__field_descriptors[7] =
+static const ProtobufCFieldDescriptor log__v1__consume_response__field_descriptors[8] =
 {
   {
     "record",
@@ -3012,6 +3012,18 @@ static const ProtobufCFieldDescriptor log__v1__consume_response__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "stalled",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ConsumeResponse, stalled),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__consume_response__field_indices_by_name[] = {
   3,   /* field[3] = end_offset */
@@ -3020,13 +3032,15 @@ static const unsigned log__v1__consume_response__field_indices_by_name[] = {
   2,   /* field[2] = next_offset */
   0,   /* field[0] = record */
   1,   /* field[1] = records */
+  7,   /* field[7] = stalled */
   4,   /* field[4] = start_offset */
 };
-static const ProtobufCIntRange log__v1__consume_response__number_ranges[2 + 1] =
+static const ProtobufCIntRange log__v1__consume_response__number_ranges[3 + 1] =
 {
   { 2, 0 },
   { 8, 1 },
-  { 0, 7 }
+  { 16, 7 },
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor log__v1__consume_response__descriptor =
 {
@@ -3036,10 +3050,10 @@ const ProtobufCMessageDescriptor log__v1__consume_response__descriptor =
   "Log__V1__ConsumeResponse",
   "log.v1",
   sizeof(Log__V1__ConsumeResponse),
-  7,
+  8,
   log__v1__consume_response__field_descriptors,
   log__v1__consume_response__field_indices_by_name,
-  2,  log__v1__consume_response__number_ranges,
+  3,  log__v1__consume_response__number_ranges,
   (ProtobufCMessageInit) log__v1__consume_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -3404,7 +3418,7 @@ const ProtobufCMessageDescriptor log__v1__init_producer_response__descriptor =
   (ProtobufCMessageInit) log__v1__init_producer_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__cursor__field_descriptors[7] =
+static const ProtobufCFieldDescriptor log__v1__cursor__field_descriptors[8] =
 {
   {
     "log",
@@ -3490,10 +3504,23 @@ static const ProtobufCFieldDescriptor log__v1__cursor__field_descriptors[7] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "lost",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Cursor, lost),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__cursor__field_indices_by_name[] = {
   5,   /* field[5] = lag */
   0,   /* field[0] = log */
+  7,   /* field[7] = lost */
   6,   /* field[6] = metadata */
   1,   /* field[1] = name */
   2,   /* field[2] = next_offset */
@@ -3503,7 +3530,7 @@ static const unsigned log__v1__cursor__field_indices_by_name[] = {
 static const ProtobufCIntRange log__v1__cursor__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor log__v1__cursor__descriptor =
 {
@@ -3513,7 +3540,7 @@ const ProtobufCMessageDescriptor log__v1__cursor__descriptor =
   "Log__V1__Cursor",
   "log.v1",
   sizeof(Log__V1__Cursor),
-  7,
+  8,
   log__v1__cursor__field_descriptors,
   log__v1__cursor__field_indices_by_name,
   1,  log__v1__cursor__number_ranges,

@@ -1,11 +1,24 @@
-import DistlogClient
 import GRPCWire
 import LogAPI
 import Protobuf
 import RPC
 import Testing
 
+@testable import DistlogClient
+
 @Suite struct ReadSpreadTests {
+  @Test func `the other servers share the reads of an ejected one evenly, until it is back`() {
+    let servers = (1...3).map { ServerAddress(host: "a", port: $0) }
+    let now = ContinuousClock.now
+    var picker = Picker()
+    picker.eject(servers[1], at: now)
+    let during = (0..<6).map { _ in picker.next(of: servers, at: now).map(\.port) }
+    #expect(during.map { $0[0] }.sorted() == [1, 1, 1, 3, 3, 3])
+    #expect(during.allSatisfy { $0.last == 2 })
+    let after = (0..<3).map { _ in picker.next(of: servers, at: now + Picker.ejection)[0].port }
+    #expect(after.sorted() == [1, 2, 3])
+  }
+
   @Test func `a client that knows several servers reads from each in turn`() async throws {
     var member = Server()
     member.id = "node1"

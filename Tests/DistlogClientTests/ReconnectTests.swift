@@ -53,6 +53,27 @@ extension RealServerTests {
       await client.close()
     }
 
+    @Test func `a consumer's cursor passes records that are filtered out or deleted`() async throws
+    {
+      let server = try await RealServer()
+      let client = try server.client()
+      try await client.produce((0..<7).map { ClientRecord("\($0)", key: $0 == 3 ? "wanted" : "") })
+      try await client.commit(0, to: "c")
+      try await client.truncateLog(before: 2)
+      var options = ConsumeOptions()
+      options.key = Array("wanted".utf8)
+      options.stop = .end
+      options.lost = .skip
+      let consumer = try await client.consumer("c", options)
+      for try await record in consumer {
+        try await consumer.commit()
+        #expect(try await client.cursor("c")?.nextOffset == record.offset)
+      }
+      #expect(try await client.cursor("c")?.nextOffset == 7)
+      #expect(consumer.lostRecords == 2)
+      await client.close()
+    }
+
     @Test func `heartbeats advance the position at which a filtered read goes on`() async throws {
       let server = try await RealServer()
       let writer = try server.client()
@@ -71,6 +92,7 @@ extension RealServerTests {
       session.onReconnect = { _, start in told.yield(start) }
       try await server.killAndRestart()
       try await writer.produce([ClientRecord("7", key: "wanted")])
+      #expect(try await session.next()?.nextOffset == 7)
       let batch = try await session.next()
       #expect(try batch?.records().map(\.offset) == [7])
       let start = await starts.first { _ in true }

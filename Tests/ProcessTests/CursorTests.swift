@@ -11,6 +11,8 @@ extension RealProcesses {
         "killed_consumers_skip_nothing_and_repeat_little",
         "of_two_consumers_with_one_cursor_one_ends",
         "retention_waits_for_the_slowest_cursor_up_to_a_limit",
+        "cursors_pass_records_that_are_filtered_out_or_deleted",
+        "consumers_leave_a_server_that_is_cut_off",
       ])
       #expect(faults == [])
     }
@@ -31,6 +33,13 @@ extension RealProcesses {
         "nothing_hangs_after_a_client_is_closed", "wrong_settings_are_reported_at_once",
         "an_interrupted_consumer_ends_with_keyboard_interrupt",
         "a_context_of_the_command_line_is_used", "the_asynchronous_client_does_the_same",
+        "a_token_of_a_context_is_not_sent_to_servers_of_another_ca",
+        "a_producer_checks_and_copies_each_record_at_once",
+        "closing_a_client_sends_and_commits_what_is_left",
+        "a_busy_consumer_commits_once_in_each_interval",
+        "a_consumer_that_waits_learns_that_it_has_lost_its_cursor",
+        "a_single_record_is_written_although_the_leader_is_frozen",
+        "a_server_of_another_cluster_at_a_known_address_is_not_used",
       ])
       #expect(faults == [])
     }

@@ -15,9 +15,11 @@ import threading
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Sources" / "Client" / "Python"))
 
 import checks
 import clusters
+import distlog
 import servers
 import stubs
 from checks import equal, true, within
@@ -61,6 +63,11 @@ def environment(cluster):
 def client(cluster, *words):
     return subprocess.run([servers.program("distlog-client"), *words], env=environment(cluster), capture_output=True,
                           text=True, timeout=60)
+
+
+def library(cluster):
+    root = cluster.root
+    return distlog.Client(cluster.addresses(), ca=root.ca, cert=root.certificate, key=root.key)
 
 
 class Consumer:
@@ -158,6 +165,7 @@ def of_two_consumers_with_one_cursor_one_ends(workspace, options):
         ended = next(consumer for consumer in both if consumer not in left)
         within(5, lambda: ended.process.poll(), "the other one ends")
         left[0].kill()
+        true("by another consumer" in ended.failure(), "it ends with REVISION_MISMATCH")
     answer = client(cluster, "cursor", "list", "-o", "json")
     equal([cursor["name"] for cursor in json.loads(answer.stdout)["cursors"]], ["race-python", "race-swift"], "cursors")
 
@@ -166,7 +174,8 @@ def of_two_consumers_with_one_cursor_one_ends(workspace, options):
 def retention_waits_for_the_slowest_cursor_up_to_a_limit(workspace, options):
     cluster = clusters.Cluster(
         workspace, flags=["--storage-segment-bytes", "1MiB", "--logs-retention-bytes", "2MiB", "--logs-retain-for-cursors",
-                          "on", "--logs-retain-for-cursors-bytes", "6MiB"]).start()
+                          "on", "--logs-retain-for-cursors-bytes", "6MiB",
+                          "--storage-low", "100000GiB"]).start()  # a mere warning changes nothing
     leader = cluster.leader(60)
 
     def start(more=0):
@@ -190,7 +199,64 @@ def retention_waits_for_the_slowest_cursor_up_to_a_limit(workspace, options):
     equal(answer.returncode, 0, "exit code")
     first = int(answer.stdout.split()[0])
     true(f"skipped records that were already deleted: {first - 45}" in answer.stderr, answer.stderr)
+    lag = client(cluster, "cursor", "lag", "slow", "--max", "1000", "-o", "json")
+    equal(lag.returncode, 10, "exit code of `cursor lag --max`")
+    true(json.loads(lag.stdout)["lost"] > 0, lag.stdout)
     true(leader.is_up(), "the leader is up")
+
+
+@check
+def cursors_pass_records_that_are_filtered_out_or_deleted(workspace, options):
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    with library(cluster) as log:
+        log.produce(distlog.Record(b"wanted", key=b"k"))
+        log.produce(*"others")
+        filtered = ["consume", "--cursor", "swift", "--key-filter", "k", "--format", "%o"]
+        equal(client(cluster, *filtered).stdout, "0\n", "offsets")
+        equal(len(list(log.consume(cursor="python", key=b"k", stop="end"))), 1, "records")
+        equal([cursor.next_offset for cursor in log.cursors()], [7, 7], "positions at the end of a read")
+        equal(client(cluster, "cursor", "set", "swift", "--to", "cursor:typo", "--yes").returncode, 1, "exit code")
+        equal(client(cluster, *filtered, "--commit-every", str(2 ** 64 - 1)).returncode, 0, "exit code")
+        waiting = Consumer(cluster, [servers.program("distlog-client"), *filtered, "--follow", "--commit-every", "1"])
+        try:
+            for _ in range(40):  # more than the buffers of a slow reader hold
+                end = log.produce(bytes(1_000_000)) + 1
+            within(10, lambda: log.cursor("swift").next_offset == end, "a consumer that waits moves its cursor")
+        finally:
+            waiting.kill()
+        lost = []
+        records = log.consume(stop="end", on_lost=lost.append)
+        with subprocess.Popen([servers.program("distlog-client"), "consume", "--on-lost", "skip"], env=environment(cluster),
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as slow:
+            equal((slow.stdout.read(1), next(records).offset), (b"w", 0), "the start of both reads")
+            cluster.client("log", "truncate", "--before", str(end), "--yes")
+            printed, notes = slow.communicate(timeout=60)
+        equal(slow.returncode, 0, "exit code")
+        true(b"already deleted: %d\n" % (end - printed.count(b"\n")) in notes, notes)
+        equal(1 + len(list(records)) + sum(lost), end, "records read and lost")
+
+
+@check
+def consumers_leave_a_server_that_is_cut_off(workspace, options):
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM)
+    with servers.Workspace() as other:
+        # The server gets another CA. So it neither accepts nor reaches the other servers, but the clients have both.
+        root = other.certificate("root")
+        with open(cluster.root.ca, "a") as authorities:
+            authorities.write(pathlib.Path(root.ca).read_text())
+        cluster.root.certificate, cluster.root.key = root.certificate, root.key
+        cluster.start().client("produce", "before")
+        cluster.verify()
+        alone, own = cluster.nodes[0], other.certificate("node1")
+        alone.terminate()
+        alone.flags += ["--tls-ca", own.ca, "--tls-cert", own.certificate, "--tls-key", own.key]
+        alone.start()
+        with library(cluster) as log:
+            log.produce("after")
+            equal(cluster.client("consume", "--to", "2", servers_at=alone.address), b"before\nafter\n", "records")
+            equal([len(list(log.consume(stop="end"))) for _ in range(3)], [2] * 3, "records from each server in turn")
+            cluster.client("cursor", "set", "new", "--to", "latest")
+            equal(log.cursor("new").next_offset, 2, "the end of the log")
 
 
 def main():

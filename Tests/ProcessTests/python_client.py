@@ -8,6 +8,7 @@ import subprocess
 import sys
 import threading
 import time
+import unittest.mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Sources" / "Client" / "Python"))
@@ -20,10 +21,9 @@ from checks import equal, true
 check = checks.Checks()
 
 
-def client(cluster, **options):
+def client(cluster, kind=distlog.Client, **options):
     root = cluster.root
-    return distlog.Client(
-        [node.address for node in cluster.nodes], ca=root.ca, cert=root.certificate, key=root.key, **options)
+    return kind([node.address for node in cluster.nodes], ca=root.ca, cert=root.certificate, key=root.key, **options)
 
 
 def raises(kind, function, text=""):
@@ -78,10 +78,16 @@ def nothing_hangs_after_a_client_is_closed(cluster):
 def wrong_settings_are_reported_at_once(cluster):
     begun = time.monotonic()
     raises(ValueError, lambda: distlog.Client("localhost:1"), "DISTLOG_CA")
+    root, other = cluster.root, cluster.workspace.certificate("nobody")
+    raises(ValueError, lambda: distlog.Client("localhost", ca=root.ca), "host:port")
+    raises(ValueError, lambda: distlog.Client(ca=root.ca, cert=root.certificate), "DISTLOG_KEY")
+    raises(ValueError, lambda: distlog.Client(ca=root.ca, cert=root.certificate, key=other.key), other.key)
+    with unittest.mock.patch.dict(os.environ, DISTLOG_LOG="orders", TOKEN_FILE="of another program"), client(cluster) as log:
+        raises(distlog.DistlogError, lambda: log.produce("a"), "LOG_NOT_FOUND")
     with client(cluster) as log:
         raises(ValueError, lambda: list(log.consume(stop="100")), "stop")
         raises(ValueError, lambda: list(log.consume("first")), "start")
-    with distlog.Client("localhost:1", ca=cluster.root.ca) as log:
+    with distlog.Client("localhost:1", ca=cluster.root.ca, timeout=0.5) as log:
         raises(distlog.DistlogError, log.servers)
     true(time.monotonic() - begun < 30, "the errors take long")
 
@@ -89,6 +95,7 @@ def wrong_settings_are_reported_at_once(cluster):
 @check
 def an_interrupted_consumer_ends_with_keyboard_interrupt(cluster):
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell starts background jobs without this handler
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT])  # the threads of `swift test` pass on their mask
     with client(cluster) as log:
         timer = threading.Timer(1, os.kill, (os.getpid(), signal.SIGINT))
         timer.start()
@@ -121,12 +128,102 @@ def the_asynchronous_client_does_the_same(cluster):
     async def use():
         root = cluster.root
         async with distlog.aio.Client(cluster.nodes[0].address, ca=root.ca, cert=root.certificate, key=root.key) as log:
-            async with await log.producer() as producer:
+            async with log.producer() as producer:
                 offset = await (await producer.send("asynchronous"))
             async for record in log.consume(offset):
                 return record.value
 
     equal(asyncio.run(use()), b"asynchronous", "value")
+
+
+@check
+def a_token_of_a_context_is_not_sent_to_servers_of_another_ca(cluster):
+    root, home = cluster.root, cluster.workspace.path / "home-with-token"
+    contexts = home / "distlog" / "contexts"
+    contexts.mkdir(parents=True)
+    (home / "token").write_text("a.b.c")  # the servers refuse it
+    (contexts.parent / "current-context").write_text("other")
+    with unittest.mock.patch.dict(os.environ, XDG_CONFIG_HOME=str(home)):
+        (contexts / "other").write_text(f"CA=/other/ca.pem\nTOKEN_FILE={home}/token\n")
+        cluster.client("cursor", "list")
+        with client(cluster) as log:
+            log.cursors()
+        (contexts / "other").write_text(f"CA={root.ca}\nTOKEN_FILE={home}/token\n")
+        cluster.client("cursor", "list", code=77)
+        with client(cluster) as log:
+            raises(distlog.DistlogError, log.cursors, "TOKEN_INVALID")
+
+
+@check
+def a_producer_checks_and_copies_each_record_at_once(cluster):
+    with client(cluster) as log:
+        with log.producer(linger=0.2) as producer:
+            raises(TypeError, lambda: producer.send(5), "int")
+            record, offsets = distlog.Record(b"", headers=[("large", bytes(30_000))]), []
+            for number in range(150):  # more than a request may have
+                record.value = b"%d" % number
+                offsets.append(producer.send(record))
+        equal([int(record.value) for record in log.consume(offsets[0].result(), stop="end")], list(range(150)), "values")
+
+
+@check
+def closing_a_client_sends_and_commits_what_is_left(cluster):
+    async def use():
+        async with client(cluster, distlog.aio.Client) as log:
+            for first in (0, 100):
+                async for record in log.consume(cursor="left"):
+                    true(record.offset >= first, "the second loop repeats the first")
+                    if record.offset == first + 100:
+                        break
+            return await log.producer().send("collected")
+
+    true(asyncio.run(use()).result() > 0, "the record is written")
+    with client(cluster) as log:
+        records = log.consume(cursor="left")
+        equal([next(records).offset for _ in range(3)], [200, 201, 202], "offsets")
+    with client(cluster) as log:
+        equal(log.cursor("left").next_offset, 202, "committed position")
+
+
+@check
+def a_busy_consumer_commits_once_in_each_interval(cluster):
+    with client(cluster) as log:
+        revisions, begun = set(), time.monotonic()
+        for _ in log.consume(cursor="busy", commit_every=0.2, stop=200):
+            revisions.add(log.cursor("busy").revision)
+        true(len(revisions) <= 2 + (time.monotonic() - begun) / 0.2, f"{len(revisions)} commits")
+
+
+@check
+def a_consumer_that_waits_learns_that_it_has_lost_its_cursor(cluster):
+    with client(cluster) as log:
+        records = log.consume(log.produce("last"), cursor="taken", commit_every=0.1)
+        log.commit("taken", next(records).offset)
+        raises(distlog.DistlogError, lambda: next(records), "REVISION_MISMATCH")
+
+
+@check
+def a_single_record_is_written_although_the_leader_is_frozen(cluster):
+    with client(cluster) as log:
+        first, leader = log.produce("before"), cluster.leader()
+        leader.freeze()
+        try:
+            equal(log.produce("after"), first + 1, "offset")
+        finally:
+            leader.signal(signal.SIGCONT)
+
+
+@check
+def a_server_of_another_cluster_at_a_known_address_is_not_used(cluster):
+    with client(cluster) as log:
+        last, node = log.produce("ours"), cluster.leader()
+        node.kill()
+        other = cluster.workspace.server(data="other").start()
+        other.terminate()
+        other.flags = ["--listen", node.address]
+        other.start()
+        equal(log.produce("ours, too"), last + 1, "offset")
+        equal([next(log.consume(last)).value for _ in range(3)], [b"ours"] * 3, "values")
 
 
 def main():

@@ -55,10 +55,12 @@ def on_truncated_earliest_continues_and_counts_the_lost_records(c, start, end):
 @check
 def on_truncated_next_waits_for_new_records(c, start, end):
     stream = c.root.stream(offset=1, on_truncated=log_pb2.ON_TRUNCATED_NEXT, heartbeat_ms=20)
-    equal((next(stream).next_offset), end, "position")
+    # A client that resumes at this position must have learned of the loss.
+    first = next(stream)
+    equal((first.next_offset, first.lost_records), (end, end - 1), "position and loss")
     equal(c.root.produce(b"new").offset, end, "offset")
     response = next(message for message in stream if not message.heartbeat)
-    equal((response.record.value, response.lost_records), (b"new", end - 1))
+    equal((response.record.value, response.lost_records), (b"new", 0))
     stream.cancel()
 
 

@@ -60,7 +60,14 @@ package final class ConsumeRun {
       // If the cursor was lost, that has ended the read.
       failure = error
     }
-    if output.isReaderGone { failure = ProgramFailure.output(.readerGone) }
+    if output.isReaderGone {
+      failure = ProgramFailure.output(.readerGone)
+      if keeper != nil, summary.records > 0, case .offset(let start) = options.start {
+        notes.warn(
+          "the output was closed, and the cursor has passed what was left in the pipe; this run began at offset \(start)"
+        )
+      }
+    }
     summary.elapsed = .now - began
     if failure == nil || summary.records > 0 { notes.summary(summary) }
     if let failure { throw failure }

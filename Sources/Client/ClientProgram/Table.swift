@@ -33,8 +33,14 @@ package struct Table {
   }
 
   private static func printable(_ cell: String) -> String {
-    guard cell.unicodeScalars.contains(where: { $0.value < 0x20 || $0.value == 0x7F })
-    else { return cell }
-    return String(JSONText.quoted(cell).dropFirst().dropLast())
+    cell.unicodeScalars.map { scalar in
+      if scalar.value < 0x20 {
+        return String(JSONText.quoted(String(scalar)).dropFirst().dropLast())
+      }
+      guard scalar.properties.generalCategory == .control || scalar.properties.isBidiControl else {
+        return String(scalar)
+      }
+      return "\\u" + String(0x10000 + scalar.value, radix: 16).dropFirst()
+    }.joined()
   }
 }

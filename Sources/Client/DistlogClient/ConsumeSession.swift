@@ -57,7 +57,8 @@ package final class ConsumeSession {
     _ = try await open(before: .now + timeout, isolation: actor)
   }
 
-  /// Returns the next batch; nil at the stop position. A batch without records only reports its `lostRecords`.
+  /// Returns the next batch; nil at the stop position. A batch without records reports its `lostRecords`, or how far a
+  /// filter has read.
   package func next(
     isolation actor: isolated (any Actor)? = #isolation
   ) async throws(DistlogError) -> RecordBatch? {
@@ -71,11 +72,29 @@ package final class ConsumeSession {
           return nil
         }
         options.resume(after: batch)
+        if batch.isStalled { await leaveStalledServer(isolation: actor) }
         return batch
+      } catch
+        where error.reason == "OFFSET_TRUNCATED" && options.lost == .skip
+        && stream?.lastServed != nil
+      {
+        // Retention has overtaken the read. The next request skips and counts what is lost.
+        stream = nil
       } catch {
         try await prepareRetry(after: error, in: &outage, isolation: actor)
       }
     }
+  }
+
+  /// Makes the read continue at another server. If all are stalled, it moves on with each heartbeat.
+  private func leaveStalledServer(isolation actor: isolated (any Actor)?) async {
+    guard options.reconnects, let channel, await seeds.moveOn(from: channel, nil) > 0 else {
+      return
+    }
+    // The read has got all that was acknowledged before it began, and there may be no leader to ask.
+    options.isLinearizable = false
+    stream.take()?.cancel()
+    self.channel = nil
   }
 
   /// Waits until the next attempt may begin. Throws `error` if no other attempt makes sense.

@@ -137,8 +137,9 @@ extension ConsumeStream: ClientCallHandler {
   func receive(_ message: UnsafeRawBufferPointer, on call: ClientCall) {
     do {
       let batch = try RecordBatch(copying: message)
-      let isForReader = batch.count > 0 || batch.lostRecords > 0
+      var isForReader = batch.count > 0 || batch.lostRecords > 0 || batch.isStalled
       let waiter = shared.withLock { shared in
+        if batch.nextOffset > shared.position { isForReader = true }
         shared.lastHeard = .now()
         shared.lastServed = shared.lastHeard
         shared.position = max(shared.position, batch.nextOffset)

@@ -14,36 +14,45 @@ public struct Consumer: AsyncSequence, Sendable {
   public typealias Element = Record
   public typealias Failure = DistlogError
 
-  private let records: RecordSequence
+  private let batches: RecordBatchSequence
   private let keeper: CursorKeeper
+  private let lost = Monitor<UInt64>(0)
 
   init(_ records: RecordSequence, _ keeper: CursorKeeper) {
-    self.records = records
+    batches = records.batches
     self.keeper = keeper
   }
 
+  /// Number of records that were skipped so far, because they were already deleted (`ConsumeOptions.lost`).
+  public var lostRecords: UInt64 { lost.read { $0 } }
+
   public struct AsyncIterator: AsyncIteratorProtocol {
-    var records: RecordSequence.AsyncIterator
-    let keeper: CursorKeeper
-    /// The offset after the record that the caller is processing.
-    var next: UInt64?
+    let consumer: Consumer
+    let session: ConsumeSession
+    /// The records of the current batch that were not returned yet, last one first.
+    var records: [Record] = []
+    /// The offset after the current batch. With a filter, it can be far beyond the last record.
+    var batchEnd: UInt64 = 0
 
     public mutating func next(
       isolation actor: isolated (any Actor)?
     ) async throws(DistlogError) -> Record? {
-      if let next { try keeper.passed(next) }
-      next = nil
-      guard let record = try await records.next(isolation: actor) else {
-        try await keeper.flush()
-        return nil
+      while true {
+        try consumer.keeper.passed(records.last?.offset ?? batchEnd)
+        if let record = records.popLast() { return record }
+        guard let batch = try await session.next(isolation: actor) else {
+          try await consumer.commit()
+          return nil
+        }
+        records = try batch.records().reversed()
+        batchEnd = batch.nextOffset
+        consumer.lost.change { $0 += batch.lostRecords }
       }
-      next = record.offset + 1
-      return record
     }
   }
 
   public func makeAsyncIterator() -> AsyncIterator {
-    AsyncIterator(records: records.makeAsyncIterator(), keeper: keeper)
+    AsyncIterator(consumer: self, session: batches.makeAsyncIterator().session)
   }
 
   /// Commits the position after the last processed record now, and waits for that. Call this before the program ends,

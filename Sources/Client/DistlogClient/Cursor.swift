@@ -15,6 +15,8 @@ public struct Cursor: Sendable, Equatable {
   public var updated: UInt64
   /// Number of records in the log that the consumer has not passed yet.
   public var lag: UInt64
+  /// Number of records that were deleted before the consumer passed them.
+  public var lost: UInt64
   /// Text that was committed with the position. `Consumer` stores a random id there.
   public var metadata: String
 
@@ -25,6 +27,7 @@ public struct Cursor: Sendable, Equatable {
     revision = cursor.revision
     updated = cursor.updatedUnixNano
     lag = cursor.lag
+    lost = cursor.lost
     metadata = cursor.metadata
   }
 }
@@ -81,7 +84,8 @@ extension DistlogClient {
     request.expectedRevision = expectedRevision
     request.allowRewind = allowsRewind
     request.metadata = metadata
-    let cursor: CursorInfo = try await callLeader(.commitCursor, request.serialized())
+    let cursor: CursorInfo = try await callLeader(
+      .commitCursor, request.serialized(), isRepeatable: request.isIdempotent)
     return Cursor(cursor)
   }
 
@@ -98,6 +102,8 @@ extension DistlogClient {
     var options = ConsumeOptions()
     options.log = log
     options.start = start
+    // A server that is cut off from the others knows an old end of the log.
+    options.isLinearizable = true
     let request = options.positionRequest().serialized()
     let response: ConsumeResponse = try await call(.consume, request)
     return response.nextOffset

@@ -26,7 +26,9 @@ package final class CursorKeeper: Sendable {
     /// Whether a commit begins now; notes that it does.
     mutating func begins(_ interval: Interval) -> Bool {
       let minimum: UInt64 = if case .records(let count) = interval, !isDue { count } else { 1 }
-      guard failure == nil, !isRunning, processed >= committed + minimum else { return false }
+      guard failure == nil, !isRunning, processed - min(processed, committed) >= minimum else {
+        return false
+      }
       isRunning = true
       return true
     }
@@ -101,7 +103,7 @@ package final class CursorKeeper: Sendable {
     }
     while true {
       do throws(DistlogError) {
-        // If the response is lost, the same commit is repeated. The server recognizes it by its text.
+        // If the response is lost, the same commit is repeated. The server recognizes it by `metadata`.
         let cursor = try await client.commit(
           offset, to: name, in: log, expectedRevision: revision, metadata: owner)
         return committed(cursor)

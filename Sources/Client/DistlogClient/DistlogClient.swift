@@ -240,7 +240,8 @@ public final class DistlogClient: Sendable {
   ) async throws(DistlogError) -> ProduceStream.Identity? {
     do {
       let response: InitProducerResponse = try await callLeader(
-        .initProducer, InitProducerRequest(name: name).serialized(), before: limit)
+        .initProducer, InitProducerRequest(name: name).serialized(), isRepeatable: true,
+        before: limit)
       return ProduceStream.Identity(id: response.producerID, epoch: response.producerEpoch)
     } catch {
       guard error.code == "UNIMPLEMENTED" else { throw error }
@@ -251,15 +252,17 @@ public final class DistlogClient: Sendable {
   /// Sends a request to the leader. If that fails, tries again until `limit`, but only if the failed attempt certainly
   /// changed nothing.
   ///
-  /// - Parameter limit: nil for the configured timeout from now on.
+  /// - Parameters:
+  ///   - isRepeatable: whether it is harmless if the request is carried out twice. Then each attempt gets half of the time
+  ///     left, and is repeated whatever its outcome.
+  ///   - limit: nil for the configured timeout from now on.
   func callLeader<Response: ProtobufMessage>(
-    _ method: LogMethod, _ request: [UInt8], before limit: ContinuousClock.Instant? = nil
+    _ method: LogMethod, _ request: [UInt8], isRepeatable: Bool = false,
+    before limit: ContinuousClock.Instant? = nil
   ) async throws(DistlogError) -> Response {
     let limit = limit ?? .now + configuration.timeout
     let notice = noticeOfWaiting(until: limit)
     defer { notice?.cancel() }
-    // Requesting a producer id twice is harmless. So give up an attempt after half of the time left, and try again.
-    let isRepeatable = method == .initProducer
     // Start no attempt in the last tenth of the time. It could time out, and its outcome would be unknown.
     let lastStart = limit - configuration.timeout / 10
     var refusal: DistlogError?

@@ -87,7 +87,7 @@ extension DistlogError {
     return switch error.reason {
     case "OFFSET_OUT_OF_RANGE": "read from an earlier offset, or wait for new records"
     case "OFFSET_TRUNCATED":
-      "skip the deleted records (--on-lost skip), or read from the earliest record"
+      "skip the deleted records (--on-lost skip), or read from the earliest record; move a cursor there with `cursor set`"
     case "ACL_DENIED": "the server's access policy has no rule that allows this client to do that"
     case "DRAINING": "the server is shutting down: try again, or use another server"
     case "CHANGE_OUTCOME_UNKNOWN": "`distlog-client servers` shows whether the change took effect"
@@ -109,7 +109,7 @@ extension DistlogError {
     case "PRODUCER_UNKNOWN":
       "create a new producer: servers remember only the latest 1,000 of each subject"
     case "REVISION_MISMATCH":
-      "start this consumer again to continue there; each consumer needs a cursor of its own"
+      "each consumer needs a cursor of its own; `distlog-client cursor list` shows where a new run would start"
     case "CURSOR_NOT_FOUND": "`distlog-client cursor list` shows the cursors"
     case "LOG_NOT_FOUND": "`distlog-client log list` shows the logs"
     case "TOKEN_EXPIRED": "get a new access token"

@@ -14,6 +14,8 @@ public struct RecordBatch: Sendable {
   public private(set) var startOffset: UInt64 = 0
   /// Number of records before this batch that the read skipped, because they were already deleted.
   public private(set) var lostRecords: UInt64 = 0
+  /// Whether the server gets no new records at the moment.
+  private(set) var isStalled = false
 
   /// Size of the message in bytes. The server may send as many again when the batch is consumed.
   package var messageBytes: Int { message.count }
@@ -31,6 +33,7 @@ public struct RecordBatch: Sendable {
       case .varint(10): endOffset = try reader.varint()
       case .varint(11): startOffset = try reader.varint()
       case .varint(13): lostRecords = try reader.varint()
+      case .varint(16): isStalled = try reader.bool()
       default: try reader.skip(tag)
       }
     }

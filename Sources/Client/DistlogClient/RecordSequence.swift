@@ -13,7 +13,10 @@ public struct RecordBatchSequence: AsyncSequence, Sendable {
     public mutating func next(
       isolation actor: isolated (any Actor)?
     ) async throws(DistlogError) -> RecordBatch? {
-      try await session.next(isolation: actor)
+      while let batch = try await session.next(isolation: actor) {
+        if batch.count > 0 || batch.lostRecords > 0 { return batch }
+      }
+      return nil
     }
   }
 

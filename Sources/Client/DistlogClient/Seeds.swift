@@ -32,10 +32,7 @@ actor Seeds {
   private var isClosed = false
   /// Number of reads begun at each server.
   private(set) var reads: [ServerAddress: Int] = [:]
-  /// Number of the next read. Starts at random, so that the clients of a cluster do not all begin at the same server.
-  private var nextRead = Int.random(in: 0..<1024)
-  /// Servers that others cannot reach, according to the latest list.
-  private var unreachable: Set<ServerAddress> = []
+  private var picker = Picker()
   /// Follows changes of the servers.
   private var watch: Task<Void, Never>?
   /// Term and version of the latest list that `watch` has got.
@@ -120,25 +117,15 @@ actor Seeds {
     if configuration.servers.count > 1 {
       // The first server in the list decides which cluster is meant.
       if cluster.isEmpty { _ = try await any(before: limit) }
-      nextRead += 1
       channel = try await retrying(before: limit) { seeds throws(DistlogError) in
-        try await seeds.firstConnected(of: seeds.readers, before: limit)
+        try await seeds.firstConnected(
+          of: seeds.picker.next(of: seeds.addresses, at: .now), before: limit)
       }
     } else {
       channel = try await any(before: limit)
     }
     reads[Self.address(of: channel), default: 0] += 1
     return channel
-  }
-
-  /// The known servers in the order in which to ask them for the next read: those last that have failed.
-  private var readers: [ServerAddress] {
-    let turned = addresses.indices.map { addresses[(nextRead + $0) % addresses.count] }
-    let isHealthy = turned.map { address in
-      !unreachable.contains(address) && (backoffs[address].map { $0.until <= .now } ?? true)
-    }
-    return zip(turned, isHealthy).filter(\.1).map(\.0)
-      + zip(turned, isHealthy).filter { !$0.1 }.map(\.0)
   }
 
   /// Returns a channel to the leader, or to any server that answers if no leader is known.
@@ -296,6 +283,7 @@ actor Seeds {
   /// Makes the next request go to another server than that of `channel`, which failed or gave no useful response.
   /// Returns the number of other known servers.
   func moveOn(from channel: RPCChannel, _ failure: DistlogError?) -> Int {
+    picker.eject(Self.address(of: channel), at: .now)
     if let failure {
       recordFailure(failure, from: channel)
     } else if addresses[current] == Self.address(of: channel) {
@@ -419,7 +407,7 @@ extension Seeds {
       let request = WatchServersRequest(includeLearners: true).serialized()
       do {
         for try await message in channel.serverStream(LogMethod.watchServers.path, request) {
-          guard let self, let list = try? GetServersResponse(serialized: message) else { return }
+          guard let self, let list = try? GetServersResponse(serialized: message) else { break }
           await self.adopt(list)
         }
       } catch {
@@ -437,7 +425,7 @@ extension Seeds {
     guard list.clusterId == cluster, (list.term, list.version) >= newest else { return }
     newest = (list.term, list.version)
     var reported: ServerAddress?
-    unreachable = []
+    picker.unreachable = []
     // Forget servers that are no longer members, unless the user has named them.
     let preferred = addresses[current]
     let members = list.servers.compactMap { try? ServerAddress($0.rpcAddr) }
@@ -447,7 +435,7 @@ extension Seeds {
     for server in list.servers {
       guard let address = try? ServerAddress(server.rpcAddr) else { continue }
       if server.isLeader { reported = address }
-      if !server.reachable { unreachable.insert(address) }
+      if !server.reachable { picker.unreachable.insert(address) }
     }
     // In a cluster of one server, the advertised address may be unreachable from here.
     if let reported, list.servers.count > 1 { leader = reported }

@@ -108,6 +108,8 @@ package struct ConsumeResponse: ProtobufMessage {
   package var heartbeat = false
   /// Number of records skipped because the first one requested was deleted from the log (`OnTruncated`).
   package var lostRecords: UInt64 = 0
+  /// In a heartbeat: the server gets no new records at the moment. Another one may.
+  package var stalled = false
 
   package init() {}
 
@@ -120,6 +122,7 @@ package struct ConsumeResponse: ProtobufMessage {
     FieldDescription(11, "start_offset", .uint64),
     FieldDescription(12, "heartbeat", .bool),
     FieldDescription(13, "lost_records", .uint64),
+    FieldDescription(16, "stalled", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -132,6 +135,7 @@ package struct ConsumeResponse: ProtobufMessage {
       case .varint(11): startOffset = try reader.varint()
       case .varint(12): heartbeat = try reader.bool()
       case .varint(13): lostRecords = try reader.varint()
+      case .varint(16): stalled = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -145,5 +149,6 @@ package struct ConsumeResponse: ProtobufMessage {
     writer.varint(11, startOffset)
     writer.bool(12, heartbeat)
     writer.varint(13, lostRecords)
+    writer.bool(16, stalled)
   }
 }

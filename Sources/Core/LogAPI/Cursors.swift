@@ -12,6 +12,8 @@ package struct CursorInfo: TableDrivenMessage {
   /// Number of records in the log that the consumer has not passed yet.
   package var lag: UInt64 = 0
   package var metadata = ""
+  /// Number of records that were deleted before the consumer passed them.
+  package var lost: UInt64 = 0
 
   package init() {}
 
@@ -24,6 +26,7 @@ package struct CursorInfo: TableDrivenMessage {
     .fixed64(5, "updated_unix_nano", \.updatedUnixNano),
     .uint64(6, "lag", \.lag),
     .string(7, "metadata", \.metadata),
+    .uint64(8, "lost", \.lost),
   ]
 }
 
@@ -39,6 +42,10 @@ package struct CommitCursorRequest: ProtobufMessage {
   package var metadata = ""
 
   package init() {}
+
+  /// Whether the request may be repeated after its response was lost. With an expected revision, the server recognizes the
+  /// repetition by `metadata`.
+  package var isIdempotent: Bool { expectedRevision == nil ? !allowRewind : !metadata.isEmpty }
 
   package static let descriptorName = "log.v1.CommitCursorRequest"
   package static let fields = [

@@ -36,6 +36,7 @@ final class ServerLoop {
   /// Whether a connection is reading or writing. Others must not use the shared buffers meanwhile.
   var isBusy = false
   let turns: LoopTurns
+  let tasks = TaskLimit()
   private var isTicking = false
   /// Number of connections refused since the last tick.
   private var refusals = 0

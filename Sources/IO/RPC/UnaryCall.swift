@@ -33,7 +33,7 @@ package final class UnaryCall<Request: ProtobufMessage, Response: ProtobufMessag
   package func ended(_ reason: CallEnd, on call: ServerCall) { cancel?() }
 }
 
-/// Handles a unary call in a task. If the call ends early, the task is cancelled.
+/// Handles a unary call in a task, within the `TaskLimit` of its client. If the call ends early, the task is cancelled.
 package final class AsyncCall: ServerCallHandler {
   /// Creates the serialized response to a serialized request.
   package typealias Answer = @Sendable (_ request: [UInt8]) async -> Result<[UInt8], Status>
@@ -41,6 +41,7 @@ package final class AsyncCall: ServerCallHandler {
   private let doubt: UnknownOutcomeStatuses?
   private let answer: Answer
   private var work: Task<Void, Never>?
+  private var withdraw: (() -> Void)?
 
   /// - Parameter doubt: statuses for a call that ends before its change is completed. nil: the call changes nothing.
   package init(_ doubt: UnknownOutcomeStatuses? = nil, serialized answer: @escaping Answer) {
@@ -68,14 +69,30 @@ package final class AsyncCall: ServerCallHandler {
   private var currentDoubt: UnknownOutcomeStatuses? { work == nil ? nil : doubt }
 
   package func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
-    let bound = NIOLoopBound(call, eventLoop: call.eventLoop)
+    if let refusal = call.reserveMemory(forRequest: message) { return call.finish(refusal) }
     let request = Array(message)
+    // Another server calls for many clients, and has limited the calls of each.
+    guard let owner = call.owner, !owner.isPeer else { return start(request, on: call) {} }
+    let tasks = owner.loop.tasks
+    let key = TaskLimit.Key(subject: Array(call.subject.utf8), path: doubt == nil ? call.path : nil)
+    let number = tasks.run(key) { self.start(request, on: call) { tasks.taskEnded(key) } }
+    guard let number else {
+      return call.finish(.tooManyChanges(limit: TaskLimit.maxWaitingChanges))
+    }
+    withdraw = { tasks.withdraw(number, key) }
+  }
+
+  private func start(_ request: [UInt8], on call: ServerCall, then done: @escaping () -> Void) {
+    let bound = NIOLoopBound((call: call, done: done), eventLoop: call.eventLoop)
     work = Task { [answer] in
       // Many calls can end before their task begins.
-      guard !Task.isCancelled else { return }
-      let result = await answer(request)
-      // `finish` has no effect if the call has already ended.
-      bound.eventLoop.execute { bound.value.finish(with: result) }
+      let result = Task.isCancelled ? nil : await answer(request)
+      bound.eventLoop.execute {
+        let (call, done) = bound.value
+        // `finish` has no effect if the call has already ended.
+        if let result { call.finish(with: result) }
+        call.runFairly(done)
+      }
     }
   }
 
@@ -83,7 +100,10 @@ package final class AsyncCall: ServerCallHandler {
     if currentDoubt == nil { call.fail(status) }
   }
 
-  package func ended(_ reason: CallEnd, on call: ServerCall) { work?.cancel() }
+  package func ended(_ reason: CallEnd, on call: ServerCall) {
+    withdraw?()
+    work?.cancel()
+  }
 
   package func statusAtDeadline(on call: ServerCall) -> Status {
     currentDoubt?.atDeadline ?? .deadlineExceeded
@@ -117,6 +137,12 @@ extension ProtobufMessage {
 }
 
 extension Status {
+  package static func tooManyChanges(limit: Int) -> Status {
+    Status(
+      .resourceExhausted, "\(limit) changes by the same client are queued: nothing was changed",
+      reason: "RATE_LIMITED", retryAfter: .milliseconds(100))
+  }
+
   package static func undecodable(_ message: String, _ error: ProtobufError) -> Status {
     Status(
       .invalidArgument, "the request is not a valid \(message): \(error)",

@@ -111,7 +111,7 @@ extension GroupRunner {
     (try? await eventLoop.submit { [self] in replica.applied.cursors[name] }.get()) ?? nil
   }
 
-  /// The first cursors behind the name `after` whose names start with `prefix`. Any thread.
+  /// The first cursors after the name `after` whose names start with `prefix`. Any thread.
   package func cursors(_ prefix: String, after: String, limit: Int) async -> [CursorState] {
     let page = eventLoop.submit { [self] in
       replica.applied.cursors.page(prefix, after: after, limit: limit)

@@ -40,6 +40,9 @@ package struct RaftStatus: Sendable, Equatable {
   /// The leader's name and address; nil if no leader is known.
   package var leaderEntry: Member? { members.first { $0.id == leader } }
 
+  /// Whether this server gets no new records, although others may.
+  package var isStalled: Bool { leader == nil || diskFullError != nil || diskFailure != nil }
+
   /// Whether GetServers returns the same for both, except for `applied_index`.
   func hasSameServers(as other: RaftStatus) -> Bool {
     (term, leader, membershipIndex) == (other.term, other.leader, other.membershipIndex)

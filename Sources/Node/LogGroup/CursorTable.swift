@@ -23,7 +23,7 @@ package struct CursorTable: Equatable, Sendable {
   /// All cursors by name, so that equal tables are serialized to the same bytes.
   package var sorted: [CursorState] { names.compactMap { cursors[$0] } }
 
-  /// The first `limit` cursors behind the name `after` whose names start with `prefix`.
+  /// The first `limit` cursors after the name `after` whose names start with `prefix`.
   package func page(_ prefix: String, after: String, limit: Int) -> [CursorState] {
     var found: [CursorState] = []
     for name in names[place(of: max(prefix, after))...] where name != after {
@@ -87,7 +87,7 @@ package struct CursorChange: Sendable {
     to current: CursorState?, revision: UInt64, end: UInt64, isTableFull: Bool
   ) throws(CursorRefusal) -> CursorState {
     if let expectedRevision, expectedRevision != current?.revision ?? 0 {
-      // The client repeats a commit whose response it has not got. Only its text can prove that.
+      // The client repeats a commit whose response it has not got. `metadata` is its idempotency key.
       if let current, !metadata.isEmpty, metadata == current.metadata,
         nextOffset == current.nextOffset, current.revision > expectedRevision
       {
@@ -125,26 +125,9 @@ package enum CursorRefusal: Error, Equatable, Sendable {
 
 /// Changes of cursors that are not in the log yet. Those that arrive during a disk write share the entry after it.
 struct CursorQueue {
-  /// Nanoseconds per byte of entries: 256 KiB a second. Cursors share the log with the records, and must not fill it.
-  private static let pace: UInt64 = 4_000
-  /// What may be written at once after a pause, in nanoseconds of that pace.
-  private static let burst: UInt64 = 4_000_000_000
-
   private var changes: [(id: UInt64, change: CursorChange)] = []
-  /// When the entries written so far would be paid for.
-  private var paid = Instant.zero
 
   var isEmpty: Bool { changes.isEmpty }
-
-  /// Time from which on the queued changes may be written.
-  var due: Instant {
-    if isEmpty { return .never }
-    return Instant(nanoseconds: paid.nanoseconds - min(paid.nanoseconds, Self.burst))
-  }
-
-  mutating func wrote(bytes: Int, at now: Instant) {
-    paid = max(paid, now) + UInt64(bytes) * Self.pace
-  }
 
   mutating func add(_ change: CursorChange, _ id: UInt64) { changes.append((id, change)) }
 

@@ -15,7 +15,7 @@ extension Replica {
       }
       return
     }
-    guard !diskQueue.isBusy, cursorQueue.due <= now else { return }
+    guard !diskQueue.isBusy else { return }
     let table = core.mutant == .cursorsJudgedByApplied ? applied.cursors : latest.cursors
     let index = latest.tail.nextIndex
     var entry = CursorsEntry()
@@ -34,11 +34,7 @@ extension Replica {
         outcomes.append((id, .refused(.cursor(error))))
       }
     }
-    if !entry.cursors.isEmpty {
-      let body = entry.serialized()
-      cursorQueue.wrote(bytes: FrameHeader.size + body.count, at: now)
-      submit(control(.cursors, body))
-    }
+    if !entry.cursors.isEmpty { submit(control(.cursors, entry.serialized())) }
     // A refusal waits, too: the earlier change on which it rests may still be uncommitted.
     for (id, outcome) in outcomes {
       var outcome = outcome

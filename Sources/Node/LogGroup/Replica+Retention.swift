@@ -89,7 +89,7 @@ extension Replica {
   /// Keeps the records that a cursor has not passed yet, if that is set.
   private var retentionHold: RetentionHold? {
     // A consumer that never comes back must not stop all writes.
-    guard retainsForCursors(applied.settings), freeSpace == .enough, !isDiskFull,
+    guard retainsForCursors(applied.settings), freeSpace != .full, !isDiskFull,
       let offset = applied.cursors.firstNeeded
     else {
       return nil

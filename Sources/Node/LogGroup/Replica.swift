@@ -169,7 +169,7 @@ package final class Replica<D: Disk> {
   package var deadline: Instant {
     min(
       min(core.deadline, appendsDue, diskDeadline, reads.first?.deadline ?? .never),
-      min(leaderQueryDue, min(retention.due, diskQueue.isBusy ? .never : cursorQueue.due)))
+      min(leaderQueryDue, cursorQueue.isEmpty || diskQueue.isBusy ? retention.due : now))
   }
   /// The error of the last write that found the disk full; nil once a write has succeeded.
   package var diskFullError: CommitLogError? { diskQueue.diskFullError }

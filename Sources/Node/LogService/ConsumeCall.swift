@@ -276,11 +276,15 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
 
   private func sendHeartbeat() {
     // Also sends heartbeats during a long filtered scan. Otherwise the client would assume that the stream hangs.
-    guard hasBegun, phase != .sending, let reply, call.bufferedBytes == 0 else { return }
-    let available = service.available
-    reply.sendPosition(
-      next: cursor.nextOffset,
-      .init(end: available.upperBound, start: available.lowerBound), heartbeat: true, on: call)
+    guard hasBegun, phase != .sending, call.bufferedBytes == 0 else { return }
+    sendPosition(isStalled: phase == .waiting && service.runner.status.isStalled)
+  }
+
+  private func sendPosition(isStalled: Bool = false) {
+    reply?.sendPosition(
+      next: cursor.nextOffset, position(end: service.available.upperBound), heartbeat: isStream,
+      isStalled: isStalled, on: call)
+    lost = 0
   }
 
   // MARK: - Ending
@@ -301,16 +305,16 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   /// Ends the call when there is no record to send. This is an error for Consume, as in proglog, unless the request has
   /// a wait time, a stop position or a filter: the response then contains only the position.
   private func finishEmpty() {
-    guard !isStream else { return finish(.ok) }
     if phase == .over { return }
-    let available = service.available
-    guard waitTimeout != nil || stopOffset != nil || reply?.filter != nil else {
-      return finish(.offsetOutOfRange(offset: cursor.nextOffset, available: available))
+    guard !isStream else {
+      // A client that takes heartbeats learns of the records that were skipped after the last one sent.
+      if heartbeat != nil, reply?.filter != nil || lost > 0 { sendPosition() }
+      return finish(.ok)
     }
-    reply?.sendPosition(
-      next: cursor.nextOffset,
-      .init(end: available.upperBound, start: available.lowerBound, lost: lost),
-      heartbeat: false, on: call)
+    guard waitTimeout != nil || stopOffset != nil || reply?.filter != nil else {
+      return finish(.offsetOutOfRange(offset: cursor.nextOffset, available: service.available))
+    }
+    sendPosition()
     finish(.ok)
   }
 

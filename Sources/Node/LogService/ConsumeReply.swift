@@ -15,7 +15,7 @@ struct ConsumeReply {
   let maxBytes: Int
   let filter: RecordFilter?
 
-  /// Buffer size in bytes for the fields after the records: three offsets, the number of lost records, and `heartbeat`.
+  /// Buffer size in bytes for the fields after the records: three offsets, and the number of lost records.
   private static let numbersBytes = 64
 
   init(_ request: ConsumeRequest, limits: ServiceLimits, isStream: Bool) {
@@ -89,14 +89,17 @@ struct ConsumeReply {
 
   /// Sends a message without records, which tells the client its position in the log.
   func sendPosition(
-    next: UInt64, _ position: Position, heartbeat: Bool, on call: ServerCall
+    next: UInt64, _ position: Position, heartbeat: Bool, isStalled: Bool = false,
+    on call: ServerCall
   ) {
-    call.send(capacity: Self.numbersBytes) { buffer in
-      var writer = ResponseWriter(buffer)
-      Self.write(position, next: next, to: &writer)
-      writer.varint(field: 12, heartbeat ? 1 : 0)
-      return writer.count
-    }
+    var response = ConsumeResponse()
+    response.nextOffset = next
+    response.endOffset = position.end
+    response.startOffset = position.start
+    response.lostRecords = position.lost
+    response.heartbeat = heartbeat
+    response.stalled = isStalled
+    call.send(response)
   }
 
   private static func write(

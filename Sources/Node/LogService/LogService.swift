@@ -40,7 +40,7 @@ package final class LogService: Sendable {
   }
 
   func start(_ method: LogMethod, _ call: ServerCall) -> any ServerCallHandler {
-    if method.readsLog, let refusal = core.memberRefusal {
+    if let refusal = core.clusterRefusal(call) ?? (method.readsLog ? core.memberRefusal : nil) {
       return RejectedCall(method.refusing(refusal), call)
     }
     let loop = loop(of: call)

@@ -22,9 +22,7 @@ extension LogServiceCore {
     change.metadata = request.metadata
     let outcome = await self.change(change, by: rights)
     if case .cursor(let cursor) = outcome { return .success(describe(cursor)) }
-    // Without an expected revision, the same commit may be repeated.
-    return .failure(
-      status(of: outcome, request.name, mayRepeat: request.expectedRevision == nil))
+    return .failure(status(of: outcome, request.name, mayRepeat: request.isIdempotent))
   }
 
   private static let maxCursorMetadata = 256
@@ -44,9 +42,16 @@ extension LogServiceCore {
   /// Changes a cursor. A refusal rests on this server's state, which is old if another server leads by now: so it is
   /// returned only if this server still leads afterwards.
   private func change(_ change: CursorChange, by rights: CallRights) async -> CommandOutcome {
+    await cursorRate.wait(rights.subject)
     let term = runner.status.term
     let outcome = await runner.request(.changeCursor(change), by: rights)
-    guard case .refused(.cursor) = outcome else { return outcome }
+    guard case .refused(let refusal) = outcome else {
+      let entry: UInt64? = if case .cursor(let cursor) = outcome { cursor.revision } else { nil }
+      let bytes = change.name.utf8.count + change.metadata.utf8.count
+      cursorRate.count(rights.subject, textBytes: bytes, entry: entry)
+      return outcome
+    }
+    guard case .cursor = refusal else { return outcome }
     let isConfirmed = await runner.linearizableEnd() != nil
     return isConfirmed && runner.isLeader && runner.status.term == term
       ? outcome : .refused(.raft(.notLeader(nil)))
@@ -83,8 +88,8 @@ extension LogServiceCore {
     cursor.nextOffset = state.nextOffset
     cursor.revision = state.revision
     cursor.updatedUnixNano = state.updated
-    let next = max(state.nextOffset, available.lowerBound)
-    cursor.lag = available.upperBound - min(next, available.upperBound)
+    cursor.lag = state.lag(in: available)
+    cursor.lost = state.lost(before: available)
     cursor.metadata = state.metadata
     return cursor
   }
@@ -105,7 +110,7 @@ extension LogServiceCore {
     return Status(
       .failedPrecondition,
       "cursors need feature level \(need), and the cluster has \(have): upgrade all servers, then run "
-        + "`cluster upgrade --finish`",
+        + "`cluster upgrade`",
       reason: "FEATURE_LEVEL", metadata: [("have", "\(have)"), ("need", "\(need)")])
   }
 

@@ -18,6 +18,7 @@ package final class LogServiceCore: Sendable {
   /// Runs reads that must decode each record, on a separate thread.
   let scans: FilteredScan
   let validator: RequestValidator
+  let cursorRate = CursorRateLimit()
   /// Called with the times that a batch of write requests took, when its outcome is known. Runs on the event loop that
   /// received the batch.
   let onWrite: @Sendable (WriteTimes) -> Void
@@ -55,6 +56,16 @@ package final class LogServiceCore: Sendable {
   var memberRefusal: Status? {
     guard !runner.isMember else { return nil }
     return .notMember(others: runner.members().map(\.address))
+  }
+
+  /// The status that refuses a call for another cluster, whose server had this address before; nil for all other calls.
+  func clusterRefusal(_ call: ServerCall) -> Status? {
+    guard !call.metadata.isEmpty, let expected = call.metadata["distlog-cluster"],
+      expected != about.clusterID
+    else { return nil }
+    return Status(
+      .unavailable, "\(about.nodeID) belongs to another cluster, \(about.clusterID)",
+      reason: "CLUSTER_MISMATCH")
   }
 
   /// Returns the offset of the first committed record at or after `time`, in nanoseconds since 1970. If there is none,

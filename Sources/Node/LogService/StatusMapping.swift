@@ -151,10 +151,7 @@ extension Status {
     switch why {
     case .denied(let subject, let action, let object):
       self = .aclDenied(subject: subject, action: action, object: object)
-    case .tooMany(let limit):
-      self.init(
-        .resourceExhausted, "\(limit) changes by the same client are queued: nothing was changed",
-        reason: "RATE_LIMITED", retryAfter: .milliseconds(100))
+    case .tooMany(let limit): self = .tooManyChanges(limit: limit)
     case .cancelled: self.init(.cancelled, "the caller cancelled the call")
     }
   }

@@ -92,15 +92,23 @@ package final class ServerMetrics: Sendable {
   private func writeCursors(_ runner: GroupRunner, to text: inout MetricsText) async {
     let cursors = await runner.cursors()
     guard !cursors.isEmpty else { return }
-    let name = "distlog_cursor_lag_records"
-    text.begin(name, .gauge, "Records that a consumer has not processed yet.")
-    let (start, end) = (runner.log.offsets.lowerBound, runner.committedEnd)
-    func lag(_ cursor: CursorState) -> UInt64 { end - min(end, max(start, cursor.nextOffset)) }
-    for cursor in cursors.prefix(Self.maxCursors) {
-      text.add(name, [("cursor", cursor.name)], lag(cursor))
+    func write(_ name: String, _ help: String, _ value: (CursorState) -> UInt64) {
+      text.begin(name, .gauge, help)
+      for cursor in cursors.prefix(Self.maxCursors) {
+        text.add(name, [("cursor", cursor.name)], value(cursor))
+      }
+      if let most = cursors.dropFirst(Self.maxCursors).map(value).max() {
+        // No cursor can have this name.
+        text.add(name, [("cursor", "(other)")], most)
+      }
     }
-    if let most = cursors.dropFirst(Self.maxCursors).map(lag).max() {
-      text.add(name, [("cursor", "other")], most)
+    let start = runner.log.offsets.lowerBound
+    let log = start..<max(start, runner.committedEnd)
+    write("distlog_cursor_lag_records", "Records that a consumer has not processed yet.") {
+      $0.lag(in: log)
+    }
+    write("distlog_cursor_lost_records", "Records deleted before a consumer processed them.") {
+      $0.lost(before: log)
     }
   }
 

@@ -108,7 +108,8 @@ struct ConnectionOptions: ParsableArguments {
     let tls = ClientConfiguration.TLSFiles(
       ca: ca, certificate: cert ?? environment["CERT"], key: try keyFile(environment))
     var configuration = ClientConfiguration(servers: try addresses(environment), tls: tls)
-    configuration.accessToken = (tokenFile ?? environment["TOKEN_FILE"]).map(AccessToken.file)
+    configuration.accessToken = (tokenFile ?? environment.tokenFile(forCA: ca)).map(
+      AccessToken.file)
     configuration.serverName = serverName ?? environment["SERVER_NAME"]
     if let text = timeout ?? environment["TIMEOUT"] {
       guard let duration = DurationText.parse(text), duration > .zero else {

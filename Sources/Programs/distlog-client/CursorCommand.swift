@@ -34,11 +34,13 @@ struct CursorListCommand: Verb {
     let cursors = try await context.client().cursors(in: log.name(context), prefix: prefix)
     var object = JSONObject()
     object.set("cursors", cursors.map(\.json))
-    var table = Table([("NAME", .left), ("NEXT", .right), ("LAG", .right), ("COMMITTED", .left)])
+    var table = Table([
+      ("NAME", .left), ("NEXT", .right), ("LAG", .right), ("LOST", .right), ("COMMITTED", .left),
+    ])
     for cursor in cursors {
       table.add([
         cursor.name, String(cursor.nextOffset), DecimalText.grouped(cursor.lag),
-        CalendarTime.format(cursor.updated),
+        DecimalText.grouped(cursor.lost), CalendarTime.format(cursor.updated),
       ])
     }
     try context.show(json: object.text, table: table.text)
@@ -69,7 +71,7 @@ struct CursorLagCommand: Verb {
     commandName: "lag", abstract: "Print how many records a consumer has not processed yet.",
     discussion: """
         distlog-client cursor lag billing
-        distlog-client cursor lag billing --max 1000     exits with 10 if there are more
+        distlog-client cursor lag billing --max 1000     exits with 10 if there are more, or if records are lost
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
@@ -87,7 +89,15 @@ struct CursorLagCommand: Verb {
     let cursor = try await context.client().existingCursor(name, in: log.name(context))
     var object = JSONObject()
     object.set("lag", cursor.lag)
+    object.set("lost", cursor.lost)
     try context.show(json: object.text, table: "\(cursor.lag)\n")
+    if cursor.lost > 0 {
+      let text = "\(DecimalText.grouped(cursor.lost)) records were deleted before \(name) read them"
+      guard max != nil else { return context.notes.warn(text) }
+      throw ProgramFailure(
+        .unhealthy, code: "RECORDS_LOST", text,
+        hint: "`distlog-client cursor set \(name) --to earliest` accepts the loss")
+    }
     if let max, cursor.lag > max {
       throw ProgramFailure(
         .unhealthy, code: "LAG", "\(name) is \(DecimalText.grouped(cursor.lag)) records behind")
@@ -124,11 +134,15 @@ struct CursorSetCommand: Verb {
   func run(_ context: VerbContext) async throws {
     let client = try context.client()
     let log = try log.name(context)
-    let offset = try await client.offset(of: to.resolved(now: WallClock.now), in: log)
+    let offset = try await client.offset(of: to.resolved(by: client, in: log), in: log)
     let goesOn = try await confirmation.permits(context) {
       var effect = Confirmation.Effect()
       effect.json.set("nextOffset", offset)
-      if let cursor = try await client.cursor(name, in: log), cursor.nextOffset != offset {
+      let cursor = try await client.cursor(name, in: log)
+      effect.state =
+        cursor.map { "\(name) is at offset \($0.nextOffset)" }
+        ?? "this would create the cursor \(name) at offset \(offset)"
+      if let cursor, cursor.nextOffset != offset {
         let isBack = offset < cursor.nextOffset
         let records = DecimalText.grouped(
           isBack ? cursor.nextOffset - offset : offset - cursor.nextOffset)
@@ -188,7 +202,7 @@ struct LogOption: ParsableArguments {
 }
 
 extension DistlogClient {
-  fileprivate func existingCursor(_ name: String, in log: String) async throws -> Cursor {
+  func existingCursor(_ name: String, in log: String) async throws -> Cursor {
     if let cursor = try await cursor(name, in: log) { return cursor }
     throw ProgramFailure(
       .failure, code: "CURSOR_NOT_FOUND", "there is no cursor \"\(name)\"",
@@ -203,6 +217,7 @@ extension Cursor {
     object.set("log", log)
     object.set("nextOffset", nextOffset)
     object.set("lag", lag)
+    object.set("lost", lost)
     object.set("revision", revision)
     object.set("updated", time: updated)
     object.set("metadata", metadata)
@@ -214,6 +229,7 @@ extension Cursor {
     table.add(["name", name])
     table.add(["next offset", String(nextOffset)])
     table.add(["lag", DecimalText.grouped(lag)])
+    if lost > 0 { table.add(["lost", DecimalText.grouped(lost)]) }
     table.add(["committed", CalendarTime.format(updated)])
     if !metadata.isEmpty { table.add(["committed by", metadata]) }
     return table.text

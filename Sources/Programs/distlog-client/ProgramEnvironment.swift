@@ -1,5 +1,5 @@
 import ClientProgram
-import Glibc
+import Foundation
 
 /// Reads the environment variables `DISTLOG_*`, which replace flags that are not given. An empty one counts as unset.
 struct ProgramEnvironment: Sendable {
@@ -9,6 +9,15 @@ struct ProgramEnvironment: Sendable {
   private var current: [String: String] = [:]
 
   subscript(name: String) -> String? { named[name] ?? variable(name) ?? current[name] }
+
+  /// The file with the access token for servers of this CA. A context's token is only for the CA of the same context.
+  func tokenFile(forCA ca: String) -> String? {
+    func token(of context: [String: String]) -> String? {
+      let path = URL(fileURLWithPath: ca).path
+      return context["CA"] ?? path == path ? context["TOKEN_FILE"] : nil
+    }
+    return token(of: named) ?? variable("TOKEN_FILE") ?? token(of: current)
+  }
 
   private func variable(_ name: String) -> String? {
     guard let value = getenv("DISTLOG_\(name)") else { return nil }

@@ -59,7 +59,6 @@ struct ReadingOptions: ParsableArguments {
   ) async throws {
     var options = ConsumeOptions()
     options.log = try context.log(log)
-    options.start = start.resolved(now: WallClock.now)
     options.stop = stop?.resolved(now: WallClock.now) ?? .never
     options.lost = onLost == .skip ? .skip : .fail
     options.isLinearizable = linearizable
@@ -69,6 +68,7 @@ struct ReadingOptions: ParsableArguments {
     limits.records = number
     limits.bytes = maxBytes?.bytes
     let client = try context.client()
+    options.start = try await start.resolved(by: client, in: options.log)
     if case .time(let time) = options.stop, time <= WallClock.now {
       // Convert a stop time in the past to an offset now, so that the read does not wait for newer records.
       options.stop = .offset(try await client.findOffset(in: options.log, at: time).offset)
@@ -105,15 +105,16 @@ struct ReadingOptions: ParsableArguments {
 }
 
 extension StartPosition {
-  func resolved(now: UInt64) -> ConsumeOptions.Start {
+  /// Throws if a cursor does not exist. The server would take its mistyped name for the start of the log.
+  func resolved(by client: DistlogClient, in log: String) async throws -> ConsumeOptions.Start {
     switch self {
     case .earliest: .earliest
     case .next: .next
     case .tail(let count): .tail(count)
-    case .cursor(let name): .cursor(name)
+    case .cursor(let name): .offset(try await client.existingCursor(name, in: log).nextOffset)
     case .offset(let offset): .offset(offset)
     case .time(let time):
-      switch time.resolved(now: now) {
+      switch time.resolved(now: WallClock.now) {
       case 0: .earliest  // 1970 or before, which is older than any record
       case let nanoseconds: .time(nanoseconds)
       }

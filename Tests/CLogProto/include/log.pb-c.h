@@ -399,10 +399,14 @@ struct  Log__V1__ConsumeResponse
    * records skipped because retention has deleted them
    */
   uint64_t lost_records;
+  /*
+   * in a heartbeat: this server gets no new records (no leader, or a disk fault); try another one
+   */
+  protobuf_c_boolean stalled;
 };
 #define LOG__V1__CONSUME_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__consume_response__descriptor) \
-    , NULL, 0,NULL, 0, 0, 0, 0, 0 }
+    , NULL, 0,NULL, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Log__V1__GetServersRequest
@@ -515,10 +519,14 @@ struct  Log__V1__Cursor
    */
   uint64_t lag;
   char *metadata;
+  /*
+   * records that were deleted before the consumer passed them
+   */
+  uint64_t lost;
 };
 #define LOG__V1__CURSOR__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__cursor__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 typedef enum {

@@ -11,11 +11,12 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import threading
-from collections.abc import AsyncIterator, Coroutine, Iterator
+from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator
+from contextlib import ExitStack, closing
 from typing import Any, TypeVar
 
 from . import aio
-from .types import Cursor, OnLost, Record, Server, Start, Stop, as_record
+from .types import Cursor, OnLost, Record, Server, Start, Stop, message_of
 
 _Value = TypeVar("_Value")
 
@@ -25,18 +26,14 @@ class Client:
 
     def __init__(self, servers: str | list[str] = "", **options: Any) -> None:
         self._loop = asyncio.new_event_loop()
-        self._producers: list[Producer] = []
+        self._producers: set[Producer] = set()
         self._thread = threading.Thread(target=self._loop.run_forever, name="distlog", daemon=True)
         self._thread.start()
         try:
-            self._client = self._run(self._create(servers, options))
+            self._client = self._run(_result_of(lambda: aio.Client(servers, **options)))
         except BaseException:
             self._loop.call_soon_threadsafe(self._loop.stop)
             raise
-
-    @staticmethod
-    async def _create(servers: str | list[str], options: dict[str, Any]) -> aio.Client:
-        return aio.Client(servers, **options)
 
     def _run(self, work: Coroutine[Any, Any, _Value]) -> _Value:
         if not self._thread.is_alive():
@@ -56,29 +53,28 @@ class Client:
         self.close()
 
     def close(self) -> None:
-        """Sends what producers have collected, then closes the connections. Other calls in progress fail."""
+        """Sends what producers have collected, commits what consumers have processed, and closes the connections."""
         if not self._thread.is_alive():
             return
-        try:
-            for producer in self._producers:
-                producer.close()
-        finally:
-            self._run(self._client.close())
-            self._loop.call_soon_threadsafe(self._loop.stop)
-            self._thread.join()
+        with ExitStack() as steps:  # runs all of them, the last one first
+            steps.callback(self._thread.join)
+            steps.callback(self._loop.call_soon_threadsafe, self._loop.stop)
+            steps.callback(self._run, _cancel_others())
+            steps.callback(self._run, self._client.close())
+            for producer in list(self._producers):
+                steps.callback(producer.close)
 
     def produce(self, *records: Record | str | bytes) -> int:
         """Appends records, all or none, and returns the offset of the first one. They are on disk on a majority then.
 
-        If the error has `is_outcome_unknown`, they may be in the log. A `producer` repeats such requests safely.
+        They are written once, even if servers fail meanwhile. If an error has `is_outcome_unknown`, they may be in the log.
         """
         return self._run(self._client.produce(*records))
 
     def producer(self, *, max_records: int = 1000, linger: float = 0.005) -> Producer:
         """Creates a producer for many records, each of which is in the log exactly once."""
-        producer = self._run(self._client.producer(max_records=max_records, linger=linger))
-        self._producers.append(Producer(self, producer, 4 * max_records))
-        return self._producers[-1]
+        producer = self._run(_result_of(lambda: self._client.producer(max_records=max_records, linger=linger)))
+        return Producer(self, producer, 4 * max_records)
 
     def consume(self, start: Start = "earliest", *, cursor: str = "", stop: Stop = None, key: bytes = b"",
                 on_lost: OnLost = "fail", commit_every: float = 1.0) -> Iterator[Record]:
@@ -87,18 +83,13 @@ class Client:
         With `cursor`, the cluster remembers which records are processed: those for which the loop has asked for the next
         one. The next consumer with that cursor continues there; `start` applies only if the cursor is new. The position is
         committed every `commit_every` seconds. `stop`: "end", or the offset before which to stop. `on_lost`: "skip" goes on if
-        the next records are already deleted.
+        the next records are already deleted, and logs a warning; a function gets their number instead.
         """
-        keeper = None
-        if cursor:
-            keeper = aio.CursorKeeper(self._client, cursor, commit_every)
-            start = self._run(keeper.begin(start))
+        keeper = self._run(aio.CursorKeeper.open(self._client, cursor, start, commit_every)) if cursor else None
         try:
-            for batch in self.batches(start, stop=stop, key=key, on_lost=on_lost):
-                for record in batch:
-                    yield record
-                    if keeper:
-                        keeper.passed(record.offset + 1)
+            with closing(self._read(keeper.processed if keeper else start, stop, key, on_lost)) as responses:
+                for response in responses:
+                    yield from aio.records_in(response, on_lost, keeper)
         finally:
             if keeper and self._thread.is_alive():
                 self._run(keeper.close())
@@ -106,13 +97,19 @@ class Client:
     def batches(self, start: Start = "earliest", *, stop: Stop = None, key: bytes = b"",
                 on_lost: OnLost = "fail") -> Iterator[list[Record]]:
         """Like `consume`, but returns the records in lists, which is faster."""
-        batches = self._client.batches(start, stop=stop, key=key, on_lost=on_lost)
+        with closing(self._read(start, stop, key, on_lost)) as responses:
+            for response in responses:
+                if batch := list(aio.records_in(response, on_lost)):
+                    yield batch
+
+    def _read(self, start: Start, stop: Stop, key: bytes, on_lost: OnLost) -> Generator[Any, None, None]:
+        responses = self._client._read(start, stop, key, on_lost)
         try:
-            while (batch := self._run(_next(batches))) is not None:
-                yield batch
+            while (response := self._run(_next(responses))) is not None:
+                yield response
         finally:
             if self._thread.is_alive():
-                self._run(_close(batches))
+                self._run(_close(responses))
 
     def cursor(self, name: str) -> Cursor | None:
         """The newest committed state of a cursor; None if there is none."""
@@ -134,14 +131,25 @@ class Client:
         return self._run(self._client.servers())
 
 
-async def _next(batches: AsyncIterator[list[Record]]) -> list[Record] | None:
-    return await anext(batches, None)
+async def _result_of(function: Callable[[], _Value]) -> _Value:
+    return function()
 
 
-async def _close(batches: Any) -> None:
+async def _cancel_others() -> None:
+    others = asyncio.all_tasks() - {asyncio.current_task()}
+    for task in others:
+        task.cancel()
+    await asyncio.gather(*others, return_exceptions=True)
+
+
+async def _next(responses: AsyncIterator[Any]) -> Any:
+    return await anext(responses, None)
+
+
+async def _close(responses: Any) -> None:
     while True:
         try:
-            return await batches.aclose()
+            return await responses.aclose()
         except RuntimeError:  # After Ctrl-C, the last read may not have ended yet.
             await asyncio.sleep(0.01)
 
@@ -151,12 +159,13 @@ class Producer:
 
     def __init__(self, client: Client, producer: aio.Producer, max_queued: int) -> None:
         self._client, self._producer = client, producer
-        self._queued: list[tuple[Record, concurrent.futures.Future[int]]] = []
+        self._queued: list[tuple[Any, concurrent.futures.Future[int]]] = []
         # Number of records without an outcome, and the maximum. The lock protects it and `_queued`.
         self._open, self._max_open = 0, max_queued
         self._changed = threading.Condition(threading.Lock())
         producer.on_end = self._ended
         self._is_closed = False
+        client._producers.add(self)
 
     def __enter__(self) -> Producer:
         return self
@@ -167,16 +176,17 @@ class Producer:
     def send(self, record: Record | str | bytes) -> concurrent.futures.Future[int]:
         """Adds a record. The result has its offset when it is on disk on a majority. Waits while too much is queued."""
         future: concurrent.futures.Future[int] = concurrent.futures.Future()
+        message = message_of(record)
         with self._changed:
+            while self._open >= self._max_open:
+                self._changed.wait()
             if self._is_closed:
                 raise ValueError("the producer is closed")
             if self._producer.failure:
                 raise self._producer.failure
-            while self._open >= self._max_open:
-                self._changed.wait()
             self._open += 1
             is_first = not self._queued
-            self._queued.append((as_record(record), future))
+            self._queued.append((message, future))
         # Once for many records: each wake-up of the other thread takes longer than a record.
         if is_first:
             self._client._loop.call_soon_threadsafe(self._hand_over)
@@ -193,7 +203,8 @@ class Producer:
     def _hand_over(self) -> None:
         with self._changed:
             queued, self._queued = self._queued, []
-        self._producer.add(queued)
+        if queued:
+            self._producer._add(queued)
 
     def _ended(self, count: int) -> None:
         with self._changed:
@@ -205,6 +216,7 @@ class Producer:
         with self._changed:
             was_closed, self._is_closed = self._is_closed, True
         if not was_closed:
+            self._client._producers.discard(self)
             self._client._run(self._close())
 
     async def _close(self) -> None:

@@ -4,29 +4,73 @@ from __future__ import annotations
 
 import os
 import pathlib
+import re
+import ssl
+
+import grpc
+
+_SECONDS = {"ns": 1e-9, "us": 1e-6, "ms": 1e-3, "min": 60, "s": 1, "m": 60, "h": 3600, "d": 86_400}
+_DURATION = rf"([\d.]+) *({'|'.join(_SECONDS)})"
 
 
 class Settings:
-    """The settings that are not given as arguments. A context named in DISTLOG_CONTEXT takes precedence over the other
-    variables, and these over the context in use (`distlog-client context use`)."""
+    """A client's settings. Each comes from the first of these that has it: the arguments, the context named in DISTLOG_CONTEXT,
+    the other variables, the context in use (`distlog-client context use`)."""
 
-    def __init__(self) -> None:
-        base = pathlib.Path(os.environ.get("XDG_CONFIG_HOME") or pathlib.Path.home() / ".config") / "distlog"
-        named, current = os.environ.get("DISTLOG_CONTEXT", ""), base / "current-context"
-        variables = {name.removeprefix("DISTLOG_"): value for name, value in os.environ.items() if value}
-        if named:
-            self._values = {**variables, **self._read(base / "contexts" / named)}
-        else:
-            name = current.read_text().strip() if current.exists() else ""
-            self._values = {**(self._read(base / "contexts" / name) if name else {}), **variables}
+    def __init__(self, **arguments: str) -> None:
+        variables = {name.removeprefix("DISTLOG_"): value for name, value in os.environ.items() if name.startswith("DISTLOG_")}
+        context = _context(variables.get("CONTEXT", ""))
+        sources = [arguments, context, variables] if variables.get("CONTEXT") else [arguments, variables, context]
 
-    @staticmethod
-    def _read(path: pathlib.Path) -> dict[str, str]:
-        if not path.exists():
-            raise ValueError(f'there is no context "{path.name}": `distlog-client context list` shows them')
-        lines = [line.partition("=") for line in path.read_text().splitlines() if "=" in line and line[0] != "#"]
-        return {name: value for name, _, value in lines}
+        def setting(name: str) -> str:
+            return next((source[name] for source in sources if source.get(name)), "")
 
-    def __getitem__(self, name: str) -> str:
-        """The value of a setting, such as SERVERS; empty if it is not set."""
-        return self._values.get(name, "")
+        ca = setting("CA")
+        if not ca:
+            raise ValueError("no CA certificate to verify the servers with: give `ca`, or set DISTLOG_CA")
+        # A context's token is only for the CA of the same context.
+        if os.path.abspath(context.get("CA", ca)) != os.path.abspath(ca):
+            context.pop("TOKEN_FILE", None)
+        self.credentials = _credentials(ca, setting("CERT"), setting("KEY"))
+        self.servers = [_address(text.strip()) for text in (setting("SERVERS") or "localhost:8400").split(",") if text]
+        self.token_file, self.server_name, self.log = setting("TOKEN_FILE"), setting("SERVER_NAME"), setting("LOG")
+        self.timeout = _seconds(setting("TIMEOUT") or "30s")
+
+
+def _context(name: str) -> dict[str, str]:
+    """The settings of a context; without a name, of the one in use."""
+    base = pathlib.Path(os.environ.get("XDG_CONFIG_HOME") or pathlib.Path.home() / ".config") / "distlog"
+    if not name and (base / "current-context").exists():
+        name = (base / "current-context").read_text().strip()
+    if not name:
+        return {}
+    path = base / "contexts" / name
+    if not path.exists():
+        raise ValueError(f'there is no context "{name}": `distlog-client context list` shows them')
+    lines = [line.partition("=") for line in path.read_text().splitlines() if "=" in line and line[0] != "#"]
+    return {key: value for key, _, value in lines}
+
+
+def _credentials(ca: str, cert: str, key: str) -> grpc.ChannelCredentials:
+    # grpcio would end the process for a missing key, and report a wrong one as a server that is down.
+    if bool(cert) != bool(key):
+        raise ValueError("a certificate needs its key: give both `cert` and `key`, or DISTLOG_CERT and DISTLOG_KEY")
+    contents = [pathlib.Path(path).read_bytes() if path else None for path in (ca, key, cert)]
+    if cert:
+        try:
+            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(cert, key, password="")
+        except ssl.SSLError as error:
+            raise ValueError(f"{key} is not the unencrypted key of the certificate {cert}: {error}") from None
+    return grpc.ssl_channel_credentials(*contents)
+
+
+def _address(text: str) -> str:
+    if not re.fullmatch(r".+:\d+", text):
+        raise ValueError(f'the server "{text}" is not host:port')
+    return text
+
+
+def _seconds(text: str) -> float:
+    if not re.fullmatch(f"(?:{_DURATION})+", text):
+        raise ValueError(f'the timeout "{text}" is not a duration, such as 30s')
+    return sum(float(number) * _SECONDS[unit] for number, unit in re.findall(_DURATION, text))

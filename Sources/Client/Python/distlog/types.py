@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, Union
 
@@ -17,9 +17,10 @@ Start = Union[int, datetime.datetime, Literal["earliest", "latest"]]
 Stop = Union[int, Literal["end"], None]
 """Where a read stops: before an offset, at the end that the log has now, or never."""
 
-OnLost = Literal["fail", "skip"]
-"""What a read does if the next records are already deleted."""
+OnLost = Union[Literal["fail", "skip"], Callable[[int], None]]
+"""What a read does if the next records are already deleted. A function gets their number, and the read skips them."""
 
+_Record = message("log.v1.Record")
 _StatusDetails = message("google.rpc.Status")
 _ErrorInfo = message("google.rpc.ErrorInfo")
 
@@ -37,13 +38,15 @@ class Record:
 
 @dataclass(frozen=True)
 class Cursor:
-    """The stored position of a consumer: `next_offset` is the next record to read, `lag` how many are left."""
+    """The stored position of a consumer: `next_offset` is the next record to read, `lag` how many are left, `lost`
+    how many were deleted before it read them."""
 
     name: str
     next_offset: int
     lag: int
     revision: int
     metadata: str
+    lost: int
 
 
 @dataclass(frozen=True)
@@ -71,7 +74,7 @@ class DistlogError(Exception):
         self.is_outcome_unknown = reason in ("", "OUTCOME_UNKNOWN", "SEQUENCE_TOO_OLD")
 
     @classmethod
-    def of(cls, error: grpc.aio.AioRpcError) -> DistlogError:
+    def of(cls, error: grpc.aio.AioRpcError, server: str) -> DistlogError:
         """The error with which a call has ended."""
         reason, metadata = "", {}
         for key, value in error.trailing_metadata() or ():
@@ -83,7 +86,9 @@ class DistlogError(Exception):
         details = error.details() or ""
         if not reason and "failed to connect" in details.lower():
             reason = "UNREACHABLE"  # the request was not sent
-        return cls(error.code(), reason, details, metadata)
+            if "TSI_DATA_CORRUPTED" in details:
+                details = f"{server} refuses this client's certificate: is it from the CA that the servers trust?"
+        return cls(error.code(), reason, details if reason else f"{server}: {details}", metadata)
 
 
 def record_of(message: Any) -> Record:
@@ -91,7 +96,11 @@ def record_of(message: Any) -> Record:
                   message.timestamp_unix_nano, message.offset)
 
 
-def as_record(value: Record | str | bytes) -> Record:
-    if isinstance(value, Record):
-        return value
-    return Record(value.encode() if isinstance(value, str) else value)
+def message_of(record: Record | str | bytes) -> Any:
+    """A copy of a record, to be sent."""
+    if isinstance(record, (str, bytes)):
+        return _Record(value=record.encode() if isinstance(record, str) else record)
+    if not isinstance(record, Record):
+        raise TypeError(f"a record is a distlog.Record, str or bytes, not {type(record).__name__}")
+    return _Record(value=record.value, key=record.key, timestamp_unix_nano=record.timestamp,
+                   headers=[{"name": name, "value": value} for name, value in record.headers])

@@ -1,0 +1,41 @@
+import CommitLog
+import Synchronization
+
+/// Limits the bytes that each client's changes of cursors add to the log, with a token bucket. They share the log with the
+/// records. A change waits here before it is queued, so it delays no other client, and its rights are checked afterwards.
+final class CursorRateLimit: Sendable {
+  /// 250 kB a second.
+  private static let timePerByte = Duration.microseconds(4)
+  /// Size of a bucket, as the time in which it fills.
+  private static let burst = Duration.seconds(4)
+  /// Approximate bytes of a change in an entry, without name and metadata.
+  private static let changeBytes = 16
+
+  private struct Bucket {
+    var fullAt: ContinuousClock.Instant
+    /// The entry of the last change. Changes in the same entry share its header.
+    var entry: UInt64?
+  }
+
+  /// By subject. Full buckets are removed when another one is added.
+  private let buckets = Mutex<[String: Bucket]>([:])
+
+  /// Returns when the client may make its next change, or the task is cancelled.
+  func wait(_ subject: String) async {
+    guard let fullAt = buckets.withLock({ $0[subject]?.fullAt }), fullAt - Self.burst > .now
+    else { return }
+    try? await Task.sleep(until: fullAt - Self.burst)
+  }
+
+  /// Counts a change with `textBytes` of name and metadata. `entry` is the index of its entry, if that is known.
+  func count(_ subject: String, textBytes: Int, entry: UInt64?) {
+    let now = ContinuousClock.now
+    buckets.withLock { buckets in
+      let before = buckets[subject]
+      if before == nil { buckets = buckets.filter { $0.value.fullAt > now } }
+      let header = entry != nil && entry == before?.entry ? 0 : FrameHeader.size
+      let cost = Self.timePerByte * (header + Self.changeBytes + textBytes)
+      buckets[subject] = Bucket(fullAt: max(before?.fullAt ?? now, now) + cost, entry: entry)
+    }
+  }
+}
