@@ -191,6 +191,16 @@ def history_of(writers):
     return history
 
 
+def check_own_records_can_be_read(follower):
+    """The leader's answer may reach the follower before its own disk has the record."""
+    with stubs.channel(follower.address, follower.cluster.root) as channel:
+        log = log_pb2_grpc.LogStub(channel)
+        for number in range(300):
+            record = log_pb2.Record(value=b"%d" % number)
+            offset = log.Produce(log_pb2.ProduceRequest(record=record), timeout=LONG).offset
+            checks.equal(log.Consume(log_pb2.ConsumeRequest(offset=offset), timeout=LONG).record.value, record.value)
+
+
 def main():
     options = argparse.ArgumentParser()
     options.add_argument("--rounds", type=int, default=3)
@@ -223,6 +233,8 @@ def main():
         checks.true(follower.cluster.verify()["same"], "all servers have the same records")
         faults = judge(history_of(writers), clusters.read_all(follower, start), start)
         checks.equal(faults, [], f"faults of the log, seed {options.seed}")
+        leader_besides(follower, chance)
+        check_own_records_can_be_read(follower)
         print("ok all_rounds")
         print(f"{options.rounds} rounds, seed {options.seed}. Longest time without an acknowledgement in a round:")
         for writer in writers:

@@ -4,12 +4,17 @@ import CommitLog
 import GRPCWire
 import NIOCore
 import RPC
+import Synchronization
 
 extension GroupRunner {
   func carryOut(_ effects: [ReplicaEffect]) {
     guard !effects.isEmpty else { return }
     for link in links.values { link.set(groupLevel: replica.latest.featureLevel) }
-    for effect in effects { carryOut(effect) }
+    // Followers learn of a commit before clients do. But a forwarded answer has one more hop to go, so it leaves first.
+    let delaysNotices = effects.contains(where: \.isForwardedAnswer)
+    for effect in effects where !(delaysNotices && effect.isCommitNotice) { carryOut(effect) }
+    guard delaysNotices else { return }
+    for effect in effects where effect.isCommitNotice { carryOut(effect) }
   }
 
   private func carryOut(_ effect: ReplicaEffect) {
@@ -17,7 +22,9 @@ extension GroupRunner {
     case .send(let packet, let node): links[node]?.send(packet)
     case .disk(let jobs): perform(jobs)
     case .readSnapshot(let node, let session): readSnapshot(for: node, session)
-    case .answer(let batch, let term): batch.giveBack(term: term)
+    case .answer(let batch, let term):
+      if let last = batch.lastForwardedOffset { forwardedEnd.max(last &+ 1, ordering: .releasing) }
+      batch.giveBack(term: term)
     case .forward(let message, let number, let leader): forward(message, number, to: leader)
     case .probe(let node): probe(node)
     case .resolved(let id, let outcome):
@@ -96,6 +103,19 @@ extension GroupRunner {
       guard isBulk else { return }
       self.step { self.replica.handle(.disconnected(node), at: $0) }
     }
+  }
+}
+
+extension ReplicaEffect {
+  fileprivate var isForwardedAnswer: Bool {
+    if case .answer(let batch, _) = self { batch.isFromOtherServer } else { false }
+  }
+
+  fileprivate var isCommitNotice: Bool {
+    guard case .send(let packet, _) = self, case .heartbeat(let heartbeat) = packet.message else {
+      return false
+    }
+    return heartbeat.round == 0
   }
 }
 

@@ -3,6 +3,7 @@ import LogGroup
 import NIOCore
 import Protobuf
 import RPC
+import Synchronization
 package import Raft
 
 /// What a server that does not lead does for its clients: it has the leader carry out their requests.
@@ -15,6 +16,11 @@ extension GroupRunner {
       return eventLoop.assumeIsolated().execute { done(.notWritten) }
     }
     link.forward(message, number, then: done)
+  }
+
+  /// Whether this server has acknowledged forwarded records that it cannot serve yet, but soon will. Any thread.
+  package var lacksAcknowledged: Bool {
+    forwardedEnd.load(ordering: .acquiring) > committedEnd && !status.isStalled
   }
 
   /// How long requests wait for a leader.

@@ -37,6 +37,8 @@ package final class GroupRunner: @unchecked Sendable {
   private let membership = Atomic(true)
   private let leads = Atomic(false)
   private let end: Atomic<UInt64>
+  /// The offset after the last record that the leader has committed for a client of this server.
+  let forwardedEnd = Atomic<UInt64>(0)
   /// Called after each commit, when `committedEnd` has its new value.
   private var onCommit: @Sendable () -> Void = {}
   /// Called after `members()` has changed.

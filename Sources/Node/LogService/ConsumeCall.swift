@@ -68,10 +68,10 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
       heartbeat?.start(on: loop.eventLoop)
     }
     // A cursor must not be older than the last commit of its consumer.
-    guard request.consistency == .linearizable || request.start == .cursor else {
-      return plan(request)
-    }
-    loop.catchUp { [weak self] refusal in self?.caughtUp(request, refusal) }
+    let mustBeCurrent = request.consistency == .linearizable || request.start == .cursor
+    // A client that has written through this server expects to find its records here.
+    guard mustBeCurrent || service.runner.lacksAcknowledged else { return plan(request) }
+    loop.catchUp { [weak self] refusal in self?.caughtUp(request, mustBeCurrent ? refusal : nil) }
   }
 
   private func caughtUp(_ request: ConsumeRequest, _ refusal: Status?) {

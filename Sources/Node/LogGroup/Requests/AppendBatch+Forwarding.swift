@@ -10,6 +10,20 @@ extension AppendBatch {
     runs.contains { if case .committed = $0.outcome { true } else { false } }
   }
 
+  /// The highest offset that another server has committed for these requests; nil if it has committed none.
+  package var lastForwardedOffset: UInt64? {
+    guard hasForwarded else { return nil }
+    let refused = Set(refusals.lazy.map(\.request))
+    var last: UInt64?
+    for run in runs {
+      guard case .committed = run.outcome else { continue }
+      for index in run.range where !refused.contains(index) {
+        last = max(last ?? 0, requests[index].lastOffset)
+      }
+    }
+    return last
+  }
+
   /// Adds the requests without an outcome to a message for the leader.
   ///
   /// - Parameters:

@@ -81,7 +81,7 @@ package final class AppendBatch: @unchecked Sendable {
   var conditions: [Condition] = []
   var runs: [Run] = []
   /// The requests that were rejected although others of their run were appended. `request` is an index in `requests`.
-  private var refusals: [(request: Int, failure: LogFailure)] = []
+  private(set) var refusals: [(request: Int, failure: LogFailure)] = []
   private var lastCaller: ObjectIdentifier?
   var memory: UnsafeMutableRawPointer
   private var capacity = usualBytes
