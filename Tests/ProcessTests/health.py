@@ -16,6 +16,7 @@ import grpc
 import checks
 import clusters
 import datafolder
+import faults
 import servers
 import stubs
 import web
@@ -86,6 +87,20 @@ def a_server_is_ready_once_it_has_joined_and_while_there_is_a_leader(workspace):
     first.begin()
     first.await_ready()
     within(20, lambda: state(last) == (200, 200, 0), "it is ready again")
+    made.discard()
+
+
+@check
+def a_restarted_server_is_not_ready_before_it_has_caught_up(workspace):
+    made = cluster(workspace, "--storage-segment-bytes", "1MiB").start()
+    leader = made.leader()
+    late = next(node for node in made.nodes if node is not leader)
+    late.terminate()
+    made.client("produce", text=(b"x" * 100_000 + b"\n") * 50)
+    faults.Faults(workspace, late)["delay"] = 50_000_000  # nanoseconds for each sync
+    late.start()
+    within(20, lambda: page(late, "/readyz")[0] == 200, "it is ready")
+    true('distlog_log_end_offset{log="default"} 50\n' in page(late, "/metrics")[1], "it is ready without all records")
     made.discard()
 
 

@@ -57,6 +57,7 @@ package final class ClusterReporter: Sendable {
         metadata: ["server": "\(name(node))", "why": "\(reason)"])
     case .refused(let node, let refusal): refused(node, refusal)
     case .damaged(let error):
+      metrics.foundDamage()
       logger.critical(
         "the log on this disk is damaged: requesting the entries from the other servers",
         metadata: ["error": "\(error)"])

@@ -13,6 +13,9 @@ package final class Readiness: Sendable {
     var isDraining = false
     /// When a leader was last known; nil if none was since the start.
     var lastLeader: ContinuousClock.Instant?
+    /// Whether this server has got all records that were committed at its start.
+    var hasCaughtUp = false
+    var isAskingLeader = false
   }
 
   /// Reports the health of these services: "" (the process), "log.v1.Log" (clients should use this server),
@@ -69,11 +72,15 @@ package final class Readiness: Sendable {
       ]
     }
     let status = runner.status
+    let hasLeader = hasLeader(status)
+    // Otherwise a rolling restart would stop the next server while this one cannot acknowledge records yet.
+    let isBehind = !state.hasCaughtUp && hasLeader && !isLeader && status.diskFullError == nil
+    let failure = status.diskFailure.map { "\($0)" } ?? state.failure
     return [
-      ServerCheck("log", problem: status.diskFailure.map { "\($0)" } ?? state.failure),
+      ServerCheck("log", problem: failure ?? (isBehind ? "catching up with the leader" : nil)),
       ServerCheck(
         "member", problem: runner.isMember ? nil : "not a member, or cut off from the leader"),
-      ServerCheck("leader", problem: hasLeader(status) ? nil : "no server leads the cluster"),
+      ServerCheck("leader", problem: hasLeader ? nil : "no server leads the cluster"),
       ServerCheck("draining", problem: state.isDraining ? "this server is stopping" : nil),
     ]
   }
@@ -91,10 +98,25 @@ package final class Readiness: Sendable {
   /// Reports the current health over gRPC.
   func update() {
     let runner = state.withLock { $0.runner }
+    if let runner, runner.status.leader != nil { catchUp(runner) }
     let checks = checks()
     set("log.v1.Log", checks.allSatisfy(\.isPassed))
     set("distlog.quorum", runner != nil && checks.contains { $0.name == "leader" && $0.isPassed })
     set("distlog.leader", isLeader)
+  }
+
+  /// Finds out whether this server has caught up: a linearizable read succeeds only then.
+  private func catchUp(_ runner: GroupRunner) {
+    let begins = state.withLock { state in
+      guard !state.hasCaughtUp, !state.isAskingLeader, !state.isDraining else { return false }
+      state.isAskingLeader = true
+      return true
+    }
+    guard begins else { return }
+    Task {
+      let hasCaughtUp = await runner.linearizableEnd() != nil
+      state.withLock { ($0.hasCaughtUp, $0.isAskingLeader) = (hasCaughtUp, false) }
+    }
   }
 
   /// Whether this server leads the cluster.

@@ -13,6 +13,8 @@ package final class ServerMetrics: Sendable {
   private let commits = Mutex(DurationHistogram())
   package let http = HTTPStatistics()
   private let leaderChanges = Atomic<UInt64>(0)
+  private let damages = Atomic<UInt64>(0)
+  private let startTime = Int(Date().timeIntervalSince1970)
 
   package init() {}
 
@@ -27,6 +29,8 @@ package final class ServerMetrics: Sendable {
   }
 
   func leaderChanged() { leaderChanges.add(1, ordering: .relaxed) }
+
+  func foundDamage() { damages.add(1, ordering: .relaxed) }
 
   /// Returns all metrics in the text format of Prometheus.
   package func text(_ server: RPCServer?, _ runner: GroupRunner?) async -> String {
@@ -46,7 +50,7 @@ package final class ServerMetrics: Sendable {
       await writeCursors(runner, to: &text)
       await writeRaft(runner, to: &text)
     }
-    ProcessMetrics.write(to: &text)
+    ProcessMetrics.write(to: &text, startTime: startTime)
     return text.text
   }
 
@@ -65,6 +69,10 @@ package final class ServerMetrics: Sendable {
     text.write(
       "distlog_log_segments", .gauge, "Number of segments.", runner.log.segmentCount,
       labels: labels)
+    text.write(
+      "distlog_log_crc_errors_total", .counter,
+      "Damaged segments that this server has found since it opened its log.",
+      damages.load(ordering: .relaxed))
     text.histogram(
       "distlog_storage_append_duration_seconds",
       "Time to write entries to disk, with the sync after them.",
@@ -160,7 +168,7 @@ package final class ServerMetrics: Sendable {
 
 /// Metrics of the process, with the names that Prometheus defines for all programs.
 private enum ProcessMetrics {
-  static func write(to text: inout MetricsText) {
+  static func write(to text: inout MetricsText, startTime: Int) {
     var usage = rusage()
     getrusage(RUSAGE_SELF.rawValue, &usage)
     func seconds(_ time: timeval) -> Double { Double(time.tv_sec) + Double(time.tv_usec) / 1e6 }
@@ -184,6 +192,4 @@ private enum ProcessMetrics {
       "process_start_time_seconds", .gauge, "When this process started, in seconds since 1970.",
       startTime)
   }
-
-  private static let startTime = Int(Date().timeIntervalSince1970)
 }
