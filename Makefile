@@ -18,7 +18,7 @@ ONLY_COMPUTE := ^((BootstrapTests|RaftCoreTests|LogGroupTests|SimulationTests)\.
 LANES := 'ClusterTests/' '(DiskFaultTests|OfflineToolTests|AttackTests|StockClientTests|CursorTests)/'
 
 .PHONY: help deps deps-run deps-test build release run up down test test-go check fix ci simulations certs protos docs bench old dist install \
-	uninstall test-dist fuzz sim test-tsan test-asan clean
+	uninstall test-dist test-deploy fuzz sim test-tsan test-asan clean
 
 # Seeds whose runs of 60 s once found a bug. Those of shorter runs are in SimulationTests.
 FAILED_SEEDS := 411165 415994 500063 600058
@@ -109,7 +109,7 @@ bench: deps-run release certs ## measure one node, then three; AGAINST=<commit, 
 old: deps-run ## build the release programs of an earlier VERSION (scripts/versions.txt, or a commit)
 	@scripts/old.sh '$(VERSION)'
 
-dist: deps-run ## make an archive in dist/ that needs no Swift
+dist: deps-run ## make an archive, a Debian package and the files of a container image in dist/; they need no Swift
 	@scripts/dist.sh
 
 install: dist ## install below PREFIX (default /usr/local)
@@ -124,8 +124,14 @@ uninstall: ## remove what `make install` put below PREFIX
 	  share/zsh/site-functions/_distlog-client share/fish/vendor_completions.d/distlogd.fish \
 	  share/fish/vendor_completions.d/distlog-client.fish && rm -rf share/doc/distlog
 
-test-dist: ## run that archive in a bare Debian 12 root (needs root and debootstrap)
+test-dist: ## run that archive and package in a bare Debian 12 root (needs root and debootstrap)
 	@scripts/test-dist.sh
+
+test-deploy: deps-test dist ## that, and the Kubernetes manifests, the alerts and docs/operations.md with real servers (needs root)
+	@scripts/deps.sh deploy
+	@scripts/test-dist.sh
+	promtool test rules Tests/Deployment/rules-test.yaml
+	for test in pods alerts runbooks; do DISTLOG_BIN_DIR=$$PWD/dist/image/usr/bin .tools/venv/bin/python Tests/Deployment/$$test.py; done
 
 fuzz: deps-test ## each fuzz target for FUZZ_SECONDS (60); fails on a crash, a hang, or too much memory
 	@scripts/fuzz.sh $${FUZZ_SECONDS:-60}

@@ -73,5 +73,6 @@ check 'no key, certificate or build product is tracked' nothing_private_is_track
 check 'scripts parse and are executable' scripts_parse
 check 'links, paths, examples and tests named in the documents exist' python3 scripts/check-docs.py
 check 'protos, generated code and codec agree' scripts/check-protos.sh
+check 'the Kubernetes manifests are valid' .tools/venv/bin/python Tests/Deployment/manifests.py
 
 [ $faults -eq 0 ] || { echo "$faults checks failed; make fix repairs the format" >&2; exit 1; }

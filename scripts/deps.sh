@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Installs the system packages that are missing: `deps.sh run` for what building and running needs,
-# `deps.sh test` for what tests and checks need besides, `deps.sh go` for the Go example and its test. Says nothing and
-# changes nothing when all is there.
+# `deps.sh test` for what tests and checks need besides, `deps.sh go` for the Go example and its test, `deps.sh deploy` for the
+# tests of the folder deploy. Says nothing and changes nothing when all is there.
 set -euo pipefail
 
 scope=${1:-test}
-case $scope in run | test | go) ;; *) echo "usage: $0 run|test|go" >&2; exit 64 ;; esac
+case $scope in run | test | go | deploy) ;; *) echo "usage: $0 run|test|go|deploy" >&2; exit 64 ;; esac
 
 missing=()
 # need <package> <command...>: the package is missing when the command fails.
@@ -44,6 +44,10 @@ find_missing() {
     need nghttp2-client has nghttp
     need python3 has python3
     need python3-venv python_makes_environments
+  fi
+  if [ "$scope" = deploy ]; then
+    need prometheus has promtool
+    need debootstrap has debootstrap
   fi
   if [ "$scope" = go ]; then
     need golang-go has go

@@ -3,7 +3,7 @@
 #
 #   scripts/package.sh <programs> <prefix> <version>
 #
-# bin/, share/man, completions of bash, zsh and fish, share/doc/distlog with the contract, rules and a systemd unit.
+# bin/, share/man, completions of bash, zsh and fish, share/doc/distlog with the contract, rules and the folder deploy.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -37,4 +37,4 @@ for file in LICENSE README.md CHANGELOG.md SECURITY.md; do put 644 "$file" "$doc
 for file in docs/*.md docs/*.svg; do put 644 "$file" "$documents/$file"; done
 for file in log health status reflection; do put 644 "Protos/$file.proto" "$documents/Protos/$file.proto"; done
 put 644 certs/policy.csv "$documents/policy.csv"
-put 644 scripts/distlogd.service "$documents/distlogd.service"
+find deploy -type f ! -path 'deploy/debian/p*' | while read -r file; do put 644 "$file" "$documents/$file"; done

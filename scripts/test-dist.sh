@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs the archive that `make dist` made in a bare Debian 12 root with nothing added but libssl3 and libnghttp2-14: a server, records in,
-# the same records out. Needs root and debootstrap; the root is kept in dist/root for the next time.
+# the same records out. Then the Debian package, with the command and user of its unit; purging it must keep the records.
+# Needs root and debootstrap; the root is kept in dist/root for the next time.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -53,6 +54,31 @@ trap - EXIT
 distlogd verify data
 END
 # With /proc, where Swift reads a program's arguments; the mount is gone with the command.
-unshare --mount sh -c 'mount -t proc proc "$0/proc" && exec chroot "$0" /bin/sh /work/test.sh' "$root"
+inside() { unshare --mount sh -c 'mount -t proc proc "$0/proc" && exec chroot "$0" /bin/sh "$1"' "$root" "$1"; }
+inside /work/test.sh
+
+cp "$(ls -t dist/distlog_*.deb | head -n 1)" "$root/work/distlog.deb"
+cat >"$root/work/package.sh" <<'END'
+set -eu
+cd /work
+rm -rf /var/lib/distlog
+dpkg --install distlog.deb
+install -m 644 certs/ca.pem /etc/distlog/ca.pem
+install -m 644 certs/node1.pem /etc/distlog/server.pem
+install -m 640 -g distlog certs/node1-key.pem /etc/distlog/server-key.pem
+unit() { sed -n "s/^$1=//p" /lib/systemd/system/distlogd.service; }
+setpriv --reuid "$(unit User)" --regid "$(unit User)" --clear-groups $(unit ExecStart) &
+server=$!
+trap 'kill $server 2>/dev/null || true' EXIT
+export DISTLOG_CA=certs/ca.pem DISTLOG_CERT=certs/root.pem DISTLOG_KEY=certs/root-key.pem
+distlog-client cluster health --wait --timeout 30s
+distlog-client produce kept
+kill $server
+wait $server
+trap - EXIT
+dpkg --purge distlog
+/distlog/bin/distlogd dump /var/lib/distlog | grep kept
+END
+inside /work/package.sh
 for page in man8/distlogd.8.gz man1/distlog-client.1.gz; do test -s "$root/distlog/share/man/$page"; done
-echo "test-dist: $(basename "$archive") works in a bare Debian 12 root"
+echo "test-dist: $(basename "$archive") and the package work in a bare Debian 12 root"

@@ -46,7 +46,7 @@ def free_ports(count):
     return ports
 
 
-def issue(workspace, name, host="127.0.0.1"):
+def issue(workspace, name, host="127.0.0.1", days=30):
     """Creates a certificate for `name` at `host` if there is none. The workspace's CA signs it for servers and clients."""
     folder = workspace.certificates
     if host == "127.0.0.1" and (folder / f"{name}.pem").exists():
@@ -58,7 +58,7 @@ def issue(workspace, name, host="127.0.0.1"):
     leaf = (x509.CertificateBuilder().subject_name(authority.name(name)).issuer_name(ca.subject)
             .public_key(key.public_key()).serial_number(x509.random_serial_number())
             .not_valid_before(authority.now() - authority.DAY)
-            .not_valid_after(authority.now() + datetime.timedelta(days=30))  # fewer than 14 would raise an alarm
+            .not_valid_after(authority.now() + datetime.timedelta(days=days))  # fewer than 14 would raise an alarm
             .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
             .add_extension(x509.ExtendedKeyUsage(authority.BOTH), critical=False)
             .add_extension(x509.SubjectAlternativeName(names), critical=False)

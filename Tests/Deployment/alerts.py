@@ -1,0 +1,159 @@
+"""Makes each alert of deploy/prometheus/rules.yaml fire and clear, with three servers and a real Prometheus. Only the times in
+the rules are shortened. Also asks each query of the dashboard.
+"""
+
+import contextlib
+import json
+import pathlib
+import re
+import signal
+import subprocess
+import sys
+import time
+import urllib.parse
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
+
+import checks
+import clusters
+import datafolder
+import faults
+import servers
+import web
+from checks import equal, within
+from manifests import RULES
+
+check = checks.Checks()
+
+
+class Prometheus:
+    def __init__(self, cluster):
+        self.port, *ports = clusters.free_ports(4)
+        self.proved = set()
+        for node, port in zip(cluster.nodes, ports):
+            node.flags += ["--listen-health", f"127.0.0.1:{port}"]
+        folder = cluster.workspace.path
+        rules = re.sub(r"for: \w+", "for: 1s", RULES.read_text())
+        (folder / "rules.yaml").write_text(re.sub(r"(\[|offset )\d+[mh]", r"\g<1>8s", rules))
+        (folder / "prometheus.yaml").write_text(json.dumps({
+            "global": {"scrape_interval": "500ms", "evaluation_interval": "500ms"}, "rule_files": ["rules.yaml"],
+            "scrape_configs": [{"job_name": "distlog", "static_configs": [{"targets": [f"127.0.0.1:{port}" for port in ports]}]}]}))
+        self.process = subprocess.Popen(
+            ["setpriv", "--pdeathsig", "KILL", "prometheus", "--config.file=prometheus.yaml", "--storage.tsdb.path=series",
+             f"--web.listen-address=127.0.0.1:{self.port}", "--log.level=error"], cwd=folder)
+
+    def query(self, expression):
+        """The series that an expression has now; None while Prometheus starts."""
+        time.sleep(0.1)  # the interval of polls
+        with contextlib.suppress(OSError):
+            answer = web.ask(self.port, path="/api/v1/query?query=" + urllib.parse.quote(expression))
+            return json.loads(answer.body)["data"]["result"] if answer.status == 200 else None
+
+    def firing(self):
+        return {series["metric"]["alertname"] for series in self.query('ALERTS{alertstate="firing"}')}
+
+    def prove(self, names, cause, remedy=lambda: None):
+        """No alert fires before the cause and after the remedy. In between, these do."""
+        names = {"Distlog" + name for name in names.split()}
+        within(20, lambda: not self.firing(), "no alert fires")
+        cause()
+        try:
+            within(20, lambda: names <= self.firing(), f"{names} fire")
+        finally:
+            remedy()
+        within(20, lambda: not self.firing(), "all alerts clear")
+        self.proved |= names
+
+
+def restart(node, *flags):
+    node.terminate()
+    usual, node.flags = node.flags, [*node.flags, *flags]
+    node.start().flags = usual
+
+
+def follower(cluster):
+    leader = cluster.leader()
+    return next(node for node in cluster.nodes if node is not leader)
+
+
+@check
+def each_query_of_the_dashboard_has_data(cluster, prometheus):
+    cluster.client("produce", text=b"%0200d\n" % 0 * 12_000)
+    cluster.client("cursor", "set", "billing", "--to", "0")
+    for panel in json.loads((servers.REPOSITORY / "deploy/grafana/dashboard.json").read_text())["panels"]:
+        for target in panel["targets"]:
+            query = target["expr"].replace("$namespace", "").replace("$job", "distlog").replace("$__rate_interval", "1m")
+            within(15, lambda: prometheus.query(query), f"{query} has data")
+
+
+@check
+def servers_that_are_down(cluster, prometheus):
+    prometheus.prove("ServerDown NoLeader", lambda: [node.kill() for node in cluster.nodes[1:]],
+                     lambda: cluster.start(cluster.nodes[1:]))
+    late = follower(cluster)
+
+    def fall_behind():
+        late.freeze()
+        cluster.client("produce", "--batch", "1", "--max-in-flight", "1", text=b"x\n" * 1100)
+    prometheus.prove("FollowerBehind", fall_behind, lambda: late.signal(signal.SIGCONT))
+
+
+@check
+def leaders_that_change(cluster, prometheus):
+    prometheus.prove("LeaderFlapping", lambda: [cluster.client("cluster", "transfer") for _ in range(7)])
+
+
+@check
+def disks_that_are_full_slow_or_damaged(cluster, prometheus):
+    node = follower(cluster)
+    disk = faults.Faults(cluster.workspace, node)
+    prometheus.prove("DiskLow", lambda: restart(node, "--storage-low", "100TiB"), lambda: restart(node))
+    prometheus.prove("WritesBlocked", lambda: restart(node, "--storage-full", "100TiB"), lambda: restart(node))
+
+    def write(delay):
+        disk["delay"] = delay
+        cluster.client("produce", "one")
+    prometheus.prove("SlowSync", lambda: write(300_000_000), lambda: write(0))
+    prometheus.prove("Alarm", lambda: write(6_000_000_000), lambda: write(0))
+
+    def damage():
+        with open(datafolder.segments(node.data)[0].store, "r+b") as store:
+            store.seek(-50, 2)
+            store.write(b"damage")
+        with contextlib.suppress(AssertionError):  # the read finds the damage, and may fail
+            cluster.client("cluster", "verify")
+    prometheus.prove("LogDamaged", damage)
+
+
+@check
+def a_certificate_that_expires(cluster, prometheus):
+    def renew(days):
+        (cluster.workspace.certificates / "node1.pem").unlink()
+        clusters.issue(cluster.workspace, "node1", days=days)
+    prometheus.prove("CertificateExpires", lambda: renew(13), lambda: renew(15))
+
+
+@check
+def a_consumer_that_is_too_slow(cluster, prometheus):
+    prometheus.prove("ConsumerLostRecords", lambda: cluster.client("log", "truncate", "--before", "5", "--yes"),
+                     lambda: cluster.client("cursor", "set", "billing", "--to", "earliest", "--yes"))
+
+
+@check
+def no_alert_is_left_out(_, prometheus):
+    equal(set(re.findall(r"alert: (.*)", RULES.read_text())) - prometheus.proved, set(), "alerts that have not fired")
+
+
+def main():
+    checks.give_up_after(900)
+    with servers.Workspace() as workspace:
+        cluster = clusters.Cluster(workspace, flags=[*clusters.CALM, "--storage-segment-bytes", "1MiB"])
+        prometheus = Prometheus(cluster)
+        try:
+            return check.run(cluster.start(), prometheus)
+        finally:
+            prometheus.process.kill()
+
+
+if __name__ == "__main__":
+    sys.exit(main())

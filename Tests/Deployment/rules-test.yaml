@@ -1,0 +1,115 @@
+# For `promtool test rules`: each alert is quiet just below its limit, fires, and clears. One value a minute.
+rule_files: [../../deploy/prometheus/rules.yaml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="distlog", instance="a"}', values: 1 0 1 0x4 1}
+      - {series: 'up{job="other"}', values: 0x9}
+    alert_rule_test:
+      - {alertname: DistlogServerDown, eval_time: 4m, exp_alerts: []}
+      - {alertname: DistlogServerDown, eval_time: 8m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogServerDown", alertstate="firing"})', eval_time: 5m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="distlog", instance="a"}', values: 1x9}
+      - {series: 'distlog_raft_has_leader{job="distlog", instance="a"}', values: 0x9}
+      - {series: 'distlog_raft_has_leader{job="distlog", instance="b"}', values: 1x2 0x2 1}
+      - {series: 'distlog_raft_has_leader{job="distlog-other"}', values: 1x9}
+    alert_rule_test:
+      - {alertname: DistlogNoLeader, eval_time: 3m, exp_alerts: []}
+      - {alertname: DistlogNoLeader, eval_time: 6m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogNoLeader", alertstate="firing"})', eval_time: 4m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="distlog", instance="a"}', values: 1 0x2 1}
+      - {series: 'distlog_raft_has_leader{job="distlog", instance="a"}', values: 1 stale _ _ 1}
+    alert_rule_test:
+      - {alertname: DistlogNoLeader, eval_time: 0m, exp_alerts: []}
+      - {alertname: DistlogNoLeader, eval_time: 4m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogNoLeader", alertstate="firing"})', eval_time: 2m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_raft_leader_changes_total{job="distlog", instance="a"}', values: 0x15 4x4 8x20}
+    alert_rule_test:
+      - {alertname: DistlogLeaderFlapping, eval_time: 20m, exp_alerts: []}
+      - {alertname: DistlogLeaderFlapping, eval_time: 38m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogLeaderFlapping", alertstate="firing"})', eval_time: 23m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_raft_peer_lag_entries{job="distlog", instance="a", peer="b"}', values: 1000x6 1001x6 0}
+    alert_rule_test:
+      - {alertname: DistlogFollowerBehind, eval_time: 11m, exp_alerts: []}
+      - {alertname: DistlogFollowerBehind, eval_time: 14m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogFollowerBehind", alertstate="firing"})', eval_time: 12m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_alarm{job="distlog", instance="a", kind="DISK_LOW"}', values: 1x6 stale}
+    alert_rule_test:
+      - {alertname: DistlogDiskLow, eval_time: 4m, exp_alerts: []}
+      - {alertname: DistlogDiskLow, eval_time: 7m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogDiskLow", alertstate="firing"})', eval_time: 5m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_storage_writes_blocked{job="distlog", instance="a"}', values: 0x1 1x1 0}
+    alert_rule_test:
+      - {alertname: DistlogWritesBlocked, eval_time: 2m, exp_alerts: []}
+      - {alertname: DistlogWritesBlocked, eval_time: 4m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogWritesBlocked", alertstate="firing"})', eval_time: 3m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_storage_append_duration_seconds_bucket{job="distlog", instance="a", le="0.1"}', values: 0+995x15 15825+900x15 30325+1000x9}
+      - {series: 'distlog_storage_append_duration_seconds_bucket{job="distlog", instance="a", le="0.25"}', values: 0+1000x41}
+      - {series: 'distlog_storage_append_duration_seconds_bucket{job="distlog", instance="a", le="+Inf"}', values: 0+1000x41}
+    alert_rule_test:
+      - {alertname: DistlogSlowSync, eval_time: 20m, exp_alerts: []}
+      - {alertname: DistlogSlowSync, eval_time: 40m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogSlowSync", alertstate="firing"})', eval_time: 30m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_log_crc_errors_total{job="distlog", instance="a"}', values: 0x70 1x70}
+    alert_rule_test:
+      - {alertname: DistlogLogDamaged, eval_time: 70m, exp_alerts: []}
+      - {alertname: DistlogLogDamaged, eval_time: 135m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogLogDamaged", alertstate="firing"})', eval_time: 71m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_log_crc_errors_total{job="distlog", instance="a"}', values: _ 1x70}
+    alert_rule_test:
+      - {alertname: DistlogLogDamaged, eval_time: 0m, exp_alerts: []}
+      - {alertname: DistlogLogDamaged, eval_time: 65m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogLogDamaged", alertstate="firing"})', eval_time: 1m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_tls_certificate_not_after_seconds{job="distlog", instance="a"}', values: 1210200x19 9000000}
+    alert_rule_test:
+      - {alertname: DistlogCertificateExpires, eval_time: 15m, exp_alerts: []}
+      - {alertname: DistlogCertificateExpires, eval_time: 20m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogCertificateExpires", alertstate="firing"})', eval_time: 16m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_cursor_lost_records{job="distlog", instance="a", cursor="c"}', values: 0x2 5x2 0}
+    alert_rule_test:
+      - {alertname: DistlogConsumerLostRecords, eval_time: 3m, exp_alerts: []}
+      - {alertname: DistlogConsumerLostRecords, eval_time: 6m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogConsumerLostRecords", alertstate="firing"})', eval_time: 4m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_alarm{job="distlog", instance="a", kind="CLOCK"}', values: 1x3 stale}
+      - {series: 'distlog_alarm{job="distlog", instance="a", kind="DISK_LOW"}', values: 1x9}
+    alert_rule_test:
+      - {alertname: DistlogAlarm, eval_time: 1m, exp_alerts: []}
+      - {alertname: DistlogAlarm, eval_time: 4m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogAlarm", alertstate="firing"})', eval_time: 2m, exp_samples: [{value: 1}]}

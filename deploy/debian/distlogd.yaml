@@ -1,0 +1,15 @@
+# `distlogd serve --help` explains all settings. After a change:
+#   runuser -u distlog -- distlogd check --config /etc/distlog/distlogd.yaml && systemctl restart distlogd
+node.dataDir: /var/lib/distlog
+listen.health: 127.0.0.1:8081
+tls.cert: /etc/distlog/server.pem
+tls.key: /etc/distlog/server-key.pem
+tls.ca: /etc/distlog/ca.pem
+acl.policy: /etc/distlog/policy.csv
+
+# For a cluster, set these before the first start. Without them, the server is a cluster of its own.
+# listen.rpc: 0.0.0.0:8400
+# advertise.rpc: 10.0.0.1:8400
+# join.seeds: 10.0.0.1:8400,10.0.0.2:8400,10.0.0.3:8400
+# join.bootstrapExpect: 3
+# tls.peerNames: node*

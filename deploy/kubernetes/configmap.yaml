@@ -1,0 +1,33 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: distlog
+  labels: {app.kubernetes.io/name: distlog}
+data:
+  # Read at the start: `kubectl rollout restart statefulset distlog` after a change.
+  distlogd.yaml: |
+    node.dataDir: /var/lib/distlog/data
+    node.eventLoops: 1
+    listen.rpc: 0.0.0.0:8400
+    listen.health: 0.0.0.0:8081
+    # No pod is special: one that has lost its volume founds no second cluster. Keep the 3 when you add replicas.
+    join.bootstrapExpect: 3
+    tls.cert: /etc/distlog/tls/tls.crt
+    tls.key: /etc/distlog/tls/tls.key
+    tls.ca: /etc/distlog/tls/ca.crt
+    acl.policy: /etc/distlog/config/policy.csv
+    shutdown.drain: 20s
+  # Changes take effect without a restart. The subject is the common name of a client's certificate.
+  policy.csv: |
+    p, root, *, produce
+    p, root, *, consume
+    p, root, *, describe
+    p, root, *, create
+    p, root, *, configure
+    p, root, *, truncate
+    p, root, *, delete
+    p, root, *, cursor
+    p, root, *, cluster.read
+    p, root, *, cluster.admin
+    p, root, *, backup
+    p, root, *, metrics

@@ -1,0 +1,100 @@
+# A copy of deploy/prometheus/rules.yaml for the Prometheus Operator. Add the labels that its ruleSelector asks for.
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: distlog
+  labels: {app.kubernetes.io/name: distlog}
+spec:
+  groups:
+    - name: distlog
+      rules:
+        - record: instance:distlog_storage_append_duration_seconds:p99
+          expr: histogram_quantile(0.99, rate(distlog_storage_append_duration_seconds_bucket[5m]))
+
+        - alert: DistlogServerDown
+          expr: up{job=~"distlog.*"} == 0
+          for: 2m
+          labels: {severity: warning}
+          annotations:
+            summary: "Prometheus does not reach {{ $labels.instance }}."
+            runbook: docs/operations.md#find-out-what-is-wrong
+
+        - alert: DistlogNoLeader
+          expr: count by (namespace, job) (up{job=~"distlog.*"}) unless on (namespace, job) distlog_raft_has_leader == 1
+          for: 30s
+          labels: {severity: critical}
+          annotations:
+            summary: "No server knows a leader, so writes have stopped."
+            runbook: docs/operations.md#writes-have-stopped
+
+        - alert: DistlogLeaderFlapping
+          expr: max by (namespace, job) (increase(distlog_raft_leader_changes_total[15m])) > 5
+          for: 1m
+          labels: {severity: warning}
+          annotations:
+            summary: "The leader has changed more than five times in 15 minutes. Often a disk is slow."
+            runbook: docs/operations.md#a-disk-is-slow-or-broken
+
+        - alert: DistlogFollowerBehind
+          expr: max by (namespace, job, peer) (distlog_raft_peer_lag_entries) > 1000
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.peer }} lacks more than 1,000 entries of the log."
+            runbook: docs/operations.md#find-out-what-is-wrong
+
+        - alert: DistlogDiskLow
+          expr: distlog_alarm{kind="DISK_LOW"} == 1
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "The disk of {{ $labels.instance }} has less free space than storage.low."
+            runbook: docs/operations.md#a-disk-is-full
+
+        - alert: DistlogWritesBlocked
+          expr: distlog_storage_writes_blocked == 1
+          for: 30s
+          labels: {severity: critical}
+          annotations:
+            summary: "The disk of {{ $labels.instance }} is full or has failed."
+            runbook: docs/operations.md#a-disk-is-full
+
+        - alert: DistlogSlowSync
+          expr: instance:distlog_storage_append_duration_seconds:p99 > 0.1
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "More than 1 % of the disk writes of {{ $labels.instance }} take over 100 ms."
+            runbook: docs/operations.md#a-disk-is-slow-or-broken
+
+        - alert: DistlogLogDamaged
+          # The second part finds damage that a new server had counted before its first scrape.
+          expr: increase(distlog_log_crc_errors_total[1h]) > 0 or distlog_log_crc_errors_total > 0 unless distlog_log_crc_errors_total offset 1h
+          labels: {severity: critical}
+          annotations:
+            summary: "{{ $labels.instance }} has found damaged records. Check its disk, even if they were repaired."
+            runbook: docs/operations.md#a-servers-log-is-damaged
+
+        - alert: DistlogCertificateExpires
+          expr: distlog_tls_certificate_not_after_seconds - time() < 14 * 86400
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "The certificate of {{ $labels.instance }} expires within 14 days."
+            runbook: docs/operations.md#certificates
+
+        - alert: DistlogConsumerLostRecords
+          expr: max by (namespace, job, cursor) (distlog_cursor_lost_records) > 0
+          for: 1m
+          labels: {severity: warning}
+          annotations:
+            summary: "Records were deleted before the consumer {{ $labels.cursor }} read them."
+            runbook: docs/operations.md#limit-what-is-kept
+
+        - alert: DistlogAlarm
+          expr: distlog_alarm{kind!~"DISK_LOW|DISK_FULL|STORAGE_FAILED|CERTIFICATE_EXPIRES"} == 1
+          for: 2m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.instance }} has the alarm {{ $labels.kind }}."
+            runbook: docs/operations.md#alarms
