@@ -127,11 +127,12 @@ uninstall: ## remove what `make install` put below PREFIX
 test-dist: ## run that archive and package in a bare Debian 12 root (needs root and debootstrap)
 	@scripts/test-dist.sh
 
-test-deploy: deps-test dist ## that, and the Kubernetes manifests, the alerts and docs/operations.md with real servers (needs root)
+test-deploy: deps-test dist ## that, and the Kubernetes manifests, the alerts and docs/operations.md with real servers (needs root); OLD=<folder> to upgrade from
 	@scripts/deps.sh deploy
 	@scripts/test-dist.sh
 	promtool test rules Tests/Deployment/rules-test.yaml
-	for test in pods alerts runbooks; do DISTLOG_BIN_DIR=$$PWD/dist/image/usr/bin .tools/venv/bin/python Tests/Deployment/$$test.py; done
+	for test in pods.py alerts.py "runbooks.py $(if $(OLD),--old $(OLD))"; do \
+	  DISTLOG_BIN_DIR=$$PWD/dist/image/usr/bin .tools/venv/bin/python Tests/Deployment/$$test; done
 
 fuzz: deps-test ## each fuzz target for FUZZ_SECONDS (60); fails on a crash, a hang, or too much memory
 	@scripts/fuzz.sh $${FUZZ_SECONDS:-60}

@@ -73,11 +73,14 @@ trap 'kill $server 2>/dev/null || true' EXIT
 export DISTLOG_CA=certs/ca.pem DISTLOG_CERT=certs/root.pem DISTLOG_KEY=certs/root-key.pem
 distlog-client cluster health --wait --timeout 30s
 distlog-client produce kept
+distlog-client backup kept.backup
 kill $server
 wait $server
 trap - EXIT
+rm -r /var/lib/distlog/data
+runuser -u distlog -- distlogd restore - --data-dir /var/lib/distlog/data <kept.backup
 dpkg --purge distlog
-/distlog/bin/distlogd dump /var/lib/distlog | grep kept
+/distlog/bin/distlogd dump /var/lib/distlog/data | grep kept
 END
 inside /work/package.sh
 for page in man8/distlogd.8.gz man1/distlog-client.1.gz; do test -s "$root/distlog/share/man/$page"; done

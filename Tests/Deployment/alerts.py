@@ -95,12 +95,16 @@ def servers_that_are_down(cluster, prometheus):
     def fall_behind():
         late.freeze()
         cluster.client("produce", "--batch", "1", "--max-in-flight", "1", text=b"x\n" * 1100)
-    prometheus.prove("FollowerBehind", fall_behind, lambda: late.signal(signal.SIGCONT))
+    prometheus.prove("FollowerBehind MemberSilent", fall_behind, lambda: late.signal(signal.SIGCONT))
 
 
 @check
 def leaders_that_change(cluster, prometheus):
+    def changes():
+        return int(prometheus.query("max(distlog_raft_leader_changes_total)")[0]["value"][1])
+    before = changes()
     prometheus.prove("LeaderFlapping", lambda: [cluster.client("cluster", "transfer") for _ in range(7)])
+    equal(changes() - before, 7, "changes")
 
 
 @check

@@ -78,7 +78,8 @@ def the_objects_refer_to_each_other():
     equal(named("ServiceMonitor")["spec"]["selector"]["matchLabels"], peers["metadata"]["labels"], "selector")
     version = re.search(r'current = "(.*)"', (REPOSITORY / "Sources/Core/LogAPI/ProjectVersion.swift").read_text())[1]
     equal(container["image"].rpartition(":")[2], version, "version of the image")
-    equal(named("Pod", "distlog-admin")["spec"]["containers"][0]["image"], container["image"], "image")
+    for name in ("distlog-admin", "distlog-maintenance"):
+        equal(named("Pod", name)["spec"]["containers"][0]["image"], container["image"], "image")
 
 
 @check

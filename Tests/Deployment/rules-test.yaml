@@ -113,3 +113,19 @@ tests:
       - {alertname: DistlogAlarm, eval_time: 4m, exp_alerts: []}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="DistlogAlarm", alertstate="firing"})', eval_time: 2m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="distlog"}', values: 1x2 stale _x3 1}
+    alert_rule_test:
+      - {alertname: DistlogServerDown, eval_time: 4m, exp_alerts: []}
+      - {alertname: DistlogServerDown, eval_time: 7m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogServerDown", alertstate="firing"})', eval_time: 5m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_raft_peer_last_contact_seconds{job="distlog", peer="b"}', values: 5x2 6+60x3 0}
+    alert_rule_test:
+      - {alertname: DistlogMemberSilent, eval_time: 4m, exp_alerts: []}
+      - {alertname: DistlogMemberSilent, eval_time: 7m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogMemberSilent", alertstate="firing"})', eval_time: 5m, exp_samples: [{value: 1}]}

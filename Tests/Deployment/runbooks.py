@@ -1,6 +1,7 @@
 """Runs the commands of docs/operations.md, read from the page, on servers with the page's configuration.
 
-    runbooks.py [--old FOLDER]      the programs of the version before, to upgrade from and to go back to
+    runbooks.py [--old FOLDER]      the programs of the version before, to upgrade from and to go back to;
+                                    without it, the steps of an upgrade restart this version
 
 Each machine is a network namespace and a folder for its /etc and /var. Where the page says to start or stop a server, also with
 systemctl, this script does it; ssh runs its command here.
@@ -33,7 +34,7 @@ class Machine(clusters.Node):
     def __init__(self, cluster, number):
         super().__init__(cluster, number, 8400, [], network.Place(number))
         self.folder, self.program = self.data, servers.program("distlogd")
-        self.data, etc = self.folder / "var/lib/distlog", self.folder / "etc/distlog"
+        self.data, etc = self.folder / "var/lib/distlog/data", self.folder / "etc/distlog"
         self.data.mkdir(parents=True)
         shutil.copytree(cluster.workspace.certificates, etc)
         shutil.copy(servers.REPOSITORY / "certs/policy.csv", etc)
@@ -146,8 +147,7 @@ def add_replace_and_remove_a_server(cluster, _):
         third.wipe()
         third.start()
         task.run()
-        task.run("healthy")
-        wait_for_voters(cluster, 3)
+        task.run("voter")
         task.run("2 servers remain")
         task.run("node2")
         cluster.client("cluster", "add", third.id, third.address)

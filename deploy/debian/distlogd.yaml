@@ -1,6 +1,7 @@
 # `distlogd serve --help` explains all settings. After a change:
 #   runuser -u distlog -- distlogd check --config /etc/distlog/distlogd.yaml && systemctl restart distlogd
-node.dataDir: /var/lib/distlog
+node.dataDir: /var/lib/distlog/data
+# For Prometheus, use an address that only it reaches.
 listen.health: 127.0.0.1:8081
 tls.cert: /etc/distlog/server.pem
 tls.key: /etc/distlog/server-key.pem
@@ -12,4 +13,4 @@ acl.policy: /etc/distlog/policy.csv
 # advertise.rpc: 10.0.0.1:8400
 # join.seeds: 10.0.0.1:8400,10.0.0.2:8400,10.0.0.3:8400
 # join.bootstrapExpect: 3
-# tls.peerNames: node*
+# tls.peerNames: node1,node2,node3

@@ -10,7 +10,8 @@ data:
     node.eventLoops: 1
     listen.rpc: 0.0.0.0:8400
     listen.health: 0.0.0.0:8081
-    # No pod is special: one that has lost its volume founds no second cluster. Keep the 3 when you add replicas.
+    # The first three pods form a cluster if all of them are empty. Set this to 0 once it runs, at the latest before you add
+    # replicas: then no loss of volumes leads to a new, empty cluster.
     join.bootstrapExpect: 3
     tls.cert: /etc/distlog/tls/tls.crt
     tls.key: /etc/distlog/tls/tls.key

@@ -151,7 +151,7 @@ package final class ClusterReporter: Sendable {
         metadata: ["featureLevel": .stringConvertible(status.featureLevel)])
     }
     guard before.leader != status.leader || before.term != status.term else { return }
-    if before.leader != status.leader { metrics.leaderChanged() }
+    if status.leader != nil { metrics.leaderChanged() }
     let term: Logger.Metadata = ["term": .stringConvertible(status.term)]
     switch status.leader {
     case nil: logger.info("no leader is known", metadata: term)

@@ -12,11 +12,11 @@ spec:
           expr: histogram_quantile(0.99, rate(distlog_storage_append_duration_seconds_bucket[5m]))
 
         - alert: DistlogServerDown
-          expr: up{job=~"distlog.*"} == 0
+          expr: up{job=~"distlog.*"} == 0 or absent(up{job=~"distlog.*"})
           for: 2m
           labels: {severity: warning}
           annotations:
-            summary: "Prometheus does not reach {{ $labels.instance }}."
+            summary: 'Prometheus does not reach {{ or $labels.instance "any server" }}.'
             runbook: docs/operations.md#find-out-what-is-wrong
 
         - alert: DistlogNoLeader
@@ -34,6 +34,14 @@ spec:
           annotations:
             summary: "The leader has changed more than five times in 15 minutes. Often a disk is slow."
             runbook: docs/operations.md#a-disk-is-slow-or-broken
+
+        - alert: DistlogMemberSilent
+          expr: max by (namespace, job, peer) (distlog_raft_peer_last_contact_seconds) > 5
+          for: 2m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $labels.peer }} does not answer the leader: it is down, cut off, or has lost its data folder."
+            runbook: docs/operations.md#find-out-what-is-wrong
 
         - alert: DistlogFollowerBehind
           expr: max by (namespace, job, peer) (distlog_raft_peer_lag_entries) > 1000
@@ -57,7 +65,7 @@ spec:
           labels: {severity: critical}
           annotations:
             summary: "The disk of {{ $labels.instance }} is full or has failed."
-            runbook: docs/operations.md#a-disk-is-full
+            runbook: docs/operations.md#alarms
 
         - alert: DistlogSlowSync
           expr: instance:distlog_storage_append_duration_seconds:p99 > 0.1
