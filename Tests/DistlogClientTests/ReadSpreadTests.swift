@@ -2,6 +2,7 @@ import GRPCWire
 import LogAPI
 import Protobuf
 import RPC
+import Synchronization
 import Testing
 
 @testable import DistlogClient
@@ -17,6 +18,19 @@ import Testing
     #expect(during.allSatisfy { $0.last == 2 })
     let after = (0..<3).map { _ in picker.next(of: servers, at: now + Picker.ejection)[0].port }
     #expect(after.sorted() == [1, 2, 3])
+  }
+
+  @Test func `a read that skips goes on if it is overtaken before its first record`() async throws {
+    let calls = Atomic(0)
+    let method = RPCMethod.consumeStream { _ in
+      let isFirst = calls.add(1, ordering: .relaxed).oldValue == 0
+      return Ending(isFirst ? Status(.outOfRange, "", reason: "OFFSET_TRUNCATED") : .ok)
+    }
+    try await ScriptedServer.with([method]) { client in
+      var options = ConsumeOptions()
+      options.lost = .skip
+      for try await record in client.consume(options) { Issue.record("\(record)") }
+    }
   }
 
   @Test func `a client that knows several servers reads from each in turn`() async throws {

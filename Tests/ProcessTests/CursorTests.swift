@@ -13,6 +13,7 @@ extension RealProcesses {
         "retention_waits_for_the_slowest_cursor_up_to_a_limit",
         "cursors_pass_records_that_are_filtered_out_or_deleted",
         "consumers_leave_a_server_that_is_cut_off",
+        "consumers_leave_a_server_whose_disk_hangs",
       ])
       #expect(faults == [])
     }

@@ -20,6 +20,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Sources" /
 import checks
 import clusters
 import distlog
+import faults
 import servers
 import stubs
 from checks import equal, true, within
@@ -257,6 +258,23 @@ def consumers_leave_a_server_that_is_cut_off(workspace, options):
             equal([len(list(log.consume(stop="end"))) for _ in range(3)], [2] * 3, "records from each server in turn")
             cluster.client("cursor", "set", "new", "--to", "latest")
             equal(log.cursor("new").next_offset, 2, "the end of the log")
+
+
+@check
+def consumers_leave_a_server_whose_disk_hangs(workspace, options):
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM)
+    disks = {node: faults.Faults(workspace, node) for node in cluster.nodes}
+    cluster.start().client("produce", "before")
+    cluster.verify()
+    leader = cluster.leader()
+    slow = next(node for node in cluster.nodes if node is not leader)
+    disks[slow]["delay"] = 100 * 10 ** 9
+    with stubs.channel(slow.address, cluster.root) as channel:
+        log = log_pb2_grpc.LogStub(channel)
+        log.Produce(log_pb2.ProduceRequest(record=log_pb2.Record(value=b"after")), timeout=30)
+        # It does not wait the 5 s for the record that this server has acknowledged.
+        equal(log.Consume(log_pb2.ConsumeRequest(offset=0), timeout=4).record.value, b"before", "value")
+    equal(cluster.client("consume", "--to", "2", servers_at=slow.address), b"before\nafter\n", "records")
 
 
 def main():

@@ -74,12 +74,6 @@ package final class ConsumeSession {
         options.resume(after: batch)
         if batch.isStalled { await leaveStalledServer(isolation: actor) }
         return batch
-      } catch
-        where error.reason == "OFFSET_TRUNCATED" && options.lost == .skip
-        && stream?.lastServed != nil
-      {
-        // Retention has overtaken the read. The next request skips and counts what is lost.
-        stream = nil
       } catch {
         try await prepareRetry(after: error, in: &outage, isolation: actor)
       }
@@ -111,8 +105,10 @@ package final class ConsumeSession {
       }
     }
     stream = nil
+    // Retention has overtaken the read. The next request skips and counts what is lost.
+    let skips = error.reason == "OFFSET_TRUNCATED" && options.lost == .skip
     // A failure of the very first connection attempt is an error, not an outage.
-    guard options.reconnects, hasConnected, error.mayResume else { throw error }
+    guard options.reconnects, hasConnected, error.mayResume || skips else { throw error }
     // Without a channel, the servers refused the token also for a new call.
     let needsToken = error.isTokenExpired && channel == nil
     if let channel {
@@ -134,7 +130,7 @@ package final class ConsumeSession {
     if needsToken, !outage.isWaitReported {
       outage.isWaitReported = true
       await seeds.reportWait(upTo: timeLeft)
-    } else if !error.isTokenExpired, !outage.isReported {
+    } else if !error.isTokenExpired, !skips, !outage.isReported {
       outage.isReported = true
       onReconnect?(error, options.start)
     }

@@ -39,10 +39,12 @@ package final class RPCServer: Sendable {
       configuration.maxConnections, spare: configuration.spareConnections)
     let budget = MemoryBudget(limit: configuration.memoryBytes)
     var loops: [NIOLoopBound<ServerLoop>] = []
-    for eventLoop in group.makeIterator() {
+    let eventLoops = Array(group.makeIterator())
+    for eventLoop in eventLoops {
       let loop = try await eventLoop.submit {
         NIOLoopBound(
-          ServerLoop(eventLoop, configuration, router, limit, budget), eventLoop: eventLoop)
+          ServerLoop(eventLoop, configuration, router, limit, budget, eventLoops: eventLoops.count),
+          eventLoop: eventLoop)
       }.get()
       try await eventLoop.flatSubmit {
         eventLoop.makeCompletedFuture { try loop.value.turns.start() }.flatMap { $0 }

@@ -36,7 +36,7 @@ final class ServerLoop {
   /// Whether a connection is reading or writing. Others must not use the shared buffers meanwhile.
   var isBusy = false
   let turns: LoopTurns
-  let tasks = TaskLimit()
+  let tasks: TaskLimit
   private var isTicking = false
   /// Number of connections refused since the last tick.
   private var refusals = 0
@@ -49,8 +49,9 @@ final class ServerLoop {
 
   init(
     _ eventLoop: any EventLoop, _ configuration: RPCServerConfiguration, _ router: ServiceRouter,
-    _ limit: ConnectionLimit, _ budget: MemoryBudget
+    _ limit: ConnectionLimit, _ budget: MemoryBudget, eventLoops: Int = 1
   ) {
+    tasks = TaskLimit(eventLoops: eventLoops)
     self.limit = limit
     self.budget = budget
     self.eventLoop = eventLoop

@@ -4,8 +4,6 @@ import NIOCore
 ///
 /// A task takes memory for its response and a place in queues that all clients share, such as the connection to the leader.
 final class TaskLimit {
-  /// Enough to fill a disk write, and a quarter of the streams of a connection to the leader.
-  private static let maxRunning = 64
   /// Maximum number of a client's changes that wait; more are refused. Reads are limited by their memory only.
   static let maxWaitingChanges = 1000
 
@@ -26,13 +24,17 @@ final class TaskLimit {
   /// Invariant: each has a running task.
   private var tasks: [Key: Tasks] = [:]
   private var lastNumber: UInt64 = 0
+  private let maxRunning: Int
+
+  /// 64 changes fill a disk write. All event loops together leave half of the 256 streams to the leader for other clients.
+  init(eventLoops: Int) { maxRunning = max(1, min(64, 128 / eventLoops)) }
 
   /// Calls `start` now or when an earlier task has ended. `taskEnded` must follow each such call.
   /// - Returns: the number to `withdraw` it with; nil if too many calls wait.
   func run(_ key: Key, _ start: @escaping () -> Void) -> UInt64? {
     lastNumber += 1
     let number = lastNumber
-    if tasks[key]?.running ?? 0 < Self.maxRunning {
+    if tasks[key]?.running ?? 0 < maxRunning {
       tasks[key, default: Tasks()].running += 1
       start()
     } else if key.path != nil || tasks[key]?.waiting.count ?? 0 < Self.maxWaitingChanges {

@@ -338,6 +338,7 @@ package final class GroupRunner: @unchecked Sendable {
     now.committedEnd = replica.committedEnd
     now.diskFullError = replica.diskFullError
     now.diskFailure = replica.diskFailure
+    now.isDiskStalled = replica.isDiskStalled
     now.isReady = core.role == .leader && core.hasCommittedInTerm
     now.membershipIndex = core.membershipIndex
     for (node, link) in links where link.isConnected && !reachable.contains(node) {

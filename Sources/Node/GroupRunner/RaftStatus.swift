@@ -27,6 +27,7 @@ package struct RaftStatus: Sendable, Equatable {
   package var diskFullError: CommitLogError?
   /// The error, such as a failed write, because of which this server takes no part in Raft until a restart.
   package var diskFailure: CommitLogError?
+  package var isDiskStalled = false
   /// Whether this server leads and has committed an entry of its own term. Only then is its commit index current.
   package var isReady = false
   /// Index of the log entry that set the current members.
@@ -41,7 +42,9 @@ package struct RaftStatus: Sendable, Equatable {
   package var leaderEntry: Member? { members.first { $0.id == leader } }
 
   /// Whether this server gets no new records, although others may.
-  package var isStalled: Bool { leader == nil || diskFullError != nil || diskFailure != nil }
+  package var isStalled: Bool {
+    leader == nil || diskFullError != nil || diskFailure != nil || isDiskStalled
+  }
 
   /// Whether GetServers returns the same for both, except for `applied_index`.
   func hasSameServers(as other: RaftStatus) -> Bool {

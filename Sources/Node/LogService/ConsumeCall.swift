@@ -70,8 +70,18 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     // A cursor must not be older than the last commit of its consumer.
     let mustBeCurrent = request.consistency == .linearizable || request.start == .cursor
     // A client that has written through this server expects to find its records here.
-    guard mustBeCurrent || service.runner.lacksAcknowledged else { return plan(request) }
+    guard mustBeCurrent || service.runner.lacksAcknowledged && dependsOnEnd(request) else {
+      return plan(request)
+    }
     loop.catchUp { [weak self] refusal in self?.caughtUp(request, mustBeCurrent ? refusal : nil) }
+  }
+
+  /// Whether a read would have another result if this server had more records now.
+  private func dependsOnEnd(_ request: ConsumeRequest) -> Bool {
+    guard request.stop != .end, request.start == .offset || request.start == .earliest else {
+      return true
+    }
+    return !isStream && max(request.offset, service.available.lowerBound) >= service.committedEnd
   }
 
   private func caughtUp(_ request: ConsumeRequest, _ refusal: Status?) {

@@ -67,8 +67,7 @@ class Client:
         """Sends what producers have collected, commits what consumers have processed, and closes the connections."""
         async with AsyncExitStack() as closing:
             closing.push_async_callback(self._cluster.close)
-            # Producers are closed first: their records may be the result of what is committed.
-            for part in sorted(self._open, key=lambda part: isinstance(part, Producer)):
+            for part in self._open:
                 closing.push_async_callback(part.close)
 
     # Records
