@@ -67,7 +67,10 @@ final class BackupCall: ServerCallHandler, OpenCall {
   private func pump() {
     while !isOver, read == nil, let stream {
       guard call.bufferedBytes < Self.messageBytes / 2 else {
-        if blockedSince == nil { blockedSince = .now() }
+        if blockedSince == nil {
+          blockedSince = .now()
+          loop.blocked(self)
+        }
         return
       }
       guard !block.isEmpty else { return readNext(stream) }

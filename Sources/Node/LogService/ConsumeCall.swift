@@ -200,7 +200,10 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     guard isStream else { return call.mayRespond() }
     // Waits until half of the previous message was sent. Otherwise two messages of full size could be in memory.
     if call.bufferedBytes < service.limits.streamMessageBytes / 2 { return true }
-    if blockedSince == nil { blockedSince = .now() }
+    if blockedSince == nil {
+      blockedSince = .now()
+      loop.blocked(self)
+    }
     return false
   }
 

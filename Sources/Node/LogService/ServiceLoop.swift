@@ -38,6 +38,8 @@ package final class ServiceLoop: @unchecked Sendable {
   /// Reads the log for all consumers of this event loop, which share its cache of verified data.
   let reader: RunBatcher
   private var calls: [ObjectIdentifier: any OpenCall] = [:]
+  /// Those of `calls` that have had to wait for their client to read.
+  private var blockedCalls: [ObjectIdentifier: any OpenCall] = [:]
   private var sweep: RepeatedTask?
 
   init(_ eventLoop: any EventLoop, _ core: LogServiceCore) {
@@ -184,11 +186,18 @@ package final class ServiceLoop: @unchecked Sendable {
       [weak self] _ in
       guard let self else { return }
       let now = NIODeadline.now()
-      for call in Array(self.calls.values) { call.check(now) }
+      let calls = self.core.runner.isMember ? self.blockedCalls : self.calls
+      for call in calls.values { call.check(now) }
     }
   }
 
+  /// Notes that an open call waits for its client to read. Only such calls are checked, so idle ones cost nothing.
+  func blocked(_ call: any OpenCall) {
+    blockedCalls[ObjectIdentifier(call)] = calls[ObjectIdentifier(call)]
+  }
+
   package func closed(_ call: any OpenCall) {
+    blockedCalls[ObjectIdentifier(call)] = nil
     calls[ObjectIdentifier(call)] = nil
     guard calls.isEmpty else { return }
     sweep?.cancel()
@@ -216,6 +225,6 @@ package protocol TailWaiter: AnyObject {
 package protocol OpenCall: AnyObject {
   /// Called when the server stops. The call answers accepted requests, then ends with DRAINING.
   func drain()
-  /// Called every second. Ends the call if it must not go on, for example because its client reads nothing.
+  /// Ends the call if it must not go on. Called every second once it was blocked, and while this server is not a member.
   func check(_ now: NIODeadline)
 }
