@@ -69,7 +69,7 @@ let node: [Target] = [
     uses: "GRPCWire", "AccessControl", "LogAPI", "TLS", "AccessTokens", "RPC", "Settings"),
   layer(
     "Node", "Observability",
-    uses: "Metrics", "JSON", "Raft", "LogAPI", "CommitLog", "RPC", "LogGroup", "GroupRunner",
+    uses: "Metrics", "JSON", "Raft", "CommitLog", "RPC", "LogGroup", "GroupRunner",
     products: nio + logging),
   layer(
     "Node", "HTTPFrontend",
@@ -197,6 +197,7 @@ let package = Package(
 )
 
 requireTopDown(package.targets)
+requireFewDependencies(node)
 
 // MARK: - Helpers
 
@@ -277,5 +278,13 @@ func requireTopDown(_ targets: [Target]) {
       precondition(listed.contains(name), "\(target.name) must not use \(name)")
     }
     listed.insert(target.name)
+  }
+}
+
+/// Stops the build when a module of the server uses more than seven of ours. `Agent`, which starts them all, may use ten.
+func requireFewDependencies(_ targets: [Target]) {
+  for target in targets {
+    let count = target.dependencies.count { if case .byNameItem = $0 { true } else { false } }
+    precondition(count <= (target.name == "Agent" ? 10 : 7), "\(target.name) uses \(count) modules")
   }
 }

@@ -147,7 +147,7 @@ package final class Agent: Sendable {
   }
 
   private func metricsText() async -> String {
-    await metrics.text(ports.rpc, running.withLock { $0.runner })
+    await metrics.text(ports.rpc, running.withLock { $0.runner }, version: configuration.version)
   }
 
   private func serve(_ runner: GroupRunner) async {

@@ -1,7 +1,6 @@
 import CommitLog
 import Foundation
 package import GroupRunner
-import LogAPI
 import Metrics
 package import RPC
 import Raft
@@ -33,11 +32,11 @@ package final class ServerMetrics: Sendable {
   func foundDamage() { damages.add(1, ordering: .relaxed) }
 
   /// Returns all metrics in the text format of Prometheus.
-  package func text(_ server: RPCServer?, _ runner: GroupRunner?) async -> String {
+  package func text(_ server: RPCServer?, _ runner: GroupRunner?, version: String) async -> String {
     var text = MetricsText()
     text.write(
       "distlog_build_info", .gauge, "The version of this server.",
-      1, labels: [("version", ProjectVersion.current)])
+      1, labels: [("version", version)])
     if let end = server?.certificateEnd {
       text.write(
         "distlog_tls_certificate_not_after_seconds", .gauge,

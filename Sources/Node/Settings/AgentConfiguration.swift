@@ -8,6 +8,7 @@ package import TLS
 
 /// All settings of a server, parsed and validated.
 package struct AgentConfiguration: Sendable {
+  package let version = ProjectVersion.current
   package enum LogFormat: String, CaseIterable, Sendable {
     case automatic = "auto"
     case text
