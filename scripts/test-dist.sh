@@ -70,7 +70,7 @@ unit() { sed -n "s/^$1=//p" /lib/systemd/system/distlogd.service; }
 setpriv --reuid "$(unit User)" --regid "$(unit User)" --clear-groups $(unit ExecStart) &
 server=$!
 trap 'kill $server 2>/dev/null || true' EXIT
-export DISTLOG_CA=certs/ca.pem DISTLOG_CERT=certs/root.pem DISTLOG_KEY=certs/root-key.pem
+export DISTLOG_SERVERS=127.0.0.1:8400 DISTLOG_CA=certs/ca.pem DISTLOG_CERT=certs/root.pem DISTLOG_KEY=certs/root-key.pem
 distlog-client cluster health --wait --timeout 30s
 distlog-client produce kept
 distlog-client backup kept.backup
@@ -80,7 +80,7 @@ trap - EXIT
 rm -r /var/lib/distlog/data
 runuser -u distlog -- distlogd restore - --data-dir /var/lib/distlog/data <kept.backup
 dpkg --purge distlog
-/distlog/bin/distlogd dump /var/lib/distlog/data | grep kept
+/distlog/bin/distlogd dump /var/lib/distlog/data | grep "$(printf kept | base64)"
 END
 inside /work/package.sh
 for page in man8/distlogd.8.gz man1/distlog-client.1.gz; do test -s "$root/distlog/share/man/$page"; done
