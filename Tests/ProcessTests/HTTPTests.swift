@@ -21,7 +21,7 @@ extension RealProcesses {
         report.faults(expecting: [
           "a_server_is_ready_once_it_has_joined_and_while_there_is_a_leader",
           "a_restarted_server_is_not_ready_before_it_has_caught_up",
-        "a_server_that_stops_is_no_longer_ready",
+          "a_server_that_stops_is_no_longer_ready",
           "a_full_disk_leaves_a_server_ready_as_reads_work",
           "a_server_with_a_damaged_log_is_alive_and_not_ready_until_it_is_repaired",
           "a_wrong_address_is_told_from_a_server_that_is_not_ready",
