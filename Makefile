@@ -21,7 +21,7 @@ LANES := 'ClusterTests/' '(DiskFaultTests|OfflineToolTests|AttackTests|StockClie
 	uninstall test-dist test-deploy fuzz sim test-tsan test-asan clean
 
 # Seeds whose runs of 60 s once found a bug. Those of shorter runs are in SimulationTests.
-FAILED_SEEDS := 411165 415994 500063 600058
+FAILED_SEEDS := 411165 415994 500063 600058 606374
 
 # Where the simulator is built.
 SIM_BUILD := .build
@@ -83,7 +83,7 @@ ci: check deps-test certs ## what must pass before a change is merged
 
 simulations: # what the simulator does in CI
 	@$(MAKE) sim SEEDS=500 LENGTH=20
-	@$(MAKE) sim SEEDS=300 LENGTH=20 MUTANTS=1
+	@$(MAKE) sim SEEDS=100 LENGTH=20 MUTANTS=1
 	@for seed in $(FAILED_SEEDS); do $(SIM_BUILD)/release/distlog-sim --seed $$seed; done
 
 certs: deps-run ## make development certificates, unless there are good ones

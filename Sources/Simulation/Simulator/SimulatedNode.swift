@@ -40,6 +40,8 @@ struct SimulatedNode {
   /// False from a power cut until the next start.
   var isPowered = true
   var lastCommit: UInt64 = 0
+  /// The commit index after the last event. It may be beyond what is applied.
+  var commitIndex: UInt64 = 0
   var lastTerm: UInt64 = 0
   /// Log start in the applied state when `checkAppliedStart` last ran.
   var start = LogStart()

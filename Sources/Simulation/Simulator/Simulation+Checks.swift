@@ -31,11 +31,27 @@ extension Simulation {
         replica.core.log.term(at: $0)
       }
     }
+    if isLeader, nodes[node].wasLeader { checkCommit(node, replica) }
+    nodes[node].commitIndex = replica.core.commit
     nodes[node].wasLeader = isLeader
     if isLeader, nodes[node].hasFailedDisk {
       oracle.fail("n\(node + 1) is the leader although a write to its disk has failed")
     }
     if isLeader { checkVoter(node, replica) }
+  }
+
+  /// Checks a commit of entries that the leader has not synced: a majority of followers must have them. The leader answers
+  /// only after its own sync, so acknowledgements would not show a fault.
+  private mutating func checkCommit(_ node: Int, _ replica: Replica<SimulatedDisk>) {
+    let (before, index) = (nodes[node].commitIndex, replica.core.commit)
+    guard index > max(before, replica.core.durable), replica.core.membershipIndex <= before else {
+      return
+    }
+    let (membership, term) = (replica.core.membership, replica.core.hard.term)
+    if membership.voters.count(where: { holds(number($0), index, term: term) }) < membership.quorum
+    {
+      oracle.fail("n\(node + 1) commits entry \(index), which no majority has on disk")
+    }
   }
 
   /// Checks that a leader is a voter in its committed membership or in a later one. A removed node that does not know

@@ -41,6 +41,8 @@ package struct Simulation {
   var leaderEnded: UInt64?
   /// Whether the next leader must be elected soon after that.
   var mustBeQuick = false
+  /// When the last node was started.
+  private var lastStart: UInt64 = 0
   /// The highest feature level in the log of any node.
   var featureLevel: UInt32 = 0
 
@@ -93,6 +95,8 @@ package struct Simulation {
       run(
         until: max(options.duration, options.duration - Simulation.quietEnd + nonMembersTimeout)
       )
+      // A member with an old version learns only from the leader that it must be upgraded. Its restart begins the wait again.
+      if hasMemberIgnoringLeader { run(until: lastStart + nonMembersTimeout) }
       (verdict.proposed, verdict.acknowledged) = counted
     }
     if oracle.breach == nil { checkEnd() }
@@ -191,6 +195,7 @@ package struct Simulation {
 
   mutating func start(_ node: Int) {
     clock.set(now)
+    lastStart = now
     chooseVersion(node)
     nodes[node].disk.faults.ignoresSync = options.ignoresSync
     nodes[node].disk.clock = settings(node).log.clock
