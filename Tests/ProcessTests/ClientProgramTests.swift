@@ -198,21 +198,21 @@ extension RealProcesses {
       let server = try await ServerProcess.started()
       let producer = try ClientRun(
         server, ["produce", "--batch", "5", "--ack-output", "offsets", "--timeout", "2s"])
-      // Some records are always in flight.
       producer.writeNumbersWithoutEnd()
       for _ in 0..<200 { _ = try await producer.line() }
       try await blocking { server.kill() }
       let (status, rest) = try await producer.ended()
       let text = producer.errorOutput
-      #expect(status == 75, "\(text)")
+      // Mostly some records are in flight. On a busy machine, the server may just have answered all of them.
+      let isInDoubt = text.contains("; later lines may be there, too")
+      #expect(status == (isInDoubt ? 75 : 69), "\(text)")
       let acknowledged = 200 + rest.split(separator: "\n").count
-      let written =
-        "lines 1-\(acknowledged) are in the log (last offset \(acknowledged - 1)); later lines may be there, too"
+      let written = "lines 1-\(acknowledged) are in the log (last offset \(acknowledged - 1))"
       #expect(text.contains(written), "\(text)")
       try await blocking { try server.start() }
       let read = try await DistlogClientProcess(server).run(["consume"])
       let lines = read.output.split(separator: "\n").map { Int($0) }
-      #expect(lines.count >= acknowledged)
+      #expect(isInDoubt ? lines.count >= acknowledged : lines.count == acknowledged)
       #expect(lines == (0..<lines.count).map { $0 }, "not the lines in their order")
     }
 

@@ -140,7 +140,7 @@ def the_timestamp_of_the_last_record_survives_a_leader_change(cluster):
 def doctor_reports_that_writes_have_stopped(cluster):
     leader = cluster.leader()
     hung, other = (node for node in cluster.nodes if node is not leader)
-    hung.signal(signal.SIGSTOP)
+    hung.freeze()
     try:
         told = output_of(cluster, "doctor", code=10)
         true(f"{leader.id} is the leader and accepts writes" in told, told)

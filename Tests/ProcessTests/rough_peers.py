@@ -149,7 +149,7 @@ def calls_continue_after_the_server_was_suspended(c):
         stream = consumer.start(CONSUME_STREAM, request)
         reply = consumer.replies[stream]
         true(consumer.until(lambda: reply.messages), "no heartbeat")
-        c.server.signal(signal.SIGSTOP)
+        c.server.freeze()
         try:
             with c.plain() as plain:  # the kernel still accepts connections
                 plain.settimeout(0.3)
