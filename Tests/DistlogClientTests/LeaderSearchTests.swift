@@ -92,6 +92,29 @@ import Testing
     #expect(asked.times == 1)
   }
 
+  @Test func `the retry delay for an election ends when a leader is elected`() async throws {
+    let asked = Occurrence()
+    let list = RPCMethod(path: LogMethod.getServers.path, shape: .unary) { _ in
+      var list = GetServersResponse()
+      list.servers = [Server()]
+      list.servers[0].isLeader = asked.times > 0
+      list.term = 2
+      return Ending(.ok, after: list.serialized())
+    }
+    let method = Self.initProducer {
+      asked.happened()
+      return asked.times == 1
+        ? Status(.unavailable, "", reason: "NO_LEADER", retryAfter: .seconds(600))
+        : Status(.permissionDenied, "", reason: "ACL_DENIED")
+    }
+    let server = try await ScriptedServer.start([list, method])
+    let client = try ScriptedServer.client(of: [server.port])
+    let error = await #expect(throws: DistlogError.self) { try await client.producer() }
+    #expect(error?.reason == "ACL_DENIED")
+    await client.close()
+    try await server.stop()
+  }
+
   @Test func `without a leader, idempotent and other producers fail with NO_LEADER`()
     async throws
   {

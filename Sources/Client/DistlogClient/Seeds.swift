@@ -22,6 +22,8 @@ actor Seeds {
   private var channels: [ServerAddress: RPCChannel] = [:]
   private var current = 0
   private var leader: ServerAddress?
+  /// The highest term for which a server has named the leader.
+  private var leaderTerm: UInt64 = 0
   private var backoffs: [ServerAddress: Backoff] = [:]
   /// For each server whose cluster id was verified, the id of the connection on which that happened.
   private var verified: [ServerAddress: Int] = [:]
@@ -384,6 +386,11 @@ extension Seeds {
       throw .otherCluster(address, list.clusterId, expected: cluster)
     }
     verified[address] = channel.connection
+    if list.term > leaderTerm, list.servers.contains(where: \.isLeader) {
+      // The election is over. Its winner may be a server that has just asked this client to wait for it.
+      leaderTerm = list.term
+      backoffs = backoffs.filter { $0.value.failure.reason != "NO_LEADER" }
+    }
     learn(list.servers.compactMap { try? ServerAddress($0.rpcAddr) })
     followServers(by: channel)
     return list
