@@ -28,21 +28,25 @@ LONG = 30  # seconds
 CALM = ["--raft-election-timeout", "1500ms"]
 
 
+_reservations = []
+
+
 def free_ports(count):
     """Returns free ports. Members must know each other's ports before they start. The range that the kernel uses for outgoing
-    connections is excluded, because such a connection could take a port before its server does."""
-    sockets = []
-    while len(sockets) < count:
-        made = socket.socket()
+    connections is excluded, because such a connection could take a port before its server does. Scripts that run at the same
+    time could, too, so each port is reserved by the name of a Unix socket until this process ends."""
+    ports = []
+    while len(ports) < count:
+        port, reservation = random.randrange(10_000, 32_000), socket.socket(socket.AF_UNIX)
         try:
-            made.bind(("127.0.0.1", random.randrange(10_000, 32_000)))
+            reservation.bind(f"\0distlog-test-port-{port}")
+            with socket.socket() as probe:
+                probe.bind(("127.0.0.1", port))
         except OSError:
-            made.close()
+            reservation.close()
             continue
-        sockets.append(made)
-    ports = [made.getsockname()[1] for made in sockets]
-    for made in sockets:
-        made.close()
+        _reservations.append(reservation)
+        ports.append(port)
     return ports
 
 
