@@ -14,6 +14,7 @@ extension RealProcesses {
           "verify_reports_unexpected_files_and_never_hangs",
           "dump_reads_a_folder_in_use_and_reports_skipped_records",
           "a_backup_of_a_running_server_restores_the_same_records",
+          "root_writes_as_the_owner_of_a_data_folder",
           "check_disk_measures_writes_and_leaves_no_files",
         ]) == [])
     }

@@ -274,6 +274,32 @@ def refuse_damaged(workspace, backup, copy):
 
 
 @check
+def root_writes_as_the_owner_of_a_data_folder(workspace):
+    if os.geteuid() != 0:
+        return print("  NOT TRIED: needs root", file=sys.stderr)
+    server = fill(workspace, "owned", records=3)
+    root, backup = workspace.certificate("root"), workspace.path / "owned.backup"
+    subprocess.run([servers.program("distlog-client"), "--servers", server.address, "--ca", root.ca, "--cert", root.certificate,
+                    "--key", root.key, "backup", backup], check=True, timeout=60)
+    server.kill()
+    # The user's folder is the data folder, in one of root; or it is some levels above the data folder.
+    for below in ("", "a/b/data"):
+        with tempfile.TemporaryDirectory() as home:
+            os.chmod(home, 0o755)
+            own = pathlib.Path(home) / "own"
+            own.mkdir()
+            os.chown(own, 4711, 4712)
+            distlogd("restore", backup, "--data", own / below)
+            log = next((own / below).glob("logs/*"))
+            next(log.glob("*.index")).unlink()
+            distlogd("verify", own / below, "--repair", "--confirm", log.name)
+            true(list(log.glob("*.index")), "the index is rebuilt")
+            equal({(path.stat().st_uid, path.stat().st_gid) for path in [own, *own.rglob("*")]}, {(4711, 4712)}, "owners")
+            (own / below).chmod(0o500)
+            true("who has no access" in distlogd("verify", own / below, "--repair", code=74).stderr, "root does not take over")
+
+
+@check
 def check_disk_measures_writes_and_leaves_no_files(workspace):
     folder = workspace.path / "disk"
     folder.mkdir()

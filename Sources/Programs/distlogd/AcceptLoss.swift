@@ -25,6 +25,7 @@ struct AcceptLoss: ParsableCommand {
   var confirm: String?
 
   func run() throws {
+    FolderOwner(of: folder)?.become()
     let recovery = Exit.orLeave { () throws(CommitLogError) in
       try ClusterRecovery(folder, disk: LinuxDisk(), options: CommitLog.Options())
     }

@@ -30,6 +30,7 @@ struct Recover: ParsableCommand {
 
   func run() throws {
     OpenFiles.raiseLimit()
+    FolderOwner(of: folder)?.become()
     let recovery = Exit.orLeave { () throws(CommitLogError) in
       try ClusterRecovery(folder, disk: LinuxDisk(), options: CommitLog.Options())
     }

@@ -41,6 +41,9 @@ struct RestoreCommand: ParsableCommand {
       Exit.leave(CommitLogError.io(file: file, call: "open", code: errno))
     }
     defer { close(descriptor) }
+    // The new folder is made beside the data folder, and then renamed. If only root may do that, it is handed over afterwards.
+    if let dataDir, !dryRun { FolderOwner(of: dataDir + "/..")?.become() }
+    let owner = dryRun ? nil : dataDir.flatMap(FolderOwner.init)
     var status = stat()
     fstat(descriptor, &status)
     let meter = Progress.meter("restore")
@@ -59,6 +62,7 @@ struct RestoreCommand: ParsableCommand {
       return try CommitLog.restore(
         file, into: dataDir ?? "", options: options, keepsClusterID: keepClusterId, source)
     }
+    Exit.orLeave { () throws(any Error) in try owner?.receiveFolder() }
     Progress.clear()
     LogSink.standardError.flush(seconds: 1)
     print(

@@ -30,6 +30,7 @@ struct Verify: ParsableCommand {
 
   func run() throws {
     OpenFiles.raiseLimit()
+    if repair { FolderOwner(of: folder)?.become() }
     let inspection = Exit.orLeave { () throws(CommitLogError) in
       try CommitLog.inspect(folder: folder, progress: Progress.meter("verify"))
     }
