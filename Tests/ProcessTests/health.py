@@ -158,6 +158,7 @@ def a_server_with_a_damaged_log_is_alive_and_not_ready_until_it_is_repaired(work
     for node in made.nodes:
         node.await_ready()
     within(20, lambda: state(damaged) == (200, 200, 0), "it is ready")
+    true("distlog_log_crc_errors_total 1\n" in page(damaged, "/metrics")[1], "the damage is counted")
     made.discard()
 
 

@@ -112,7 +112,8 @@ package final class Agent: Sendable {
     try await ports.openForProbes(frontend.forProbes)
     let peers = prepared.certificates.peers
     let replica = try await ReplicaOpener(
-      configuration, endpoint, PeerClient(tls: peers, on: eventLoops[0]), logger
+      configuration, endpoint, PeerClient(tls: peers, on: eventLoops[0]), logger,
+      onDamage: metrics.foundDamage
     ) { [self] in
       try await listen(prepared.certificates, segments: $0)
     }.open()

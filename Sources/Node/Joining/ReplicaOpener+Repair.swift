@@ -16,6 +16,7 @@ extension ReplicaOpener {
       } catch let error as CommitLogError {
         damage = error
       }
+      onDamage()
       if damage.isMissingState {
         try await repairState(damage, state)
       } else {

@@ -17,18 +17,22 @@ package struct ReplicaOpener: Sendable {
   /// Accepts connections for a log with this many segments, unless the server does so already. Returns its advertised
   /// address.
   let listen: @Sendable (_ segments: Int) async throws -> PeerAddress
+  /// Called when the data folder is damaged, before its repair.
+  let onDamage: @Sendable () -> Void
   let folder: ClusterFolder<LinuxDisk>
   let options: CommitLog.Options
 
   package init(
     _ configuration: AgentConfiguration, _ endpoint: RaftEndpoint, _ client: PeerClient,
-    _ logger: Logger, listen: @escaping @Sendable (_ segments: Int) async throws -> PeerAddress
+    _ logger: Logger, onDamage: @escaping @Sendable () -> Void,
+    listen: @escaping @Sendable (_ segments: Int) async throws -> PeerAddress
   ) {
     self.configuration = configuration
     self.endpoint = endpoint
     self.client = client
     self.logger = logger
     self.listen = listen
+    self.onDamage = onDamage
     var options = CommitLog.Options()
     options.segmentBytes = configuration.segmentBytes
     options.retention = configuration.retention

@@ -29,7 +29,7 @@ package final class ServerMetrics: Sendable {
 
   func leaderChanged() { leaderChanges.add(1, ordering: .relaxed) }
 
-  func foundDamage() { damages.add(1, ordering: .relaxed) }
+  package func foundDamage() { damages.add(1, ordering: .relaxed) }
 
   /// Returns all metrics in the text format of Prometheus.
   package func text(_ server: RPCServer?, _ runner: GroupRunner?, version: String) async -> String {
@@ -70,7 +70,7 @@ package final class ServerMetrics: Sendable {
       labels: labels)
     text.write(
       "distlog_log_crc_errors_total", .counter,
-      "Damaged segments that this server has found since it opened its log.",
+      "Damaged segments that this server has found since its start.",
       damages.load(ordering: .relaxed))
     text.histogram(
       "distlog_storage_append_duration_seconds",
