@@ -161,16 +161,31 @@ final class ServerLoop {
     guard !isTicking, !connections.isEmpty || budget.needsTrim else { return }
     isTicking = true
     eventLoop.assumeIsolated().scheduleTask(in: .seconds(1)) {
-      self.isTicking = false
-      let now = NIODeadline.now()
-      let today = Int64(time(nil))
-      // The loop uses a copy of the list, because `tick` may remove connections from it.
-      for connection in self.connections { connection.tick(now, today: today) }
-      self.reportRefusals()
-      self.logsCalls = self.configuration.logger.map { $0.logLevel <= .debug } ?? false
-      self.budget.trimIfNeeded(now: now.uptimeNanoseconds, connections: self.limit.count)
-      self.tickSoon()
+      // A copy of the list, because connections come and go meanwhile.
+      self.tick(self.connections[...])
     }
+  }
+
+  /// Number of connections that are checked at a time. Each takes a microsecond, in which requests wait.
+  private static let tickPart = 128
+
+  /// Checks some connections, and the rest in parts with a pause between them; 256 parts at most.
+  private func tick(_ rest: ArraySlice<ServerConnection>) {
+    let now = NIODeadline.now()
+    let today = Int64(time(nil))
+    let part = rest.prefix(max(Self.tickPart, rest.endIndex / 256))
+    for connection in part where connection.listIndex != nil { connection.tick(now, today: today) }
+    guard part.count == rest.count else {
+      eventLoop.assumeIsolated().scheduleTask(in: .milliseconds(1)) {
+        self.tick(rest.dropFirst(part.count))
+      }
+      return
+    }
+    isTicking = false
+    reportRefusals()
+    logsCalls = configuration.logger.map { $0.logLevel <= .debug } ?? false
+    budget.trimIfNeeded(now: now.uptimeNanoseconds, connections: limit.count)
+    tickSoon()
   }
 
   // MARK: - Refused connections
