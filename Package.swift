@@ -11,6 +11,7 @@ let nio: [Target.Dependency] = [
 ]
 
 let yams: Target.Dependency = .product(name: "Yams", package: "Yams")
+let tracing: Target.Dependency = .product(name: "Tracing", package: "swift-distributed-tracing")
 let arguments: [Target.Dependency] = [
   .product(name: "ArgumentParser", package: "swift-argument-parser")
 ]
@@ -44,14 +45,15 @@ let io: [Target] = [
 
 let client: [Target] = [
   layer(
-    "Client", "DistlogClient", uses: "Protobuf", "GRPCWire", "LogAPI", "TLS", "RPC", products: nio),
+    "Client", "DistlogClient", uses: "Protobuf", "GRPCWire", "LogAPI", "TLS", "RPC",
+    products: nio + [tracing]),
   layer(
     "Client", "ClientProgram",
     uses: "GRPCWire", "AccessControl", "JSON", "LogAPI", "DistlogClient"),
 ]
 
 let node: [Target] = [
-  layer("Node", "LogGroup", uses: "Protobuf", "Raft", "CommitLog"),
+  layer("Node", "LogGroup", uses: "Protobuf", "GRPCWire", "Raft", "CommitLog"),
   layer(
     "Node", "GroupRunner",
     uses: "Protobuf", "GRPCWire", "Raft", "CommitLog", "TLS", "RPC", "LogGroup",
@@ -150,7 +152,9 @@ let tests: [Target] = [
   test(
     "DistlogClientTests",
     uses: "Protobuf", "GRPCWire", "LogAPI", "TLS", "RPC", "DistlogClient", "TestSupport",
-    products: nio),
+    products: nio + [
+      tracing, .product(name: "InMemoryTracing", package: "swift-distributed-tracing"),
+    ]),
   test("ClientProgramTests", uses: "LogAPI", "DistlogClient", "ClientProgram"),
   test("TLSTests", uses: "TLS", "TestSupport"),
   test("AccessTokensTests", uses: "COpenSSL", "AccessTokens", "TestSupport"),
@@ -190,6 +194,7 @@ let package = Package(
     .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
     .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
     .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
+    .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
     .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
   ],
   targets: core + io + client + node + simulation + programs + tests + fuzzing,

@@ -86,6 +86,7 @@ if [ "$kind" = thread ]; then
   run transfers "$python" Tests/ProcessTests/cluster_kills.py --rounds 6 --kind transfer --producers 32
   run terminations "$python" Tests/ProcessTests/cluster_kills.py --rounds 6 --kind terminate --producers 32
   run full_disks "$python" Tests/ProcessTests/cluster_full_disks.py
+  run traces "$python" Tests/ProcessTests/traces.py
 fi
 
 found=$(find "$reports" -name 'report.*' -size +0 | wc -l)

@@ -1420,7 +1420,7 @@ const ProtobufCMessageDescriptor raft__v1__deliver_response__descriptor =
   (ProtobufCMessageInit) raft__v1__deliver_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[17] =
+static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[18] =
 {
   {
     "kind",
@@ -1626,6 +1626,18 @@ static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "traces",
+    18,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raft__V1__PeerMessage, n_traces),
+    offsetof(Raft__V1__PeerMessage, traces),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__peer_message__field_indices_by_name[] = {
   9,   /* field[9] = asked */
@@ -1645,11 +1657,12 @@ static const unsigned raft__v1__peer_message__field_indices_by_name[] = {
   6,   /* field[6] = number */
   5,   /* field[5] = session */
   1,   /* field[1] = term */
+  17,   /* field[17] = traces */
 };
 static const ProtobufCIntRange raft__v1__peer_message__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 17 }
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor raft__v1__peer_message__descriptor =
 {
@@ -1659,7 +1672,7 @@ const ProtobufCMessageDescriptor raft__v1__peer_message__descriptor =
   "Raft__V1__PeerMessage",
   "raft.v1",
   sizeof(Raft__V1__PeerMessage),
-  17,
+  18,
   raft__v1__peer_message__field_descriptors,
   raft__v1__peer_message__field_indices_by_name,
   1,  raft__v1__peer_message__number_ranges,
@@ -2293,7 +2306,7 @@ const ProtobufCMessageDescriptor raft__v1__join_response__descriptor =
   (ProtobufCMessageInit) raft__v1__join_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__forwarded_appends__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raft__v1__forwarded_appends__field_descriptors[5] =
 {
   {
     "callers",
@@ -2343,17 +2356,30 @@ static const ProtobufCFieldDescriptor raft__v1__forwarded_appends__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "traces",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raft__V1__ForwardedAppends, n_traces),
+    offsetof(Raft__V1__ForwardedAppends, traces),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__forwarded_appends__field_indices_by_name[] = {
   0,   /* field[0] = callers */
   3,   /* field[3] = number */
   2,   /* field[2] = records */
   1,   /* field[1] = requests */
+  4,   /* field[4] = traces */
 };
 static const ProtobufCIntRange raft__v1__forwarded_appends__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raft__v1__forwarded_appends__descriptor =
 {
@@ -2363,7 +2389,7 @@ const ProtobufCMessageDescriptor raft__v1__forwarded_appends__descriptor =
   "Raft__V1__ForwardedAppends",
   "raft.v1",
   sizeof(Raft__V1__ForwardedAppends),
-  4,
+  5,
   raft__v1__forwarded_appends__field_descriptors,
   raft__v1__forwarded_appends__field_indices_by_name,
   1,  raft__v1__forwarded_appends__number_ranges,

@@ -37,6 +37,9 @@ public struct ClientConfiguration: Sendable {
   public var serverName: String?
   /// Maximum duration of a connection attempt, of a single request, and of the wait for the next acknowledgement.
   public var timeout: Duration = .seconds(10)
+  /// Whether records get the trace context of the task that writes them as the headers `traceparent` and `tracestate`, so that the
+  /// trace includes their consumers. Has no effect unless the application has a tracer (swift-distributed-tracing).
+  public var addsTraceHeaders = true
   /// Whether the client also uses servers that it learns from those in `servers`.
   package var asksOthers = true
   /// Called when a request has waited 2 s, and when a read has lost its connection because the access token has expired

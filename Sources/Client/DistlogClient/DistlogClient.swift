@@ -58,18 +58,21 @@ public final class DistlogClient: Sendable {
   public func produce(
     _ records: [Record], to log: String = ""
   ) async throws(DistlogError) -> Acknowledgement {
-    let batch = ProduceBatch(log: log)
-    for record in records { batch.append(record) }
-    let request = batch.withUnsafeBytes { [UInt8]($0) }
-    return try Acknowledgement(
-      try await callLeader(.produce, request), toRecords: records.count)
+    try await withSendSpan(log: log, count: records.count) { () throws(DistlogError) in
+      let batch = ProduceBatch(log: log)
+      for record in records {
+        batch.append(configuration.addsTraceHeaders ? record.withTraceContext() : record)
+      }
+      let request = batch.withUnsafeBytes { [UInt8]($0) }
+      return try Acknowledgement(try await callLeader(.produce, request), toRecords: records.count)
+    }
   }
 
   /// Creates a producer for many records. It collects records into batches and sends several batches at a time.
   public func producer(_ options: ProducerOptions = .init()) async throws(DistlogError) -> Producer
   {
     Producer(
-      options,
+      options, addsTraceHeaders: configuration.addsTraceHeaders,
       on: try await produceStream(
         maxInFlight: options.maxInFlight, isIdempotent: options.isIdempotent, name: options.name))
   }
@@ -374,7 +377,8 @@ public final class DistlogClient: Sendable {
   ) async throws(CallFailure) -> Response {
     let answer: [UInt8]
     do {
-      answer = try await channel.unary(method.path, request, timeout: timeout)
+      answer = try await channel.unary(
+        method.path, request, metadata: traceMetadata(), timeout: timeout)
     } catch {
       let outcome = Outcome(of: error, requestBytes: request.count)
       var failure = DistlogError(error)

@@ -6,12 +6,14 @@
 /// Releasing a producer without `finish` still sends its collected records.
 public actor Producer {
   private let options: ProducerOptions
+  private let addsTraceHeaders: Bool
   private let stream: ProduceStream
   private var batch: ProduceBatch
   private var receipts: [Receipt] = []
   private var lingering: Task<Void, Never>?
 
-  init(_ options: ProducerOptions, on stream: ProduceStream) {
+  init(_ options: ProducerOptions, addsTraceHeaders: Bool = true, on stream: ProduceStream) {
+    self.addsTraceHeaders = addsTraceHeaders
     self.options = options
     self.stream = stream
     batch = ProduceBatch(log: options.log)
@@ -29,6 +31,7 @@ public actor Producer {
   /// - Returns: a receipt that provides the record's offset after the acknowledgement.
   @discardableResult
   public func send(_ record: Record) async throws(DistlogError) -> Receipt {
+    let record = addsTraceHeaders ? record.withTraceContext() : record
     // Check again after waiting, because other tasks may have used the capacity.
     while !stream.hasCapacity { try await stream.waitForCapacity() }
     // A record that exceeds the limit by itself is sent alone, and the server rejects it.

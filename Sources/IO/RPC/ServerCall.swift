@@ -23,6 +23,9 @@ package final class ServerCall {
   /// The caller that the access token of this call identifies; nil if the call has none.
   package var tokenAuthorization: (any CallAuthorization)?
 
+  /// Nil unless the call is traced (`beginSpan`).
+  package internal(set) var span: Span?
+
   private(set) var route: ServiceRouter.Route
   var state: ServerCallState
   var deframer = MessageDeframer()
@@ -75,6 +78,7 @@ package final class ServerCall {
     dropsRequest = false
     waitsOnPurpose = false
     tokenAuthorization = nil
+    span = nil
     rightsEnd = .max
     unreturnedBytes = 0
     authorizedGeneration = -1

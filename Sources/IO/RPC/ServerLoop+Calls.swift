@@ -7,6 +7,7 @@ extension ServerLoop {
   /// Counts an ended call and logs it if necessary.
   func countEnd(of call: ServerCall, _ status: Status) {
     let took = statistics.ended(call.route.position, status.code, since: call.startedAt)
+    call.endSpan(status)
     let isSlow =
       configuration.slowCall.map { took > $0 } ?? false
       && call.shape == .unary && !call.waitsOnPurpose
@@ -32,6 +33,10 @@ extension ServerLoop {
     ]
     if status.code != .ok { metadata["error"] = "\(status.message)" }
     if let reason = status.errorInfo()?.reason { metadata["reason"] = "\(reason)" }
+    if let context = call.span?.context {
+      metadata["trace_id"] = "\(context.traceIDText)"
+      metadata["span_id"] = "\(context.spanIDText)"
+    }
     logger.log(level: level, isSlow ? "a call was slow" : "a call ended", metadata: metadata)
   }
 }

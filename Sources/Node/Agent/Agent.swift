@@ -102,7 +102,7 @@ package final class Agent: Sendable {
     eventLoops = Array(group.makeIterator())
     readiness = Readiness(electionTimeout: configuration.electionTimeout)
     gate = prepared.gate
-    ports = Ports(configuration, on: group, logger)
+    ports = Ports(configuration, prepared.certificates, on: group, logger)
     endpoint = RaftEndpoint(isPeer: prepared.certificates.isPeer, mayAppend: gate.mayAppend)
   }
 
@@ -124,6 +124,7 @@ package final class Agent: Sendable {
     settings.freeSpace = configuration.freeSpace
     settings.onAppend = metrics.appended
     settings.tls = peers
+    settings.tracer = ports.tracer
     let runner = GroupRunner(
       replica, settings: settings, diskThread: disk, eventLoop: eventLoops[0]
     ) { reporter.report($0) }
@@ -277,7 +278,7 @@ package final class Agent: Sendable {
       closed = .failure(error)
     }
     await ending.value
-    await ports.closeForProbes()
+    await ports.closeRest()
     // These threads stop before the event loops do, because their last jobs report to the event loops.
     disk.stop()
     coldReads.stop()

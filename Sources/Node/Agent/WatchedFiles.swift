@@ -10,7 +10,7 @@ struct WatchedFiles: Sendable {
   init(_ configuration: AgentConfiguration) {
     tls = [
       configuration.certificate, configuration.key, configuration.authority,
-      configuration.revocations,
+      configuration.revocations, configuration.collectorAuthority,
     ].compactMap(\.self).map(Self.state)
     rules = Self.state(of: configuration.policy)
     tokenKeys = configuration.tokenKeys.map(Self.state) ?? []

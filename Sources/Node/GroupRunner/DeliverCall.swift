@@ -25,11 +25,13 @@ final class DeliverCall: ServerCallHandler {
 
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
     let packet: Packet
+    let traces: [String]
     do {
       let received = try PeerMessage(reading: message)
       packet = Packet(
         try received.message(), frames: received.frames, clock: received.clock,
         featureLevel: received.featureLevel)
+      traces = received.traces
     } catch let error as PeerMessage.Fault {
       return call.fail(Status(.invalidArgument, "\(error.text), from \(hello.from)"))
     } catch {
@@ -39,7 +41,7 @@ final class DeliverCall: ServerCallHandler {
       isWide = true
       call.growWindow(to: Self.windowBytes)
     }
-    runner.receive(packet, from: hello.from)
+    runner.receive(packet, from: hello.from, traces: traces)
   }
 
   func receiveEnd(on call: ServerCall) {

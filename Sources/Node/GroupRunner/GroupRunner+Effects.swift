@@ -19,10 +19,15 @@ extension GroupRunner {
 
   private func carryOut(_ effect: ReplicaEffect) {
     switch effect {
-    case .send(let packet, let node): links[node]?.send(packet)
+    case .send(let packet, let node):
+      links[node]?.send(packet, traces: writeTracer?.contexts(for: packet.message, to: node) ?? [])
     case .disk(let jobs): perform(jobs)
     case .readSnapshot(let node, let session): readSnapshot(for: node, session)
+    case .proposed(let batch, let index):
+      writeTracer?.proposed(
+        batch, through: index, to: replica.latest.members.filter { $0.id != id })
     case .answer(let batch, let term):
+      writeTracer?.answered(batch)
       if let last = batch.lastForwardedOffset { forwardedEnd.max(last &+ 1, ordering: .releasing) }
       batch.giveBack(term: term)
     case .forward(let message, let number, let leader): forward(message, number, to: leader)
@@ -154,8 +159,13 @@ extension GroupRunner {
     diskThread.run { [disk = replica.disk, eventLoop, self] in
       let began = Self.now()
       let done = UncheckedBox(disk.perform(given.value))
-      if given.value.contains(where: \.isWrite) { settings.onAppend(Self.now().since(began)) }
-      eventLoop.execute { self.diskDone(done.value) }
+      let ended = Self.now()
+      if given.value.contains(where: \.isWrite) { settings.onAppend(ended.since(began)) }
+      eventLoop.execute {
+        self.diskDone(done.value)
+        self.writeTracer?.synced(
+          through: self.replica.core.durable, during: began.nanoseconds..<ended.nanoseconds)
+      }
     }
   }
 

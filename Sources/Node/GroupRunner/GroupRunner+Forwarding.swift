@@ -154,6 +154,7 @@ final class ForwardedAppendsCall: ServerCallHandler {
     guard let batch else {
       return call.fail(Status(.invalidArgument, "the forwarded requests are inconsistent"))
     }
+    batch.receivedAt = GroupRunner.now().nanoseconds
     runner.append(batch)
   }
 

@@ -12,7 +12,7 @@ extension GroupRunner {
     guard eventLoop.inEventLoop else { return eventLoop.execute { self.append(batch) } }
     guard !isStopping else {
       batch.refuse(.draining)
-      return batch.giveBack(term: 0)
+      return carryOut([.answer(batch, term: 0)])
     }
     carryOut(replica.append(batch, at: Self.now()))
     endTurnSoon()

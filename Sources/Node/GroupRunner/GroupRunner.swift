@@ -1,7 +1,7 @@
 package import Raft
 package import CommitLog
 package import NIOCore
-import RPC
+package import RPC
 package import LogGroup
 package import Synchronization
 package import TLS
@@ -21,6 +21,8 @@ package final class GroupRunner: @unchecked Sendable {
     package var address = ""
     /// Called on the disk thread after entries were written and synced, with the time it took in nanoseconds.
     package var onAppend: @Sendable (UInt64) -> Void = { _ in }
+    /// Nil if tracing is off.
+    package var tracer: Tracer?
 
     package init() {}
   }
@@ -32,6 +34,7 @@ package final class GroupRunner: @unchecked Sendable {
   package let eventLoop: any EventLoop
   let settings: Settings
   let replica: Replica<LinuxDisk>
+  let writeTracer: WriteTracer?
   let notice: @Sendable (RaftEvent) -> Void
   private let published = Mutex(RaftStatus())
   private let membership = Atomic(true)
@@ -111,11 +114,15 @@ package final class GroupRunner: @unchecked Sendable {
     id = replica.id
     self.replica = replica
     self.settings = settings
+    writeTracer = settings.tracer.map(WriteTracer.init)
     certificate = Mutex(settings.tls)
     self.diskThread = diskThread
     self.eventLoop = eventLoop
     self.notice = notice
   }
+
+  /// Nil if tracing is off. Any thread.
+  package var tracer: Tracer? { settings.tracer }
 
   /// The latest published Raft status. Any thread.
   package var status: RaftStatus { published.withLock { $0 } }
@@ -225,11 +232,16 @@ package final class GroupRunner: @unchecked Sendable {
   }
 
   /// Handles a message from another server. Any thread.
-  package func receive(_ packet: Packet, from node: NodeID) {
+  /// - Parameter traces: the trace contexts that came with its entries.
+  package func receive(_ packet: Packet, from node: NodeID, traces: [String] = []) {
     guard eventLoop.inEventLoop else {
-      return eventLoop.execute { self.receive(packet, from: node) }
+      return eventLoop.execute { self.receive(packet, from: node, traces: traces) }
     }
+    let before = replica.core.log.lastIndex
     step { replica.receive(packet, from: node, at: $0) }
+    if let writeTracer, replica.core.log.lastIndex > before {
+      writeTracer.received(through: replica.core.log.lastIndex, traces)
+    }
   }
 
   /// Ends all pending requests, then closes the log. Commands that have started get the outcome "unknown".
@@ -282,6 +294,7 @@ package final class GroupRunner: @unchecked Sendable {
   func step(_ body: (Instant) -> [ReplicaEffect]) {
     guard !isStopping else { return }
     carryOut(body(Self.now()))
+    writeTracer?.endReplications(replica.core)
     endTurnSoon()
     arm()
   }

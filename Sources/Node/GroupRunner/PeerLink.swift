@@ -40,9 +40,10 @@ final class PeerLink {
   }
 
   /// Sends a message. Drops it if there is no connection, because Raft repeats messages that matter.
-  func send(_ packet: Packet) {
+  func send(_ packet: Packet, traces: [String]) {
     var message = PeerMessage(packet.message, frames: packet.frames, clock: packet.clock)
     message.featureLevel = packet.featureLevel
+    message.traces = traces
     let bytes = message.serialized()
     switch packet.message {
     case .append, .snapshot: bulk.send(bytes)

@@ -31,7 +31,7 @@ extension HTTPFrontend {
     _ record: LogAPI.Record, to service: LogService, _ reply: Reply, _ caller: Caller
   ) {
     let timer = reply.failLater(.outcomeUnknown(after: Self.longestWait), after: Self.longestWait)
-    service.append(record, by: caller.subject, on: reply.eventLoop) { result in
+    service.append(record, by: caller.subject, in: reply.span, on: reply.eventLoop) { result in
       timer.cancel()
       switch result {
       case .success(let offset): reply.json("{\"offset\":\(offset)}")
@@ -60,7 +60,8 @@ extension HTTPFrontend {
     _ offset: UInt64, from service: LogService, _ reply: Reply, _ caller: Caller
   ) {
     let timer = reply.failLater(.noAnswer, after: Self.longestWait)
-    service.read(offset, by: caller.subject, on: reply.eventLoop, BookText.answer) {
+    let client = (subject: caller.subject, address: reply.exchange.client.address)
+    service.read(offset, by: client, on: reply.eventLoop, BookText.answer) {
       [gate] result in
       timer.cancel()
       // The read may have waited while the rules or the keys for access tokens changed.
@@ -80,7 +81,9 @@ extension HTTPFrontend {
       return nil
     }
     switch slot.current {
-    case .success(let service): return service
+    case .success(let service):
+      reply.beginSpan(service)
+      return service
     case .failure(let refusal):
       reply.fail(refusal)
       return nil

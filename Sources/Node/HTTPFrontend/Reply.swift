@@ -11,6 +11,8 @@ final class Reply {
   /// The caller's name in the access rules; empty until it is known.
   var subject = ""
   let exchange: HTTPExchange
+  /// Nil unless the request is traced.
+  private(set) var span: HTTPSpan?
   private let statistics: HTTPStatistics
   private let log: RequestLog
   private let began = NIODeadline.now()
@@ -24,11 +26,19 @@ final class Reply {
   var request: HTTPRequest { exchange.request }
   var eventLoop: any EventLoop { exchange.eventLoop }
 
+  func beginSpan(_ service: LogService) {
+    span = HTTPSpan(
+      service, method: request.method, path: request.path, usesTLS: exchange.client.usesTLS,
+      headers: request.values, subject: subject, address: exchange.client.address,
+      start: began.uptimeNanoseconds)
+  }
+
   private func send(_ response: HTTPResponse, _ failure: Status? = nil) {
+    span?.end(response.status, failure)
     guard exchange.isOpen else { return }
     let took = NIODeadline.now() - began
     statistics.count(request.method, request.path, response.status, took: took)
-    log.ended(exchange, subject, response.status, failure, took: took)
+    log.ended(exchange, subject, response.status, failure, took: took, trace: span?.context)
     exchange.respond(response)
   }
 

@@ -16,7 +16,7 @@ package struct RequestLog: Sendable {
 
   func ended(
     _ exchange: HTTPExchange, _ subject: String, _ status: Int, _ failure: Status?,
-    took: TimeAmount
+    took: TimeAmount, trace: TraceContext?
   ) {
     let isSlow = slow.map { took > $0 } ?? false
     // What an operator should see: callers without the necessary rights, and defects of the server.
@@ -32,6 +32,10 @@ package struct RequestLog: Sendable {
     if let failure {
       metadata["error"] = "\(failure.message)"
       if let reason = failure.errorInfo()?.reason { metadata["reason"] = "\(reason)" }
+    }
+    if let trace {
+      metadata["trace_id"] = "\(trace.traceIDText)"
+      metadata["span_id"] = "\(trace.spanIDText)"
     }
     logger.log(level: level, isSlow ? "a call was slow" : "a call ended", metadata: metadata)
   }

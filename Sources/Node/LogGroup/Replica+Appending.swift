@@ -66,6 +66,7 @@ extension Replica {
       clock: time(at: now) ?? 0)
     for batch in write.batches {
       batch.writtenAt = now.nanoseconds
+      batch.wasForwarded = false
       builder.place(batch)
     }
     builder.end()
@@ -77,6 +78,9 @@ extension Replica {
     write.began = now
     if core.mutant == .duplicateAnsweredEarly, frames.isEmpty { write.last = 0 }
     appends.add(write)
+    for batch in write.batches where !batch.traces.isEmpty && !frames.isEmpty {
+      effects.append(.proposed(batch, lastIndex: write.last))
+    }
     submit(frames)
   }
 

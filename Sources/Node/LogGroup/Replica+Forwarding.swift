@@ -1,3 +1,4 @@
+import GRPCWire
 package import Raft
 
 /// What became of append requests that were passed on to the leader.
@@ -51,7 +52,10 @@ extension Replica {
     var callers: [ObjectIdentifier: UInt32] = [:]
     for batch in write.batches {
       batch.writtenAt = now.nanoseconds
+      batch.wasForwarded = true
+      let before = message.requests.count
       batch.forward(in: &message, maxBytes: settings.forwardBytes, &callers)
+      if message.requests.count > before { message.traces += batch.traces.map(\.text) }
     }
     write.forwarded = message.requests.count
     let number = appends.addForwarded(write)

@@ -138,6 +138,8 @@ package enum ReplicaEffect {
   case removed(RetentionStep)
   /// Retention failed with this error and removed nothing.
   case retentionFailed(CommitLogError)
+  /// These append requests, some of which are traced, are in entries up to `lastIndex`, which are sent and written next.
+  case proposed(AppendBatch, lastIndex: UInt64)
   /// Answer these append requests. Those that were not rejected are committed in `term`.
   case answer(AppendBatch, term: UInt64)
   /// Pass on these append requests to the leader. `Replica.forwarded` takes the result.

@@ -220,6 +220,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
       bytes: reply.maxBytes)
     if let filter = reply.filter { return scan(reply, limits, filter) }
     let position = position(end: end)
+    let delivery = deliveryTracer()
     do throws(CommitLogError) {
       let outcome = try loop.reader.read(&cursor, limits, mayBlock: coldReads > 4) { run in
         if reply.isSingle {
@@ -227,6 +228,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
         } else {
           reply.sendBatch(run, position, on: call)
         }
+        delivery?.sent(run)
       }
       switch outcome {
       case .run:
@@ -238,6 +240,10 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     } catch {
       finish(service.status(of: error))
     }
+  }
+
+  private func deliveryTracer() -> DeliveryTracer? {
+    DeliveryTracer(service.tracer, to: call.subject, at: call.connection.remoteAddress)
   }
 
   private func position(end: UInt64) -> ConsumeReply.Position {
@@ -255,6 +261,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     _ reply: ConsumeReply, _ limits: RunBatcher.Limits, _ filter: RecordFilter
   ) {
     phase = .reading
+    let delivery = deliveryTracer()
     read = service.scans.run(from: cursor, limits, filter, for: call) { [weak self] part in
       guard let self, self.phase == .reading else { return }
       if let failure = part.failure { return self.finish(Status(failure)) }
@@ -263,6 +270,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
         reply.send(
           part.records, next: part.cursor.nextOffset, self.position(end: self.service.committedEnd),
           on: self.call)
+        delivery?.sent(part.records)
         self.sent()
       }
       if part.hasStopped { return self.finishEmpty() }

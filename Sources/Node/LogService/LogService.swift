@@ -40,6 +40,10 @@ package final class LogService: Sendable {
   }
 
   func start(_ method: LogMethod, _ call: ServerCall) -> any ServerCallHandler {
+    // A client without any right must not use up the limit of traces.
+    if let tracer = core.tracer, method.action != nil {
+      call.beginSpan(tracer, server: core.about.advertisedAddress)
+    }
     if let refusal = core.clusterRefusal(call) ?? (method.readsLog ? core.memberRefusal : nil) {
       return RejectedCall(method.refusing(refusal), call)
     }

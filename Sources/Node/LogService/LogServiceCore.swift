@@ -18,6 +18,8 @@ package final class LogServiceCore: Sendable {
   /// Runs reads that must decode each record, on a separate thread.
   let scans: FilteredScan
   let validator: RequestValidator
+  /// Nil if tracing is off.
+  let tracer: Tracer?
   let cursorRate = CursorRateLimit()
   /// Called with the times that a batch of write requests took, when its outcome is known. Runs on the event loop that
   /// received the batch.
@@ -35,6 +37,7 @@ package final class LogServiceCore: Sendable {
   ) {
     self.onWrite = onWrite
     self.runner = runner
+    tracer = runner.tracer
     self.limits = limits
     self.about = about
     self.cluster = cluster

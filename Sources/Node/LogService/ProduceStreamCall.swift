@@ -23,6 +23,8 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
   let subject: String
   var cut: LogFailure?
   private let mayForward: Bool
+  /// A stream may last for days, so each of its requests is sampled by itself, unless the client samples.
+  private let mayBeginTraces: Bool
   private let service: LogServiceCore
   private let loop: ServiceLoop
   private var call: ServerCall?
@@ -54,6 +56,7 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
     self.call = call
     subject = call.subject
     mayForward = call.mayForward
+    mayBeginTraces = call.metadata["traceparent"] == nil
     call.managesFlowControl = true
     loop.opened(self)
   }
@@ -63,7 +66,7 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
     guard !isClosing else { return call.giveBack(message.count) }
     if let refusal = loop.append(
-      message, for: self, isStream: true, mayForward: mayForward)
+      message, for: self, isStream: true, mayForward: mayForward, mayBeginTrace: mayBeginTraces)
     {
       refuse(message, refusal)
     } else {

@@ -29,6 +29,8 @@ package final class ServiceLoop: @unchecked Sendable {
   private var streamBatch: AppendBatch?
   private var spares: [AppendBatch] = []
   private var isTurnScheduled = false
+  /// Nil if tracing is off.
+  private let tracer: AppendTracer?
   var failureAnswers = FailureAnswers()
   /// Callbacks of the linearizable reads that were requested in this iteration of the event loop.
   private var linearizableReads: [(Status?) -> Void] = []
@@ -45,6 +47,7 @@ package final class ServiceLoop: @unchecked Sendable {
   init(_ eventLoop: any EventLoop, _ core: LogServiceCore) {
     self.eventLoop = eventLoop
     self.core = core
+    tracer = core.tracer.map(AppendTracer.init)
     requests = ProduceRequestReader(
       .init(records: core.limits.batchRecords, headers: core.limits.headers))
     reader = RunBatcher(LogReader(log: core.runner.log))
@@ -55,10 +58,13 @@ package final class ServiceLoop: @unchecked Sendable {
   /// Adds a produce request to the current batch, or returns the status that refuses it. At the end of this event loop
   /// iteration, the requests of all connections are passed to the log together.
   ///
-  /// - Parameter mayForward: whether another server may get the request if this one does not lead.
+  /// - Parameters:
+  ///   - mayForward: whether another server may get the request if this one does not lead.
+  ///   - span: the span of the call, if that is traced and has only this request.
+  ///   - mayBeginTrace: whether `trace.ratio` applies to the request by itself, not to its call.
   func append(
     _ request: UnsafeRawBufferPointer, for caller: any AppendCaller, isStream: Bool,
-    mayForward: Bool = true
+    mayForward: Bool = true, span: Span? = nil, mayBeginTrace: Bool = false
   ) -> Status? {
     if mayForward {
       if let refusal = core.memberRefusal { return refusal }
@@ -72,6 +78,7 @@ package final class ServiceLoop: @unchecked Sendable {
       if let refusal = core.validator.add(view, bytes: request.count, to: batch, for: caller) {
         return refusal
       }
+      tracer?.added(view, to: batch, by: caller.subject, call: span, mayBeginTrace: mayBeginTrace)
     } catch {
       return .undecodable("ProduceRequest", error)
     }
@@ -108,6 +115,7 @@ package final class ServiceLoop: @unchecked Sendable {
           committed: now - min(now, batch.writtenAt)))
     }
     batch.answer(term: term) { [self] in
+      tracer?.answered(batch)
       batch.reset()
       if spares.count < 4 { spares.append(batch) }
     }

@@ -12,14 +12,14 @@ extension LogService {
   /// Appends a record. Passes its offset to `done` when it is committed.
   /// - Parameter subject: the caller's name in the access rules.
   package func append(
-    _ record: LogAPI.Record, by subject: String, on eventLoop: any EventLoop,
+    _ record: LogAPI.Record, by subject: String, in span: HTTPSpan?, on eventLoop: any EventLoop,
     _ done: @escaping (Result<UInt64, Status>) -> Void
   ) {
     let caller = SingleAppend(subject, done)
     var request = ProduceRequest()
     request.record = record
     let refusal = request.serialized().withUnsafeBytes {
-      loop(on: eventLoop).append($0, for: caller, isStream: false)
+      loop(on: eventLoop).append($0, for: caller, isStream: false, span: span?.span)
     }
     if let refusal { caller.finish(.failure(refusal)) }
   }
@@ -27,24 +27,24 @@ extension LogService {
   /// Reads the committed record at `offset`.
   /// - Parameter format: makes the result of the record, on a thread that may take its time.
   package func read<Value>(
-    _ offset: UInt64, by subject: String, on eventLoop: any EventLoop,
+    _ offset: UInt64, by client: (subject: String, address: String), on eventLoop: any EventLoop,
     _ format: @escaping @Sendable (LogAPI.Record) -> Value,
     _ done: @escaping (Result<Value, Status>) -> Void
   ) {
     if let refusal = core.memberRefusal { return done(.failure(refusal)) }
     guard offset >= core.available.upperBound else {
-      return readKnown(offset, by: subject, on: eventLoop, format, done)
+      return readKnown(offset, by: client, on: eventLoop, format, done)
     }
     // Another server may already have acknowledged this record. So "there is none" must not be said before this server
     // has everything that was acknowledged.
     loop(on: eventLoop).catchUp { [self] refusal in
       if let refusal { return done(.failure(refusal)) }
-      readKnown(offset, by: subject, on: eventLoop, format, done)
+      readKnown(offset, by: client, on: eventLoop, format, done)
     }
   }
 
   private func readKnown<Value>(
-    _ offset: UInt64, by subject: String, on eventLoop: any EventLoop,
+    _ offset: UInt64, by client: (subject: String, address: String), on eventLoop: any EventLoop,
     _ format: @escaping @Sendable (LogAPI.Record) -> Value,
     _ done: @escaping (Result<Value, Status>) -> Void
   ) {
@@ -56,8 +56,12 @@ extension LogService {
             ? .offsetTruncated(offset: offset, start: available.lowerBound)
             : .offsetOutOfRange(offset: offset, available: available)))
     }
-    _ = core.coldReads.run(for: subject, on: eventLoop) { [core] _ in
-      core.record(at: offset, below: available.upperBound).map(format)
+    let delivery = DeliveryTracer(core.tracer, to: client.subject, at: client.address)
+    _ = core.coldReads.run(for: client.subject, on: eventLoop) { [core] _ in
+      core.record(at: offset, below: available.upperBound).map { record in
+        delivery?.sent([record])
+        return format(record)
+      }
     } then: {
       done($0)
     }

@@ -48,6 +48,7 @@ package final class ServerMetrics: Sendable {
       writeLog(runner, to: &text)
       await writeCursors(runner, to: &text)
       await writeRaft(runner, to: &text)
+      runner.tracer?.writeMetrics(to: &text)
     }
     ProcessMetrics.write(to: &text, startTime: startTime)
     return text.text

@@ -11,6 +11,8 @@ package struct Certificates: Sendable {
   let http: TLSContext?
   /// For connections to other servers.
   package let peers: TLSContext
+  /// For connections to the collector of traces; nil if there is none, or if it is reached without TLS.
+  let collector: TLSContext?
   /// Whether the client of a connection is a server of this cluster.
   package let isPeer: @Sendable (ServerConnectionInfo) -> Bool
 
@@ -22,8 +24,21 @@ package struct Certificates: Sendable {
       ? try Self.server(configuration, protocols: ["http/1.1"]) : nil
     peers = try TLSContext.client(
       ca: configuration.authority, certificate: configuration.certificate, key: configuration.key)
+    collector = configuration.collector?.usesTLS == true ? try Self.collector(configuration) : nil
     let names = PeerNames(configuration.peerNames, own: rpc.certificate?.commonName)
     isPeer = { names.match($0.identity?.commonName) }
+  }
+
+  private static func collector(_ configuration: AgentConfiguration) throws -> TLSContext {
+    let ca = configuration.collectorAuthority ?? configuration.authority
+    do {
+      return try .client(ca: ca, certificate: configuration.certificate, key: configuration.key)
+    } catch {
+      // The other files were read before. What follows the semicolon is a remedy for tls.ca.
+      throw ConfigurationError(
+        "trace.ca: \(error.description.prefix { $0 != ";" }); name the CA of the collector's certificate"
+      )
+    }
   }
 
   /// - Parameter protocols: names of the protocols that the port speaks, for ALPN.

@@ -8,7 +8,8 @@ package import Settings
 import Synchronization
 import TLS
 
-/// The ports of a server: for gRPC and, if its settings have their addresses, for HTTP and for probes.
+/// The ports of a server: for gRPC and, if its settings have their addresses, for HTTP and for probes. Also its connection to
+/// the collector of traces.
 package final class Ports: Sendable {
   private struct Open {
     var rpc: RPCServer?
@@ -22,14 +23,17 @@ package final class Ports: Sendable {
   private let configuration: AgentConfiguration
   private let group: MultiThreadedEventLoopGroup
   private let logger: Logger
+  private let exporter: SpanExporter?
   private let open = Mutex(Open())
 
   package init(
-    _ configuration: AgentConfiguration, on group: MultiThreadedEventLoopGroup, _ logger: Logger
+    _ configuration: AgentConfiguration, _ certificates: Certificates,
+    on group: MultiThreadedEventLoopGroup, _ logger: Logger
   ) {
     self.configuration = configuration
     self.group = group
     self.logger = logger
+    exporter = SpanExporter(configuration, certificates, logger)
   }
 
   // MARK: - Opening
@@ -74,6 +78,7 @@ package final class Ports: Sendable {
       throw ListenError(configuration.listen, error)
     }
     open.withLock { $0.rpc = server }
+    await exporter?.start()
     guard let address = configuration.listenHTTP else { return }
     let http = try await listen(
       address, certificates.http, server.memory, flag: "--listen-http", handlers)
@@ -99,6 +104,9 @@ package final class Ports: Sendable {
 
   /// The gRPC server; nil until its port is open.
   package var rpc: RPCServer? { open.withLock { $0.rpc } }
+
+  /// Nil if tracing is off.
+  package var tracer: Tracer? { exporter?.tracer }
 
   /// The address at which the gRPC server listens.
   package var address: PeerAddress {
@@ -127,6 +135,7 @@ package final class Ports: Sendable {
     let open = open.withLock { $0 }
     await open.rpc?.replaceTLS(certificates.rpc)
     if let tls = certificates.http { await open.http?.replaceTLS(tls) }
+    await exporter?.replaceTLS(certificates.collector)
   }
 
   /// Checks the authorization of all open calls, after the access rules have changed.
@@ -142,7 +151,9 @@ package final class Ports: Sendable {
     await http
   }
 
-  package func closeForProbes() async {
+  /// Exports the last spans, and closes the port for probes.
+  package func closeRest() async {
+    await exporter?.stop()
     await open.withLock { $0.health }?.drain(timeout: .seconds(1))
   }
 }

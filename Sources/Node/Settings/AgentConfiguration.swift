@@ -80,6 +80,12 @@ package struct AgentConfiguration: Sendable {
   /// Time after which a finished call is logged as slow; nil: never.
   package var slowRequest: Duration?
   package var logFormat: LogFormat
+  /// Where traces are sent; nil if tracing is off.
+  package var collector: (address: PeerAddress, usesTLS: Bool)?
+  /// File with the CA of the collector; nil if that is the CA of the servers.
+  package var collectorAuthority: String?
+  /// The share (0...1) of requests without a trace context that are traced.
+  package var traceRatio: Double
   package var drain: Duration
 
   /// The address announced to other servers. Its port is 0 if any free port may be used.
@@ -166,6 +172,12 @@ package struct AgentConfiguration: Sendable {
     let slow = try read.duration("log.slowRequest", .zero)
     slowRequest = slow == .zero ? nil : slow
     logFormat = try read.choice("log.format", LogFormat.self)
+    collector = try read.optionalURL("trace.otlp")
+    collectorAuthority = values["trace.ca"].text.isEmpty ? nil : values["trace.ca"].text
+    try read.check(
+      "trace.ca", collectorAuthority == nil || collector?.usesTLS != false,
+      "has no effect, because trace.otlp begins with http://, not https://")
+    traceRatio = try read.share("trace.ratio")
     drain = try read.duration("shutdown.drain", .zero)
     try read.check(
       "logs.maxRecordBytes", recordBytes <= messageBytes - (64 << 10),
@@ -237,6 +249,13 @@ private struct Reader {
     return number
   }
 
+  func share(_ key: String) throws(ConfigurationError) -> Double {
+    guard let share = Double(values[key].text), (0...1).contains(share) else {
+      throw wrong(key, "a number from 0 to 1, such as 0.01")
+    }
+    return share
+  }
+
   func size(_ key: String, _ range: ClosedRange<Int>) throws(ConfigurationError) -> Int {
     guard let size = ByteCountText.parse(values[key].text).flatMap({ Int(exactly: $0) }),
       range.contains(size)
@@ -287,6 +306,19 @@ private struct Reader {
   /// An address that may have port 0, for any free port; nil if the setting is empty or "off".
   func optionalAddress(_ key: String) throws(ConfigurationError) -> PeerAddress? {
     ["", "off"].contains(values[key].text) ? nil : try address(key, ports: 0...65535)
+  }
+
+  /// `http://host:port` or `https://host:port`; nil if the setting is empty or "off".
+  func optionalURL(_ key: String) throws(ConfigurationError) -> (PeerAddress, usesTLS: Bool)? {
+    let text = values[key].text
+    if ["", "off"].contains(text) { return nil }
+    for scheme in ["http://", "https://"] where text.hasPrefix(scheme) {
+      let rest = text.dropFirst(scheme.count).dropLast(text.hasSuffix("/") ? 1 : 0)
+      if !rest.contains(where: "/@".contains), let address = PeerAddress(String(rest)) {
+        return (address, scheme == "https://")
+      }
+    }
+    throw wrong(key, "http://host:port or https://host:port, without a path")
   }
 
   func addresses(_ key: String) throws(ConfigurationError) -> [PeerAddress] {

@@ -76,6 +76,9 @@ extension Setting {
     log.level                   | info           | Log only messages of at least this level: trace, debug, info, notice, warning, error or critical.
     log.slowRequest             | 1s             | Log calls that take longer than this; 0s = never. Streams are not timed.
     log.format                  | auto           | Format of log lines: text, json, or auto: text when stderr is a terminal, else json.
+    trace.otlp                  |                | OpenTelemetry collector for traces, OTLP over gRPC: http://host:4317 or https://host:4317 (default: off).
+    trace.ratio                 | 0              | Share of the requests without a trace context that are traced, from 0 to 1.
+    trace.ca                    |                | PEM file: the CA that signs the certificate of the collector (default: tls.ca).
     shutdown.drain              | 20s            | Maximum wait for open calls when stopping.
     shutdown.leave              | off            | Leave the cluster when stopping, on or off; the next start joins it again.
     """

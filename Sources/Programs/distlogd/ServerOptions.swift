@@ -104,6 +104,12 @@ struct ServerOptions: ParsableArguments {
   var logSlowRequest: String?
   @Option(name: .long, help: help("log.format"))
   var logFormat: String?
+  @Option(name: .long, help: help("trace.otlp"))
+  var traceOtlp: String?
+  @Option(name: .long, help: help("trace.ratio"))
+  var traceRatio: String?
+  @Option(name: .long, help: help("trace.ca"))
+  var traceCa: String?
   @Option(name: .long, help: help("shutdown.drain"))
   var shutdownDrain: String?
   @Option(name: .long, help: help("shutdown.leave"))
@@ -137,6 +143,7 @@ struct ServerOptions: ParsableArguments {
       "log.slowRequest": logSlowRequest, "log.format": logFormat, "shutdown.drain": shutdownDrain,
       "join.voters": joinVoters, "join.promoteAfter": joinPromoteAfter,
       "shutdown.leave": shutdownLeave,
+      "trace.otlp": traceOtlp, "trace.ratio": traceRatio, "trace.ca": traceCa,
     ]
   }
 

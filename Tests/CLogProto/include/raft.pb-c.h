@@ -166,10 +166,15 @@ struct  Raft__V1__PeerMessage
    * heartbeat responses: highest level that the sender's version supports
    */
   uint32_t feature_level;
+  /*
+   * append: for each traced request in the entries, traceparent, a space, tracestate
+   */
+  size_t n_traces;
+  char **traces;
 };
 #define RAFT__V1__PEER_MESSAGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__peer_message__descriptor) \
-    , RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0, {0,NULL}, 0, 0, 0, 0, 0, 0, 0, 0 }
+    , RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0, {0,NULL}, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL }
 
 
 struct  Raft__V1__ReportRequest
@@ -356,10 +361,15 @@ struct  Raft__V1__ForwardedAppends
    * for the answer
    */
   uint64_t number;
+  /*
+   * as in PeerMessage
+   */
+  size_t n_traces;
+  char **traces;
 };
 #define RAFT__V1__FORWARDED_APPENDS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__forwarded_appends__descriptor) \
-    , 0,NULL, 0,NULL, {0,NULL}, 0 }
+    , 0,NULL, 0,NULL, {0,NULL}, 0, 0,NULL }
 
 
 typedef enum {

@@ -9,6 +9,8 @@ package struct ForwardedAppends: ProtobufMessage {
   package var records: [UInt8] = []
   /// The leader's answer has the same number.
   package var number: UInt64 = 0
+  /// The trace contexts of the requests that are traced.
+  package var traces: [String] = []
 
   package init() {}
 
@@ -17,6 +19,7 @@ package struct ForwardedAppends: ProtobufMessage {
     FieldDescription(1, "callers", .string, repeated: true),
     FieldDescription(2, "requests", .message, of: "raft.v1.ForwardedAppend", repeated: true),
     FieldDescription(3, "records", .bytes), FieldDescription(4, "number", .uint64),
+    FieldDescription(5, "traces", .string, repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -26,6 +29,7 @@ package struct ForwardedAppends: ProtobufMessage {
       case .length(2): try reader.message(appendingTo: &requests)
       case .length(3): records = try reader.byteArray()
       case .varint(4): number = try reader.varint()
+      case .length(5): traces.append(try reader.string(field: 5))
       default: try reader.skip(tag)
       }
     }
@@ -36,6 +40,7 @@ package struct ForwardedAppends: ProtobufMessage {
     writer.messages(2, requests)
     writer.bytes(3, records)
     writer.varint(4, number)
+    for trace in traces { writer.string(5, trace, always: true) }
   }
 }
 

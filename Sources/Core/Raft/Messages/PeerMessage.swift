@@ -30,6 +30,8 @@ package struct PeerMessage: ProtobufMessage {
   package var clock: UInt64 = 0
   /// Only in heartbeat responses: the highest feature level (set of features) that the sender's version supports.
   package var featureLevel: UInt32 = 0
+  /// Only in AppendEntries: the trace contexts of traced requests in the entries.
+  package var traces: [String] = []
 
   package init() {}
 
@@ -44,6 +46,7 @@ package struct PeerMessage: ProtobufMessage {
     FieldDescription(12, "is_transfer", .bool), FieldDescription(13, "is_surveyed", .bool),
     FieldDescription(14, "incarnation", .fixed64), FieldDescription(15, "led_term", .uint64),
     FieldDescription(16, "clock", .fixed64), FieldDescription(17, "feature_level", .uint32),
+    FieldDescription(18, "traces", .string, repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -66,6 +69,7 @@ package struct PeerMessage: ProtobufMessage {
       case .varint(15): ledTerm = try reader.varint()
       case .fixed64(16): clock = try reader.fixed64()
       case .varint(17): featureLevel = try reader.uint32()
+      case .length(18): traces.append(try reader.string(field: 18))
       default: try reader.skip(tag)
       }
     }
@@ -89,6 +93,7 @@ package struct PeerMessage: ProtobufMessage {
     writer.varint(15, ledTerm)
     writer.fixed64(16, clock)
     writer.varint(17, featureLevel)
+    for trace in traces { writer.string(18, trace, always: true) }
   }
 }
 

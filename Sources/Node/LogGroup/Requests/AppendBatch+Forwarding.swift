@@ -1,7 +1,11 @@
+import GRPCWire
 package import Raft
 
 /// Requests that a server which does not lead passes on to the leader.
 extension AppendBatch {
+  /// Maximum number of traces that the leader continues for one message of another server.
+  private static let maxForwardedTraces = 256
+
   /// Whether each request has an outcome, so that the batch can be answered.
   var isSettled: Bool { !runs.contains(where: \.isOpen) }
 
@@ -97,6 +101,7 @@ extension AppendBatch {
       done(answers.all)
     }
     isFromOtherServer = true
+    traces = message.traces.prefix(Self.maxForwardedTraces).compactMap(TraceContext.init(text:))
     let callers = message.callers.map { subject in
       let denied = CallerRefusal.denied(subject: subject, action: "produce", object: "default")
       return ForwardedCaller(subject, mayAppend(subject) ? nil : .caller(denied), answers)

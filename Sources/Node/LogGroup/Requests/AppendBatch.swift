@@ -1,4 +1,5 @@
 package import CommitLog
+package import GRPCWire
 
 /// Append requests that an event loop has received in one turn, validated and copied once.
 ///
@@ -77,7 +78,7 @@ package final class AppendBatch: @unchecked Sendable {
     case refused(LogFailure)
   }
 
-  var requests: [Request] = []
+  package private(set) var requests: [Request] = []
   var conditions: [Condition] = []
   var runs: [Run] = []
   /// The requests that were rejected although others of their run were appended. `request` is an index in `requests`.
@@ -92,9 +93,16 @@ package final class AppendBatch: @unchecked Sendable {
   package private(set) var isOrdered = false
   /// Whether another server has forwarded these requests for its clients. They are not forwarded again.
   package var isFromOtherServer = false
-  /// When the requests arrived, and when they were passed to the disk, in nanoseconds of the monotonic clock. 0: not yet.
+  /// When the requests arrived, and when they were passed to the disk or to the leader, in nanoseconds of the monotonic
+  /// clock. 0: not yet.
   package var receivedAt: UInt64 = 0
   package var writtenAt: UInt64 = 0
+  /// The spans of the requests that are traced.
+  package var traces: [TraceContext] = []
+  /// When the outcome of the requests was known. Set only if there are `traces`.
+  package var settledAt: UInt64 = 0
+  /// Whether the requests were last passed to the leader, not to this server's disk.
+  package internal(set) var wasForwarded = false
   /// Number of records in all requests.
   private var recordCount = 0
   private let onReturn: @Sendable (AppendBatch, _ term: UInt64) -> Void
@@ -208,6 +216,9 @@ package final class AppendBatch: @unchecked Sendable {
     isOrdered = false
     receivedAt = 0
     writtenAt = 0
+    traces = []
+    settledAt = 0
+    wasForwarded = false
     if capacity > Self.maxKeptBytes {
       memory.deallocate()
       capacity = Self.usualBytes
@@ -284,6 +295,13 @@ package final class AppendBatch: @unchecked Sendable {
   }
 
   // MARK: - Answering
+
+  /// Why the request at this position is not acknowledged; nil if it is.
+  package func failure(of request: Int) -> LogFailure? {
+    guard case .refused(let failure)? = runs.first(where: { $0.range.contains(request) })?.outcome
+    else { return refusals.first { $0.request == request }?.failure }
+    return requests[request].isDuplicate ? nil : failure
+  }
 
   /// Answers each call's requests in turn. Those that were not rejected are committed in `term`. Must run on the thread
   /// that filled the batch.

@@ -1,0 +1,37 @@
+package import GRPCWire
+import RPC
+
+/// The span of an HTTP request for a record, by OpenTelemetry's semantic conventions for HTTP.
+package struct HTTPSpan {
+  let span: Span
+
+  /// Begins the span; nil if the request is not traced.
+  /// - Parameters:
+  ///   - headers: returns the values of a header.
+  ///   - address: the client's `address:port`.
+  ///   - start: when the request arrived, in nanoseconds of the monotonic clock.
+  package init?(
+    _ service: LogService, method: String, path: String, usesTLS: Bool,
+    headers: (_ name: String) -> [String], subject: String, address: String, start: UInt64
+  ) {
+    guard let tracer = service.core.tracer,
+      let parent = tracer.sample(
+        TraceContext(parents: headers("traceparent"), states: headers("tracestate")), of: subject)
+    else { return nil }
+    span = tracer.span("\(method) \(path)", .server, under: parent, from: start)
+    span.set("http.request.method", method)
+    span.set("http.route", path)
+    span.set("url.path", path)
+    span.set("url.scheme", usesTLS ? "https" : "http")
+    span.set(subject: subject, address: address)
+  }
+
+  package var context: TraceContext { span.context }
+
+  package func end(_ code: Int, _ failure: Status?) {
+    span.set("http.response.status_code", code)
+    if let reason = failure?.errorInfo()?.reason { span.set("distlog.reason", reason) }
+    if code >= 500 { span.fail("\(code)", failure?.message ?? "") }
+    span.end(at: Tracer.now)
+  }
+}
