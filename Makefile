@@ -102,9 +102,10 @@ sim: deps-run ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated seco
 	@"$$(swift build -c release --scratch-path $(SIM_BUILD) --show-bin-path)/distlog-sim" --seed $${SEED:-1} --seeds $${SEEDS:-100} \
 	  $${LENGTH:+--seconds $$LENGTH} $${PROFILE:+--profile $$PROFILE} $${NODES:+--nodes $$NODES} $${MUTANTS:+--mutants}
 
-bench: deps-run release certs ## measure one node, then three; AGAINST=<commit, version or folder>: is this build slower than that one?
+bench: release certs ## measure three servers; PEERS=<folder>: other systems, too; AGAINST=<commit, version or folder>: is this build slower?
+	@scripts/deps.sh bench
 	swift build -c release $(IMPORTS) --product distlog-bench
-	@$(if $(AGAINST),scripts/compare.sh '$(AGAINST)',scripts/bench.sh)
+	@$(if $(AGAINST),scripts/compare.sh '$(AGAINST)',scripts/bench.sh $(if $(PEERS),'$(PEERS)'))
 
 old: deps-run ## build the release programs of an earlier VERSION (scripts/versions.txt, or a commit)
 	@scripts/old.sh '$(VERSION)'

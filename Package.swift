@@ -49,7 +49,7 @@ let client: [Target] = [
     products: nio + [tracing]),
   layer(
     "Client", "ClientProgram",
-    uses: "GRPCWire", "AccessControl", "JSON", "LogAPI", "DistlogClient"),
+    uses: "GRPCWire", "AccessControl", "Metrics", "JSON", "LogAPI", "DistlogClient"),
 ]
 
 let node: [Target] = [
@@ -112,11 +112,11 @@ let programs: [Target] = [
     products: arguments + logging + nio),
   program(
     "distlog-client",
-    uses: "LogAPI", "CommitLog", "TLS", "AccessTokens", "DistlogClient", "ClientProgram",
+    uses: "Metrics", "LogAPI", "CommitLog", "TLS", "AccessTokens", "DistlogClient", "ClientProgram",
     products: arguments),
   program("distlog-sim", uses: "Simulator", products: arguments),
   program(
-    "distlog-bench", uses: "Protobuf", "GRPCWire", "LogAPI", "CommitLog", "TLS", "RPC",
+    "distlog-bench", uses: "Protobuf", "GRPCWire", "Metrics", "LogAPI", "CommitLog", "TLS", "RPC",
     products: nio + arguments),
 ]
 
@@ -155,7 +155,7 @@ let tests: [Target] = [
     products: nio + [
       tracing, .product(name: "InMemoryTracing", package: "swift-distributed-tracing"),
     ]),
-  test("ClientProgramTests", uses: "LogAPI", "DistlogClient", "ClientProgram"),
+  test("ClientProgramTests", uses: "Metrics", "LogAPI", "DistlogClient", "ClientProgram"),
   test("TLSTests", uses: "TLS", "TestSupport"),
   test("AccessTokensTests", uses: "COpenSSL", "AccessTokens", "TestSupport"),
   test("HTTP2Tests", uses: "HTTP2"),
@@ -171,7 +171,7 @@ let tests: [Target] = [
   test(
     "ObservabilityTests", uses: "Raft", "GroupRunner", "Observability", products: logging),
   test("PortsTests", uses: "Settings", "Ports"),
-  test("BenchTests", uses: "distlog-bench"),
+  test("BenchTests", uses: "Metrics", "distlog-bench"),
   test(
     "InteropTests", uses: "TestSupport"),
   test("AttackTests", uses: "TestSupport"),

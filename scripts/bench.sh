@@ -1,41 +1,125 @@
 #!/usr/bin/env bash
-# Measures one node, and then a cluster of three, on this machine: release distlogds on loopback with mutual
-# TLS, in folders of their own, beside an echo server of the same engine and a bare write+fdatasync loop on
-# the same disk. Writes bench/out/one-node.{json,md} and three-nodes.{json,md}; takes about five minutes.
-# Needs the release build and the certificates (`make bench` makes both).
+# Measures clusters of three release servers on this machine, on loopback with mutual TLS, and writes a report with plots
+# to bench/out. Takes about five minutes. Needs the release build and the certificates (`make bench` makes both).
 #
-#   DISTLOG_BENCH_SECONDS   how long to measure each row (default 4)
+#   scripts/bench.sh [PEERS]     PEERS: a folder with a NAME/run.sh for each other system, such as scripts/peers
+#
+#   DISTLOG_BENCH_SECONDS   how long to measure each row (default 4; with PEERS 1.5)
 #   DISTLOG_BENCH_FOLDER    where the data goes, on the disk to measure (default: bench/data)
 #   DISTLOG_BIN_DIR         where the programs are (default: the release build)
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/servers.sh
 
+peers=()
+if [ $# -gt 0 ]; then
+  peers=("$1"/*/run.sh)
+  [ -e "${peers[0]}" ] || fail "there is no $1/NAME/run.sh; scripts/peers is a folder with such scripts"
+fi
+seconds=${DISTLOG_BENCH_SECONDS:-$([ $# -gt 0 ] && echo 1.5 || echo 4)}
 tools=${DISTLOG_BIN_DIR:-$(swift build -c release --show-bin-path)}
 clean_up_at_exit
 make_work_folder 16
+out=bench/out
+rm -f "$out"/*.{json,csv,md,svg,log}
 
-echo_port=$(free_port)
-: >"$work/echo.log"
-"$tools/distlog-bench" echo-server --host "$host" --port "$echo_port" \
-  --cert certs/node1.pem --key certs/node1-key.pem --ca certs/ca.pem \
-  </dev/null >>"$work/echo.log" 2>&1 &
-echo_server=$!
-running[$echo_server]=1
-until_logged "$echo_server" "$work/echo.log" listening
+step() { printf '%4d s  %s\n' "$SECONDS" "$1" >&2; }
 
-measure_rows() { # <name> <address> <process ids, the leader's first>
-  measure node "$2" "$3" --echo "$host:$echo_port" --echo-pid "$echo_server" --folder "$work" \
-    --seconds "${DISTLOG_BENCH_SECONDS:-4}" --output bench/out --name "$1"
+rows() { # <name> <address> <process ids, the leader's first> <option>...
+  measure node "$2" "$3" --folder "$work" --seconds "$seconds" --output "$out" --name "$1" "${@:4}" --quiet
 }
 
-port=$(free_port)
-launch "$tools" 1 "$port" 1
-until_logged "$launched" "$work/node1.log" ready
-echo "one distlogd (process $launched) on $host:$port, mutual TLS, data in $work" >&2
-measure_rows one-node "$host:$port" "$launched"
-stop "$launched"
+# Each round has a new cluster, so that all begin with an empty log.
+round() { # <number>
+  step "distlog, round $1"
+  launch_cluster "$tools"
+  rows "round-$1" "$leader" "${cluster[*]}"
+  stop "${cluster[@]}"
+}
 
-launch_cluster "$tools"
-echo "three distlogds (processes ${cluster[*]}), the first leads, on $leader" >&2
-measure_rows three-nodes "$leader" "${cluster[*]}"
+peer() { # <its run.sh>
+  local name parts=''
+  name=$(basename "$(dirname "$1")")
+  step "$name"
+  # Only the parts that measure rates: those that kill servers take minutes.
+  case $name in nats) parts=always,default ;; etcd) parts=put ;; transport) parts=grpc ;; esac
+  PARTS=$parts SIZES=128 CONC=1,64,256 BENCH_SECS=$seconds TMPDIR=$(realpath "$work") \
+    timeout 900 "$1" </dev/null >"$out/peer-$name.csv" 2>"$out/peer-$name.log" &
+  local script=$! status=0
+  # `timeout` passes SIGTERM on to its process group, and the scripts then stop their servers.
+  stopped_gently=$script
+  wait "$script" || status=$?
+  stopped_gently=''
+  [ "$status" -eq 0 ] || fail "$1 ended with exit code $status: $(tail -n 5 "$out/peer-$name.log")"
+}
+
+bench() { # <name> <subcommand of distlog-client bench> <option>...
+  "$tools/distlog-client" --servers "$join" --ca certs/ca.pem --cert certs/root.pem --key certs/root-key.pem \
+    bench "${@:2}" -o json </dev/null >"$out/$1.json"
+}
+
+references() {
+  step 'references: one server, and the same gRPC server without a log'
+  local echo_port port echo_server
+  echo_port=$(free_port)
+  : >"$work/echo.log"
+  "$tools/distlog-bench" echo-server --host "$host" --port "$echo_port" \
+    --cert certs/node1.pem --key certs/node1-key.pem --ca certs/ca.pem </dev/null >>"$work/echo.log" 2>&1 &
+  echo_server=$!
+  running[$echo_server]=1
+  until_logged "$echo_server" "$work/echo.log" listening
+  port=$(free_port)
+  launch "$tools" 1 "$port" 1
+  until_logged "$launched" "$work/node1.log" ready
+  rows one-server "$host:$port" "$launched" --echo "$host:$echo_port" --echo-pid "$echo_server"
+  stop "$launched" "$echo_server"
+}
+
+server_seconds() { # the CPU time of the cluster so far
+  local process
+  for process in "${cluster[@]}"; do cat "/proc/$process"/task/*/schedstat; done | awk '{ sum += $1 } END { print sum / 1e9 }'
+}
+
+curves() {
+  local rate size before most
+  step 'distlog-client bench: cost against size'
+  for size in 32 128 1024 8192 65536; do
+    launch_cluster "$tools"
+    before=$(server_seconds)
+    # Read back by `consume`, because the servers' time for that is no cost of writing.
+    bench "size-$size" produce --size "$size" --duration "${seconds}s" --warmup 0s --no-verify
+    echo "$size,$before,$(server_seconds)" >>"$out/sizes.csv"
+    bench "read-$size" consume
+    stop "${cluster[@]}"
+  done
+  step 'distlog-client bench: latency against rate'
+  most=$(python3 -c 'import json, sys; print(int(json.load(sys.stdin)["recordsPerSecond"]))' <"$out/size-128.json")
+  launch_cluster "$tools"
+  for rate in 1000 $((most / 100)) $((most / 10)) $((most / 4)) $((most / 2)) $((most * 3 / 4)); do
+    bench "rate-$rate" produce --size 128 --rate "$rate" --in-flight 64 --duration "${seconds}s" --warmup 500ms
+  done
+  stop "${cluster[@]}"
+}
+
+failovers() {
+  step 'distlog-client bench: failover'
+  for kill in 1 2 3 4 5; do
+    launch_cluster "$tools"
+    # Otherwise the shell would report the kill.
+    disown "${cluster[0]}"
+    bench "failover-$kill" failover --size 128 --yes
+    unset "running[${cluster[0]}]"
+    stop "${cluster[@]:1}"
+  done
+}
+
+# Our rounds and the other systems take turns, so that a machine that gets slower or faster affects all.
+for number in $(seq $((${#peers[@]} > 3 ? ${#peers[@]} : 3))); do
+  round "$number"
+  [ "$number" -gt ${#peers[@]} ] || peer "${peers[number - 1]}"
+done
+references
+curves
+failovers
+step 'done'
+python3 scripts/bench/report.py "$out"

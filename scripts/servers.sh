@@ -14,6 +14,7 @@ fail() {
 
 clean_up() {
   trap - EXIT INT TERM HUP
+  [ -z "${stopped_gently:-}" ] || { kill "$stopped_gently" && wait "$stopped_gently"; } 2>/dev/null || true
   stop "${!running[@]}"
   [ -z "${made:-}" ] || rm -rf "$made"
 }
@@ -66,9 +67,10 @@ launch() { # <folder of distlogd> <number> <port> <servers expected> <option>...
   running[$launched]=1
 }
 
-# Starts three servers and waits for a leader. Sets `leader`, its address, and `cluster`, the process ids, its own first.
+# Starts three servers and waits for a leader. Sets `leader`, its address, `join`, all addresses, and `cluster`, the process
+# ids, the leader's first.
 launch_cluster() { # <folder of distlogd> <option>...
-  local ports=() processes=() number join began leads=''
+  local ports=() processes=() number began leads=''
   # Ports that nobody listens at may be drawn twice.
   until [ "$(printf '%s\n' "${ports[@]}" | sort -u | grep -c .)" -eq 3 ]; do
     ports=("$(free_port)" "$(free_port)" "$(free_port)")

@@ -103,17 +103,6 @@ struct TextTests {
     #expect(StopPosition.parse("latest") == nil)
   }
 
-  @Test func `percentiles are at most one eighth too high`() {
-    var histogram = LatencyHistogram()
-    #expect(histogram.percentile(0.99) == nil)
-    for microseconds in 1...1_000 { histogram.record(.microseconds(microseconds)) }
-    for fraction in [0.5, 0.9, 0.99, 1.0] {
-      let exact = Duration.microseconds(1_000 * fraction)
-      let measured = histogram.percentile(fraction) ?? .zero
-      #expect(measured >= exact && measured <= exact * 1.125, "\(fraction)")
-    }
-  }
-
   @Test func `exit codes have their documented values`() {
     let codes = ExitCode.allCases.map(\.rawValue)
     #expect(codes == [0, 1, 10, 11, 12, 64, 69, 70, 74, 75, 76, 77, 78, 130])

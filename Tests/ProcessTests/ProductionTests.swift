@@ -18,5 +18,19 @@ extension RealProcesses {
           "wrong_settings_are_named",
         ]) == [])
     }
+
+    @Test func `the bench of the client counts and checks every record`() async throws {
+      let report = try await PythonScript("ProcessTests/client_bench.py").run()
+      #expect(
+        report.faults(expecting: [
+          "produce_writes_what_it_says_and_consume_reads_it",
+          "consume_finds_records_that_are_wrong",
+          "an_open_loop_charges_a_stall_to_every_request_that_it_delays",
+          "an_outage_shows_in_the_result",
+          "a_terminal_shows_a_live_line_and_ctrl_c_prints_the_result",
+          "mistakes_are_refused_before_anything_is_written",
+          "failover_kills_the_leader_and_never_the_majority",
+        ]) == [])
+    }
   }
 }

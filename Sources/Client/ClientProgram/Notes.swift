@@ -34,6 +34,28 @@ package final class Notes {
     progress { _ in "\(min(100, bytes * 100 / all)) % of \(ByteCountText.format(all))" }
   }
 
+  /// Runs `body`, and shows a line on a terminal meanwhile that is kept up to date.
+  package func showing<Value: Sendable, Failure: Error>(
+    _ text: @escaping @MainActor () -> String, during body: () async throws(Failure) -> Value
+  ) async throws(Failure) -> Value {
+    guard showsProgress else { return try await body() }
+    let updates = Task {
+      while (try? await Task.sleep(for: Self.progressInterval)) != nil, !Task.isCancelled {
+        progress { _ in text() }
+      }
+    }
+    defer {
+      updates.cancel()
+      clearProgress()
+    }
+    return try await body()
+  }
+
+  private func clearProgress() {
+    if hasProgressLine { say("\r\u{1B}[K") }
+    hasProgressLine = false
+  }
+
   /// Shows a text on a terminal, at most four times a second.
   private func progress(_ text: (_ elapsed: Duration) -> String) {
     guard showsProgress else { return }
@@ -51,14 +73,13 @@ package final class Notes {
     line(object.text)
   }
 
-  /// Prints an instruction for a person who types the input. Prints nothing with `-o json`.
+  /// Prints a line for a person who types the input, or watches. Prints nothing with `-o json`.
   package func prompt(_ text: String) { if !asJSON { line(text) } }
 
   package func summary(_ summary: Summary) { line(asJSON ? summary.json.text : summary.line) }
 
   private func line(_ text: String) {
-    if hasProgressLine { say("\r\u{1B}[K") }
-    hasProgressLine = false
+    clearProgress()
     say(text + "\n")
   }
 

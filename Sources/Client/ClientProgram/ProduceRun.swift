@@ -1,4 +1,5 @@
 import LogAPI
+import Metrics
 package import DistlogClient
 
 /// One run of `produce`: reads inputs, splits them into records, sends them in batches, and reports the result. Input
@@ -236,7 +237,7 @@ package final class ProduceRun {
     summary.records = counts.records
     summary.bytes = counts.bytes
     summary.elapsed = .now - began
-    summary.latency99 = counts.latency.percentile(0.99)
+    if counts.latency.count > 0 { summary.latency99 = .nanoseconds(counts.latency.quantile(0.99)) }
     summary.firstOffset = counts.firstOffset
     summary.lastOffset = counts.lastOffset
     return summary

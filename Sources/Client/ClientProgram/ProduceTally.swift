@@ -1,4 +1,6 @@
 package import DistlogClient
+import LogAPI
+package import Metrics
 internal import Synchronization
 
 /// Counts the acknowledged and failed requests of a `produce` run. Updated on the event loop, readable on any thread.
@@ -48,7 +50,7 @@ package final class ProduceTally: Sendable {
           state.counts.firstOffset = acknowledgement.offsets.lowerBound
         }
         state.counts.lastOffset = acknowledgement.offsets.upperBound
-        state.counts.latency.record(after)
+        state.counts.latency.record(UInt64(clamping: after.inNanoseconds))
         if keepsAcknowledgements { state.acknowledgements.append(acknowledgement) }
       case .failure(let error):
         if state.counts.failed == nil { state.counts.failed = (batch, error) }

@@ -11,6 +11,11 @@ package enum RecordsText {
     }
   }
 
+  /// Formats a count, such as `205,780 records`.
+  static func count(_ count: UInt64) -> String {
+    "\(DecimalText.grouped(count)) record\(count == 1 ? "" : "s")"
+  }
+
   /// Formats only the offsets, such as `60-205839`.
   package static func offsets(_ offsets: Range<UInt64>) -> String { OffsetText.format(offsets) }
 }

@@ -19,7 +19,7 @@ package struct Summary: Sendable {
   /// The summary as text, such as `12,000 records, 3.1 MiB, 2.4 s, p99 6.1 ms, last offset 48213`.
   package var line: String {
     var parts = [
-      "\(DecimalText.grouped(records)) record\(records == 1 ? "" : "s")",
+      RecordsText.count(records),
       ByteCountText.format(bytes), DurationText.format(elapsed),
     ]
     if let latency99 { parts.append("p99 \(DurationText.format(latency99))") }

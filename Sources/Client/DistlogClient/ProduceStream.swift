@@ -35,6 +35,7 @@ package final class ProduceStream: @unchecked Sendable {
     /// The error for batches submitted from now on; nil while the stream accepts batches.
     var refusal: DistlogError?
     var isFinishing = false
+    var retries = 0
     var end: Result<Void, DistlogError>?
     var onFailure: (@Sendable () -> Void)?
 
@@ -136,15 +137,18 @@ package final class ProduceStream: @unchecked Sendable {
   /// Whether any submitted batch is unacknowledged.
   package var isWaiting: Bool { shared.read { $0.unacknowledged > 0 } }
 
+  /// Number of batches that were sent in a call that ended without acknowledging them, and are to be sent again.
+  package var retries: Int { shared.read { $0.retries } }
+
   /// Waits until a batch can be submitted; throws if the stream accepts no more batches.
-  func waitForCapacity() async throws(DistlogError) {
+  package func waitForCapacity() async throws(DistlogError) {
     let admission = await shared.wait { [maxInFlight] in $0.admission(upTo: maxInFlight) }
     guard let admission else { throw .cancelled }
     try admission.get()
   }
 
   /// Submits a batch without waiting. If too many batches are unacknowledged, this one is sent later.
-  func enqueue(_ batch: ProduceBatch, done: @escaping Completion) {
+  package func enqueue(_ batch: ProduceBatch, done: @escaping Completion) {
     let refusal = shared.read { shared -> DistlogError? in
       if let refusal = shared.refusal { return refusal }
       shared.unacknowledged += 1
@@ -343,6 +347,7 @@ extension ProduceStream: ClientCallHandler {
     } else {
       lastFailure = failure
     }
+    shared.read { $0.retries += missing }
     advance()
   }
 }
@@ -398,6 +403,7 @@ extension ProduceStream {
       eventLoop.execute {
         self.isProbing = false
         guard isElsewhere, self.channel === channel, self.call != nil else { return }
+        self.shared.read { $0.retries += self.sent }
         self.detachCall(.inDoubt)?.cancel()
         // Wait longer before the next probe: the report may be wrong, and the silent server still the leader.
         self.hedgeDelay = self.hedgeDelay * 2

@@ -18,6 +18,7 @@ struct MeasuredServer: ParsableArguments {
   @Option(help: "Event loops of the load generator.") var loops = 1
   @Option(help: "Folder to write the report to.") var output: String?
   @Option(help: "File name of the report, without extension.") var name = "one-node"
+  @Flag(help: "Print the report only if there are errors.") var quiet = false
 
   /// Runs `measure`, prints the resulting rows and writes a report. Throws if a row has errors.
   func report(
@@ -33,15 +34,16 @@ struct MeasuredServer: ParsableArguments {
     let cores = ProcessInfo.processInfo.activeProcessorCount
     let startedAt = Date().formatted(.iso8601)
     let rows = try await measure(bench, cores) { row in
-      FileHandle.standardError.write(Data("\(row.line)\n".utf8))
+      if !quiet { FileHandle.standardError.write(Data("\(row.line)\n".utf8)) }
     }
     try await group.shutdownGracefully()
     let report = Report(
       startedAt: startedAt, cores: cores,
       kernel: ProcessInfo.processInfo.operatingSystemVersionString, rows: rows)
-    print(report.table)
+    let hasErrors = rows.contains { $0.errorCount > 0 }
+    if hasErrors || !quiet { print(report.table) }
     if let output { try report.write(to: output, as: name) }
-    if rows.contains(where: { $0.errorCount > 0 }) { throw ExitCode(1) }
+    if hasErrors { throw ExitCode(1) }
   }
 }
 

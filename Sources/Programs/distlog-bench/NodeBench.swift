@@ -7,17 +7,17 @@ struct NodeBench: AsyncParsableCommand {
     abstract: "Measure a running distlogd. Fills its log, so use a server set up for this test.")
 
   @OptionGroup var measured: MeasuredServer
-  @Option(help: "Address of the echo server, host:port.") var echo: String
-  @Option(help: "Process id of the echo server.") var echoPid: Int32
+  @Option(
+    help: "Address of an echo server, host:port. Adds the benchmarks of that, and of the tail.")
+  var echo: String?
+  @Option(help: "Process id of the echo server.") var echoPid: [Int32] = []
   @Option(help: "Folder on the server's data disk, to test write+fdatasync.") var folder: String
-  @Option(help: "Run only echo and produce benchmarks with this in the name.") var only: String?
+  @Option(help: "Run only the produce benchmarks with this in the name.") var only: String?
 
   func run() async throws {
-    let echo = try Target(echo, processes: [echoPid])
+    let echo = try echo.map { try Target($0, processes: echoPid) }
     try await measured.report(folder: folder) { bench, cores, progress in
-      let suite = Suite(
-        bench: bench, echo: echo, cores: cores, isCluster: measured.serverPid.count > 1,
-        progress: progress)
+      let suite = Suite(bench: bench, echo: echo, cores: cores, progress: progress)
       if let only { return try await suite.run(only: only) }
       return try await suite.run()
     }

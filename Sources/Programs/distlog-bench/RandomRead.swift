@@ -1,3 +1,4 @@
+internal import Metrics
 import ArgumentParser
 import CommitLog
 import Foundation
@@ -78,7 +79,7 @@ struct RandomRead: ParsableCommand {
 
   private func measure(
     _ log: CommitLog, batch size: Int, through reader: LogReader
-  ) throws -> Histogram {
+  ) throws -> LatencyHistogram {
     try measure(log, batch: size) { offset in
       var cursor = LogCursor(nextOffset: offset)
       var count = 0
@@ -91,11 +92,11 @@ struct RandomRead: ParsableCommand {
 
   private func measure(
     _ log: CommitLog, batch size: Int, _ read: (UInt64) throws -> Int
-  ) throws -> Histogram {
+  ) throws -> LatencyHistogram {
     let end = log.offsets.upperBound
     // Reads one record from the middle of each batch, so that the page cache holds all batches.
     for offset in stride(from: UInt64(size / 2), to: end, by: size) { _ = try read(offset) }
-    var times = Histogram()
+    var times = LatencyHistogram()
     var random = SystemRandomNumberGenerator()
     let until = monotonicNow() + UInt64(seconds * 1e9)
     var before = monotonicNow()
@@ -109,7 +110,7 @@ struct RandomRead: ParsableCommand {
     return times
   }
 
-  private static func microseconds(_ times: Histogram, _ share: Double) -> Double {
+  private static func microseconds(_ times: LatencyHistogram, _ share: Double) -> Double {
     Double(times.quantile(share)) / 1000
   }
 

@@ -52,25 +52,3 @@ struct RecordBytes {
     return isIntact ? value.loadUnaligned(as: UInt64.self) : nil
   }
 }
-
-/// An order-independent checksum of (offset, record number) pairs. If the checksums of acknowledged and of stored
-/// records are equal, each record is at its acknowledged offset.
-struct PairSum: Equatable {
-  private(set) var count: UInt64 = 0
-  private var sum: UInt64 = 0
-
-  @inline(__always)
-  mutating func add(offset: UInt64, number: UInt64) {
-    count &+= 1
-    // The finalizer of SplitMix64, in which every input bit affects every output bit.
-    var mixed = offset &* 0x9E37_79B9_7F4A_7C15 &+ number
-    mixed = (mixed ^ (mixed >> 30)) &* 0xBF58_476D_1CE4_E5B9
-    mixed = (mixed ^ (mixed >> 27)) &* 0x94D0_49BB_1331_11EB
-    sum &+= mixed ^ (mixed >> 31)
-  }
-
-  mutating func add(_ other: PairSum) {
-    count &+= other.count
-    sum &+= other.sum
-  }
-}

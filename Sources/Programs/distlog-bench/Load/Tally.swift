@@ -1,12 +1,14 @@
+internal import Metrics
+
 /// Results of a load so far.
 struct Tally {
   /// Records acknowledged or received since the measurement started.
   var records: UInt64 = 0
   /// Messages received since the measurement started.
   var messages: UInt64 = 0
-  var latency = Histogram()
+  var latency = LatencyHistogram()
   /// Checksum of all records acknowledged or received, warm-up included.
-  var pairs = PairSum()
+  var pairs = RecordSum()
   var lowestOffset = UInt64.max
   var highestOffset: UInt64 = 0
   var errors: [String: Int] = [:]
@@ -30,7 +32,7 @@ struct Tally {
   mutating func beginMeasuring() {
     records = 0
     messages = 0
-    latency = Histogram()
+    latency = LatencyHistogram()
   }
 
   mutating func add(_ other: Tally) {

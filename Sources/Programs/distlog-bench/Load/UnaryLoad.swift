@@ -1,3 +1,4 @@
+internal import Metrics
 internal import GRPCWire
 internal import RPC
 

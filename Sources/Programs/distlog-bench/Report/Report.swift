@@ -1,4 +1,5 @@
 internal import Foundation
+internal import LogAPI
 
 /// The rows of one benchmark run, as a Markdown table and as JSON.
 struct Report: Codable {
@@ -26,8 +27,8 @@ struct Report: Codable {
       "|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|",
     ]
     lines += rows.map(\.line)
-    lines += ["", "| row | groups/s, mean size | bare write+fdatasync | bound by | goal |"]
-    lines.append("|---|--:|--:|---|---|")
+    lines += ["", "| row | groups/s, mean size | bare write+fdatasync | bound by |"]
+    lines.append("|---|--:|--:|---|")
     lines += rows.map(\.boundLine)
     lines += [
       "",
@@ -60,8 +61,7 @@ extension Row {
       "\(Row.number($0.groupsPerSecond))/s, \(Row.number($0.mibPerSecond)) MiB/s, "
         + "p50 \(Row.number($0.p50Microseconds)) us, p99 \(Row.number($0.p99Microseconds)) us"
     }
-    let reached = goal.map { "\($0.isReached ? "reached" : "MISSED"): \($0.text)" }
-    return Row.join([name, size ?? "", bare ?? "", bound, reached ?? ""])
+    return Row.join([name, size ?? "", bare ?? "", bound])
   }
 
   var verifiedLine: String {
@@ -76,6 +76,9 @@ extension Row {
   private static func join(_ cells: [String]) -> String {
     "| " + cells.joined(separator: " | ") + " |"
   }
+
+  /// Formats a rounded number with thousands separators.
+  static func number(_ value: Double) -> String { DecimalText.grouped(Int(value.rounded())) }
 
   static func decimal(_ value: Double, _ places: Int) -> String {
     String(format: "%.\(places)f", value)

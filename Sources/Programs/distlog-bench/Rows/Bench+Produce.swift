@@ -1,3 +1,4 @@
+internal import Metrics
 internal import LogAPI
 internal import Protobuf
 internal import RPC
@@ -70,7 +71,8 @@ extension Bench {
     let log = try await channel.unary(LogMethod.describeLog.rawValue, [])
     let servers = try await channel.unary(LogMethod.getServers.rawValue, [])
     await channel.close()
-    let frames = try GetServersResponse(serialized: servers).servers.first?.appliedIndex ?? 0
+    // Only the server that answers has an index in the list.
+    let frames = try GetServersResponse(serialized: servers).servers.map(\.appliedIndex).max() ?? 0
     return Size(bytes: try LogInfo(serialized: log).bytes, frames: frames)
   }
 
@@ -89,7 +91,7 @@ extension Bench {
       written / Double(after.frames - before.frames),
       perSecond * usage.seconds / Double(usage.diskCalls))
     let reference = try DiskReference.measure(
-      folder: folder, groupBytes: max(512, Int(mean)), seconds: 1)
+      folder: folder, groupBytes: max(512, Int(mean)), seconds: min(1, seconds / 4))
     return Row.Groups(
       perSecond: perSecond / mean, meanBytes: mean, reference: reference,
       bytesPerRecord: written / Double(tally.pairs.count))

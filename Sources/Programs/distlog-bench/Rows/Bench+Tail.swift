@@ -1,3 +1,4 @@
+internal import Metrics
 internal import LogAPI
 internal import NIOCore
 internal import RPC
@@ -6,8 +7,8 @@ internal import RPC
 /// the log receives it. Producer and consumer share one event loop.
 final class TailLoad {
   struct Result: Sendable {
-    var acknowledged: Histogram
-    var received: Histogram
+    var acknowledged: LatencyHistogram
+    var received: LatencyHistogram
     var errors: [String: Int]
   }
 
@@ -17,8 +18,8 @@ final class TailLoad {
   private let pause: TimeAmount
   private let count: Int
   private var sentAt: [UInt64] = []
-  private var acknowledged = Histogram()
-  private var received = Histogram()
+  private var acknowledged = LatencyHistogram()
+  private var received = LatencyHistogram()
   private var errors: [String: Int] = [:]
   private let done: EventLoopPromise<Result>
 

@@ -1,3 +1,4 @@
+internal import Metrics
 internal import Glibc
 internal import GRPCWire
 internal import LogAPI

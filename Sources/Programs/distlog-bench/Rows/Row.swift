@@ -1,3 +1,5 @@
+internal import Metrics
+
 /// One row of a report: a load with its results, costs and limiting factor.
 struct Row: Codable {
   struct Latency: Codable {
@@ -7,7 +9,7 @@ struct Row: Codable {
     var p999: Double
     var max: Double
 
-    init?(_ histogram: Histogram) {
+    init?(_ histogram: LatencyHistogram) {
       guard histogram.count > 0 else { return nil }
       p50 = Double(histogram.quantile(0.5)) / 1000
       p90 = Double(histogram.quantile(0.9)) / 1000
@@ -24,12 +26,6 @@ struct Row: Codable {
     var reference: DiskReference
     /// Number of bytes by which the log grew per record.
     var bytesPerRecord: Double
-  }
-
-  /// Minimum throughput that a row must reach, in records per second or relative to another row.
-  struct Goal: Codable {
-    var text: String
-    var isReached: Bool
   }
 
   var name: String
@@ -55,7 +51,6 @@ struct Row: Codable {
   /// Text that says what was verified, and the result.
   var verified: String
   var bound: String = ""
-  var goal: Goal?
 
   init(_ name: String, _ tally: Tally, _ usage: Usage, valueBytes: Int, verified: String) {
     self.name = name

@@ -1,34 +1,32 @@
-/// A histogram of durations in nanoseconds, up to 18 minutes, with a relative error of at most 1/32.
+/// A histogram of durations in nanoseconds, up to 18 minutes, with a relative error of at most 1/128. Its buckets
+/// are those of an HDR histogram.
 ///
 /// Recording a duration does not allocate memory.
-struct Histogram {
-  /// Number of bits that split each power of two into buckets: 5 bits give 32 buckets.
-  private static let splitBits = 5
+package struct LatencyHistogram: Sendable {
+  /// Number of bits that split each power of two into buckets: 7 bits give 128 buckets.
+  private static let splitBits = 7
   private static let largest: UInt64 = (1 << 40) - 1
 
   private var counts = [UInt64](repeating: 0, count: (41 - splitBits) << splitBits)
-  private(set) var count: UInt64 = 0
-  private(set) var maximum: UInt64 = 0
-  private var sum: UInt64 = 0
+  package private(set) var count: UInt64 = 0
+  package private(set) var maximum: UInt64 = 0
 
-  mutating func record(_ nanoseconds: UInt64, times: UInt64 = 1) {
+  package init() {}
+
+  package mutating func record(_ nanoseconds: UInt64, times: UInt64 = 1) {
     counts[Self.bucket(nanoseconds)] += times
     count += times
-    sum &+= nanoseconds &* times
     maximum = max(maximum, nanoseconds)
   }
 
-  mutating func add(_ other: Histogram) {
+  package mutating func add(_ other: LatencyHistogram) {
     for bucket in counts.indices { counts[bucket] += other.counts[bucket] }
     count += other.count
-    sum &+= other.sum
     maximum = max(maximum, other.maximum)
   }
 
-  var mean: Double { count == 0 ? 0 : Double(sum) / Double(count) }
-
   /// The duration that this share (0...1) of all durations do not exceed, rounded up to the end of its bucket.
-  func quantile(_ share: Double) -> UInt64 {
+  package func quantile(_ share: Double) -> UInt64 {
     let wanted = max(1, UInt64((share * Double(count)).rounded(.up)))
     var seen: UInt64 = 0
     for bucket in counts.indices {
