@@ -18,7 +18,7 @@ ONLY_COMPUTE := ^((BootstrapTests|RaftCoreTests|LogGroupTests|SimulationTests)\.
 LANES := 'ClusterTests/' '(DiskFaultTests|OfflineToolTests|AttackTests|StockClientTests|CursorTests)/'
 
 .PHONY: help deps deps-run deps-test build release run up down test test-go check fix ci simulations certs protos docs bench old dist install \
-	uninstall test-dist test-deploy fuzz sim test-tsan test-asan clean
+	uninstall test-dist test-deploy soak fuzz sim test-tsan test-asan clean
 
 # Seeds whose runs of 60 s once found a bug. Those of shorter runs are in SimulationTests.
 FAILED_SEEDS := 411165 415994 500063 600058 606374
@@ -134,6 +134,10 @@ test-deploy: deps-test dist ## that, and the Kubernetes manifests, the alerts an
 	promtool test rules Tests/Deployment/rules-test.yaml
 	for test in pods.py alerts.py "runbooks.py $(if $(OLD),--old $(OLD))"; do \
 	  DISTLOG_BIN_DIR=$$PWD/dist/image/usr/bin .tools/venv/bin/python Tests/Deployment/$$test; done
+
+soak: deps-test release ## mixed load for MINUTES (60) with a leader killed each minute: nothing lost, nothing leaked, no false alarm
+	@scripts/deps.sh deploy
+	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/Deployment/soak.py --minutes $${MINUTES:-60}
 
 fuzz: deps-test ## each fuzz target for FUZZ_SECONDS (60); fails on a crash, a hang, or too much memory
 	@scripts/fuzz.sh $${FUZZ_SECONDS:-60}

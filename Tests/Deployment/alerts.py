@@ -27,16 +27,18 @@ check = checks.Checks()
 
 
 class Prometheus:
-    def __init__(self, cluster):
+    def __init__(self, cluster, shortened=True):
         self.port, *ports = clusters.free_ports(4)
         self.proved = set()
         for node, port in zip(cluster.nodes, ports):
             node.flags += ["--listen-health", f"127.0.0.1:{port}"]
         folder = cluster.workspace.path
-        rules = re.sub(r"for: \w+", "for: 1s", RULES.read_text())
-        (folder / "rules.yaml").write_text(re.sub(r"(\[|offset )\d+[mh]", r"\g<1>8s", rules))
+        rules, interval = RULES.read_text(), "500ms" if shortened else "5s"
+        if shortened:
+            rules = re.sub(r"(\[|offset )\d+[mh]", r"\g<1>8s", re.sub(r"for: \w+", "for: 1s", rules))
+        (folder / "rules.yaml").write_text(rules)
         (folder / "prometheus.yaml").write_text(json.dumps({
-            "global": {"scrape_interval": "500ms", "evaluation_interval": "500ms"}, "rule_files": ["rules.yaml"],
+            "global": {"scrape_interval": interval, "evaluation_interval": interval}, "rule_files": ["rules.yaml"],
             "scrape_configs": [{"job_name": "distlog", "static_configs": [{"targets": [f"127.0.0.1:{port}" for port in ports]}]}]}))
         self.process = subprocess.Popen(
             ["setpriv", "--pdeathsig", "KILL", "prometheus", "--config.file=prometheus.yaml", "--storage.tsdb.path=series",

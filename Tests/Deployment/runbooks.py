@@ -199,6 +199,18 @@ def back_up_and_restore(cluster, _):
 
 
 @check
+def limit_what_is_kept_and_measure_a_disk(cluster, _):
+    with Task(cluster, "Limit what is kept") as task:
+        task.run()
+        task.run("30d")
+        task.commands[0] = task.commands[0].replace("5000", "0")  # the log has only two records
+        task.run("2 records")
+    with Task(cluster, "A disk is slow or broken") as task:
+        task.commands[0] += " || [ $? = 10 ]"  # this machine's disk may be unfit
+        task.run("a 4 KiB write and sync takes")
+
+
+@check
 def a_majority_is_lost(cluster, _):
     with Task(cluster, "A majority is lost") as task:
         name = clusters.servers_of(cluster.nodes[0]).cluster_id
