@@ -165,7 +165,9 @@ def a_disk_is_full(cluster, _):
         first.start()
         wait_for_voters(cluster, 3)
         cluster.client("cluster", "transfer", first.id)
-        (disk / "other").write_bytes(bytes(shutil.disk_usage(disk).free - 5_000_000))
+        with open(disk / "other", "wb", buffering=0) as other:
+            while shutil.disk_usage(disk).free > 5_000_000:  # the server may take space meanwhile, too
+                other.write(bytes(1_000_000))
         within(10, lambda: "DISK_FULL" in first.log(), "the alarm")
         task.run("the disk of node1, the leader, is full", code=10)
         for _ in range(3):
@@ -202,12 +204,12 @@ def back_up_and_restore(cluster, _):
 def limit_what_is_kept_and_measure_a_disk(cluster, _):
     with Task(cluster, "Limit what is kept") as task:
         task.run()
-        task.run("30d")
+        task.run("100.0 GiB")
         task.commands[0] = task.commands[0].replace("5000", "0")  # the log has only two records
         task.run("2 records")
     with Task(cluster, "A disk is slow or broken") as task:
         task.commands[0] += " || [ $? = 10 ]"  # this machine's disk may be unfit
-        task.run("a 4 KiB write and sync takes")
+        task.run("a 4 KiB write and sync takes", on=cluster.nodes[1])  # the first machine has a small disk now
 
 
 @check

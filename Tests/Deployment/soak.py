@@ -53,6 +53,19 @@ def report_heap(node):
     node.wrapper = ["env", f"LD_PRELOAD={library}", f"DISTLOG_HEAP_FILE={node.workspace.path / 'heap'}"]
 
 
+def fill_producers(cluster):
+    """Servers remember the last 64 requests of a subject's last 1,000 producers. Until there are that many, each new one takes memory."""
+    def heap():
+        time.sleep(2)  # the file is written once a second
+        return int.from_bytes((cluster.workspace.path / "heap").read_bytes(), sys.byteorder)
+    sizes = []
+    for _ in range(2):
+        for _ in range(10):
+            cluster.client("bench", "produce", "--clients", "100", "--batch", "1", "--in-flight", "1", "--records", "8k", "--size", "32")
+        sizes.append(heap() / MIB)
+    print(f"  allocated after 1,000 producers: {sizes[0]:.2f} MiB, after 2,000: {sizes[1]:.2f} MiB", flush=True)
+
+
 class Run:
     def __init__(self, cluster, prometheus, collector, options):
         self.cluster, self.prometheus, self.collector, self.options = cluster, prometheus, collector, options
@@ -87,7 +100,6 @@ class Run:
                 self.over.wait(1)
 
     def write_and_verify(self):
-        # One client, because servers remember the last 1,000 producers: each new one is 2 KiB that would look like a leak.
         found = json.loads(self.cluster.client(
             "bench", "produce", "--rate", str(self.options.rate), "--clients", "1", "--batch", "50", "--duration", "37s", "--warmup", "0s", "--timeout", "20s",
             "-o", "json", timeout=300))
@@ -207,6 +219,7 @@ def main():
         prometheus = Prometheus(cluster, shortened=False)
         report_heap(cluster.nodes[0])
         cluster.start().leader(60)
+        fill_producers(cluster)
         code = check.run(Run(cluster, prometheus, collector, options))
         prometheus.process.kill()
         if code:
