@@ -44,7 +44,7 @@ package final class Span {
     }
   }
 
-  /// Sets the attributes that say who has called.
+  /// Sets the attributes that identify the caller.
   /// - Parameter address: the client's `address:port`.
   package func set(subject: String, address: String) {
     set("distlog.subject", subject)
