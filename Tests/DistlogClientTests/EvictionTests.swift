@@ -47,9 +47,10 @@ extension RealServerTests {
       let producer = try await client.producer()
       #expect(try await producer.send(ClientRecord("before")).offset() == 0)
       try await evictAll(client)
-      server.process.pause()
-      let receipt = try await producer.send(ClientRecord("under way"))
+      try await server.process.pause()
+      let receipt = try await producer.send(ClientRecord(String(repeating: "x", count: 4096)))
       try await producer.flush()
+      try await server.process.waitForUnread(bytes: 4096)
       try await server.killAndRestart()
       let error = await #expect(throws: DistlogError.self) { try await receipt.offset() }
       #expect(error?.reason == "PRODUCER_UNKNOWN")

@@ -97,9 +97,42 @@ package final class ServerProcess: @unchecked Sendable {  // used by one test at
     self.process = nil
   }
 
-  /// Sends SIGSTOP. The server then answers nothing until it is killed.
-  package func pause() {
-    if let process, process.isRunning { Foundation.kill(process.processIdentifier, SIGSTOP) }
+  /// Sends SIGSTOP, and waits until all threads have stopped. The server then answers nothing until it is killed.
+  package func pause() async throws {
+    guard let process else { throw Failure(description: "distlogd is not running") }
+    Foundation.kill(process.processIdentifier, SIGSTOP)
+    let tasks = "/proc/\(process.processIdentifier)/task"
+    try await wait(until: "has stopped") {
+      try FileManager.default.contentsOfDirectory(atPath: tasks).allSatisfy {
+        Self.kernelFile("\(tasks)/\($0)/stat").contains(") T ")
+      }
+    }
+  }
+
+  /// Waits until a connection to the paused server has this many bytes that the server has not read.
+  package func waitForUnread(bytes: Int) async throws {
+    try await wait(until: "has \(bytes) unread bytes") {
+      Self.kernelFile("/proc/net/tcp").split(separator: "\n").contains { line in
+        // Columns 1 and 4 are address:port and unsent:unread, in hexadecimal.
+        let numbers = line.split(separator: " ").map {
+          Int($0.split(separator: ":").last ?? "", radix: 16)
+        }
+        return numbers[1] == port && numbers[4] ?? 0 >= bytes
+      }
+    }
+  }
+
+  private static func kernelFile(_ path: String) -> String {
+    String(
+      decoding: (try? FileHandle(forReadingAtPath: path)?.readToEnd()) ?? Data(), as: UTF8.self)
+  }
+
+  private func wait(until what: String, _ isReached: () throws -> Bool) async throws {
+    let end = ContinuousClock.now + .seconds(30)
+    while try !isReached() {
+      guard ContinuousClock.now < end else { throw Failure(description: "distlogd never \(what)") }
+      try await Task.sleep(for: .milliseconds(5))
+    }
   }
 
   /// Sends SIGTERM, and returns the exit code.
