@@ -94,12 +94,4 @@ import Testing
     #expect(world.ended == [])
     #expect(world.budget.leased == 2200)
   }
-
-  @Test func `after many connections were closed, their memory is due for release to the system`() {
-    let budget = MemoryBudget(limit: 1600)
-    budget.trimIfNeeded(now: 0, connections: 2000)
-    #expect(!budget.needsTrim)
-    budget.trimIfNeeded(now: 1_000_000_000, connections: 10)
-    #expect(budget.needsTrim)
-  }
 }

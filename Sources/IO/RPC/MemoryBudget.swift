@@ -1,4 +1,3 @@
-import CPlatform
 import Synchronization
 
 /// Limits the memory that a server uses for its clients, over all event loops: open calls, incomplete requests, unread
@@ -35,16 +34,9 @@ package final class MemoryBudget: Sendable {
   fileprivate struct State {
     var leases: [ObjectIdentifier: Lease] = [:]
     var total = 0
-    /// Estimated memory for TLS and HTTP/2 of all connections. Does not count against the limit.
-    var connectionBytes = 0
-    var trimTrigger = TrimTrigger()
-
-    var held: Int { total + connectionBytes }
   }
 
   package let limit: Int
-  /// Approximate bytes that TLS and HTTP/2 use for each connection.
-  private static let bytesPerConnection = 64 << 10
   private let state = Mutex(State())
 
   package init(limit: Int) { self.limit = limit }
@@ -80,23 +72,6 @@ package final class MemoryBudget: Sendable {
     }
     for account in ended { account.end() }
   }
-
-  // MARK: - Returning memory to the system
-
-  /// Whether there may be memory to return to the operating system, so that `trimIfNeeded` must be called again.
-  package var needsTrim: Bool { state.withLock { $0.trimTrigger.needsTrim(now: $0.held) } }
-
-  /// Returns freed memory to the operating system if usage has dropped in the last seconds. The C library keeps it
-  /// otherwise. Called about once a second.
-  package func trimIfNeeded(now: UInt64, connections: Int) {
-    let isDue = state.withLock { state in
-      state.connectionBytes = connections * Self.bytesPerConnection
-      state.trimTrigger.note(state.held)
-      return state.trimTrigger.look(at: state.held, now: now)
-    }
-    // Runs outside the event loop, because it takes milliseconds.
-    if isDue { Task.detached { cplatform_trim_memory() } }
-  }
 }
 
 extension MemoryBudget.State {
@@ -107,7 +82,6 @@ extension MemoryBudget.State {
     let before = leases[id]?.bytes ?? 0
     total += bytes - before
     leases[id] = bytes == 0 ? nil : MemoryBudget.Lease(account: account, bytes: bytes)
-    trimTrigger.note(held)
     return before
   }
 
@@ -138,32 +112,5 @@ extension MemoryBudget.State {
     guard left <= limit else { return nil }
     for account in ended { set(0, for: account) }
     return ended
-  }
-}
-
-/// Decides when to return freed memory to the operating system: when usage has dropped and stayed low for a while.
-private struct TrimTrigger {
-  private static let minDropBytes = 8 << 20
-  /// Nanoseconds between two checks.
-  private static let interval: UInt64 = 4_000_000_000
-
-  /// Highest memory usage since the last check. `highestBefore`: the same for the interval before that.
-  private var highest = 0
-  private var highestBefore = 0
-  private var nextLook: UInt64 = 0
-
-  mutating func note(_ held: Int) { highest = max(highest, held) }
-
-  func needsTrim(now held: Int) -> Bool { max(highest, highestBefore) - held >= Self.minDropBytes }
-
-  /// Checks the usage every 4 s. Returns true if freed memory should be returned to the operating system now.
-  mutating func look(at held: Int, now: UInt64) -> Bool {
-    guard now >= nextLook else { return false }
-    nextLook = now + Self.interval
-    defer {
-      highestBefore = highest
-      highest = held
-    }
-    return highestBefore - highest >= Self.minDropBytes
   }
 }

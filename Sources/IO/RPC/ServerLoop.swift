@@ -38,6 +38,7 @@ final class ServerLoop {
   let turns: LoopTurns
   let tasks: TaskLimit
   private var isTicking = false
+  private var trimmer = MemoryTrimmer()
   /// Number of connections refused since the last tick.
   private var refusals = 0
   /// Whether every call is logged. Checked once a second, because the logger's level may change.
@@ -156,9 +157,9 @@ final class ServerLoop {
 
   // MARK: - Timeouts
 
-  /// Schedules the next check of all timeouts, in one second, if there are connections or memory to free.
+  /// Schedules the next check of all timeouts, in one second.
   private func tickSoon() {
-    guard !isTicking, !connections.isEmpty || budget.needsTrim else { return }
+    guard !isTicking else { return }
     isTicking = true
     eventLoop.assumeIsolated().scheduleTask(in: .seconds(1)) {
       // A copy of the list, because connections come and go meanwhile.
@@ -184,8 +185,8 @@ final class ServerLoop {
     isTicking = false
     reportRefusals()
     logsCalls = configuration.logger.map { $0.logLevel <= .debug } ?? false
-    budget.trimIfNeeded(now: now.uptimeNanoseconds, connections: limit.count)
-    tickSoon()
+    // Goes on until the memory of the last connection is returned.
+    if !trimmer.trimIfDue(now: now.uptimeNanoseconds) || !connections.isEmpty { tickSoon() }
   }
 
   // MARK: - Refused connections

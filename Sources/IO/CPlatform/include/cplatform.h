@@ -20,6 +20,9 @@ bool cplatform_crc32c_is_hardware(void);
 ssize_t cplatform_pread(int fd, void *bytes, size_t count, off_t position, bool may_block);
 // fallocate, mode 0: reserves disk space and extends the file. Returns 0 or an errno; EOPNOTSUPP if unsupported.
 int cplatform_reserve(int fd, off_t position, off_t count);
+// Gives the freed memory at the end of this thread's heap back to the system, which cplatform_trim_memory does not reach.
+// From then on, each heap keeps up to 16 MiB there.
+void cplatform_trim_own_heap(void);
 // Gives freed memory that the C library has kept for reuse back to the system (malloc_trim).
 void cplatform_trim_memory(void);
 
