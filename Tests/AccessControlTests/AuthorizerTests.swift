@@ -17,6 +17,15 @@ import Testing
     p, banned, *, produce, deny
     """
 
+  @Test func `an action is allowed for all logs only if no denial can apply`() throws {
+    let authorizer = Authorizer(
+      try Policy(parsing: Self.policy + "\np, alice, *, produce\n", file: "policy.csv"))
+    let reaches = ["root", "alice", "carol", "eve", "nobody"].map {
+      authorizer.reach(subject: $0, action: .produce)
+    }
+    #expect(reaches == [.all, .some, .some, .none, .none])
+  }
+
   @Test(arguments: [
     ("root", Action.produce, "default", true),
     ("root", .consume, "anything", true),

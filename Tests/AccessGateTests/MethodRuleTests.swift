@@ -22,7 +22,7 @@ import Testing
     let policy = try Policy(
       parsing: "p, writer, *, produce\np, reader, default, consume\n", file: "policy.csv")
     let expected: [String: Set<LogMethod>] = [
-      "writer": Self.free.union([.produce, .produceStream, .initProducer]),
+      "writer": Self.free.union([.produce, .produceStream, .produceAll, .initProducer]),
       "reader": Self.free.union([.consume, .consumeStream, .findOffset, .checksum]),
       "": Self.free,
     ]

@@ -187,6 +187,96 @@ void   log__v1__produce_response__free_unpacked
   assert(message->base.descriptor == &log__v1__produce_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   log__v1__produce_all_request__init
+                     (Log__V1__ProduceAllRequest         *message)
+{
+  static const Log__V1__ProduceAllRequest init_value = LOG__V1__PRODUCE_ALL_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__produce_all_request__get_packed_size
+                     (const Log__V1__ProduceAllRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__produce_all_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__produce_all_request__pack
+                     (const Log__V1__ProduceAllRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__produce_all_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__produce_all_request__pack_to_buffer
+                     (const Log__V1__ProduceAllRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__produce_all_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ProduceAllRequest *
+       log__v1__produce_all_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ProduceAllRequest *)
+     protobuf_c_message_unpack (&log__v1__produce_all_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__produce_all_request__free_unpacked
+                     (Log__V1__ProduceAllRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__produce_all_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__produce_all_response__init
+                     (Log__V1__ProduceAllResponse         *message)
+{
+  static const Log__V1__ProduceAllResponse init_value = LOG__V1__PRODUCE_ALL_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__produce_all_response__get_packed_size
+                     (const Log__V1__ProduceAllResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__produce_all_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__produce_all_response__pack
+                     (const Log__V1__ProduceAllResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__produce_all_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__produce_all_response__pack_to_buffer
+                     (const Log__V1__ProduceAllResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__produce_all_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ProduceAllResponse *
+       log__v1__produce_all_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ProduceAllResponse *)
+     protobuf_c_message_unpack (&log__v1__produce_all_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__produce_all_response__free_unpacked
+                     (Log__V1__ProduceAllResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__produce_all_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   log__v1__failure__metadata_entry__init
                      (Log__V1__Failure__MetadataEntry         *message)
 {
@@ -1549,6 +1639,12 @@ void   log__v1__backup_chunk__free_unpacked
   assert(message->base.descriptor == &log__v1__backup_chunk__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   log__v1__log_config__labels_entry__init
+                     (Log__V1__LogConfig__LabelsEntry         *message)
+{
+  static const Log__V1__LogConfig__LabelsEntry init_value = LOG__V1__LOG_CONFIG__LABELS_ENTRY__INIT;
+  *message = init_value;
+}
 void   log__v1__log_config__init
                      (Log__V1__LogConfig         *message)
 {
@@ -1637,6 +1733,186 @@ void   log__v1__log_info__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &log__v1__log_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__create_log_request__init
+                     (Log__V1__CreateLogRequest         *message)
+{
+  static const Log__V1__CreateLogRequest init_value = LOG__V1__CREATE_LOG_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__create_log_request__get_packed_size
+                     (const Log__V1__CreateLogRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__create_log_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__create_log_request__pack
+                     (const Log__V1__CreateLogRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__create_log_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__create_log_request__pack_to_buffer
+                     (const Log__V1__CreateLogRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__create_log_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__CreateLogRequest *
+       log__v1__create_log_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__CreateLogRequest *)
+     protobuf_c_message_unpack (&log__v1__create_log_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__create_log_request__free_unpacked
+                     (Log__V1__CreateLogRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__create_log_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__close_log_request__init
+                     (Log__V1__CloseLogRequest         *message)
+{
+  static const Log__V1__CloseLogRequest init_value = LOG__V1__CLOSE_LOG_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__close_log_request__get_packed_size
+                     (const Log__V1__CloseLogRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__close_log_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__close_log_request__pack
+                     (const Log__V1__CloseLogRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__close_log_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__close_log_request__pack_to_buffer
+                     (const Log__V1__CloseLogRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__close_log_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__CloseLogRequest *
+       log__v1__close_log_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__CloseLogRequest *)
+     protobuf_c_message_unpack (&log__v1__close_log_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__close_log_request__free_unpacked
+                     (Log__V1__CloseLogRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__close_log_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__delete_log_request__init
+                     (Log__V1__DeleteLogRequest         *message)
+{
+  static const Log__V1__DeleteLogRequest init_value = LOG__V1__DELETE_LOG_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__delete_log_request__get_packed_size
+                     (const Log__V1__DeleteLogRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__delete_log_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__delete_log_request__pack
+                     (const Log__V1__DeleteLogRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__delete_log_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__delete_log_request__pack_to_buffer
+                     (const Log__V1__DeleteLogRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__delete_log_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__DeleteLogRequest *
+       log__v1__delete_log_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__DeleteLogRequest *)
+     protobuf_c_message_unpack (&log__v1__delete_log_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__delete_log_request__free_unpacked
+                     (Log__V1__DeleteLogRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__delete_log_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__delete_log_response__init
+                     (Log__V1__DeleteLogResponse         *message)
+{
+  static const Log__V1__DeleteLogResponse init_value = LOG__V1__DELETE_LOG_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__delete_log_response__get_packed_size
+                     (const Log__V1__DeleteLogResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__delete_log_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__delete_log_response__pack
+                     (const Log__V1__DeleteLogResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__delete_log_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__delete_log_response__pack_to_buffer
+                     (const Log__V1__DeleteLogResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__delete_log_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__DeleteLogResponse *
+       log__v1__delete_log_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__DeleteLogResponse *)
+     protobuf_c_message_unpack (&log__v1__delete_log_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__delete_log_response__free_unpacked
+                     (Log__V1__DeleteLogResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__delete_log_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   log__v1__update_log_request__init
@@ -2564,6 +2840,82 @@ const ProtobufCMessageDescriptor log__v1__produce_response__descriptor =
   (ProtobufCMessageInit) log__v1__produce_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor log__v1__produce_all_request__field_descriptors[1] =
+{
+  {
+    "requests",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__ProduceAllRequest, n_requests),
+    offsetof(Log__V1__ProduceAllRequest, requests),
+    &log__v1__produce_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__produce_all_request__field_indices_by_name[] = {
+  0,   /* field[0] = requests */
+};
+static const ProtobufCIntRange log__v1__produce_all_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor log__v1__produce_all_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ProduceAllRequest",
+  "ProduceAllRequest",
+  "Log__V1__ProduceAllRequest",
+  "log.v1",
+  sizeof(Log__V1__ProduceAllRequest),
+  1,
+  log__v1__produce_all_request__field_descriptors,
+  log__v1__produce_all_request__field_indices_by_name,
+  1,  log__v1__produce_all_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__produce_all_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__produce_all_response__field_descriptors[1] =
+{
+  {
+    "responses",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__ProduceAllResponse, n_responses),
+    offsetof(Log__V1__ProduceAllResponse, responses),
+    &log__v1__produce_response__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__produce_all_response__field_indices_by_name[] = {
+  0,   /* field[0] = responses */
+};
+static const ProtobufCIntRange log__v1__produce_all_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor log__v1__produce_all_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ProduceAllResponse",
+  "ProduceAllResponse",
+  "Log__V1__ProduceAllResponse",
+  "log.v1",
+  sizeof(Log__V1__ProduceAllResponse),
+  1,
+  log__v1__produce_all_response__field_descriptors,
+  log__v1__produce_all_response__field_indices_by_name,
+  1,  log__v1__produce_all_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__produce_all_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor log__v1__failure__metadata_entry__field_descriptors[2] =
 {
   {
@@ -2692,7 +3044,7 @@ const ProtobufCMessageDescriptor log__v1__failure__descriptor =
   (ProtobufCMessageInit) log__v1__failure__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__consume_request__field_descriptors[16] =
+static const ProtobufCFieldDescriptor log__v1__consume_request__field_descriptors[18] =
 {
   {
     "offset",
@@ -2886,6 +3238,30 @@ static const ProtobufCFieldDescriptor log__v1__consume_request__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "logs",
+    23,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Log__V1__ConsumeRequest, n_logs),
+    offsetof(Log__V1__ConsumeRequest, logs),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "position",
+    24,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ConsumeRequest, position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__consume_request__field_indices_by_name[] = {
   7,   /* field[7] = consistency */
@@ -2893,11 +3269,13 @@ static const unsigned log__v1__consume_request__field_indices_by_name[] = {
   13,   /* field[13] = heartbeat_ms */
   15,   /* field[15] = key_filter */
   1,   /* field[1] = log */
+  16,   /* field[16] = logs */
   4,   /* field[4] = max_bytes */
   3,   /* field[3] = max_records */
   0,   /* field[0] = offset */
   14,   /* field[14] = omit_values */
   12,   /* field[12] = on_truncated */
+  17,   /* field[17] = position */
   2,   /* field[2] = start */
   9,   /* field[9] = start_timestamp_unix_nano */
   5,   /* field[5] = stop */
@@ -2909,7 +3287,7 @@ static const ProtobufCIntRange log__v1__consume_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 8, 1 },
-  { 0, 16 }
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor log__v1__consume_request__descriptor =
 {
@@ -2919,14 +3297,14 @@ const ProtobufCMessageDescriptor log__v1__consume_request__descriptor =
   "Log__V1__ConsumeRequest",
   "log.v1",
   sizeof(Log__V1__ConsumeRequest),
-  16,
+  18,
   log__v1__consume_request__field_descriptors,
   log__v1__consume_request__field_indices_by_name,
   2,  log__v1__consume_request__number_ranges,
   (ProtobufCMessageInit) log__v1__consume_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__consume_response__field_descriptors[8] =
+static const ProtobufCFieldDescriptor log__v1__consume_response__field_descriptors[10] =
 {
   {
     "record",
@@ -3013,6 +3391,30 @@ static const ProtobufCFieldDescriptor log__v1__consume_response__field_descripto
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "log",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ConsumeResponse, log),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "position",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ConsumeResponse, position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "stalled",
     16,
     PROTOBUF_C_LABEL_NONE,
@@ -3028,19 +3430,20 @@ static const ProtobufCFieldDescriptor log__v1__consume_response__field_descripto
 static const unsigned log__v1__consume_response__field_indices_by_name[] = {
   3,   /* field[3] = end_offset */
   5,   /* field[5] = heartbeat */
+  7,   /* field[7] = log */
   6,   /* field[6] = lost_records */
   2,   /* field[2] = next_offset */
+  8,   /* field[8] = position */
   0,   /* field[0] = record */
   1,   /* field[1] = records */
-  7,   /* field[7] = stalled */
+  9,   /* field[9] = stalled */
   4,   /* field[4] = start_offset */
 };
-static const ProtobufCIntRange log__v1__consume_response__number_ranges[3 + 1] =
+static const ProtobufCIntRange log__v1__consume_response__number_ranges[2 + 1] =
 {
   { 2, 0 },
   { 8, 1 },
-  { 16, 7 },
-  { 0, 8 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor log__v1__consume_response__descriptor =
 {
@@ -3050,10 +3453,10 @@ const ProtobufCMessageDescriptor log__v1__consume_response__descriptor =
   "Log__V1__ConsumeResponse",
   "log.v1",
   sizeof(Log__V1__ConsumeResponse),
-  8,
+  10,
   log__v1__consume_response__field_descriptors,
   log__v1__consume_response__field_indices_by_name,
-  3,  log__v1__consume_response__number_ranges,
+  2,  log__v1__consume_response__number_ranges,
   (ProtobufCMessageInit) log__v1__consume_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -5047,7 +5450,58 @@ const ProtobufCMessageDescriptor log__v1__backup_chunk__descriptor =
   (ProtobufCMessageInit) log__v1__backup_chunk__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[5] =
+static const ProtobufCFieldDescriptor log__v1__log_config__labels_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogConfig__LabelsEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogConfig__LabelsEntry, value),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__log_config__labels_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange log__v1__log_config__labels_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__log_config__labels_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.LogConfig.LabelsEntry",
+  "LabelsEntry",
+  "Log__V1__LogConfig__LabelsEntry",
+  "log.v1",
+  sizeof(Log__V1__LogConfig__LabelsEntry),
+  2,
+  log__v1__log_config__labels_entry__field_descriptors,
+  log__v1__log_config__labels_entry__field_indices_by_name,
+  1,  log__v1__log_config__labels_entry__number_ranges,
+  (ProtobufCMessageInit) log__v1__log_config__labels_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[10] =
 {
   {
     "retention_bytes",
@@ -5068,6 +5522,18 @@ static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[5] 
     PROTOBUF_C_TYPE_SINT64,
     0,   /* quantifier_offset */
     offsetof(Log__V1__LogConfig, retention_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retention_records",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogConfig, retention_records),
     NULL,
     NULL,
     0,             /* flags */
@@ -5098,6 +5564,18 @@ static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[5] 
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "read_only",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogConfig, read_only),
+    &log__v1__toggle__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "retain_for_cursors",
     12,
     PROTOBUF_C_LABEL_NONE,
@@ -5109,21 +5587,64 @@ static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[5] 
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "content_type",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogConfig, content_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "labels",
+    17,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__LogConfig, n_labels),
+    offsetof(Log__V1__LogConfig, labels),
+    &log__v1__log_config__labels_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "expires_unix_nano",
+    19,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogConfig, expires_unix_nano),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__log_config__field_indices_by_name[] = {
-  3,   /* field[3] = max_record_bytes */
-  4,   /* field[4] = retain_for_cursors */
+  7,   /* field[7] = content_type */
+  9,   /* field[9] = expires_unix_nano */
+  8,   /* field[8] = labels */
+  4,   /* field[4] = max_record_bytes */
+  5,   /* field[5] = read_only */
+  6,   /* field[6] = retain_for_cursors */
   0,   /* field[0] = retention_bytes */
   1,   /* field[1] = retention_ms */
-  2,   /* field[2] = segment_bytes */
+  2,   /* field[2] = retention_records */
+  3,   /* field[3] = segment_bytes */
 };
-static const ProtobufCIntRange log__v1__log_config__number_ranges[4 + 1] =
+static const ProtobufCIntRange log__v1__log_config__number_ranges[6 + 1] =
 {
   { 1, 0 },
-  { 4, 2 },
-  { 6, 3 },
-  { 12, 4 },
-  { 0, 5 }
+  { 6, 4 },
+  { 10, 5 },
+  { 12, 6 },
+  { 16, 7 },
+  { 19, 9 },
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor log__v1__log_config__descriptor =
 {
@@ -5133,14 +5654,14 @@ const ProtobufCMessageDescriptor log__v1__log_config__descriptor =
   "Log__V1__LogConfig",
   "log.v1",
   sizeof(Log__V1__LogConfig),
-  5,
+  10,
   log__v1__log_config__field_descriptors,
   log__v1__log_config__field_indices_by_name,
-  4,  log__v1__log_config__number_ranges,
+  6,  log__v1__log_config__number_ranges,
   (ProtobufCMessageInit) log__v1__log_config__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__log_info__field_descriptors[10] =
+static const ProtobufCFieldDescriptor log__v1__log_info__field_descriptors[11] =
 {
   {
     "name",
@@ -5262,9 +5783,22 @@ static const ProtobufCFieldDescriptor log__v1__log_info__field_descriptors[10] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "closed",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogInfo, closed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__log_info__field_indices_by_name[] = {
   4,   /* field[4] = bytes */
+  10,   /* field[10] = closed */
   1,   /* field[1] = config */
   6,   /* field[6] = created_unix_nano */
   3,   /* field[3] = end_offset */
@@ -5279,7 +5813,7 @@ static const ProtobufCIntRange log__v1__log_info__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 11, 9 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor log__v1__log_info__descriptor =
 {
@@ -5289,11 +5823,169 @@ const ProtobufCMessageDescriptor log__v1__log_info__descriptor =
   "Log__V1__LogInfo",
   "log.v1",
   sizeof(Log__V1__LogInfo),
-  10,
+  11,
   log__v1__log_info__field_descriptors,
   log__v1__log_info__field_indices_by_name,
   2,  log__v1__log_info__number_ranges,
   (ProtobufCMessageInit) log__v1__log_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__create_log_request__field_descriptors[3] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__CreateLogRequest, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "config",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__CreateLogRequest, config),
+    &log__v1__log_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "if_not_exists",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__CreateLogRequest, if_not_exists),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__create_log_request__field_indices_by_name[] = {
+  1,   /* field[1] = config */
+  2,   /* field[2] = if_not_exists */
+  0,   /* field[0] = name */
+};
+static const ProtobufCIntRange log__v1__create_log_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor log__v1__create_log_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.CreateLogRequest",
+  "CreateLogRequest",
+  "Log__V1__CreateLogRequest",
+  "log.v1",
+  sizeof(Log__V1__CreateLogRequest),
+  3,
+  log__v1__create_log_request__field_descriptors,
+  log__v1__create_log_request__field_indices_by_name,
+  1,  log__v1__create_log_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__create_log_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__close_log_request__field_descriptors[1] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__CloseLogRequest, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__close_log_request__field_indices_by_name[] = {
+  0,   /* field[0] = name */
+};
+static const ProtobufCIntRange log__v1__close_log_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor log__v1__close_log_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.CloseLogRequest",
+  "CloseLogRequest",
+  "Log__V1__CloseLogRequest",
+  "log.v1",
+  sizeof(Log__V1__CloseLogRequest),
+  1,
+  log__v1__close_log_request__field_descriptors,
+  log__v1__close_log_request__field_indices_by_name,
+  1,  log__v1__close_log_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__close_log_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__delete_log_request__field_descriptors[1] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__DeleteLogRequest, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__delete_log_request__field_indices_by_name[] = {
+  0,   /* field[0] = name */
+};
+static const ProtobufCIntRange log__v1__delete_log_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor log__v1__delete_log_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.DeleteLogRequest",
+  "DeleteLogRequest",
+  "Log__V1__DeleteLogRequest",
+  "log.v1",
+  sizeof(Log__V1__DeleteLogRequest),
+  1,
+  log__v1__delete_log_request__field_descriptors,
+  log__v1__delete_log_request__field_indices_by_name,
+  1,  log__v1__delete_log_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__delete_log_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define log__v1__delete_log_response__field_descriptors NULL
+#define log__v1__delete_log_response__field_indices_by_name NULL
+#define log__v1__delete_log_response__number_ranges NULL
+const ProtobufCMessageDescriptor log__v1__delete_log_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.DeleteLogResponse",
+  "DeleteLogResponse",
+  "Log__V1__DeleteLogResponse",
+  "log.v1",
+  sizeof(Log__V1__DeleteLogResponse),
+  0,
+  log__v1__delete_log_response__field_descriptors,
+  log__v1__delete_log_response__field_indices_by_name,
+  0,  log__v1__delete_log_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__delete_log_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor log__v1__update_log_request__field_descriptors[2] =
@@ -5385,7 +6077,7 @@ const ProtobufCMessageDescriptor log__v1__describe_log_request__descriptor =
   (ProtobufCMessageInit) log__v1__describe_log_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__list_logs_request__field_descriptors[1] =
+static const ProtobufCFieldDescriptor log__v1__list_logs_request__field_descriptors[3] =
 {
   {
     "prefix",
@@ -5399,14 +6091,40 @@ static const ProtobufCFieldDescriptor log__v1__list_logs_request__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "after",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListLogsRequest, after),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "limit",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListLogsRequest, limit),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__list_logs_request__field_indices_by_name[] = {
+  1,   /* field[1] = after */
+  2,   /* field[2] = limit */
   0,   /* field[0] = prefix */
 };
 static const ProtobufCIntRange log__v1__list_logs_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor log__v1__list_logs_request__descriptor =
 {
@@ -5416,14 +6134,14 @@ const ProtobufCMessageDescriptor log__v1__list_logs_request__descriptor =
   "Log__V1__ListLogsRequest",
   "log.v1",
   sizeof(Log__V1__ListLogsRequest),
-  1,
+  3,
   log__v1__list_logs_request__field_descriptors,
   log__v1__list_logs_request__field_indices_by_name,
   1,  log__v1__list_logs_request__number_ranges,
   (ProtobufCMessageInit) log__v1__list_logs_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__list_logs_response__field_descriptors[1] =
+static const ProtobufCFieldDescriptor log__v1__list_logs_response__field_descriptors[2] =
 {
   {
     "logs",
@@ -5437,14 +6155,27 @@ static const ProtobufCFieldDescriptor log__v1__list_logs_response__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "more",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListLogsResponse, more),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__list_logs_response__field_indices_by_name[] = {
   0,   /* field[0] = logs */
+  1,   /* field[1] = more */
 };
 static const ProtobufCIntRange log__v1__list_logs_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor log__v1__list_logs_response__descriptor =
 {
@@ -5454,7 +6185,7 @@ const ProtobufCMessageDescriptor log__v1__list_logs_response__descriptor =
   "Log__V1__ListLogsResponse",
   "log.v1",
   sizeof(Log__V1__ListLogsResponse),
-  1,
+  2,
   log__v1__list_logs_response__field_descriptors,
   log__v1__list_logs_response__field_indices_by_name,
   1,  log__v1__list_logs_response__number_ranges,
@@ -6051,19 +6782,21 @@ const ProtobufCEnumDescriptor log__v1__toggle__descriptor =
   log__v1__toggle__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor log__v1__log__method_descriptors[5] =
+static const ProtobufCMethodDescriptor log__v1__log__method_descriptors[6] =
 {
   { "Produce", &log__v1__produce_request__descriptor, &log__v1__produce_response__descriptor },
   { "Consume", &log__v1__consume_request__descriptor, &log__v1__consume_response__descriptor },
   { "ConsumeStream", &log__v1__consume_request__descriptor, &log__v1__consume_response__descriptor },
   { "ProduceStream", &log__v1__produce_request__descriptor, &log__v1__produce_response__descriptor },
   { "GetServers", &log__v1__get_servers_request__descriptor, &log__v1__get_servers_response__descriptor },
+  { "ProduceAll", &log__v1__produce_all_request__descriptor, &log__v1__produce_all_response__descriptor },
 };
 const unsigned log__v1__log__method_indices_by_name[] = {
   1,        /* Consume */
   2,        /* ConsumeStream */
   4,        /* GetServers */
   0,        /* Produce */
+  5,        /* ProduceAll */
   3         /* ProduceStream */
 };
 const ProtobufCServiceDescriptor log__v1__log__descriptor =
@@ -6073,7 +6806,7 @@ const ProtobufCServiceDescriptor log__v1__log__descriptor =
   "Log",
   "Log__V1__Log",
   "log.v1",
-  5,
+  6,
   log__v1__log__method_descriptors,
   log__v1__log__method_indices_by_name
 };
@@ -6117,6 +6850,14 @@ void log__v1__log__get_servers(ProtobufCService *service,
   assert(service->descriptor == &log__v1__log__descriptor);
   service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
+void log__v1__log__produce_all(ProtobufCService *service,
+                               const Log__V1__ProduceAllRequest *input,
+                               Log__V1__ProduceAllResponse_Closure closure,
+                               void *closure_data)
+{
+  assert(service->descriptor == &log__v1__log__descriptor);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void log__v1__log__init (Log__V1__Log_Service *service,
                          Log__V1__Log_ServiceDestroy destroy)
 {
@@ -6157,8 +6898,11 @@ void log__v1__producers__init (Log__V1__Producers_Service *service,
                                      &log__v1__producers__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor log__v1__logs__method_descriptors[5] =
+static const ProtobufCMethodDescriptor log__v1__logs__method_descriptors[8] =
 {
+  { "CreateLog", &log__v1__create_log_request__descriptor, &log__v1__log_info__descriptor },
+  { "CloseLog", &log__v1__close_log_request__descriptor, &log__v1__log_info__descriptor },
+  { "DeleteLog", &log__v1__delete_log_request__descriptor, &log__v1__delete_log_response__descriptor },
   { "DescribeLog", &log__v1__describe_log_request__descriptor, &log__v1__log_info__descriptor },
   { "ListLogs", &log__v1__list_logs_request__descriptor, &log__v1__list_logs_response__descriptor },
   { "FindOffset", &log__v1__find_offset_request__descriptor, &log__v1__find_offset_response__descriptor },
@@ -6166,11 +6910,14 @@ static const ProtobufCMethodDescriptor log__v1__logs__method_descriptors[5] =
   { "TruncateLog", &log__v1__truncate_log_request__descriptor, &log__v1__log_info__descriptor },
 };
 const unsigned log__v1__logs__method_indices_by_name[] = {
-  0,        /* DescribeLog */
-  2,        /* FindOffset */
-  1,        /* ListLogs */
-  4,        /* TruncateLog */
-  3         /* UpdateLog */
+  1,        /* CloseLog */
+  0,        /* CreateLog */
+  2,        /* DeleteLog */
+  3,        /* DescribeLog */
+  5,        /* FindOffset */
+  4,        /* ListLogs */
+  7,        /* TruncateLog */
+  6         /* UpdateLog */
 };
 const ProtobufCServiceDescriptor log__v1__logs__descriptor =
 {
@@ -6179,17 +6926,41 @@ const ProtobufCServiceDescriptor log__v1__logs__descriptor =
   "Logs",
   "Log__V1__Logs",
   "log.v1",
-  5,
+  8,
   log__v1__logs__method_descriptors,
   log__v1__logs__method_indices_by_name
 };
+void log__v1__logs__create_log(ProtobufCService *service,
+                               const Log__V1__CreateLogRequest *input,
+                               Log__V1__LogInfo_Closure closure,
+                               void *closure_data)
+{
+  assert(service->descriptor == &log__v1__logs__descriptor);
+  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__logs__close_log(ProtobufCService *service,
+                              const Log__V1__CloseLogRequest *input,
+                              Log__V1__LogInfo_Closure closure,
+                              void *closure_data)
+{
+  assert(service->descriptor == &log__v1__logs__descriptor);
+  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__logs__delete_log(ProtobufCService *service,
+                               const Log__V1__DeleteLogRequest *input,
+                               Log__V1__DeleteLogResponse_Closure closure,
+                               void *closure_data)
+{
+  assert(service->descriptor == &log__v1__logs__descriptor);
+  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
 void log__v1__logs__describe_log(ProtobufCService *service,
                                  const Log__V1__DescribeLogRequest *input,
                                  Log__V1__LogInfo_Closure closure,
                                  void *closure_data)
 {
   assert(service->descriptor == &log__v1__logs__descriptor);
-  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void log__v1__logs__list_logs(ProtobufCService *service,
                               const Log__V1__ListLogsRequest *input,
@@ -6197,7 +6968,7 @@ void log__v1__logs__list_logs(ProtobufCService *service,
                               void *closure_data)
 {
   assert(service->descriptor == &log__v1__logs__descriptor);
-  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void log__v1__logs__find_offset(ProtobufCService *service,
                                 const Log__V1__FindOffsetRequest *input,
@@ -6205,7 +6976,7 @@ void log__v1__logs__find_offset(ProtobufCService *service,
                                 void *closure_data)
 {
   assert(service->descriptor == &log__v1__logs__descriptor);
-  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void log__v1__logs__update_log(ProtobufCService *service,
                                const Log__V1__UpdateLogRequest *input,
@@ -6213,7 +6984,7 @@ void log__v1__logs__update_log(ProtobufCService *service,
                                void *closure_data)
 {
   assert(service->descriptor == &log__v1__logs__descriptor);
-  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void log__v1__logs__truncate_log(ProtobufCService *service,
                                  const Log__V1__TruncateLogRequest *input,
@@ -6221,7 +6992,7 @@ void log__v1__logs__truncate_log(ProtobufCService *service,
                                  void *closure_data)
 {
   assert(service->descriptor == &log__v1__logs__descriptor);
-  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void log__v1__logs__init (Log__V1__Logs_Service *service,
                           Log__V1__Logs_ServiceDestroy destroy)

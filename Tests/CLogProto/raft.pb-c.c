@@ -1132,6 +1132,12 @@ void   raft__v1__log_start__free_unpacked
   assert(message->base.descriptor == &raft__v1__log_start__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raft__v1__log_settings__labels_entry__init
+                     (Raft__V1__LogSettings__LabelsEntry         *message)
+{
+  static const Raft__V1__LogSettings__LabelsEntry init_value = RAFT__V1__LOG_SETTINGS__LABELS_ENTRY__INIT;
+  *message = init_value;
+}
 void   raft__v1__log_settings__init
                      (Raft__V1__LogSettings         *message)
 {
@@ -1175,6 +1181,186 @@ void   raft__v1__log_settings__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &raft__v1__log_settings__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__log_changes__init
+                     (Raft__V1__LogChanges         *message)
+{
+  static const Raft__V1__LogChanges init_value = RAFT__V1__LOG_CHANGES__INIT;
+  *message = init_value;
+}
+size_t raft__v1__log_changes__get_packed_size
+                     (const Raft__V1__LogChanges *message)
+{
+  assert(message->base.descriptor == &raft__v1__log_changes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__log_changes__pack
+                     (const Raft__V1__LogChanges *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__log_changes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__log_changes__pack_to_buffer
+                     (const Raft__V1__LogChanges *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__log_changes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__LogChanges *
+       raft__v1__log_changes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__LogChanges *)
+     protobuf_c_message_unpack (&raft__v1__log_changes__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__log_changes__free_unpacked
+                     (Raft__V1__LogChanges *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__log_changes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__log_change__init
+                     (Raft__V1__LogChange         *message)
+{
+  static const Raft__V1__LogChange init_value = RAFT__V1__LOG_CHANGE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__log_change__get_packed_size
+                     (const Raft__V1__LogChange *message)
+{
+  assert(message->base.descriptor == &raft__v1__log_change__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__log_change__pack
+                     (const Raft__V1__LogChange *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__log_change__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__log_change__pack_to_buffer
+                     (const Raft__V1__LogChange *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__log_change__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__LogChange *
+       raft__v1__log_change__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__LogChange *)
+     protobuf_c_message_unpack (&raft__v1__log_change__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__log_change__free_unpacked
+                     (Raft__V1__LogChange *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__log_change__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__named_log_start__init
+                     (Raft__V1__NamedLogStart         *message)
+{
+  static const Raft__V1__NamedLogStart init_value = RAFT__V1__NAMED_LOG_START__INIT;
+  *message = init_value;
+}
+size_t raft__v1__named_log_start__get_packed_size
+                     (const Raft__V1__NamedLogStart *message)
+{
+  assert(message->base.descriptor == &raft__v1__named_log_start__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__named_log_start__pack
+                     (const Raft__V1__NamedLogStart *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__named_log_start__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__named_log_start__pack_to_buffer
+                     (const Raft__V1__NamedLogStart *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__named_log_start__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__NamedLogStart *
+       raft__v1__named_log_start__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__NamedLogStart *)
+     protobuf_c_message_unpack (&raft__v1__named_log_start__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__named_log_start__free_unpacked
+                     (Raft__V1__NamedLogStart *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__named_log_start__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__named_log_state__init
+                     (Raft__V1__NamedLogState         *message)
+{
+  static const Raft__V1__NamedLogState init_value = RAFT__V1__NAMED_LOG_STATE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__named_log_state__get_packed_size
+                     (const Raft__V1__NamedLogState *message)
+{
+  assert(message->base.descriptor == &raft__v1__named_log_state__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__named_log_state__pack
+                     (const Raft__V1__NamedLogState *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__named_log_state__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__named_log_state__pack_to_buffer
+                     (const Raft__V1__NamedLogState *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__named_log_state__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__NamedLogState *
+       raft__v1__named_log_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__NamedLogState *)
+     protobuf_c_message_unpack (&raft__v1__named_log_state__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__named_log_state__free_unpacked
+                     (Raft__V1__NamedLogState *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__named_log_state__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raft__v1__cursors__init
@@ -2396,7 +2582,7 @@ const ProtobufCMessageDescriptor raft__v1__forwarded_appends__descriptor =
   (ProtobufCMessageInit) raft__v1__forwarded_appends__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__forwarded_append__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raft__v1__forwarded_append__field_descriptors[9] =
 {
   {
     "caller",
@@ -2482,11 +2668,37 @@ static const ProtobufCFieldDescriptor raft__v1__forwarded_append__field_descript
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "log",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ForwardedAppend, log),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_atomic",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ForwardedAppend, is_atomic),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__forwarded_append__field_indices_by_name[] = {
   0,   /* field[0] = caller */
   6,   /* field[6] = expected_offset */
   2,   /* field[2] = inline_failures */
+  8,   /* field[8] = is_atomic */
+  7,   /* field[7] = log */
   4,   /* field[4] = producer_epoch */
   3,   /* field[3] = producer_id */
   1,   /* field[1] = record_count */
@@ -2495,7 +2707,7 @@ static const unsigned raft__v1__forwarded_append__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__forwarded_append__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raft__v1__forwarded_append__descriptor =
 {
@@ -2505,7 +2717,7 @@ const ProtobufCMessageDescriptor raft__v1__forwarded_append__descriptor =
   "Raft__V1__ForwardedAppend",
   "raft.v1",
   sizeof(Raft__V1__ForwardedAppend),
-  7,
+  9,
   raft__v1__forwarded_append__field_descriptors,
   raft__v1__forwarded_append__field_indices_by_name,
   1,  raft__v1__forwarded_append__number_ranges,
@@ -3179,7 +3391,7 @@ const ProtobufCMessageDescriptor raft__v1__members__descriptor =
   (ProtobufCMessageInit) raft__v1__members__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[13] =
 {
   {
     "index",
@@ -3313,12 +3525,38 @@ static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[11
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "logs",
+    12,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__Checkpoint, n_logs),
+    offsetof(Raft__V1__Checkpoint, logs),
+    &raft__v1__named_log_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_log",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__Checkpoint, last_log),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   10,   /* field[10] = cursors */
   9,   /* field[9] = feature_level */
   0,   /* field[0] = index */
+  12,   /* field[12] = last_log */
   3,   /* field[3] = log_time */
+  11,   /* field[11] = logs */
   4,   /* field[4] = max_timestamp */
   5,   /* field[5] = members */
   2,   /* field[2] = next_offset */
@@ -3330,7 +3568,7 @@ static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
 {
@@ -3340,7 +3578,7 @@ const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
   "Raft__V1__Checkpoint",
   "raft.v1",
   sizeof(Raft__V1__Checkpoint),
-  11,
+  13,
   raft__v1__checkpoint__field_descriptors,
   raft__v1__checkpoint__field_indices_by_name,
   1,  raft__v1__checkpoint__number_ranges,
@@ -3449,7 +3687,58 @@ const ProtobufCMessageDescriptor raft__v1__log_start__descriptor =
   (ProtobufCMessageInit) raft__v1__log_start__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raft__v1__log_settings__labels_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogSettings__LabelsEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogSettings__LabelsEntry, value),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__log_settings__labels_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange raft__v1__log_settings__labels_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raft__v1__log_settings__labels_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.LogSettings.LabelsEntry",
+  "LabelsEntry",
+  "Raft__V1__LogSettings__LabelsEntry",
+  "raft.v1",
+  sizeof(Raft__V1__LogSettings__LabelsEntry),
+  2,
+  raft__v1__log_settings__labels_entry__field_descriptors,
+  raft__v1__log_settings__labels_entry__field_indices_by_name,
+  1,  raft__v1__log_settings__labels_entry__number_ranges,
+  (ProtobufCMessageInit) raft__v1__log_settings__labels_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[9] =
 {
   {
     "retention_bytes",
@@ -3487,16 +3776,94 @@ static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "retention_records",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogSettings, retention_records),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "read_only",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogSettings, read_only),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "content_type",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogSettings, content_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "labels",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__LogSettings, n_labels),
+    offsetof(Raft__V1__LogSettings, labels),
+    &raft__v1__log_settings__labels_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "expires",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogSettings, expires),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_closed",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogSettings, is_closed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_settings__field_indices_by_name[] = {
+  5,   /* field[5] = content_type */
+  7,   /* field[7] = expires */
+  8,   /* field[8] = is_closed */
+  6,   /* field[6] = labels */
+  4,   /* field[4] = read_only */
   2,   /* field[2] = retain_for_cursors */
   0,   /* field[0] = retention_bytes */
   1,   /* field[1] = retention_ms */
+  3,   /* field[3] = retention_records */
 };
 static const ProtobufCIntRange raft__v1__log_settings__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor =
 {
@@ -3506,11 +3873,397 @@ const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor =
   "Raft__V1__LogSettings",
   "raft.v1",
   sizeof(Raft__V1__LogSettings),
-  3,
+  9,
   raft__v1__log_settings__field_descriptors,
   raft__v1__log_settings__field_indices_by_name,
   1,  raft__v1__log_settings__number_ranges,
   (ProtobufCMessageInit) raft__v1__log_settings__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__log_changes__field_descriptors[1] =
+{
+  {
+    "changes",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__LogChanges, n_changes),
+    offsetof(Raft__V1__LogChanges, changes),
+    &raft__v1__log_change__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__log_changes__field_indices_by_name[] = {
+  0,   /* field[0] = changes */
+};
+static const ProtobufCIntRange raft__v1__log_changes__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.LogChanges",
+  "LogChanges",
+  "Raft__V1__LogChanges",
+  "raft.v1",
+  sizeof(Raft__V1__LogChanges),
+  1,
+  raft__v1__log_changes__field_descriptors,
+  raft__v1__log_changes__field_indices_by_name,
+  1,  raft__v1__log_changes__number_ranges,
+  (ProtobufCMessageInit) raft__v1__log_changes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[5] =
+{
+  {
+    "log",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogChange, log),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "name",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogChange, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "settings",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogChange, settings),
+    &raft__v1__log_settings__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "start",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogChange, start),
+    &raft__v1__named_log_start__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deletes",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogChange, deletes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__log_change__field_indices_by_name[] = {
+  4,   /* field[4] = deletes */
+  0,   /* field[0] = log */
+  1,   /* field[1] = name */
+  2,   /* field[2] = settings */
+  3,   /* field[3] = start */
+};
+static const ProtobufCIntRange raft__v1__log_change__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raft__v1__log_change__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.LogChange",
+  "LogChange",
+  "Raft__V1__LogChange",
+  "raft.v1",
+  sizeof(Raft__V1__LogChange),
+  5,
+  raft__v1__log_change__field_descriptors,
+  raft__v1__log_change__field_indices_by_name,
+  1,  raft__v1__log_change__number_ranges,
+  (ProtobufCMessageInit) raft__v1__log_change__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__named_log_start__field_descriptors[6] =
+{
+  {
+    "offset",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogStart, offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "index",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogStart, index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "bytes",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogStart, bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "time",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogStart, time),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_rough",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogStart, is_rough),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "part_bytes",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogStart, part_bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__named_log_start__field_indices_by_name[] = {
+  2,   /* field[2] = bytes */
+  1,   /* field[1] = index */
+  4,   /* field[4] = is_rough */
+  0,   /* field[0] = offset */
+  5,   /* field[5] = part_bytes */
+  3,   /* field[3] = time */
+};
+static const ProtobufCIntRange raft__v1__named_log_start__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raft__v1__named_log_start__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.NamedLogStart",
+  "NamedLogStart",
+  "Raft__V1__NamedLogStart",
+  "raft.v1",
+  sizeof(Raft__V1__NamedLogStart),
+  6,
+  raft__v1__named_log_start__field_descriptors,
+  raft__v1__named_log_start__field_indices_by_name,
+  1,  raft__v1__named_log_start__number_ranges,
+  (ProtobufCMessageInit) raft__v1__named_log_start__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descriptors[10] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogState, id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "name",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogState, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "settings",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogState, settings),
+    &raft__v1__log_settings__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "created",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogState, created),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "start",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogState, start),
+    &raft__v1__named_log_start__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "bytes",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogState, bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "parts",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogState, parts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_time",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogState, last_time),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "max_timestamp",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogState, max_timestamp),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "roots",
+    10,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__NamedLogState, n_roots),
+    offsetof(Raft__V1__NamedLogState, roots),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__named_log_state__field_indices_by_name[] = {
+  5,   /* field[5] = bytes */
+  3,   /* field[3] = created */
+  0,   /* field[0] = id */
+  7,   /* field[7] = last_time */
+  8,   /* field[8] = max_timestamp */
+  1,   /* field[1] = name */
+  6,   /* field[6] = parts */
+  9,   /* field[9] = roots */
+  2,   /* field[2] = settings */
+  4,   /* field[4] = start */
+};
+static const ProtobufCIntRange raft__v1__named_log_state__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 10 }
+};
+const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.NamedLogState",
+  "NamedLogState",
+  "Raft__V1__NamedLogState",
+  "raft.v1",
+  sizeof(Raft__V1__NamedLogState),
+  10,
+  raft__v1__named_log_state__field_descriptors,
+  raft__v1__named_log_state__field_indices_by_name,
+  1,  raft__v1__named_log_state__number_ranges,
+  (ProtobufCMessageInit) raft__v1__named_log_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raft__v1__cursors__field_descriptors[1] =
@@ -3551,7 +4304,7 @@ const ProtobufCMessageDescriptor raft__v1__cursors__descriptor =
   (ProtobufCMessageInit) raft__v1__cursors__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__cursor_state__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raft__v1__cursor_state__field_descriptors[6] =
 {
   {
     "name",
@@ -3613,8 +4366,21 @@ static const ProtobufCFieldDescriptor raft__v1__cursor_state__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "log",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__CursorState, log),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__cursor_state__field_indices_by_name[] = {
+  5,   /* field[5] = log */
   4,   /* field[4] = metadata */
   0,   /* field[0] = name */
   1,   /* field[1] = next_offset */
@@ -3624,7 +4390,7 @@ static const unsigned raft__v1__cursor_state__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__cursor_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raft__v1__cursor_state__descriptor =
 {
@@ -3634,14 +4400,14 @@ const ProtobufCMessageDescriptor raft__v1__cursor_state__descriptor =
   "Raft__V1__CursorState",
   "raft.v1",
   sizeof(Raft__V1__CursorState),
-  5,
+  6,
   raft__v1__cursor_state__field_descriptors,
   raft__v1__cursor_state__field_indices_by_name,
   1,  raft__v1__cursor_state__number_ranges,
   (ProtobufCMessageInit) raft__v1__cursor_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__producer_state__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raft__v1__producer_state__field_descriptors[5] =
 {
   {
     "producer",
@@ -3691,17 +4457,30 @@ static const ProtobufCFieldDescriptor raft__v1__producer_state__field_descriptor
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "logs",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__ProducerState, n_logs),
+    offsetof(Raft__V1__ProducerState, logs),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__producer_state__field_indices_by_name[] = {
   2,   /* field[2] = appended */
   1,   /* field[1] = last_index */
+  4,   /* field[4] = logs */
   0,   /* field[0] = producer */
   3,   /* field[3] = requests */
 };
 static const ProtobufCIntRange raft__v1__producer_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raft__v1__producer_state__descriptor =
 {
@@ -3711,7 +4490,7 @@ const ProtobufCMessageDescriptor raft__v1__producer_state__descriptor =
   "Raft__V1__ProducerState",
   "raft.v1",
   sizeof(Raft__V1__ProducerState),
-  4,
+  5,
   raft__v1__producer_state__field_descriptors,
   raft__v1__producer_state__field_indices_by_name,
   1,  raft__v1__producer_state__number_ranges,

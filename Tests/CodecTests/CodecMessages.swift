@@ -33,6 +33,9 @@ let codecMessages: [any ProtobufMessage.Type] = [
   CheckAccessResponse.self, PeerMessage.self, DeliverResponse.self,
   Member.self, MembersEntry.self, ProducerEntry.self,
   Introduction.self, InitialCluster.self,
+  ProduceAllRequest.self, ProduceAllResponse.self, CreateLogRequest.self, CloseLogRequest.self,
+  DeleteLogRequest.self, DeleteLogResponse.self,
+  LogChanges.self, LogChange.self, NamedLogStart.self, NamedLogState.self,
   Kinds.self,
 ]
 

@@ -51,8 +51,8 @@ import Testing
         guard let theirs = try CMessage(type.descriptorName, bytes) else { continue }
         let expected = theirs.lines()
         // libprotobuf-c keeps unknown fields, and all map entries with the same key.
-        if expected.contains(where: { $0.contains("?=") || $0.contains("metadata[") }) { continue }
-        if expected.contains(where: { $0.contains("map_value[") || $0.contains("limits[") }) {
+        let differing = ["?=", "metadata[", "map_value[", "limits[", "labels["]
+        if expected.contains(where: { line in differing.contains { line.contains($0) } }) {
           continue
         }
         compared += 1

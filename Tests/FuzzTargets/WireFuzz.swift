@@ -14,6 +14,7 @@ enum WireFuzz {
     HealthCheckRequest.self, HealthCheckResponse.self,
     StatusDetails.self, AnyMessage.self, DurationMessage.self, ErrorInfo.self, RetryInfo.self,
     BadRequest.self, BadRequest.FieldViolation.self, LocalizedMessage.self,
+    ProduceAllRequest.self, ProduceAllResponse.self, CreateLogRequest.self,
   ]
 
   static func run(_ input: FuzzInput) throws(FuzzFinding) {

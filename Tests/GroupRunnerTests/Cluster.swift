@@ -77,7 +77,7 @@ final class Node {
     identity = LogIdentity(
       clusterID: cluster.cluster, storageID: .random(), logInstanceID: cluster.log)
     endpoint = RaftEndpoint(
-      isPeer: { $0.identity?.commonName == Node.peerName }, mayAppend: { _ in true })
+      isPeer: { $0.identity?.commonName == Node.peerName }, mayAppend: { _, _ in true })
     // The servers must know each other's ports before they start.
     port = try await Self.freePort(group)
     id = NodeID(identity.storageID)
@@ -292,7 +292,9 @@ final class Tester: CallAuthorization, Sendable {
   /// Whether changes that have to wait may still take effect.
   let isAllowed = Atomic(true)
 
-  func laterCheck(of path: String) -> @Sendable () -> Bool {
-    { [self] in isAllowed.load(ordering: .relaxed) }
+  func laterCheck(of path: String) -> @Sendable (String?) -> Bool {
+    { [self] _ in isAllowed.load(ordering: .relaxed) }
   }
+
+  func permittedObjects(of path: String) -> @Sendable (String) -> Bool { { _ in true } }
 }

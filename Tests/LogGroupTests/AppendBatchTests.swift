@@ -35,7 +35,8 @@ import Testing
 
   /// Passes on the requests of `batch`, as one server does, and answers them with `place`, as the leader does.
   private func forward(
-    _ batch: AppendBatch, mayAppend: (String) -> Bool = { _ in true }, maxBytes: Int = 1 << 20,
+    _ batch: AppendBatch, mayAppend: (String, String?) -> Bool = { _, _ in true },
+    maxBytes: Int = 1 << 20,
     _ place: (AppendBatch) -> Void
   ) throws {
     var message = ForwardedAppends()
@@ -117,7 +118,7 @@ import Testing
   @Test func `the leader decides again whether a client may append`() throws {
     let call = NotingCall()
     let batch = batch([(call, false)])
-    try forward(batch, mayAppend: { _ in false }) { #expect(place($0, from: 0) == 0) }
+    try forward(batch, mayAppend: { _, _ in false }) { #expect(place($0, from: 0) == 0) }
     batch.answer(term: 1)
     let denied = CallerRefusal.denied(subject: call.subject, action: "produce", object: "default")
     #expect(call.outcomes == [.failed(.caller(denied))])
@@ -146,10 +147,10 @@ import Testing
     message.callers = ["a"]
     for size in [0, 23, 24, 31] {
       message.records = [UInt8](repeating: 0, count: size)
-      #expect((AppendBatch(message, mayAppend: { _ in true }) { _ in } != nil) == (size == 24))
+      #expect((AppendBatch(message, mayAppend: { _, _ in true }) { _ in } != nil) == (size == 24))
     }
     message.records = [255, 255, 255, 255] + [UInt8](repeating: 0, count: 20)
-    #expect(AppendBatch(message, mayAppend: { _ in true }) { _ in } == nil)
+    #expect(AppendBatch(message, mayAppend: { _, _ in true }) { _ in } == nil)
   }
 
   @Test func `records are read back unchanged, even after the batch's memory has grown`() {
@@ -213,7 +214,7 @@ import Testing
       .placed(firstOffset: 12, timestamp: 0),
     ]
     batch.placeEach { _, _, _, _ in places.removeFirst() }
-    batch.refuse(full, butDuplicatesBelow: 10)
+    batch.refuse(full, butDuplicatesBelow: { _ in 10 })
     batch.answer(term: 1)
     #expect(known.outcomes == [appended(4, isDuplicate: true)])
     #expect(early.outcomes == [.failed(full)], "the write that it repeats has failed, too")
@@ -231,7 +232,7 @@ import Testing
       .duplicate(firstOffset: 12),
     ]
     first.placeEach { _, _, _, _ in places.removeFirst() }
-    first.refuse(full, butDuplicatesBelow: 10)
+    first.refuse(full, butDuplicatesBelow: { _ in 10 })
     first.answer(term: 1)
     #expect(stream.outcomes == [appended(4, isDuplicate: true), .failed(full), .failed(full)])
     // If the failure ends the call, its later requests are not written.

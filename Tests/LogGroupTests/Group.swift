@@ -284,8 +284,8 @@ final class Group {
       switch finding {
       case .nothing: return
       case .removed: continue
-      case .moveStart(let start):
-        guard start.isBeyond(node.applied.start) else { return }
+      case .moveStarts(let start, let trims):
+        guard !trims.isEmpty || start?.isBeyond(node.applied.start) == true else { return }
         deliver()
       }
     }

@@ -65,10 +65,7 @@ import Testing
     let start = replica.disk.logStart(at: 5, applied: replica.applied.tail.nextIndex - 1)
     single.carryOut(replica.request(.moveStart(start), id: 100, at: single.now))
     #expect(single.outcomes[100] == .done)
-    let look = RetentionRun(
-      start: replica.applied.start, applied: replica.applied.tail.nextIndex - 1,
-      retention: Retention(), mayPropose: false, isDiskFull: false, now: nil)
-    _ = try replica.disk.applyRetention(look)
+    _ = try replica.disk.applyRetention(replica.retentionRun(at: single.now))
     #expect(replica.engine.offsets.lowerBound == 5)
     let opened = try Single.open(single.disk.afterPowerCutOfNothing())
     #expect(opened.engine.offsets.lowerBound == 5)
@@ -80,10 +77,7 @@ import Testing
     var single = try Single()
     for value in ["one", "two", "three"] { #expect(single.propose([value]) != nil) }
     let replica = single.replica
-    let look = RetentionRun(
-      start: replica.applied.start, applied: replica.applied.tail.nextIndex - 1,
-      retention: Retention(), mayPropose: true, isDiskFull: false, now: nil)
-    _ = try replica.disk.applyRetention(look)
+    _ = try replica.disk.applyRetention(replica.retentionRun(at: single.now))
     var random = SeededRandom(seed: 1)
     let disk = single.disk.afterPowerCut(.none, &random)
     let store = try #require(

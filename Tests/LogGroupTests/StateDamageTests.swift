@@ -198,9 +198,8 @@ extension Single {
   /// Runs retention until there is nothing left to do.
   func look() throws(CommitLogError) {
     while true {
-      let look = RetentionRun(
-        start: replica.applied.start, applied: replica.applied.position.index,
-        retention: Retention(), mayPropose: false, isDiskFull: false, now: nil)
+      var look = replica.retentionRun(at: now)
+      (look.retention, look.mayPropose) = (Retention(), false)
       guard case .removed = try replica.disk.applyRetention(look) else { return }
     }
   }

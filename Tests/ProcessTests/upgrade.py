@@ -181,6 +181,8 @@ def a_cluster_can_be_upgraded_and_downgraded_under_load(old, new):
             print(f"{what}: longest stall {stall * 1000:.0f} ms")
             checks.true(stall < 1, f"{what}: a producer waited {stall:.2f} s")
         checks.equal(level(cluster), before, "the feature level before it is raised")
+        if before < 3:
+            cluster.client("log", "create", "orders", code=10)
         checks.true(b"feature level %d" % before in cluster.client("cluster", "upgrade", "--dry-run"), "a dry run says how far it is")
         refused = cluster.nodes[0]
         refused.terminate()
@@ -189,6 +191,8 @@ def a_cluster_can_be_upgraded_and_downgraded_under_load(old, new):
         refused.start()
         cluster.client("cluster", "upgrade", "--yes")
         checks.true(level(cluster) > before, "the feature level has risen")
+        cluster.client("log", "create", "orders", "--if-not-exists")
+        cluster.client("produce", "--log", "orders", "first")
         checks.true(b"nothing to upgrade" in cluster.client("cluster", "upgrade", "--dry-run"), "a dry run says that it is done")
         checks.within(10, lambda: "feature level" in refused.log(), "each server logs that it cannot be downgraded any more")
         refused.terminate()
@@ -214,6 +218,7 @@ def a_cluster_can_be_upgraded_and_downgraded_under_load(old, new):
         refused.start()
         load.end()
         cluster.verify()
+        checks.equal(cluster.client("consume", "--log", "orders"), b"first\n", "the named log")
         for node in cluster.nodes:
             checks.equal(judge(load.history, clusters.read_all(node)), [], f"faults of {node.id}")
 

@@ -111,8 +111,8 @@ package struct ClusterView {
           "\(server.id) is \(DecimalText.grouped(replica.lagRecords)) records behind the leader")
       }
     }
-    // DISK_LOW is only a warning: writes continue.
-    for alarm in status.alarms where alarm.kind != "DISK_LOW" {
+    // These two are only warnings: writes continue.
+    for alarm in status.alarms where !["DISK_LOW", "LOG_PINS_SPACE"].contains(alarm.kind) {
       problems.append("\(alarm.server): \(alarm.kind): \(alarm.message)")
     }
     if status.state == "none" { problems.append("\(status.serverID) is not a member") }

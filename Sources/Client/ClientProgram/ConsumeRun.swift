@@ -24,6 +24,8 @@ package final class ConsumeRun {
   private let interrupt: Interrupt
   private let began = ContinuousClock.now
   private var summary = Summary()
+  /// The name of the log that is read, unless there are several.
+  private var log = LogName.default
   private var buffer = OutputBuffer(capacity: 512 << 10)
 
   package init(
@@ -41,6 +43,7 @@ package final class ConsumeRun {
 
   package func run(_ options: ConsumeOptions) async throws {
     var failure: (any Error)?
+    log = LogName.meant(by: options.log)
     do {
       let check = Task { await warnBeyondEnd(options) }
       let watch = Task { if options.stop == .never { await watchForLeader() } }
@@ -139,7 +142,8 @@ package final class ConsumeRun {
     if batch.lostRecords > 0 {
       summary.lostRecords += batch.lostRecords
       notes.warn(
-        "skipped records that were already deleted: \(DecimalText.grouped(batch.lostRecords))")
+        "skipped records\(batch.log.isEmpty ? "" : " of \(batch.log)") that were already deleted: \(DecimalText.grouped(batch.lostRecords))"
+      )
     }
     let whole = try render(batch, limit: .max)
     var written = 0
@@ -161,11 +165,13 @@ package final class ConsumeRun {
     buffer.removeAll()
     var counted = summary
     try batch.forEach { record throws(DistlogError) in
-      try writer.write(record, to: &buffer)
+      try writer.write(
+        record, of: batch.log.isEmpty ? log : batch.log, isOneOfSeveral: !batch.log.isEmpty,
+        to: &buffer)
       guard buffer.count <= limit else { return false }
       counted.records += 1
       counted.bytes += UInt64(record.value.count)
-      counted.lastOffset = record.offset
+      if batch.log.isEmpty { counted.lastOffset = record.offset }
       return !isFull(counted)
     }
     return counted

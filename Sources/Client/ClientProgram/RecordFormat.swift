@@ -21,6 +21,7 @@ package struct RecordFormat: Equatable, Sendable {
 
   enum Part: Equatable, Sendable {
     case text([UInt8])
+    case log
     case offset
     case term
     case time(TimeForm)
@@ -37,7 +38,7 @@ package struct RecordFormat: Equatable, Sendable {
   }
 
   package static let help = """
-    %o offset, %t time (%t{ns}, %t{ms}, %t{s}), %k key, %v value (%v{hex}, %v{base64}, \
+    %l log, %o offset, %t time (%t{ns}, %t{ms}, %t{s}), %k key, %v value (%v{hex}, %v{base64}, \
     %v{json}), %s size of the value, %K size of the key (%s{big32}: as four big-endian bytes), %h headers, \
     %T term, %% a percent sign; \\n \\t \\0 \\xHH. A newline follows each record
     """
@@ -50,11 +51,12 @@ package struct RecordFormat: Equatable, Sendable {
   }
 
   package func write(
-    _ record: borrowing RecordView, to output: inout OutputBuffer
+    _ record: borrowing RecordView, of log: String = "default", to output: inout OutputBuffer
   ) throws(DistlogError) {
     for part in parts {
       switch part {
       case .text(let bytes): bytes.withUnsafeBytes { output.append($0) }
+      case .log: output.append(log)
       case .offset: output.append(String(record.offset))
       case .term: output.append(String(record.term))
       case .time(let form): output.append(Self.text(of: record.timestamp, form))
@@ -151,6 +153,7 @@ private struct FormatReader {
   ) throws(RecordFormat.Unreadable) -> RecordFormat.Part {
     let part: RecordFormat.Part?
     switch letter {
+    case "l": part = modifier == nil ? .log : nil
     case "o": part = modifier == nil ? .offset : nil
     case "T": part = modifier == nil ? .term : nil
     case "h": part = modifier == nil ? .headers : nil

@@ -14,9 +14,9 @@ package enum RecordJSON {
 
   /// Accepted names of the timestamp: two from the protobuf JSON form, and the one that `consume` prints.
   private static let timeNames = ["timestampUnixNano", "timestamp_unix_nano", "timestamp"]
-  /// All accepted member names. `offset` and `term`, which `consume` prints, are accepted and ignored.
+  /// All accepted member names. `log`, `offset` and `term`, which `consume` prints, are accepted and ignored.
   private static let recordNames =
-    ["value", "key", "headers", "offset", "term", "type"] + timeNames
+    ["value", "key", "headers", "offset", "term", "type", "log"] + timeNames
 
   /// Parses a record from one JSON object. Numbers may be quoted. Throws if a member is unknown or repeated, because
   /// ignoring it would silently lose data.
@@ -119,10 +119,12 @@ package enum RecordJSON {
 
   /// Appends a record as one JSON object, without a newline. An empty key and empty headers are omitted.
   package static func write(
-    _ record: borrowing RecordView, headers: [Record.Header], to output: inout OutputBuffer
+    _ record: borrowing RecordView, headers: [Record.Header], log: String? = nil,
+    to output: inout OutputBuffer
   ) {
     let time = CalendarTime.format(record.timestamp)
-    output.append("{\"offset\":\(record.offset),\"timestamp\":\"\(time)\"")
+    output.append(log.map { "{\"log\":\(JSONText.quoted($0))," } ?? "{")
+    output.append("\"offset\":\(record.offset),\"timestamp\":\"\(time)\"")
     if !record.key.isEmpty {
       output.append(",\"key\":\"")
       output.appendBase64(record.key)

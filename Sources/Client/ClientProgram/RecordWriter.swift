@@ -5,11 +5,13 @@ package enum RecordWriter: Sendable {
   case framing(Framing)
   case format(RecordFormat)
 
+  /// - Parameter isOneOfSeveral: whether records of other logs are written, too. JSON then has the log's name.
   package func write(
-    _ record: borrowing RecordView, to output: inout OutputBuffer
+    _ record: borrowing RecordView, of log: String = "default", isOneOfSeveral: Bool = false,
+    to output: inout OutputBuffer
   ) throws(DistlogError) {
     switch self {
-    case .format(let format): try format.write(record, to: &output)
+    case .format(let format): try format.write(record, of: log, to: &output)
     case .framing(.lines):
       output.append(record.value)
       output.append(0x0A)
@@ -20,7 +22,8 @@ package enum RecordWriter: Sendable {
       output.append(bigEndian: UInt32(clamping: record.value.count))
       output.append(record.value)
     case .framing(.json):
-      RecordJSON.write(record, headers: try record.decodedHeaders(), to: &output)
+      RecordJSON.write(
+        record, headers: try record.decodedHeaders(), log: isOneOfSeveral ? log : nil, to: &output)
       output.append(0x0A)
     case .framing(.whole): output.append(record.value)
     }

@@ -1,4 +1,5 @@
 internal import LogAPI
+internal import Protobuf
 
 /// The servers of a cluster, as reported by one of them.
 public struct ServerList: Sendable, Equatable {
@@ -44,9 +45,9 @@ public struct LogDescription: Sendable, Equatable {
   public var offsets: Range<UInt64>
   /// Size of the log's entries on disk, in bytes.
   public var bytes: UInt64
-  /// Number of segment files.
+  /// Number of segment files, which all logs share; 0 for a log other than the default log.
   public var segments: UInt32
-  /// When the data folder of the answering server was created, in nanoseconds since 1970; 0 if unknown.
+  /// When the log was created, in nanoseconds since 1970; for the default log, the answering server's data folder. 0 if unknown.
   public var created: UInt64
   /// Append time of the oldest entry on disk, in nanoseconds since 1970; 0 if there is none.
   public var firstTimestamp: UInt64
@@ -68,6 +69,18 @@ public struct LogDescription: Sendable, Equatable {
   /// lost records (`distlogd recover`, `accept-loss`, `verify --repair`), the log keeps its id, but new records may
   /// get the offsets of the lost ones.
   public var instanceID: String
+  /// Number of records that are kept; -1 for no limit, 0 if unknown.
+  public var retentionRecords: Int64
+  /// Whether appends are rejected for now.
+  public var isReadOnly: Bool
+  /// Whether appends are rejected for good.
+  public var isClosed: Bool
+  /// When the log is deleted, in nanoseconds since 1970; 0 for never.
+  public var expires: UInt64
+  /// What the records' values are; empty if the log's creator has not said.
+  public var contentType: String
+  /// Notes for people and tools.
+  public var labels: [String: String]
 
   init(_ info: LogInfo) {
     name = info.name
@@ -83,6 +96,12 @@ public struct LogDescription: Sendable, Equatable {
     retentionMilliseconds = info.config?.retentionMs ?? 0
     retainsForCursors = info.config?.retainForCursors == .on
     instanceID = info.instanceId
+    retentionRecords = info.config?.retentionRecords ?? 0
+    isReadOnly = info.config?.readOnly == .on
+    isClosed = info.closed
+    expires = info.config?.expiresUnixNano ?? 0
+    contentType = info.config?.contentType ?? ""
+    labels = Dictionary(info.config?.labels.pairs.map { ($0, $1) } ?? []) { $1 }
   }
 }
 

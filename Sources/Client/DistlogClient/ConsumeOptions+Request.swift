@@ -4,6 +4,8 @@ extension ConsumeOptions {
   func request(heartbeat: Duration) -> ConsumeRequest {
     var request = ConsumeRequest()
     request.log = log
+    request.logs = logs
+    request.position = position
     request.maxRecords = max(2, maxRecords)
     request.maxBytes = maxBytes
     request.consistency = isLinearizable ? .linearizable : .local
@@ -28,7 +30,8 @@ extension ConsumeOptions {
   /// must therefore replace it with an offset when it begins.
   var startMoves: Bool {
     switch start {
-    case .latest, .next, .tail, .time, .cursor: true
+    // The first message of a read of several logs tells the position.
+    case .latest, .next, .tail, .time, .cursor: logs.isEmpty
     case .earliest, .offset: false
     }
   }
@@ -69,6 +72,7 @@ extension ConsumeOptions {
   /// Makes the next request continue after `batch`. If the stop position is `end`, replaces it by the log's end offset
   /// at the time of the first batch.
   mutating func resume(after batch: RecordBatch) {
+    guard logs.isEmpty else { return position = batch.position }
     start = .offset(batch.nextOffset)
     if stop == .end { stop = .offset(batch.endOffset) }
   }
@@ -76,7 +80,7 @@ extension ConsumeOptions {
   /// Moves the start forward to `position`, up to which the server has read. With a key filter, that can be far beyond
   /// the last record returned.
   mutating func resume(at position: UInt64) {
-    guard case .offset(let offset) = start, position > offset else { return }
+    guard logs.isEmpty, case .offset(let offset) = start, position > offset else { return }
     start = .offset(position)
   }
 }

@@ -40,6 +40,13 @@ public struct ConsumeOptions: Sendable, Equatable {
 
   /// The log's name; empty for the default log.
   public var log = ""
+  /// Instead of `log`: several logs, whose records come in the order of their commits. Names, or prefixes such as
+  /// `orders-*` and `*`, which mean the logs that the client may consume, also future ones. `RecordBatch.log` tells a
+  /// record's log. `start` can be `earliest`, `next` or `time`, which goes by the time of the append; `stop` can be `never` or
+  /// `end`.
+  public var logs: [String] = []
+  /// With `logs`: the `RecordBatch.position` after which the read goes on; empty to begin at `start`.
+  public var position: [UInt8] = []
   /// Where the read starts.
   public var start = Start.earliest
   /// Where the read ends.

@@ -34,10 +34,13 @@ final class ConsumeStream: @unchecked Sendable {
   private var call: ClientCall?
   private var watch: RepeatedTask?
   private var ownFailure: DistlogError?
+  /// The position in the newest message, if the request is for several logs.
+  private var orderPosition: [UInt8]?
 
   init(_ request: ConsumeRequest, on channel: RPCChannel, maxSilence: Duration) {
     self.channel = channel
     self.maxSilence = maxSilence
+    orderPosition = request.logs.isEmpty ? nil : []
     let message = request.serialized()
     channel.eventLoop.execute { self.open(message) }
   }
@@ -138,6 +141,16 @@ extension ConsumeStream: ClientCallHandler {
     do {
       let batch = try RecordBatch(copying: message)
       var isForReader = batch.count > 0 || batch.lostRecords > 0 || batch.isStalled
+      if let before = orderPosition {
+        // An earlier version ignores `logs`, and sends the records of the default log.
+        guard !batch.position.isEmpty else {
+          return giveUp(
+            .unexpectedResponse("the records of one log: this server's version cannot read several")
+          )
+        }
+        if batch.position != before { isForReader = true }
+        orderPosition = batch.position
+      }
       let waiter = shared.withLock { shared in
         if batch.nextOffset > shared.position { isForReader = true }
         shared.lastHeard = .now()

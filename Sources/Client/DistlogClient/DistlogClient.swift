@@ -97,13 +97,6 @@ public final class DistlogClient: Sendable {
     return ServerList(try await askLeaderFirst(.getServers, request) { !$0.leaderId.isEmpty })
   }
 
-  /// Returns the logs whose names start with `prefix` and that the access rules let this client describe.
-  public func logs(prefix: String = "") async throws(DistlogError) -> [LogDescription] {
-    let response: ListLogsResponse = try await call(
-      .listLogs, ListLogsRequest(prefix: prefix).serialized())
-    return response.logs.map { LogDescription($0) }
-  }
-
   /// Returns offsets, size and settings of a log; an empty name means the default log.
   public func describeLog(_ name: String = "") async throws(DistlogError) -> LogDescription {
     LogDescription(try await call(.describeLog, DescribeLogRequest(name: name).serialized()))
@@ -122,11 +115,11 @@ public final class DistlogClient: Sendable {
     _ name: String = "", retentionBytes: Int64? = nil, retentionMilliseconds: Int64? = nil,
     retainsForCursors: Bool? = nil
   ) async throws(DistlogError) -> LogDescription {
-    let config = LogConfig(
-      retentionBytes: retentionBytes ?? 0, retentionMs: retentionMilliseconds ?? 0,
-      retainForCursors: retainsForCursors.map { Toggle($0) } ?? .unspecified)
-    let request = UpdateLogRequest(name: name, config: config)
-    return LogDescription(try await callLeader(.updateLog, request.serialized()))
+    var options = LogOptions()
+    options.retentionBytes = retentionBytes
+    options.retentionMilliseconds = retentionMilliseconds
+    options.retainsForCursors = retainsForCursors
+    return try await updateLog(name, options)
   }
 
   /// Permanently deletes all records before `offset`, on every server.
@@ -148,11 +141,11 @@ public final class DistlogClient: Sendable {
     return FoundOffset(try await call(.findOffset, request.serialized()))
   }
 
-  /// Streams a backup of a log in pieces of up to 1 MiB. Writes to the log can continue meanwhile. `distlogd restore`
+  /// Streams a backup of all logs in pieces of up to 1 MiB. Writes to the log can continue meanwhile. `distlogd restore`
   /// creates a data folder from the backup.
   ///
   /// - Parameters:
-  ///   - log: the log's name; empty for the default log.
+  ///   - log: must be empty if the cluster has named logs: a backup always has all logs.
   ///   - actor: the actor that runs `progress` and `sink`; by default the caller's.
   ///   - progress: called after each piece with the bytes so far and the approximate total.
   ///   - sink: called with each piece, in order. An error that it throws ends the backup.
@@ -162,7 +155,7 @@ public final class DistlogClient: Sendable {
     _ sink: (_ piece: [UInt8]) throws -> Void
   ) async throws {
     var request = BackupRequest()
-    if !log.isEmpty { request.logs = [log] }
+    if !LogName.isDefault(log) { request.logs = [log] }
     let limit = ContinuousClock.now + configuration.timeout
     var asked = 0
     while true {
@@ -382,15 +375,20 @@ public final class DistlogClient: Sendable {
     } catch {
       let outcome = Outcome(of: error, requestBytes: request.count)
       var failure = DistlogError(error)
-      failure.setOutcome(isUnknown: method == .produce && outcome == .inDoubt)
+      failure.setOutcome(isUnknown: method.appends && outcome == .inDoubt)
       throw CallFailure(failure: failure, outcome: outcome)
     }
     do {
       return try Response(serialized: answer)
     } catch {
       var failure = DistlogError.malformedResponse(Response.descriptorName, error)
-      failure.setOutcome(isUnknown: method == .produce)
+      failure.setOutcome(isUnknown: method.appends)
       throw CallFailure(failure: failure, outcome: .inDoubt)
     }
   }
+}
+
+extension LogMethod {
+  /// Whether a single call of the method appends records.
+  fileprivate var appends: Bool { self == .produce || self == .produceAll }
 }

@@ -14,6 +14,10 @@ public struct RecordBatch: Sendable {
   public private(set) var startOffset: UInt64 = 0
   /// Number of records before this batch that the read skipped, because they were already deleted.
   public private(set) var lostRecords: UInt64 = 0
+  /// In a read of several logs: the log of the records and offsets.
+  public private(set) var log = ""
+  /// In a read of several logs: the value for `ConsumeOptions.position` with which a later read goes on after this batch.
+  public private(set) var position: [UInt8] = []
   /// Whether the server gets no new records at the moment.
   private(set) var isStalled = false
 
@@ -33,6 +37,8 @@ public struct RecordBatch: Sendable {
       case .varint(10): endOffset = try reader.varint()
       case .varint(11): startOffset = try reader.varint()
       case .varint(13): lostRecords = try reader.varint()
+      case .length(14): log = try reader.string(field: 14)
+      case .length(15): position = try reader.byteArray()
       case .varint(16): isStalled = try reader.bool()
       default: try reader.skip(tag)
       }

@@ -14,7 +14,8 @@ public struct RecordBatchSequence: AsyncSequence, Sendable {
       isolation actor: isolated (any Actor)?
     ) async throws(DistlogError) -> RecordBatch? {
       while let batch = try await session.next(isolation: actor) {
-        if batch.count > 0 || batch.lostRecords > 0 { return batch }
+        // A position that has moved past the records of other logs is worth keeping, too.
+        if batch.count > 0 || batch.lostRecords > 0 || !batch.position.isEmpty { return batch }
       }
       return nil
     }

@@ -49,6 +49,24 @@ package struct Authorizer: Sendable {
     decide(subject: subject, action: action, object: object).allowed
   }
 
+  /// For how many logs the action is allowed.
+  package enum Reach: Sendable {
+    case none
+    /// It depends on the log. It may be none, if denials cover all that is allowed.
+    case some
+    case all
+  }
+
+  package func reach(subject: String, action: Action) -> Reach {
+    guard !subject.isEmpty, let number = numbers[ExactName(subject)] else { return .none }
+    let scopes = subjectAndGroups(of: number).map { Scope(name: $0, action: action) }
+    let (allowed, denied) = (
+      scopes.compactMap { permissions[$0] }, scopes.compactMap { denials[$0] }
+    )
+    if allowed.isEmpty || denied.contains(where: { $0.everything != nil }) { return .none }
+    return denied.isEmpty && allowed.contains { $0.everything != nil } ? .all : .some
+  }
+
   /// Like `allows`, but with the action given by its name. Returns false if there is no action of this name.
   package func permits(_ subject: String, _ action: String, _ object: String) -> Bool {
     Action(rawValue: action).map { allows(subject: subject, action: $0, object: object) } ?? false
@@ -104,7 +122,7 @@ package struct Authorizer: Sendable {
 
 /// Rules with the same effect, subject and action, indexed by object.
 private struct RuleTable: Sendable {
-  private var everything: PolicyRule?
+  private(set) var everything: PolicyRule?
   private var exact: [ExactName: PolicyRule] = [:]
   private var prefixes: [(beginning: String, rule: PolicyRule)] = []
 

@@ -27,6 +27,10 @@ package struct ConsumeRequest: ProtobufMessage {
   package var omitValues = false
   /// Return only records with exactly this key; empty for all records.
   package var keyFilter: [UInt8] = []
+  /// For ConsumeStream of several logs: their names, or prefixes that end in a star.
+  package var logs: [String] = []
+  /// With `logs`: the position in the response after which to go on.
+  package var position: [UInt8] = []
 
   package init() {}
 
@@ -48,6 +52,8 @@ package struct ConsumeRequest: ProtobufMessage {
     FieldDescription(20, "heartbeat_ms", .uint32),
     FieldDescription(21, "omit_values", .bool),
     FieldDescription(22, "key_filter", .bytes),
+    FieldDescription(23, "logs", .string, repeated: true),
+    FieldDescription(24, "position", .bytes),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -69,6 +75,8 @@ package struct ConsumeRequest: ProtobufMessage {
       case .varint(20): heartbeatMs = try reader.uint32()
       case .varint(21): omitValues = try reader.bool()
       case .length(22): keyFilter = try reader.byteArray()
+      case .length(23): logs.append(try reader.string(field: 23))
+      case .length(24): position = try reader.byteArray()
       default: try reader.skip(tag)
       }
     }
@@ -91,6 +99,8 @@ package struct ConsumeRequest: ProtobufMessage {
     writer.varint(20, heartbeatMs)
     writer.bool(21, omitValues)
     writer.bytes(22, keyFilter)
+    for log in logs { writer.string(23, log, always: true) }
+    writer.bytes(24, position)
   }
 }
 
@@ -110,6 +120,9 @@ package struct ConsumeResponse: ProtobufMessage {
   package var lostRecords: UInt64 = 0
   /// In a heartbeat: the server gets no new records at the moment. Another one may.
   package var stalled = false
+  /// If the request has `logs`: the log of the records and offsets, and where to resume.
+  package var log = ""
+  package var position: [UInt8] = []
 
   package init() {}
 
@@ -122,6 +135,8 @@ package struct ConsumeResponse: ProtobufMessage {
     FieldDescription(11, "start_offset", .uint64),
     FieldDescription(12, "heartbeat", .bool),
     FieldDescription(13, "lost_records", .uint64),
+    FieldDescription(14, "log", .string),
+    FieldDescription(15, "position", .bytes),
     FieldDescription(16, "stalled", .bool),
   ]
 
@@ -135,6 +150,8 @@ package struct ConsumeResponse: ProtobufMessage {
       case .varint(11): startOffset = try reader.varint()
       case .varint(12): heartbeat = try reader.bool()
       case .varint(13): lostRecords = try reader.varint()
+      case .length(14): log = try reader.string(field: 14)
+      case .length(15): position = try reader.byteArray()
       case .varint(16): stalled = try reader.bool()
       default: try reader.skip(tag)
       }
@@ -149,6 +166,8 @@ package struct ConsumeResponse: ProtobufMessage {
     writer.varint(11, startOffset)
     writer.bool(12, heartbeat)
     writer.varint(13, lostRecords)
+    writer.string(14, log)
+    writer.bytes(15, position)
     writer.bool(16, stalled)
   }
 }

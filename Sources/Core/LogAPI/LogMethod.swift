@@ -1,4 +1,5 @@
 package import GRPCWire
+import Protobuf
 
 /// The methods of the log.v1 API, by gRPC path.
 package enum LogMethod: String, CaseIterable, Sendable {
@@ -7,7 +8,11 @@ package enum LogMethod: String, CaseIterable, Sendable {
   case consumeStream = "/log.v1.Log/ConsumeStream"
   case produceStream = "/log.v1.Log/ProduceStream"
   case getServers = "/log.v1.Log/GetServers"
+  case produceAll = "/log.v1.Log/ProduceAll"
   case initProducer = "/log.v1.Producers/InitProducer"
+  case createLog = "/log.v1.Logs/CreateLog"
+  case closeLog = "/log.v1.Logs/CloseLog"
+  case deleteLog = "/log.v1.Logs/DeleteLog"
   case describeLog = "/log.v1.Logs/DescribeLog"
   case listLogs = "/log.v1.Logs/ListLogs"
   case findOffset = "/log.v1.Logs/FindOffset"
@@ -38,7 +43,7 @@ package enum LogMethod: String, CaseIterable, Sendable {
     case .produce, .consume, .getServers, .initProducer, .describeLog, .listLogs, .findOffset,
       .updateLog, .truncateLog, .commitCursor, .getCursor, .listCursors, .deleteCursor, .getStatus,
       .addServer, .promoteServer, .removeServer, .transferLeadership, .finishUpgrade, .checksum,
-      .whoAmI, .checkAccess:
+      .whoAmI, .checkAccess, .produceAll, .createLog, .closeLog, .deleteLog:
       .unary
     }
   }
@@ -55,7 +60,8 @@ package enum LogMethod: String, CaseIterable, Sendable {
       true
     case .produce, .produceStream, .initProducer, .updateLog, .truncateLog, .commitCursor,
       .deleteCursor, .getStatus, .addServer, .promoteServer, .removeServer, .transferLeadership,
-      .finishUpgrade, .getServers, .whoAmI, .checkAccess:
+      .finishUpgrade, .getServers, .whoAmI, .checkAccess, .produceAll, .createLog, .closeLog,
+      .deleteLog:
       false
     }
   }
@@ -63,10 +69,12 @@ package enum LogMethod: String, CaseIterable, Sendable {
   /// The `AccessControl` actions of which a rule must allow one; empty if any authenticated client may call the method.
   package var actions: [String] {
     switch self {
-    case .produce, .produceStream, .initProducer: ["produce"]
+    case .produce, .produceStream, .produceAll, .initProducer: ["produce"]
     case .consume, .consumeStream, .findOffset, .checksum: ["consume"]
     case .describeLog, .listLogs: ["describe"]
-    case .updateLog: ["configure"]
+    case .createLog: ["create"]
+    case .updateLog, .closeLog: ["configure"]
+    case .deleteLog: ["delete"]
     case .truncateLog: ["truncate"]
     case .commitCursor, .deleteCursor: ["cursor"]
     case .getCursor, .listCursors: ["cursor", "describe"]
@@ -76,6 +84,41 @@ package enum LogMethod: String, CaseIterable, Sendable {
     case .backup: ["backup"]
     // CheckAccess of another subject needs "cluster.read", which its handler checks.
     case .getServers, .watchServers, .whoAmI, .checkAccess: []
+    }
+  }
+
+  /// For which logs the rules must allow the method's action.
+  package enum Scope: Sendable {
+    /// The method is about the cluster. The rules for the default log decide.
+    case cluster
+    /// The log whose name is the first field of the request.
+    case firstField
+    /// The method's handler checks each log. A caller that may use no log at all is refused before.
+    case handler
+  }
+
+  package var scope: Scope {
+    switch self {
+    case .createLog, .closeLog, .deleteLog, .describeLog, .findOffset, .updateLog, .truncateLog,
+      .commitCursor,
+      .getCursor, .listCursors, .deleteCursor, .checksum:
+      .firstField
+    case .produce, .produceStream, .produceAll, .initProducer, .consume, .consumeStream, .listLogs:
+      .handler
+    case .getServers, .getStatus, .watchServers, .addServer, .promoteServer, .removeServer,
+      .transferLeadership,
+      .finishUpgrade, .backup, .whoAmI, .checkAccess:
+      .cluster
+    }
+  }
+
+  /// The log for which the rules must allow a request; nil if one log, whichever, is enough.
+  package func log(in request: UnsafeRawBufferPointer) -> String? {
+    switch scope {
+    case .cluster: LogName.default
+    // If this fails, so does decoding the whole request.
+    case .firstField: LogName.meant(by: (try? DescribeLogRequest(reading: request))?.name ?? "")
+    case .handler: nil
     }
   }
 

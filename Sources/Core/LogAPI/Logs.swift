@@ -1,4 +1,4 @@
-import Protobuf
+package import Protobuf
 
 package struct DescribeLogRequest: TableDrivenMessage {
   package var name = ""
@@ -28,6 +28,8 @@ package struct LogInfo: TableDrivenMessage {
   package var lastTimestampUnixNano: UInt64 = 0
   /// Id of the log, created with the log and replaced by a restore. While the id is the same, no offset is used twice.
   package var instanceId = ""
+  /// Whether the log takes no more records, for good.
+  package var closed = false
 
   package init() {}
 
@@ -43,6 +45,7 @@ package struct LogInfo: TableDrivenMessage {
     .fixed64(8, "first_timestamp_unix_nano", \.firstTimestampUnixNano),
     .fixed64(9, "last_timestamp_unix_nano", \.lastTimestampUnixNano),
     .string(11, "instance_id", \.instanceId),
+    .bool(12, "closed", \.closed),
   ]
 }
 
@@ -57,6 +60,13 @@ package struct LogConfig: TableDrivenMessage {
   package var maxRecordBytes: UInt32 = 0
   /// Whether retention keeps records that a cursor has not passed yet.
   package var retainForCursors = Toggle.unspecified
+  /// Number of records to keep; -1 for no limit.
+  package var retentionRecords: Int64 = 0
+  package var readOnly = Toggle.unspecified
+  package var contentType = ""
+  package var labels = StringMap()
+  /// When the log is deleted. In a request, `.max` means never.
+  package var expiresUnixNano: UInt64 = 0
 
   package init() {}
 
@@ -75,9 +85,14 @@ package struct LogConfig: TableDrivenMessage {
   package static let table: [TableField<Self>] = [
     .sint64(1, "retention_bytes", \.retentionBytes),
     .sint64(2, "retention_ms", \.retentionMs),
+    .sint64(3, "retention_records", \.retentionRecords),
     .sint64(4, "segment_bytes", \.segmentBytes),
     .uint32(6, "max_record_bytes", \.maxRecordBytes),
+    .toggle(10, "read_only", \.readOnly),
     .toggle(12, "retain_for_cursors", \.retainForCursors),
+    .string(16, "content_type", \.contentType),
+    .map(17, "labels", of: "log.v1.LogConfig.LabelsEntry", \.labels),
+    .fixed64(19, "expires_unix_nano", \.expiresUnixNano),
   ]
 }
 
@@ -94,9 +109,13 @@ package struct Toggle: RawRepresentable, Hashable, Sendable {
   package static let off = Toggle(rawValue: 2)
 }
 
-/// Lists the logs whose names start with `prefix`.
+/// Lists the logs whose names start with `prefix`, in pages.
 package struct ListLogsRequest: TableDrivenMessage {
   package var prefix = ""
+  /// The last name of the previous page.
+  package var after = ""
+  /// Maximum number of logs in the response; 0 for the server's maximum.
+  package var limit: UInt32 = 0
 
   package init() {}
 
@@ -104,19 +123,21 @@ package struct ListLogsRequest: TableDrivenMessage {
 
   package static let descriptorName = "log.v1.ListLogsRequest"
   package static let table: [TableField<Self>] = [
-    .string(1, "prefix", \.prefix)
+    .string(1, "prefix", \.prefix), .string(2, "after", \.after), .uint32(3, "limit", \.limit),
   ]
 }
 
 /// The logs, sorted by name.
 package struct ListLogsResponse: TableDrivenMessage {
   package var logs: [LogInfo] = []
+  /// Whether there is another page.
+  package var more = false
 
   package init() {}
 
   package static let descriptorName = "log.v1.ListLogsResponse"
   package static let table: [TableField<Self>] = [
-    .messages(1, "logs", \.logs)
+    .messages(1, "logs", \.logs), .bool(2, "more", \.more),
   ]
 }
 
@@ -150,7 +171,51 @@ package struct FindOffsetResponse: TableDrivenMessage {
   ]
 }
 
-/// Changes the retention settings of a log. A setting of 0 is left unchanged.
+package struct CreateLogRequest: TableDrivenMessage {
+  package var name = ""
+  package var config: LogConfig?
+  /// Whether an existing log of this name counts as success. It keeps its settings.
+  package var ifNotExists = false
+
+  package init() {}
+
+  package static let descriptorName = "log.v1.CreateLogRequest"
+  package static let table: [TableField<Self>] = [
+    .string(1, "name", \.name), .message(2, "config", \.config),
+    .bool(3, "if_not_exists", \.ifNotExists),
+  ]
+}
+
+package struct CloseLogRequest: TableDrivenMessage {
+  package var name = ""
+
+  package init() {}
+
+  package init(name: String) { self.name = name }
+
+  package static let descriptorName = "log.v1.CloseLogRequest"
+  package static let table: [TableField<Self>] = [.string(1, "name", \.name)]
+}
+
+package struct DeleteLogRequest: TableDrivenMessage {
+  package var name = ""
+
+  package init() {}
+
+  package init(name: String) { self.name = name }
+
+  package static let descriptorName = "log.v1.DeleteLogRequest"
+  package static let table: [TableField<Self>] = [.string(1, "name", \.name)]
+}
+
+package struct DeleteLogResponse: TableDrivenMessage {
+  package init() {}
+
+  package static let descriptorName = "log.v1.DeleteLogResponse"
+  package static let table: [TableField<Self>] = []
+}
+
+/// Changes the settings of a log. A setting of 0 is left unchanged.
 package struct UpdateLogRequest: TableDrivenMessage {
   package var name = ""
   package var config: LogConfig?

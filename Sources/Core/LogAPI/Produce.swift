@@ -126,6 +126,27 @@ package struct ProduceResponse: ProtobufMessage {
   }
 }
 
+/// Appends to several logs: to all or to none.
+package struct ProduceAllRequest: TableDrivenMessage {
+  /// Each for another log.
+  package var requests: [ProduceRequest] = []
+
+  package init() {}
+
+  package static let descriptorName = "log.v1.ProduceAllRequest"
+  package static let table: [TableField<Self>] = [.messages(1, "requests", \.requests)]
+}
+
+package struct ProduceAllResponse: TableDrivenMessage {
+  /// In the order of the requests.
+  package var responses: [ProduceResponse] = []
+
+  package init() {}
+
+  package static let descriptorName = "log.v1.ProduceAllResponse"
+  package static let table: [TableField<Self>] = [.messages(1, "responses", \.responses)]
+}
+
 /// What is guaranteed for the records when the response is sent. An open enum, as in proto3: newer peers may send
 /// values not listed here.
 package struct Durability: RawRepresentable, Hashable, Sendable {

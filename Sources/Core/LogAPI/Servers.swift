@@ -2,7 +2,7 @@ import Protobuf
 
 package struct GetServersRequest: TableDrivenMessage {
   package var includeLearners = false
-  /// Name of a log: empty or "default", the only log.
+  /// Name of a log. The answer is the same for all.
   package var log = ""
 
   package init() {}
@@ -18,7 +18,7 @@ package struct GetServersRequest: TableDrivenMessage {
 
 package struct WatchServersRequest: TableDrivenMessage {
   package var includeLearners = false
-  /// Name of a log: empty or "default", the only log.
+  /// Name of a log. The answer is the same for all.
   package var log = ""
 
   package init() {}

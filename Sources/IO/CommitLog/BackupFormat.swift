@@ -7,7 +7,7 @@
 ///     byte  size  field
 ///        0     4  magic "DLIM"
 ///        4     4  CRC-32C over bytes 8 to 127
-///        8     2  format, 2; 1 if the feature level is 0
+///        8     2  format, 3; 2 without a state, 1 if the feature level is 0
 ///       10     4  feature level of the folder
 ///       14     2  reserved, 0
 ///       16    16  cluster id
@@ -21,7 +21,7 @@
 ///       96     8  term of the last entry
 ///      104     8  log time of the last entry, ns since 1970
 ///      112     8  highest record timestamp up to the last entry, ns since 1970
-///      120     8  reserved, 0
+///      120     8  size of the state
 ///
 ///     chunk: 16 bytes, followed by the payload
 ///        0     4  payload length; 0 = the last chunk
@@ -32,10 +32,11 @@
 ///        0     8  total size of all payloads in bytes
 ///        8     8  number of frames
 ///
-/// The concatenated payloads are the log's frames, as stored on disk (`FrameHeader`).
+/// The concatenated payloads are the state, then the log's frames as stored on disk (`FrameHeader`). Only the backup of a
+/// cluster with named logs has a state: the replicated state before the first frame, without which they cannot be read.
 struct BackupHeader: Equatable, Sendable {
   static let size = 128
-  static let format: UInt16 = 2
+  static let format: UInt16 = 3
   private static let magic: UInt32 = 0x4D49_4C44
   static let chunkHeaderBytes = 16
   static let trailerBytes = 16
@@ -54,17 +55,18 @@ struct BackupHeader: Equatable, Sendable {
   var lastLogTime: UInt64
   var maxTimestamp: UInt64
   var featureLevel: UInt32
+  var stateBytes: UInt64 = 0
 
   var encoded: [UInt8] {
     var covered = LittleEndianWriter()
-    covered.add(featureLevel == 0 ? 1 : BackupHeader.format)
+    covered.add(stateBytes > 0 ? BackupHeader.format : featureLevel == 0 ? 1 : 2)
     covered.add(featureLevel)
     covered.add(UInt16(0))
     covered.add(clusterID)
     covered.add(logInstanceID)
     for number in [
       baseOffset, firstIndex, termBefore, startOffset, nextOffset, nextIndex, lastTerm,
-      lastLogTime, maxTimestamp, 0,
+      lastLogTime, maxTimestamp, stateBytes,
     ] { covered.add(number) }
     var start = LittleEndianWriter()
     start.add(BackupHeader.magic)
@@ -106,7 +108,9 @@ struct BackupHeader: Equatable, Sendable {
     lastTerm = reader.number()
     lastLogTime = reader.number()
     maxTimestamp = reader.number()
-    guard firstIndex >= 1, firstIndex <= nextIndex, baseOffset <= startOffset,
+    stateBytes = reader.number()
+    guard stateBytes <= 1 << 30, firstIndex >= 1, firstIndex <= nextIndex,
+      baseOffset <= startOffset,
       startOffset <= nextOffset,
       max(max(nextIndex, nextOffset), max(termBefore, lastTerm)) < CountLimit.end
     else { throw damaged("the offsets, indexes or terms in the header are inconsistent") }
@@ -157,6 +161,8 @@ public struct BackupSummary: Sendable, Equatable {
   public var offsets: Range<UInt64>
   /// Number of log entries in the backup: batches of records, and control entries.
   public var frames: UInt64
+  /// Number of records of named logs in the backup. Includes removed ones whose segment was still on disk.
+  public var namedRecords: UInt64 = 0
   /// Size of the backup in bytes.
   public var bytes: UInt64
   /// Id of the cluster that the backup was taken from, as a UUID.

@@ -11,6 +11,9 @@ struct BackupReader {
   private(set) var frames: UInt64 = 0
   /// End of a log that consists of the frames read so far.
   private(set) var tail: LogTail
+  /// The replicated state in the backup, as far as it was read; empty if there is none.
+  private(set) var state: [UInt8] = []
+  private var namedRecords: UInt64 = 0
   private var sequence: UInt64 = 0
   private var payloadBytes: UInt64 = 0
   private var pending: [UInt8] = []
@@ -37,7 +40,8 @@ struct BackupReader {
       throw damaged("there are extra bytes after the end of the backup")
     }
     return BackupSummary(
-      offsets: header.startOffset..<header.nextOffset, frames: frames, bytes: position,
+      offsets: header.startOffset..<header.nextOffset, frames: frames, namedRecords: namedRecords,
+      bytes: position,
       clusterID: "\(header.clusterID)")
   }
 
@@ -91,7 +95,9 @@ struct BackupReader {
       return false
     }
     payloadBytes += UInt64(count)
-    pending += payload
+    let ofState = min(count, Int(header.stateBytes) - state.count)
+    state += payload[..<ofState]
+    pending += payload[ofState...]
     return true
   }
 
@@ -112,6 +118,8 @@ struct BackupReader {
         try check(header, whole)
         try frame(header, whole)
         tail.advance(past: header)
+        namedRecords += header.namedRecords(
+          in: UnsafeRawBufferPointer(rebasing: whole[FrameHeader.size...]))
         frames += 1
         used += header.frameBytes
       }
@@ -137,7 +145,8 @@ struct BackupReader {
     var reader = LittleEndianReader(payload[...])
     let bytes: UInt64 = reader.number()
     let count: UInt64 = reader.number()
-    guard bytes == payloadBytes, count == frames, pending.isEmpty else {
+    guard bytes == payloadBytes, count == frames, pending.isEmpty, state.count == header.stateBytes
+    else {
       throw damaged(
         "the trailer says \(count) frames, \(bytes) bytes; found \(frames), \(payloadBytes)")
     }

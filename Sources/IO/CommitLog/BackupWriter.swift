@@ -15,15 +15,21 @@ struct BackupWriter<D: Disk> {
   private enum Phase { case header, frames, over }
 
   private var phase = Phase.header
+  /// What is not sent yet of the state.
+  private var state: ArraySlice<UInt8>
   private var segment: Int
   private var position: UInt64
   private var sequence: UInt64 = 0
   private var payloadBytes: UInt64 = 0
   private var frames: UInt64 = 0
 
-  /// - Parameter committedEnd: records below this offset are known to be committed.
-  init(_ engine: LogEngine<D>, committedEnd: UInt64 = 0) throws(CommitLogError) {
+  /// - Parameters:
+  ///   - committedEnd: records below this offset are known to be committed.
+  ///   - state: the replicated state before the log's first entry. With it, the backup has all entries.
+  init(_ engine: LogEngine<D>, committedEnd: UInt64 = 0, state: [UInt8] = []) throws(CommitLogError)
+  {
     self.engine = engine
+    self.state = state[...]
     (view, header, firstSegment, firstPosition) = try engine.consistently {
       (view) throws(CommitLogError) in
       let isAll = engine.options.acknowledgesOnWrite
@@ -31,6 +37,14 @@ struct BackupWriter<D: Disk> {
       var header = BackupHeader(
         engine.identity, tail: tail, startOffset: min(view.startOffset, tail.nextOffset),
         featureLevel: engine.featureLevel)
+      guard state.isEmpty else {
+        let first = view.segments[0].header
+        header.stateBytes = UInt64(state.count)
+        header.baseOffset = first.baseOffset
+        header.firstIndex = first.firstIndex
+        header.termBefore = first.termBefore
+        return (view, header, 0, UInt64(SegmentHeader.size))
+      }
       guard header.startOffset < tail.nextOffset else {
         return (view, header, view.segments.count, 0)
       }
@@ -52,6 +66,12 @@ struct BackupWriter<D: Disk> {
     case .header:
       phase = .frames
       return header.encoded
+    case .frames where !state.isEmpty:
+      var piece: [UInt8] = []
+      let next = state.prefix(BackupHeader.maxChunkBytes)
+      state = state.dropFirst(next.count)
+      next.withUnsafeBytes { addChunk($0, to: &piece) }
+      return piece
     case .frames:
       if let piece = try nextFrame() { return piece }
       guard header.firstIndex + frames == header.nextIndex else { throw .changedDuringBackup }
@@ -201,8 +221,11 @@ extension CommitLog {
   ///
   /// - Parameter committedEnd: records below this offset are known to be committed. A backup of a replicated log
   ///   contains only committed entries.
-  package func backupStream(committedEnd: UInt64) throws(CommitLogError) -> BackupStream {
-    BackupStream(try BackupWriter(engine, committedEnd: committedEnd))
+  /// - Parameter state: see `BackupWriter`.
+  package func backupStream(committedEnd: UInt64, state: [UInt8] = []) throws(CommitLogError)
+    -> BackupStream
+  {
+    BackupStream(try BackupWriter(engine, committedEnd: committedEnd, state: state))
   }
 }
 

@@ -12,7 +12,7 @@ import Synchronization
 ///
 /// The file format is that of distlog's replicated log. The entries of a new standalone log have term 1.
 public final class CommitLog: Sendable {
-  let engine: LogEngine<LinuxDisk>
+  package let engine: LogEngine<LinuxDisk>
   private let readers = Mutex<[ReaderBox]>([])
 
   /// Lets a reader move between threads. The pool `readers` hands each reader to one thread at a time.

@@ -30,6 +30,37 @@ extension CommitLog {
     }
   }
 
+  /// Passes the entries of the data folder `path` to `entry`, until it returns false. Otherwise like `dump`.
+  ///
+  /// - Parameter first: gets the log's own folder, and returns the index of the first entry to pass.
+  package static func dumpEntries(
+    folder path: String, from first: (_ logFolder: String) throws -> UInt64,
+    _ entry: (FrameHeader, _ body: UnsafeRawBufferPointer) -> Bool, skipped: (String) -> Void
+  ) throws {
+    let disk = LinuxDisk(readOnly: true)
+    let folder = DataFolder(path: path)
+    guard disk.exists(folder.logsFolder) else {
+      throw CommitLogError.notADataFolder(folder: path, why: "there is no folder \"logs\" in it")
+    }
+    let (identity, logFolder) = try ids(folder, disk, skipped)
+    let stores = try readableStores(disk, logFolder, identity, skipped)
+    let first = try first(logFolder)
+    var goesOn = true
+    for store in stores[(stores.lastIndex { $0.header.firstIndex <= first } ?? 0)...] where goesOn {
+      var scan = try FrameScan(store.file, store.header)
+      while case .flaw(let what) = try scan.run({ (header, _, body) in
+        if goesOn, header.index >= first { goesOn = entry(header, body) }
+      }), goesOn {
+        let position = scan.position
+        // At the end of the log, this may be a torn write.
+        guard try scan.skipFlaw() || store.name != stores.last?.name else { break }
+        skipped(
+          "\(store.file.path), byte \(position): \(what); skipping to the next readable entry")
+        if scan.position == position { break }
+      }
+    }
+  }
+
   /// The folder's ids, read from a segment if the identity file is unreadable.
   private static func ids(
     _ folder: DataFolder, _ disk: LinuxDisk, _ skipped: (String) -> Void
@@ -80,7 +111,8 @@ extension CommitLog {
     var goesOn = true
     while true {
       let stop = try scan.run { (header, _, body) in
-        guard goesOn, header.kind == .data, header.nextOffset > from else { return }
+        guard goesOn, header.recordCount > 0, header.nextOffset > from else { return }
+        let body = header.records(in: body).bytes
         var place = 0
         while goesOn, place < body.count {
           guard let next = RecordFormat.read(body, &place) else {

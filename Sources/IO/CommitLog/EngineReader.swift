@@ -13,6 +13,10 @@ package struct LogCursor: Sendable, Equatable {
   }
 
   var place: Place?
+  /// In a named log: parts that lead to the next records, the nearest one last.
+  var upcoming: [PartLink] = []
+  /// In a named log: where the record after the last one read begins among the records of its part; 0 if unknown.
+  var byteInPart = 0
 
   package init(nextOffset: UInt64) {
     self.nextOffset = nextOffset
@@ -63,8 +67,9 @@ private struct CheckedFrame {
   var header: FrameHeader
   var bytes: UnsafeRawPointer
 
+  /// The records of the default log.
   var body: UnsafeRawBufferPointer {
-    UnsafeRawBufferPointer(start: bytes + FrameHeader.size, count: Int(header.bodyLength))
+    UnsafeRawBufferPointer(start: bytes + FrameHeader.size, count: header.recordBytes)
   }
 }
 
@@ -186,7 +191,7 @@ package final class EngineReader<D: Disk> {
       }
       var place = LogCursor.Place(
         epoch: view.epoch, segment: segment.firstIndex, frame: position, byte: 0)
-      if frame.header.kind == .data, frame.header.offsets.contains(offset) {
+      if frame.header.offsets.contains(offset) {
         if let known = cursor.place, known.frame == position {
           place.byte = known.byte
         } else {
@@ -199,6 +204,10 @@ package final class EngineReader<D: Disk> {
           file: segment.store.path, position: position, offset: offset, what: "a record is missing")
       }
       position += UInt64(frame.header.frameBytes)
+      // The records of named logs may fill the rest of the segment. The index leads past them.
+      if frame.header.kind == .parts, position < segment.end {
+        position = max(position, try segment.frame(holding: offset).position)
+      }
     }
   }
 

@@ -25,6 +25,8 @@ package final class FrameBatch {
   private var finishedBytes = 0
   private var header = FrameHeader()
   private var isOpen = false
+  /// The header of the open part, if there is one.
+  private var part = PartHeader()
   /// Header of the last finished frame; valid only if there is one.
   package private(set) var last = FrameHeader()
 
@@ -110,11 +112,65 @@ package final class FrameBatch {
     if timestamp > header.maxTimestamp { header.maxTimestamp = timestamp }
   }
 
+  /// Starts a part of the open frame. Records of the default log cannot follow it.
+  ///
+  /// - Parameters:
+  ///   - tree: the earlier parts of the log.
+  ///   - bytesBefore: their size.
+  ///   - maxTimestampSoFar: their highest record timestamp.
+  package func beginPart(after tree: PartTree, bytesBefore: UInt64, maxTimestampSoFar: UInt64) {
+    precondition(isOpen, "no frame is open")
+    let links = tree.nextLinks
+    header.kind = .parts
+    part = PartHeader()
+    part.log = tree.log
+    part.baseOffset = tree.endOffset
+    part.bytesBefore = bytesBefore
+    part.logTime = header.logTime
+    part.maxTimestamp = maxTimestampSoFar
+    part.linkCount = UInt32(links.count)
+    part.position = UInt32(used - finishedBytes)
+    reserve(part.recordsStart)
+    used += PartHeader.size
+    for link in links {
+      PartHeader.write(link, to: memory + used)
+      used += PartLink.size
+    }
+  }
+
+  /// Offset that the next record of the open part gets.
+  package var nextOffsetInPart: UInt64 { part.endOffset }
+
+  @inline(__always)
+  package func appendToPart(_ fields: RecordFields) {
+    reserve(
+      fields.value.count + fields.key.count + fields.headers.count + RecordFormat.maxOverhead)
+    let timestamp = fields.timestamp == 0 ? header.logTime : fields.timestamp
+    let behind = RecordFormat.write(
+      fields, offset: part.endOffset, term: header.term, timestamp: timestamp, to: memory + used)
+    used = behind - memory
+    part.recordCount += 1
+    if timestamp > part.maxTimestamp { part.maxTimestamp = timestamp }
+  }
+
+  /// Finishes the open part, which must have records, and returns its header.
+  package func endPart() -> PartHeader {
+    precondition(part.recordCount > 0, "a part has no records")
+    let start = memory + finishedBytes + Int(part.position)
+    part.length = UInt32(memory + used - start)
+    part.recordsChecksum = CRC32C.checksum(
+      UnsafeRawBufferPointer(
+        start: start + part.recordsStart, count: Int(part.length) - part.recordsStart))
+    part.write(to: start)
+    header.partsLength += part.length
+    return part
+  }
+
   /// Appends an entry without records. Its index, offset and times follow from the log's end `tail`.
   package func append(
     _ kind: FrameKind, _ body: [UInt8], behind tail: LogTail, term: UInt64, clock: UInt64
   ) {
-    precondition(kind != .data, "a data frame holds records only")
+    precondition(!kind.hasRecords, "a data frame holds records only")
     begin(
       kind: kind, index: tail.nextIndex, term: term, baseOffset: tail.nextOffset,
       logTime: max(clock, tail.lastLogTime), commitMark: tail.commitMark,

@@ -1,10 +1,10 @@
-/// The kind of a log entry. Consumers skip all kinds but `data`. A server stops at a kind that it does not know, whose
+/// The kind of a log entry. Consumers skip all kinds but `data` and `parts`. A server stops at a kind that it does not know, whose
 /// `featureLevel` is nil: if it skipped the entry, its state would differ from that of the other servers.
 package struct FrameKind: RawRepresentable, Sendable, Hashable {
   package let rawValue: UInt8
   package init(rawValue: UInt8) { self.rawValue = rawValue }
 
-  /// An entry with records. Entries of all other kinds take up no offsets.
+  /// An entry with records of the default log.
   package static let data = FrameKind(rawValue: 1)
   /// A new leader's first entry, which is empty.
   package static let noOperation = FrameKind(rawValue: 2)
@@ -15,12 +15,19 @@ package struct FrameKind: RawRepresentable, Sendable, Hashable {
   /// An entry that sets the cluster's feature level.
   package static let level = FrameKind(rawValue: 8)
   package static let cursors = FrameKind(rawValue: 9)
+  /// An entry with records of named logs (`PartHeader`), and perhaps of the default log.
+  package static let parts = FrameKind(rawValue: 10)
+  /// An entry that creates, changes or deletes named logs.
+  package static let logs = FrameKind(rawValue: 11)
+
+  package var hasRecords: Bool { self == .data || self == .parts }
 
   /// The feature level that the cluster needs for this kind of entry; nil if this version does not know the kind.
   package var featureLevel: UInt32? {
     switch self {
     case .data, .noOperation, .configuration, .logStart, .producers, .settings, .level: 0
     case .cursors: 2
+    case .parts, .logs: 3
     default: nil
     }
   }
@@ -36,7 +43,7 @@ package struct FrameKind: RawRepresentable, Sendable, Hashable {
 ///       16     1  format, 1
 ///       17     1  kind
 ///       18     2  flags: bit 0 = first frame of a write
-///       20     4  record count; 0 unless kind is data
+///       20     4  number of records of the default log
 ///       24     8  Raft index, counted from 1 without gaps
 ///       32     8  term; in a standalone log that of the previous entry, at first 1
 ///       40     8  base offset: offset of the first record; without records, of the next one in the log
@@ -46,7 +53,7 @@ package struct FrameKind: RawRepresentable, Sendable, Hashable {
 ///       72     8  producer id, 0 = none
 ///       80     8  base sequence: the producer's sequence number of the first record
 ///       88     4  producer epoch
-///       92     4  reserved, 0
+///       92     4  length of the parts, which end the body; 0 unless kind is parts
 ///
 /// The flag "first frame of a write" distinguishes damage from a torn write, which a power failure has interrupted
 /// before it was acknowledged. A write starts only when the previous write is durable. An invalid frame is therefore
@@ -72,11 +79,14 @@ package struct FrameHeader: Sendable, Equatable {
   package var producerID: UInt64 = 0
   package var baseSequence: UInt64 = 0
   package var producerEpoch: UInt32 = 0
+  package var partsLength: UInt32 = 0
 
   package init() {}
 
   /// Size of header and body in bytes.
   package var frameBytes: Int { FrameHeader.size + Int(bodyLength) }
+  /// Size of the body without its parts.
+  var recordBytes: Int { Int(bodyLength) - Int(partsLength) }
   package var nextOffset: UInt64 { baseOffset &+ UInt64(recordCount) }
   package var offsets: Range<UInt64> { baseOffset..<nextOffset }
   package var startsWrite: Bool { flags & FrameHeader.startsWriteFlag != 0 }
@@ -109,6 +119,7 @@ package struct FrameHeader: Sendable, Equatable {
     guard format == FrameHeader.format else { throw .format(format) }
     self.init(verified: bytes)
     guard bodyLength <= FrameHeader.maxBodyBytes else { throw .bodyTooLong(bodyLength) }
+    guard partsLength <= bodyLength else { throw .bodyTooLong(partsLength) }
     guard max(max(index, term), max(baseOffset, commitMark)) < CountLimit.end else {
       throw .impossibleCount
     }
@@ -137,6 +148,7 @@ package struct FrameHeader: Sendable, Equatable {
     producerID = bytes.little64(72)
     baseSequence = bytes.little64(80)
     producerEpoch = bytes.little32(88)
+    partsLength = bytes.little32(92)
   }
 
   /// Writes the header's 96 bytes, including its checksum.
@@ -157,7 +169,7 @@ package struct FrameHeader: Sendable, Equatable {
     bytes.store64(producerID, 72)
     bytes.store64(baseSequence, 80)
     bytes.store32(producerEpoch, 88)
-    bytes.store32(0, 92)
+    bytes.store32(partsLength, 92)
     FrameHeader.seal(bytes)
   }
 

@@ -52,7 +52,7 @@ struct FrameMap {
   /// The byte range of `block` in the frame's body.
   func bytes(of block: Int) -> Range<Int> {
     let next = block + 1
-    let end = next < blocks.count ? Int(blocks[next].byte) : Int(header.bodyLength)
+    let end = next < blocks.count ? Int(blocks[next].byte) : header.recordBytes
     return Int(blocks[block].byte)..<end
   }
 

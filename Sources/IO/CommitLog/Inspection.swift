@@ -50,6 +50,8 @@ package struct Inspection: Sendable {
   package var identity: LogIdentity?
   /// The offsets from the log's start to its end. Records in between may be unreadable, as `findings` says.
   package var offsets: Range<UInt64> = 0..<0
+  /// Number of records of named logs, with removed ones whose segment is still on disk.
+  package var namedRecords: UInt64 = 0
   package var wasClosed = false
   /// The log's first index according to the meta file; nil if that file is unreadable.
   var firstIndex: UInt64?
@@ -290,6 +292,7 @@ struct Inspector<D: Disk> {
         let relative = UInt32(clamping: header.baseOffset - store.header.baseOffset)
         scanned.entries += Inspector.entry(relative, position)
         scanned.frames += 1
+        result.namedRecords += header.namedRecords(in: body)
         if let flaw = RecordFormat.flaw(of: header, body) {
           bad.append(
             Finding(

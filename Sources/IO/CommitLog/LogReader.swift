@@ -1,6 +1,7 @@
 /// Reads stored records for the consumers of one thread, and caches recently used frames.
 package final class LogReader {
   private let reader: EngineReader<LinuxDisk>
+  package private(set) lazy var parts = PartReader(reader.engine)
 
   package init(log: CommitLog) {
     reader = EngineReader(log.engine)
@@ -8,11 +9,19 @@ package final class LogReader {
 
   /// Passes the next records to `body` and advances the cursor: at least one record, otherwise at most `maxRecords` and
   /// `maxBytes`, all of them below the offset `limit`. The bytes are valid only until `body` returns.
+  ///
+  /// - Parameter tree: the parts of the named log to read; nil for the default log.
   package func read(
-    _ cursor: inout LogCursor, limit: UInt64, maxRecords: Int, maxBytes: Int, mayBlock: Bool,
+    _ cursor: inout LogCursor, of tree: PartTree? = nil, limit: UInt64, maxRecords: Int,
+    maxBytes: Int, mayBlock: Bool,
     _ body: (RecordRun) throws(CommitLogError) -> Void
   ) throws(CommitLogError) -> ReadOutcome {
-    try reader.read(
+    if let tree {
+      return try parts.read(
+        &cursor, of: tree, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes,
+        mayBlock: mayBlock, body)
+    }
+    return try reader.read(
       &cursor, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes, mayBlock: mayBlock, body)
   }
 }

@@ -237,9 +237,18 @@ extension Record.Header {
 extension RecordFormat {
   /// What is wrong with the records of a frame that has valid checksums; nil if they are valid.
   static func flaw(of header: FrameHeader, _ body: UnsafeRawBufferPointer) -> String? {
-    guard header.kind == .data else { return nil }
+    guard header.kind.hasRecords else { return nil }
+    guard let parts = header.parts(in: body) else {
+      return "the header of a named log's records cannot be read"
+    }
+    return ([header.records(in: body)] + parts.map { $0.records(in: body) }).lazy.compactMap(flaw)
+      .first
+  }
+
+  private static func flaw(of run: RecordRun) -> String? {
+    let body = run.bytes
     var place = 0
-    for offset in header.offsets {
+    for offset in run.firstOffset..<run.firstOffset + UInt64(run.count) {
       guard let record = read(body, &place) else {
         return "the record at offset \(offset) cannot be read"
       }

@@ -80,7 +80,12 @@ struct Restore<D: Disk> {
       if batch.bytes >= Self.groupBytes { try Restore.put(batch, to: engine) }
     }
     if !batch.isEmpty { try Restore.put(batch, to: engine) }
-    if header.startOffset > header.baseOffset {
+    if !reader.state.isEmpty {
+      // No segment may be removed: named logs can have records before the default log's start.
+      _ = try engine.advanceStart(to: header.startOffset, through: 0, cause: .request) { _ in false
+      }
+      try engine.saveRestoredState(reader.state)
+    } else if header.startOffset > header.baseOffset {
       try engine.truncatePrefix(before: header.startOffset)
     }
     try engine.close()
@@ -172,6 +177,31 @@ extension CommitLog {
 }
 
 extension LogEngine {
+  /// Writes the file `restored`: a CRC-32C, then the state.
+  fileprivate func saveRestoredState(_ state: [UInt8]) throws(CommitLogError) {
+    var checksum = LittleEndianWriter()
+    checksum.add(CRC32C.checksum(state))
+    let file = try disk.create(folder + "/restored")
+    try file.write(checksum.bytes + state, at: 0)
+    try file.sync()
+    try disk.syncFolder(folder)
+  }
+
+  /// The replicated state in the backup from which this log was restored; nil if it had none.
+  package static func restoredState(in folder: String, _ disk: D) throws(CommitLogError) -> [UInt8]?
+  {
+    guard disk.exists(folder + "/restored") else { return nil }
+    let file = try disk.open(folder + "/restored")
+    let bytes = try file.readBytes(Int(file.size()), at: 0)
+    var reader = LittleEndianReader(bytes[...])
+    let state = Array(bytes.dropFirst(4))
+    guard !state.isEmpty, reader.number() == CRC32C.checksum(state) else {
+      throw .corrupt(
+        file: file.path, position: 0, offset: 0, what: "wrong checksum; restore the backup again")
+    }
+    return state
+  }
+
   /// Creates a data folder from a backup; see `CommitLog.restore`.
   package static func restore(
     _ backup: String, into folder: String, disk: D, options: CommitLog.Options,

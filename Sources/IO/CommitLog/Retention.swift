@@ -68,12 +68,14 @@ extension LogView {
   /// Why the oldest segment may be removed at the time `now` (ns since 1970); nil if it must stay. If `now` is nil, no
   /// segment expires by age. Counts only the size of the store files: the index of a closed segment is small, and has
   /// no reserved space.
+  ///
+  /// - Parameter keptBytes: size of the other segments, if not all of their bytes count.
   func expiry(
-    _ retention: Retention, now: UInt64?
+    _ retention: Retention, now: UInt64?, keptBytes: UInt64? = nil
   ) throws(CommitLogError) -> RetentionStep.Cause? {
     guard segments.count > 1, !retention.keepsEverything else { return nil }
     if retention.bytes > 0 {
-      let rest = segments.dropFirst().reduce(UInt64(0)) { $0 + $1.end }
+      let rest = keptBytes ?? segments.dropFirst().reduce(UInt64(0)) { $0 + $1.end }
       if rest >= retention.bytes { return .bytes }
     }
     if retention.age > 0, let now {
@@ -81,6 +83,21 @@ extension LogView {
       if let newest = try lastAppendToOldest(now: now), now - newest > retention.age { return .age }
     }
     return nil
+  }
+
+  /// The view without the segments before the default log's start, which only named logs need.
+  var fromStart: LogView {
+    var view = self
+    view.segments.removeFirst(segment(ofOffset: startOffset))
+    return view
+  }
+
+  /// The size of the default log's records in each segment.
+  var defaultBytes: [UInt64] {
+    segments.indices.map { number in
+      segments[number].defaultBytes(
+        before: number + 1 < segments.count ? segments[number + 1].baseOffset : tail.nextOffset)
+    }
   }
 
   /// The time of the last append to the oldest segment; nil if it is unknown.
@@ -210,26 +227,40 @@ extension LogEngine {
   /// - Parameters:
   ///   - now: as for `applyRetention`.
   ///   - hold: records to keep nevertheless.
+  ///   - isShared: whether the segments may have records of named logs. Their size does not count.
   package func retentionTarget(
-    _ retention: Retention, now: UInt64?, keeping hold: RetentionHold? = nil
+    _ retention: Retention, now: UInt64?, keeping hold: RetentionHold? = nil, isShared: Bool = false
   ) throws(CommitLogError) -> (offset: UInt64, index: UInt64, cause: RetentionStep.Cause)? {
     guard !retention.keepsEverything else { return nil }
     try rollIfOld(retention.age, now: now)
-    let view = currentView
+    let view = isShared ? currentView.fromStart : currentView
+    let sizes = isShared ? view.defaultBytes : view.segments.map(\.end)
     var rest = view
+    var kept = sizes.dropFirst().reduce(0, +)
     var causes: [RetentionStep.Cause] = []
-    while let cause = try rest.expiry(retention, now: now) {
+    while let cause = try rest.expiry(retention, now: now, keptBytes: kept) {
       causes.append(cause)
+      kept -= sizes[causes.count]
       rest.segments.removeFirst()
     }
     var count = causes.count
     if let hold {
       count = hold.removable(
-        (0..<count).map { (view.segments[$0 + 1].baseOffset, view.segments[$0].end) })
+        (0..<count).map { (view.segments[$0 + 1].baseOffset, sizes[$0]) })
     }
     guard count > 0 else { return nil }
     let first = view.segments[count]
     return (max(view.startOffset, first.baseOffset), first.firstIndex - 1, causes[count - 1])
+  }
+
+  /// Where the log starts if the records before `offset` have expired, and `hold` keeps some of them.
+  package func firstOffset(keeping hold: RetentionHold, before offset: UInt64) -> UInt64 {
+    let view = currentView
+    let sizes = view.defaultBytes
+    let expired = (0..<view.segment(ofOffset: offset)).map {
+      (view.segments[$0 + 1].baseOffset, sizes[$0])
+    }
+    return max(hold.offset, view.segments[hold.removable(expired)].baseOffset)
   }
 
   /// Closes the active segment if it contains entries older than `age`, in nanoseconds; 0 = never.
@@ -268,6 +299,13 @@ extension LogEngine {
       return try segment.frame(holding: offset).header.index - 1
     }
   }
+
+  /// Size of the default log's records in a log that it shares with named logs, by whole segments.
+  package var defaultBytes: UInt64 {
+    let view = currentView
+    return view.offsets.isEmpty ? 0 : view.fromStart.defaultBytes.reduce(0, +)
+  }
+
   /// Index of the last entry that is in a closed segment.
   package var lastClosedIndex: UInt64 {
     let segments = currentView.segments

@@ -12,6 +12,8 @@ final class Segment<File: DiskFile>: Sendable {
   private let durableEnd: Atomic<UInt64>
   /// End of the disk space reserved for the store, in bytes.
   private let reservedEnd: Atomic<UInt64>
+  /// The last result of `defaultBytes`, and the segment's end then.
+  private let counted = Mutex<(bytes: UInt64, end: UInt64)>((0, 0))
 
   init(
     header: SegmentHeader, store: File, index: SegmentIndex<File>, name: String, end: UInt64,
@@ -64,6 +66,20 @@ final class Segment<File: DiskFile>: Sendable {
   private static func padded(_ number: UInt64) -> String {
     let digits = String(number)
     return String(repeating: "0", count: 20 - digits.count) + digits
+  }
+
+  /// Size of the frames with records of the default log, according to the index. `nextOffset`: that log's end, or the base
+  /// offset of the next segment. A frame that an atomic append shares with named logs counts whole.
+  func defaultBytes(before nextOffset: UInt64) -> UInt64 {
+    guard nextOffset > baseOffset else { return 0 }
+    let end = end
+    return counted.withLock { counted in
+      guard counted.end != end else { return counted.bytes }
+      let last = IndexEntry(
+        relativeOffset: UInt32(clamping: nextOffset - baseOffset), position: end)
+      counted = (min(end, index.bytesWithOffsets(before: last)), end)
+      return counted.bytes
+    }
   }
 
   func publish(end: UInt64) { durableEnd.store(end, ordering: .releasing) }

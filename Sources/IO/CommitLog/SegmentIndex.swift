@@ -154,6 +154,21 @@ final class SegmentIndex<File: DiskFile>: Sendable {
     }
   }
 
+  /// Total size of the frames that take up offsets; 0 if the file is unreadable. `end` stands for the frame after the last.
+  func bytesWithOffsets(before end: IndexEntry) -> UInt64 {
+    readability.withLock { isReadable in
+      guard check(&isReadable) else { return 0 }
+      var (bytes, next) = (UInt64(0), end)
+      for ordinal in (0..<count).reversed() {
+        let entry = load(ordinal)
+        guard entry.position < next.position else { continue }
+        if entry.relativeOffset < next.relativeOffset { bytes += next.position - entry.position }
+        next = entry
+      }
+      return bytes
+    }
+  }
+
   /// Truncates the file after its last entry, and syncs it.
   func seal() throws(CommitLogError) {
     let file = try openFile()

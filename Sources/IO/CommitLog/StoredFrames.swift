@@ -69,6 +69,16 @@ package struct StoredFrames: Sendable {
     return Array(bytes[start..<start + Int(headers[place].bodyLength)])
   }
 
+  /// The parts of the frame number `place`; nil if they are malformed.
+  package func parts(_ place: Int) -> [PartHeader]? {
+    let (start, header) = (starts[place], headers[place])
+    return bytes.withUnsafeBytes {
+      header.parts(
+        in: UnsafeRawBufferPointer(
+          rebasing: $0[start + FrameHeader.size..<start + header.frameBytes]))
+    }
+  }
+
   /// A batch with the frames from the entry `first` on, ready to be written.
   package func batch(from first: UInt64) -> FrameBatch {
     let batch = FrameBatch(capacity: bytes.count)

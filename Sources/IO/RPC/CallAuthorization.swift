@@ -1,17 +1,40 @@
+package import GRPCWire
+
 /// Who makes a call. Set by the server's access control: for a connection, or for a single call with an access token.
 package protocol CallAuthorization: AnyObject {
   /// The caller's name in the access rules.
   var subject: String { get }
 
-  /// Returns a function that tells whether the caller may still call the method at `path`. The server calls it, on any
-  /// thread, just before it makes a change that was queued.
-  func laterCheck(of path: String) -> @Sendable () -> Bool
+  /// Returns a function that tells whether the caller may still call the method at `path` for an object; nil: for any
+  /// one. The server calls it, on any thread, just before it makes a change that was queued.
+  func laterCheck(of path: String) -> @Sendable (_ object: String?) -> Bool
+
+  /// Returns a function that tells for which objects the current rules allow the method at `path`; for "*", whether they
+  /// allow it for all. It does not check who the caller is, and may be called on any thread.
+  func permittedObjects(of path: String) -> @Sendable (_ object: String) -> Bool
 }
 
 extension ServerCall {
   /// Who makes this call; nil if the server has no access control.
   package var authorization: (any CallAuthorization)? {
     tokenAuthorization ?? connection.authorization
+  }
+
+  /// Checks that the rules allow this call for these objects. If they do, later changes of the rules are checked for them, too,
+  /// and no longer for earlier ones.
+  package func refusal(on objects: [String]) -> Status? {
+    let before = exchange(&self.objects, with: objects)
+    guard !mayUseAllObjects, objects != before, let refusal = route.method.refusal(self) else {
+      return nil
+    }
+    self.objects = before
+    return refusal
+  }
+
+  /// See `CallAuthorization.permittedObjects`.
+  package var permittedObjects: @Sendable (_ object: String) -> Bool {
+    guard !mayUseAllObjects, let authorization else { return { _ in true } }
+    return authorization.permittedObjects(of: path)
   }
 
   /// The caller's name in the access rules.

@@ -23,6 +23,11 @@ package final class ServerCall {
   /// The caller that the access token of this call identifies; nil if the call has none.
   package var tokenAuthorization: (any CallAuthorization)?
 
+  /// What the call is about, such as the names of logs; see `refusal(on:)`.
+  package internal(set) var objects: [String] = []
+  /// Set by `RPCMethod.refusal` if the rules allow the call whatever it is about.
+  package var mayUseAllObjects = false
+
   /// Nil unless the call is traced (`beginSpan`).
   package internal(set) var span: Span?
 
@@ -78,6 +83,8 @@ package final class ServerCall {
     dropsRequest = false
     waitsOnPurpose = false
     tokenAuthorization = nil
+    if !objects.isEmpty { objects = [] }
+    mayUseAllObjects = false
     span = nil
     rightsEnd = .max
     unreturnedBytes = 0

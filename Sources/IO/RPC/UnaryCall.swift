@@ -42,6 +42,8 @@ package final class AsyncCall: ServerCallHandler {
   private let answer: Answer
   private var work: Task<Void, Never>?
   private var withdraw: (() -> Void)?
+  /// Returns what a request is about, so that the rules are checked for that; see `ServerCall.refusal(on:)`.
+  package var object: (UnsafeRawBufferPointer) -> String? = { _ in nil }
 
   /// - Parameter doubt: statuses for a call that ends before its change is completed. nil: the call changes nothing.
   package init(_ doubt: UnknownOutcomeStatuses? = nil, serialized answer: @escaping Answer) {
@@ -69,6 +71,9 @@ package final class AsyncCall: ServerCallHandler {
   private var currentDoubt: UnknownOutcomeStatuses? { work == nil ? nil : doubt }
 
   package func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
+    if let object = object(message), let refusal = call.refusal(on: [object]) {
+      return call.finish(refusal)
+    }
     if let refusal = call.reserveMemory(forRequest: message) { return call.finish(refusal) }
     let request = Array(message)
     // Another server calls for many clients, and has limited the calls of each.

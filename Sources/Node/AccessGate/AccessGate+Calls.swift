@@ -8,7 +8,16 @@ extension AccessGate {
   /// Returns the access check for calls to `method`; see `RPCMethod.refusal`.
   package func refusal(of method: LogMethod) -> @Sendable (ServerCall) -> Status? {
     let action = RequiredAction(of: method)
-    return { [self] in rights(of: $0).refusal(of: action) }
+    let isAboutCluster = method.scope == .cluster
+    return { [self] call in
+      let rights = rights(of: call)
+      if let refusal = rights.refusal(of: action) { return refusal }
+      guard let action else { return nil }
+      call.mayUseAllObjects = rights.mayUseAllLogs(for: action)
+      guard !call.mayUseAllObjects else { return nil }
+      return rights.refusal(
+        of: action, on: isAboutCluster ? [Self.log] + call.objects : call.objects)
+    }
   }
 
   /// The caller that the call's access token identifies. If the call has no token: that of the client's certificate.

@@ -3,13 +3,14 @@ import AccessTokens
 package import GRPCWire
 import Glibc
 package import LogAPI
+import Protobuf
 import Synchronization
 package import TLS
 
 /// Finds out who a caller is and what it may do, for every port and protocol. Safe to use from any thread.
 package final class AccessGate: Sendable {
-  /// The log whose rules decide, as this version has only one.
-  static let log = "default"
+  /// The log whose rules decide about the cluster as a whole, and about the HTTP ports.
+  static let log = LogName.default
 
   /// Certificate field that identifies a client.
   private let certificateName: PeerIdentity.SubjectSource
@@ -126,8 +127,12 @@ package final class AccessGate: Sendable {
     return CheckAccessResponse(allowed: decision.allowed, rule: rule ?? "")
   }
 
-  func permits(_ subject: String, _ action: Action) -> Bool {
-    rules.withLock { $0 }.allows(subject: subject, action: action, object: Self.log)
+  func permits(_ subject: String, _ action: Action, on log: String = AccessGate.log) -> Bool {
+    rules.withLock { $0 }.allows(subject: subject, action: action, object: log)
+  }
+
+  func reach(_ subject: String, _ action: Action) -> Authorizer.Reach {
+    rules.withLock { $0 }.reach(subject: subject, action: action)
   }
 
   /// The status that refuses a caller the metrics; nil if it may read them.
@@ -136,22 +141,32 @@ package final class AccessGate: Sendable {
   /// The status that refuses a caller a method; nil if it may call it.
   package func refusal(of method: LogMethod, to caller: Caller) -> Status? {
     RequiredAction(of: method).flatMap {
-      permits(caller.subject, $0) ? nil : refusal(of: $0.actions[0], to: caller)
+      permits(caller.subject, $0, on: Self.log) ? nil : refusal(of: $0.actions[0], to: caller)
     }
   }
 
-  /// Whether a client of another server may call a method. That server has verified who the client is.
-  @Sendable package func permits(_ subject: String, _ method: LogMethod) -> Bool {
-    RequiredAction(of: method).map { permits(subject, $0) } ?? true
+  /// Whether a client of another server may call a method for a log; nil: for any one. That server has verified who the
+  /// client is.
+  @Sendable package func permits(_ subject: String, _ method: LogMethod, on log: String?) -> Bool {
+    RequiredAction(of: method).map { permits(subject, $0, on: log) } ?? true
   }
 
-  func permits(_ subject: String, _ required: RequiredAction) -> Bool {
-    required.actions.contains { permits(subject, $0) }
+  /// - Parameter log: nil stands for any one log, "*" for all.
+  func permits(_ subject: String, _ required: RequiredAction, on log: String?) -> Bool {
+    required.actions.contains { action in
+      guard let log else { return reach(subject, action) != .none }
+      return log.isExactly("*") ? reach(subject, action) == .all : permits(subject, action, on: log)
+    }
   }
 
-  /// Whether a client of another server may append records.
-  @Sendable package func mayAppend(_ subject: String) -> Bool {
-    permits(subject, LogMethod.produce)
+  /// Whether a client of another server may append records to a log.
+  @Sendable package func mayAppend(_ subject: String, to log: String) -> Bool {
+    permits(subject, Action.produce, on: log)
+  }
+
+  /// Whether a client may create a log by appending to it.
+  @Sendable package func mayCreate(_ subject: String, _ log: String) -> Bool {
+    LogName.isValid(log) && !LogName.isReserved(log) && permits(subject, .create, on: log)
   }
 
   func refusal(of action: Action, to caller: Caller) -> Status? {

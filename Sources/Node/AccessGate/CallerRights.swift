@@ -20,12 +20,17 @@ final class CallerRights: CallAuthorization {
   /// The caller of the latest call on the same connection that had an access token.
   private var latestToken: (headers: [String], time: Int64, rights: CallerRights)?
 
+  /// The last log for which an action was allowed, and the version of the rules then.
+  private var lastAllowed: (log: String, bits: UInt32, generation: Int)?
+
   /// What the rules say about actions, as one bit each: that of their position in `Action.allCases`.
   private struct Decisions {
     /// Version of rules and keys (`AccessGate.generation`) on which these decisions and `refusal` are based.
     var generation: Int
     var decided: UInt32 = 0
+    /// Allowed for some log.
     var allowed: UInt32 = 0
+    var allowedForAll: UInt32 = 0
   }
 
   /// - Parameter caller: identifies the caller by the current rules and keys.
@@ -60,7 +65,7 @@ final class CallerRights: CallAuthorization {
     return rights
   }
 
-  /// The status that refuses an action on the log; nil if the caller may perform it. `action`: nil for a method that
+  /// The status that refuses an action; nil if the caller may perform it on some log. `action`: nil for a method that
   /// every caller may call.
   func refusal(of action: RequiredAction?) -> Status? {
     // Read before the rules are evaluated: if they are replaced in between, the next call evaluates them again.
@@ -88,18 +93,49 @@ final class CallerRights: CallAuthorization {
     guard let action else { return nil }
     for one in action.actions where decisions.decided & RequiredAction.bit(of: one) == 0 {
       decisions.decided |= RequiredAction.bit(of: one)
-      if gate.permits(caller.subject, one) { decisions.allowed |= RequiredAction.bit(of: one) }
+      let reach = gate.reach(caller.subject, one)
+      if reach != .none { decisions.allowed |= RequiredAction.bit(of: one) }
+      if reach == .all { decisions.allowedForAll |= RequiredAction.bit(of: one) }
     }
     return decisions.allowed & action.bits != 0
       ? nil
       : .aclDenied(subject: subject, action: action.actions[0].rawValue, object: AccessGate.log)
   }
 
-  func laterCheck(of path: String) -> @Sendable () -> Bool {
+  /// Whether the rules allow an action for all logs, as of the last call of `refusal(of:)` with it.
+  func mayUseAllLogs(for action: RequiredAction) -> Bool {
+    decisions.allowedForAll & action.bits != 0
+  }
+
+  /// The status that refuses an action on one of these logs; nil if the caller may perform it on all of them.
+  func refusal(of action: RequiredAction, on logs: [String]) -> Status? {
+    let generation = gate.generation
+    for log in logs {
+      if let last = lastAllowed, (last.bits, last.generation) == (action.bits, generation),
+        last.log.isExactly(log)
+      {
+        continue
+      }
+      guard gate.permits(subject, action, on: log) else {
+        return .aclDenied(
+          subject: subject, action: action.actions[0].rawValue,
+          object: String(decoding: log.utf8.prefix(128), as: UTF8.self))
+      }
+      lastAllowed = (log, action.bits, generation)
+    }
+    return nil
+  }
+
+  func permittedObjects(of path: String) -> @Sendable (String) -> Bool {
     let action = LogMethod(rawValue: path).flatMap { RequiredAction(of: $0) }
-    return { [gate, caller] in
+    return { [gate, subject] log in action.map { gate.permits(subject, $0, on: log) } ?? true }
+  }
+
+  func laterCheck(of path: String) -> @Sendable (String?) -> Bool {
+    let action = LogMethod(rawValue: path).flatMap { RequiredAction(of: $0) }
+    return { [gate, caller] log in
       guard let caller, gate.recheck(caller) == nil else { return false }
-      return action.map { gate.permits(caller.subject, $0) } ?? true
+      return action.map { gate.permits(caller.subject, $0, on: log) } ?? true
     }
   }
 }

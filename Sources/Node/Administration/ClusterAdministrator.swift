@@ -280,7 +280,7 @@ package struct ClusterAdministrator: ClusterOperations {
 
   package func transfer(_ request: TransferLeadershipRequest, _ rights: CallRights) async -> Status?
   {
-    guard LogName.isDefault(request.log) else { return .noSuchLog(request.log) }
+    guard LogName.isValid(LogName.meant(by: request.log)) else { return .noSuchLog(request.log) }
     if let refusal = leaderRefusal() { return refusal }
     let members = runner.status.members
     var target: NodeID?
@@ -356,7 +356,7 @@ package struct ClusterAdministrator: ClusterOperations {
   /// - Parameter id: the server that was to be changed.
   private func refusal(_ outcome: CommandOutcome, _ id: String) -> Status? {
     switch outcome {
-    case .done, .producer, .cursor: return nil
+    case .done, .producer, .cursor, .log: return nil
     case .unknown(let term, let index):
       return Status(
         .aborted,

@@ -113,7 +113,7 @@ package final class Agent: Sendable {
     let peers = prepared.certificates.peers
     let replica = try await ReplicaOpener(
       configuration, endpoint, PeerClient(tls: peers, on: eventLoops[0]), logger,
-      onDamage: metrics.foundDamage
+      mayCreate: gate.mayCreate, onDamage: metrics.foundDamage
     ) { [self] in
       try await listen(prepared.certificates, segments: $0)
     }.open()
@@ -171,7 +171,9 @@ package final class Agent: Sendable {
       RaftEndpoint.Services(
         run: { [gate] in await core.run($0, permits: gate.permits) }, join: administrator.change))
     endpoint.attach(runner)
-    runner.start(onCommit: service.committed, onServersChange: service.serversChanged)
+    runner.start(
+      onCommit: service.committed, onLogsChange: service.logsChanged,
+      onServersChange: service.serversChanged)
     // The only voter of a cluster becomes leader at once, so the start waits for that. With more voters, it does not: the
     // election may take until other servers are up. Nor does it if the disk is full or has failed, because the server
     // can still serve reads.

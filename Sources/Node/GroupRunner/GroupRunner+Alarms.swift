@@ -5,7 +5,8 @@ import LogGroup
 extension GroupRunner {
   /// The current alarms of this server. Call on the event loop.
   func alarms() -> [ServerAlarm] {
-    var found = [diskAlarm(), diskSpaceAlarm(), lossAlarm(), clockAlarm()].compactMap { $0 }
+    var found = [diskAlarm(), diskSpaceAlarm(), lossAlarm(), clockAlarm(), pinnedSpaceAlarm]
+      .compactMap { $0 }
     if replica.isDiskStalled {
       found.append(ServerAlarm("SLOW_DISK", "the disk hangs: check it; this server cannot lead"))
     }

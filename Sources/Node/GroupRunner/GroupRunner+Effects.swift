@@ -29,12 +29,14 @@ extension GroupRunner {
     case .answer(let batch, let term):
       writeTracer?.answered(batch)
       if let last = batch.lastForwardedOffset { forwardedEnd.max(last &+ 1, ordering: .releasing) }
+      if batch.lastLog != nil, batch.hasForwarded { forwardedNamed.add(1, ordering: .releasing) }
       batch.giveBack(term: term)
     case .forward(let message, let number, let leader): forward(message, number, to: leader)
     case .probe(let node): probe(node)
     case .resolved(let id, let outcome):
       runningCommands.removeValue(forKey: id)?.resume(returning: outcome)
     case .committed(_, let end): committed(end: end)
+    case .logsChanged(let logs): onLogsChange(logs)
     case .read(let id, let end): pendingReads.removeValue(forKey: id)?.resume(returning: end)
     case .roleChanged, .withdrawn: break
     case .membershipChanged: connect()

@@ -20,7 +20,9 @@ extension GroupRunner {
 
   /// Whether this server has acknowledged forwarded records that it cannot serve yet, but soon will. Any thread.
   package var lacksAcknowledged: Bool {
-    forwardedEnd.load(ordering: .acquiring) > committedEnd && !status.isStalled
+    (forwardedEnd.load(ordering: .acquiring) > committedEnd
+      || forwardedNamed.load(ordering: .acquiring) > knownNamed.load(ordering: .acquiring))
+      && !status.isStalled
   }
 
   /// How long requests wait for a leader.
@@ -125,11 +127,11 @@ final class ForwardedAppendsCall: ServerCallHandler {
 
   private let runner: GroupRunner
   private let endpoint: RaftEndpoint
-  private let mayAppend: @Sendable (_ subject: String) -> Bool
+  private let mayAppend: @Sendable (_ subject: String, _ log: String) -> Bool
 
   init(
     _ runner: GroupRunner, _ call: ServerCall, _ endpoint: RaftEndpoint,
-    _ mayAppend: @escaping @Sendable (_ subject: String) -> Bool
+    _ mayAppend: @escaping @Sendable (_ subject: String, _ log: String) -> Bool
   ) {
     self.runner = runner
     self.endpoint = endpoint

@@ -1,8 +1,9 @@
 import RPC
 package import Raft
-package import CommitLog
+import CommitLog
 package import LogGroup
 package import NIOCore
+import Synchronization
 
 /// Requests to the replicated log. They can be made on any thread.
 extension GroupRunner {
@@ -44,7 +45,7 @@ extension GroupRunner {
     }
     switch (command, outcome) {
     // These commands have not changed the status.
-    case (.initProducer, _), (.changeCursor, _), (_, .refused(.caller)): break
+    case (.initProducer, _), (.changeCursor, _), (.changeLog, _), (_, .refused(.caller)): break
     // `wait` publishes the status that includes the change.
     default: await wait { _ in true }
     }
@@ -96,7 +97,8 @@ extension GroupRunner {
   /// Asks the leader where the committed records end, for a linearizable read. Returns that offset when this server has
   /// all records below it, or nil if no leader could be asked.
   package func linearizableEnd() async -> UInt64? {
-    await withCheckedContinuation { continuation in
+    let forwarded = forwardedNamed.load(ordering: .acquiring)
+    let end: UInt64? = await withCheckedContinuation { continuation in
       eventLoop.execute { [self] in
         guard !isStopping else { return continuation.resume(returning: nil) }
         lastRequest += 1
@@ -104,17 +106,22 @@ extension GroupRunner {
         step { replica.handle(.read(id: lastRequest), at: $0) }
       }
     }
+    if end != nil { knownNamed.max(forwarded, ordering: .releasing) }
+    return end
   }
 
   /// The cursor as of the last applied log entry; nil if there is none. Any thread.
-  package func cursor(named name: String) async -> CursorState? {
-    (try? await eventLoop.submit { [self] in replica.applied.cursors[name] }.get()) ?? nil
+  /// - Parameter log: id of a named log; 0 for the default log.
+  package func cursor(named name: String, of log: UInt64 = 0) async -> CursorState? {
+    (try? await eventLoop.submit { [self] in replica.applied.cursors[name, of: log] }.get()) ?? nil
   }
 
   /// The first cursors after the name `after` whose names start with `prefix`. Any thread.
-  package func cursors(_ prefix: String, after: String, limit: Int) async -> [CursorState] {
+  package func cursors(_ prefix: String, after: String, of log: UInt64 = 0, limit: Int) async
+    -> [CursorState]
+  {
     let page = eventLoop.submit { [self] in
-      replica.applied.cursors.page(prefix, after: after, limit: limit)
+      replica.applied.cursors.page(prefix, after: after, of: log, limit: limit)
     }
     return (try? await page.get()) ?? []
   }
@@ -125,16 +132,11 @@ extension GroupRunner {
     return table?.sorted ?? []
   }
 
-  /// A backup of all committed entries, those without records included. May wait for the disk. Any thread.
-  package func backupStream() throws(CommitLogError) -> BackupStream {
-    replica.engine.noteCommitted(status.appliedIndex)
-    return try log.backupStream(committedEnd: committedEnd)
-  }
-
   /// The failure to report to the caller of a command; nil if the command succeeded.
   package func failure(of outcome: CommandOutcome) -> LogFailure? {
     switch outcome {
-    case .done, .producer, .cursor: return nil
+    case .done, .producer, .cursor, .log: return nil
+    case .refused(.log(let refusal)): return .log(refusal)
     case .unknown(let term, let index): return .leadershipLost(term: term, index: index)
     case .refused(.disk(let error)): return LogFailure(of: error)
     case .refused(.diskFull):

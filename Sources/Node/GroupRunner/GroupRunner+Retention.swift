@@ -5,21 +5,15 @@ import LogGroup
 
 /// Retention: `maintenanceThread` removes segments, and the replica appends the entry that moves the log's start.
 extension GroupRunner {
-  /// The retention in force: the one set for the log in the whole cluster or, if none is, this server's configuration.
-  package var retention: Retention { replica.disk.retention(status.settings) }
-
-  /// Whether retention keeps records that a cursor has not passed yet.
-  package var retainsForCursors: Bool {
-    replica.retainsForCursors(status.settings)
-  }
-
   func applyRetention(_ run: RetentionRun) {
     let before = replica.freeSpace
     maintenanceThread.run {
       [disk = replica.disk, freeSpace = settings.freeSpace, eventLoop, self] in
       let level = freeSpace.level(DiskSpace(disk.engine.folder), before: before)
       let result = Result { () throws(CommitLogError) in try disk.applyRetention(run) }
+      let pinned = disk.pinnedSpace(run)
       eventLoop.execute { [self] in
+        pinnedSpace = pinned
         replica.freeSpace = level
         step { replica.retentionDone(result, at: $0) }
       }
@@ -31,7 +25,7 @@ extension GroupRunner {
     switch await request(.removeBeforeStart, by: nil) {
     case .refused(.disk(let error)): error
     case .refused, .unknown: .closed
-    case .done, .producer, .cursor: nil
+    case .done, .producer, .cursor, .log: nil
     }
   }
 }

@@ -42,6 +42,13 @@ package final class GroupRunner: @unchecked Sendable {
   private let end: Atomic<UInt64>
   /// The offset after the last record that the leader has committed for a client of this server.
   let forwardedEnd = Atomic<UInt64>(0)
+  /// Number of times that the leader has committed records of named logs for clients of this server, and for how many of
+  /// those this server is known to have the records.
+  let forwardedNamed = Atomic<UInt64>(0)
+  let knownNamed = Atomic<UInt64>(0)
+  let committedLogs: Mutex<CommittedLogs>
+  /// Called after a commit has changed the named logs with these ids; nil: any may have changed.
+  private(set) var onLogsChange: @Sendable ([UInt64]?) -> Void = { _ in }
   /// Called after each commit, when `committedEnd` has its new value.
   private var onCommit: @Sendable () -> Void = {}
   /// Called after `members()` has changed.
@@ -74,6 +81,8 @@ package final class GroupRunner: @unchecked Sendable {
   var alarmTimes: [String: UInt64] = [:]
   /// Since when the clock has been wrong without interruption; nil if it is right.
   var clockWrongSince: Instant?
+  /// Found by the last retention run.
+  var pinnedSpace: PinnedSpace?
   /// Alarms about matters outside the log, such as certificates.
   private(set) var otherAlarms: [ServerAlarm] = []
   /// Hash of the access rules in force, which should be the same on all servers.
@@ -110,6 +119,7 @@ package final class GroupRunner: @unchecked Sendable {
   ) {
     identity = replica.engine.identity
     end = Atomic(replica.committedEnd)
+    committedLogs = Mutex(CommittedLogs(replica.applied))
     log = CommitLog(replica.engine)
     id = replica.id
     self.replica = replica
@@ -141,13 +151,16 @@ package final class GroupRunner: @unchecked Sendable {
   /// Starts the replica, its timers and its links. Any thread.
   /// - Parameters:
   ///   - onCommit: called on the event loop after records were committed.
+  ///   - onLogsChange: called after that, if named logs have changed.
   ///   - onServersChange: called on the event loop after `members()` has changed.
   package func start(
     onCommit: @escaping @Sendable () -> Void = {},
+    onLogsChange: @escaping @Sendable ([UInt64]?) -> Void = { _ in },
     onServersChange: @escaping @Sendable () -> Void = {}
   ) {
     eventLoop.execute { [self] in
       self.onCommit = onCommit
+      self.onLogsChange = onLogsChange
       self.onServersChange = onServersChange
       replica.freeSpace = settings.freeSpace.level(
         DiskSpace(replica.disk.engine.folder), before: .enough)
@@ -162,6 +175,8 @@ package final class GroupRunner: @unchecked Sendable {
   }
 
   func committed(end: UInt64) {
+    // The old value is freed outside the lock.
+    _ = committedLogs.withLock { exchange(&$0, with: CommittedLogs(replica.applied)) }
     self.end.store(end, ordering: .sequentiallyConsistent)
     onCommit()
   }

@@ -18,7 +18,7 @@ package final class RaftEndpoint: Sendable {
   /// Open streams of Raft messages from other servers.
   private let calls = Mutex<[ObjectIdentifier: UncheckedBox<ServerCall>]>([:])
   private let isPeer: @Sendable (ServerConnectionInfo) -> Bool
-  private let mayAppend: @Sendable (_ subject: String) -> Bool
+  private let mayAppend: @Sendable (_ subject: String, _ log: String) -> Bool
   private let services = Mutex<Services?>(nil)
 
   /// What only the leader can do for other servers.
@@ -39,10 +39,10 @@ package final class RaftEndpoint: Sendable {
 
   /// - Parameters:
   ///   - isPeer: returns whether the client of a connection is a server of this cluster.
-  ///   - mayAppend: returns whether the access rules allow a client of another server to append records.
+  ///   - mayAppend: returns whether the access rules allow a client of another server to append records to a log.
   package init(
     isPeer: @escaping @Sendable (ServerConnectionInfo) -> Bool,
-    mayAppend: @escaping @Sendable (_ subject: String) -> Bool
+    mayAppend: @escaping @Sendable (_ subject: String, _ log: String) -> Bool
   ) {
     self.isPeer = isPeer
     self.mayAppend = mayAppend

@@ -19,12 +19,15 @@ package struct ReplicaOpener: Sendable {
   let listen: @Sendable (_ segments: Int) async throws -> PeerAddress
   /// Called when the data folder is damaged, before its repair.
   let onDamage: @Sendable () -> Void
+  /// Whether the rules let a client, given by its subject, create a log.
+  let mayCreate: @Sendable (_ subject: String, _ log: String) -> Bool
   let folder: ClusterFolder<LinuxDisk>
   let options: CommitLog.Options
 
   package init(
     _ configuration: AgentConfiguration, _ endpoint: RaftEndpoint, _ client: PeerClient,
-    _ logger: Logger, onDamage: @escaping @Sendable () -> Void,
+    _ logger: Logger, mayCreate: @escaping @Sendable (_ subject: String, _ log: String) -> Bool,
+    onDamage: @escaping @Sendable () -> Void,
     listen: @escaping @Sendable (_ segments: Int) async throws -> PeerAddress
   ) {
     self.configuration = configuration
@@ -33,6 +36,7 @@ package struct ReplicaOpener: Sendable {
     self.logger = logger
     self.listen = listen
     self.onDamage = onDamage
+    self.mayCreate = mayCreate
     var options = CommitLog.Options()
     options.segmentBytes = configuration.segmentBytes
     options.retention = configuration.retention
@@ -85,6 +89,7 @@ package struct ReplicaOpener: Sendable {
     settings.maxVoters = configuration.maxVoters
     settings.retainsForCursors = configuration.retainsForCursors
     settings.maxBytesForCursors = UInt64(configuration.maxBytesForCursors)
+    settings.mayCreate = configuration.createsLogs ? mayCreate : nil
     settings.promotionDelay = configuration.promotionDelay.nanoseconds
     settings.maxUncommittedBytes = min(settings.maxUncommittedBytes, configuration.memoryBytes / 4)
     let replica = try Replica(

@@ -202,6 +202,7 @@ extension ReplicatedState {
     settings = checkpoint.settings ?? LogSettings()
     featureLevel = checkpoint.featureLevel
     cursors = CursorTable(checkpoint.cursors)
+    logs = LogTable(checkpoint.logs, lastID: checkpoint.lastLog)
   }
 
   /// The state as a serialized `raft.v1.Checkpoint`.
@@ -217,9 +218,11 @@ extension ReplicatedState {
     checkpoint.settings = settings
     checkpoint.featureLevel = featureLevel
     checkpoint.cursors = cursors.sorted
+    checkpoint.lastLog = logs.lastID
     var writer = WireWriter()
     checkpoint.write(to: &writer)
     producers.forEachState { Checkpoint.write($0, to: &writer) }
+    for log in logs.all { Checkpoint.write(log.state, to: &writer) }
     return writer.bytes()
   }
 }

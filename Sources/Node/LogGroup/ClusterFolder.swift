@@ -107,7 +107,7 @@ package struct ClusterFolder<D: Disk> {
       if state.phase == .forming {
         // If the log does not start at entry 1, it needs a checkpoint. Single servers and restored backups have none.
         if engine.firstIndex > 1 {
-          try engine.checkpoints.write(engine.initialState(members: initialCluster.members))
+          try engine.checkpoints.write(try firstState(of: engine, members: initialCluster.members))
         }
         try writeFirstEntries(initialCluster, engine)
       }
@@ -120,6 +120,22 @@ package struct ClusterFolder<D: Disk> {
     done.phase = .member
     try file.write(done)
     return done
+  }
+
+  /// The state before the first entry of a single server's log, or of a restored one.
+  private func firstState(
+    of engine: LogEngine<D>, members: [Member]
+  ) throws(CommitLogError) -> ReplicatedState {
+    let initial = engine.initialState(members: members)
+    guard let bytes = try LogEngine.restoredState(in: engine.folder, disk) else { return initial }
+    guard var state = try? ReplicatedState(serialized: bytes), state.position == initial.position
+    else {
+      throw .corrupt(
+        file: engine.folder + "/restored", position: 0, offset: 0,
+        what: "the state from the backup does not fit the log; restore the backup again")
+    }
+    state.members = members
+    return state
   }
 
   /// Appends the entries for the members and the feature level, which are the same on all initial members. In the log

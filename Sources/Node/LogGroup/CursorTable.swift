@@ -5,18 +5,26 @@ package struct CursorTable: Equatable, Sendable {
   /// Maximum number of cursors.
   package static let limit = 10_000
 
+  /// By `key`.
   private var cursors: [String: CursorState] = [:]
-  /// The names in order, for lists in pages.
+  /// The keys in order, for lists in pages.
   private var names: [String] = []
 
   package init() {}
 
   init(_ cursors: [CursorState]) {
-    self.cursors = Dictionary(cursors.map { ($0.name, $0) }, uniquingKeysWith: { $1 })
+    self.cursors = Dictionary(
+      cursors.map { (Self.key($0.name, $0.log), $0) }, uniquingKeysWith: { $1 })
     names = self.cursors.keys.sorted()
   }
 
-  package subscript(name: String) -> CursorState? { cursors[name] }
+  /// What identifies a cursor. "~" comes after all characters of names, so the cursors of each log are neighbours.
+  static func key(_ name: String, _ log: UInt64) -> String { log == 0 ? name : "~\(log)/\(name)" }
+
+  /// - Parameter log: id of a named log; 0 for the default log.
+  package subscript(name: String, of log: UInt64 = 0) -> CursorState? {
+    cursors[Self.key(name, log)]
+  }
 
   package var count: Int { cursors.count }
 
@@ -24,10 +32,15 @@ package struct CursorTable: Equatable, Sendable {
   package var sorted: [CursorState] { names.compactMap { cursors[$0] } }
 
   /// The first `limit` cursors after the name `after` whose names start with `prefix`.
-  package func page(_ prefix: String, after: String, limit: Int) -> [CursorState] {
+  package func page(_ prefix: String, after: String, of log: UInt64 = 0, limit: Int)
+    -> [CursorState]
+  {
+    let (prefix, after) = (Self.key(prefix, log), Self.key(after, log))
     var found: [CursorState] = []
     for name in names[place(of: max(prefix, after))...] where name != after {
-      guard found.count < limit, name.hasPrefix(prefix), let cursor = cursors[name] else { break }
+      guard found.count < limit, name.hasPrefix(prefix), let cursor = cursors[name],
+        cursor.log == log
+      else { break }
       found.append(cursor)
     }
     return found
@@ -43,20 +56,31 @@ package struct CursorTable: Equatable, Sendable {
     return low
   }
 
-  /// The offset of the first record that some cursor has not passed; nil if there are no cursors.
-  var firstNeeded: UInt64? { cursors.values.lazy.map(\.nextOffset).min() }
+  /// The offset of the first record that some cursor has not passed, by the ids of the logs that have cursors.
+  var firstNeeded: [UInt64: UInt64] {
+    Dictionary(cursors.values.lazy.map { ($0.log, $0.nextOffset) }, uniquingKeysWith: min)
+  }
+
+  /// Removes the cursors of a named log.
+  mutating func removeAll(of log: UInt64) {
+    let own = place(of: Self.key("", log))..<place(of: Self.key("~", log))
+    guard !own.isEmpty else { return }
+    for name in names[own] { cursors[name] = nil }
+    names.removeSubrange(own)
+  }
 
   /// Applies a log entry, which was appended at `time`.
   mutating func apply(_ entry: CursorsEntry, at time: UInt64) {
     for var cursor in entry.cursors {
       cursor.updated = time
-      let before = cursors[cursor.name]
+      let key = Self.key(cursor.name, cursor.log)
+      let before = cursors[key]
       if before == nil, cursor.revision > 0 {
-        names.insert(cursor.name, at: place(of: cursor.name))
+        names.insert(key, at: place(of: key))
       } else if before != nil, cursor.revision == 0 {
-        names.remove(at: place(of: cursor.name))
+        names.remove(at: place(of: key))
       }
-      cursors[cursor.name] = cursor.revision == 0 ? nil : cursor
+      cursors[key] = cursor.revision == 0 ? nil : cursor
     }
   }
 }
@@ -64,6 +88,8 @@ package struct CursorTable: Equatable, Sendable {
 /// A client's request to create, move or delete a cursor.
 package struct CursorChange: Sendable {
   package var name: String
+  /// Name of a named log; nil for the default log.
+  package var log: String?
   /// The new position; nil deletes the cursor.
   package var nextOffset: UInt64?
   /// The revision that the cursor must have, 0 if it must not exist; nil permits any.
@@ -82,9 +108,10 @@ package struct CursorChange: Sendable {
   ///   - current: the cursor now; nil if it does not exist.
   ///   - revision: the new revision, the index of the entry. So no revision is used twice, even if the cursor is deleted
   ///     and created again.
+  ///   - log: the log's id.
   ///   - end: the end of the log.
   func applied(
-    to current: CursorState?, revision: UInt64, end: UInt64, isTableFull: Bool
+    to current: CursorState?, revision: UInt64, log: UInt64, end: UInt64, isTableFull: Bool
   ) throws(CursorRefusal) -> CursorState {
     if let expectedRevision, expectedRevision != current?.revision ?? 0 {
       // The client repeats a commit whose response it has not got. `metadata` is its idempotency key.
@@ -97,6 +124,7 @@ package struct CursorChange: Sendable {
     }
     var new = CursorState()
     new.name = name
+    new.log = log
     guard let nextOffset else {
       guard current != nil else { throw .notFound }
       return new
@@ -137,7 +165,11 @@ struct CursorQueue {
     var taken: [(id: UInt64, change: CursorChange)] = []
     var rest: [(id: UInt64, change: CursorChange)] = []
     for next in changes {
-      if names.insert(next.change.name).inserted { taken.append(next) } else { rest.append(next) }
+      if names.insert("\(next.change.log ?? "")/\(next.change.name)").inserted {
+        taken.append(next)
+      } else {
+        rest.append(next)
+      }
     }
     changes = rest
     return taken

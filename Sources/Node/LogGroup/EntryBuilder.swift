@@ -1,26 +1,52 @@
-import Raft
 import CommitLog
+import Protobuf
+import Raft
 
 /// Builds log entries from the records in append requests, in the format in which they are stored and served.
 ///
 /// An entry holds requests of up to 256 KiB in total, or one larger request. This saves headers and checksums, and a
-/// single record is still fast to verify.
+/// single record is still fast to verify. The requests are all for the default log, or all for named logs. Only an atomic
+/// append, which has an entry of its own, can be for both.
 struct EntryBuilder {
   private static let maxBytes = 256 << 10
+
+  /// What the next request must have to join the open entry.
+  private struct Open: Equatable {
+    var isNamed: Bool
+    /// The next stamp of the producer whose requests the entry has. nil: only requests without a producer may join.
+    var stamp: ProducerStamp?
+    /// The log of that producer's requests.
+    var log: UInt64
+  }
 
   private let batch: FrameBatch
   private let term: UInt64
   private let committed: UInt64
   private var tail: LogTail
-  private var isOpen = false
-  /// The stamp that a request needs to join the open entry: the next one of the producer whose requests the entry
-  /// has. nil: only requests without a producer may join.
-  private var continuation: ProducerStamp?
+  private var open: Open?
+  /// The log of the open part; nil if no part is open.
+  private var partLog: UInt64?
+  /// The finished parts of the open entry.
+  private var parts: [PartHeader] = []
   private let producers: ProducerTable
   /// The producers with requests in this batch, each in its state after the latest of these requests.
   private var touched: [UInt64: ProducerTable.Producer] = [:]
+  /// The named logs, with the finished parts.
+  private var logs: LogTable
+  /// Why the default log takes no records; nil if it does.
+  private let defaultRefusal: LogRefusal?
+  /// The target of the last request for a named log. Saves the search when the next one has the same.
+  private var lastTarget: (name: String, target: Target)?
   /// The append time of this batch's entries, in nanoseconds since 1970. Never earlier than that of previous entries.
   let logTime: UInt64
+  /// The finished entries.
+  private(set) var entries: [PendingEntry] = []
+  /// Whether a client, given by its subject, creates a log by appending to it.
+  var mayCreate: (_ subject: String, _ log: String) -> Bool = { _, _ in false }
+  /// Finds an entry before this batch.
+  var earlierEntry: (_ index: UInt64) -> PendingEntry? = { _ in nil }
+  /// A deliberate bug, set only by the simulator.
+  var mutant: RaftMutant?
 
   init(
     _ batch: FrameBatch, after state: ReplicatedState, term: UInt64, committed: UInt64,
@@ -30,75 +56,237 @@ struct EntryBuilder {
     self.batch = batch
     tail = state.tail
     producers = state.producers
+    logs = state.logs
+    defaultRefusal = state.settings.appendRefusal("default")
     self.term = term
     self.committed = committed
     logTime = max(clock, tail.lastLogTime)
   }
 
-  var nextOffset: UInt64 { tail.nextOffset }
+  /// Appends the requests to the entries being built, or records why a request is rejected.
+  mutating func place(_ batch: AppendBatch) {
+    batch.placeEach { request, condition, subject, records in
+      place(request, batch.log(of: request), condition, subject, records)
+    } atomically: { requests, subject in
+      place(requests, subject)
+    }
+  }
 
-  /// Starts a request of about `bytes` bytes. All of its records go into one entry. Consecutive requests of an
-  /// idempotent producer can share an entry.
-  mutating func begin(bytes: Int, count: UInt64, _ stamp: ProducerStamp?) {
-    if isOpen, continuation != stamp || batch.openBodyBytes + bytes > Self.maxBytes { end() }
-    if !isOpen { begin(stamp) }
-    guard let stamp else { return }
-    continuation = ProducerStamp(
-      id: stamp.id, epoch: stamp.epoch, sequence: stamp.sequence + count)
-    if touched[stamp.id] == nil { touched[stamp.id] = producers.producers[stamp.id] }
-    touched[stamp.id]?.append(
-      stamp.sequence, count: count, baseOffset: tail.nextOffset, index: tail.nextIndex)
+  private mutating func place(
+    _ request: AppendBatch.Request, _ name: String?, _ condition: AppendBatch.Condition?,
+    _ subject: String, _ records: BatchRecords
+  ) -> AppendBatch.Placement {
+    var target = target(name, for: subject)
+    let stamp = condition?.producer
+    if let stamp, let known = validate(stamp, request.count, subject, log: target.log) {
+      return known
+    }
+    if let failure = failure(of: target, expecting: condition?.expectedOffset) {
+      return .refused(failure)
+    }
+    if let name, target.isMissing { target = create(name) }
+    let next = Open(isNamed: name != nil, stamp: stamp, log: stamp == nil ? 0 : target.log)
+    if open != next || batch.openBodyBytes + request.bytes > Self.maxBytes { end() }
+    if open == nil { begin(next) }
+    let placed = append(records, to: target.log)
+    if let stamp {
+      note(stamp, request.count, at: placed.firstOffset, log: target.log)
+      open?.stamp?.sequence += UInt64(request.count)
+    }
+    return .placed(firstOffset: placed.firstOffset, timestamp: placed.timestamp)
+  }
+
+  /// Appends requests for different logs as one entry, or rejects all. The stamp of the first counts all their records.
+  private mutating func place(
+    _ requests: [AppendBatch.AtomicRequest], _ subject: String
+  ) -> [AppendBatch.Placement] {
+    var targets = requests.map { target($0.log, for: subject) }
+    let (stamp, count) = (
+      requests[0].condition?.producer, requests.reduce(0) { $0 + $1.records.count }
+    )
+    if let stamp, let known = validate(stamp, count, subject, log: ProducerTable.severalLogs) {
+      guard case .duplicate = known else { return requests.map { _ in known } }
+      return repeated(requests, targets, stamp)
+    }
+    var failures = zip(targets, requests).compactMap {
+      failure(of: $0, expecting: $1.condition?.expectedOffset)?.naming($1.log)
+    }
+    if logs.count + targets.count(where: \.isMissing) > LogTable.limit {
+      failures.append(.log(.tooMany))
+    }
+    if let failure = failures.first { return requests.map { _ in .refused(failure) } }
+    for place in targets.indices where targets[place].isMissing {
+      targets[place] = create(requests[place].log ?? "")
+    }
+    end()
+    begin(Open(isNamed: true, stamp: stamp, log: ProducerTable.severalLogs))
+    var placements = [AppendBatch.Placement](
+      repeating: .duplicate(firstOffset: 0), count: requests.count)
+    // The records of the default log begin the entry.
+    for place in targets.indices.sorted(by: { targets[$0].log == 0 && targets[$1].log != 0 }) {
+      let placed = append(requests[place].records, to: targets[place].log)
+      placements[place] = .placed(firstOffset: placed.firstOffset, timestamp: placed.timestamp)
+      if mutant == .atomicAppendInPieces, stamp == nil {
+        end()
+        begin(Open(isNamed: true, stamp: nil, log: 0))
+      }
+    }
+    if let stamp { note(stamp, count, at: 0, log: ProducerTable.severalLogs) }
+    end()
+    return placements
+  }
+
+  /// The offsets of an atomic append that is in the log already. They are read from its entry.
+  private func repeated(
+    _ requests: [AppendBatch.AtomicRequest], _ targets: [Target], _ stamp: ProducerStamp
+  ) -> [AppendBatch.Placement] {
+    let index = producer(stamp.id)?.appended.last { $0.sequence == stamp.sequence }?.index
+    let entry = index.flatMap { index in
+      entries.last { $0.header.index == index } ?? earlierEntry(index)
+    }
+    let found = zip(requests, targets).compactMap { request, target -> AppendBatch.Placement? in
+      guard let offsets = entry?.offsets(of: target.log), offsets.count == request.records.count
+      else { return nil }
+      return .duplicate(firstOffset: offsets.lowerBound)
+    }
+    return found.count == requests.count
+      ? found : requests.map { _ in .refused(.producer(.tooOld)) }
+  }
+
+  // MARK: Validation
+
+  /// The log that a request is for.
+  private struct Target {
+    /// 0 for the default log. For a log that does not exist, an id that no request has had.
+    var log: UInt64
+    var refusal: LogRefusal?
+    /// Whether the log has to be created first.
+    var isMissing = false
+  }
+
+  private mutating func target(_ name: String?, for subject: String) -> Target {
+    guard let name else { return Target(log: 0, refusal: defaultRefusal) }
+    if let lastTarget, lastTarget.name == name { return lastTarget.target }
+    guard let log = logs[name] else {
+      let refusal: LogRefusal? =
+        !mayCreate(subject, name) ? .notFound(name) : logs.count < LogTable.limit ? nil : .tooMany
+      return Target(log: logs.lastID + 1, refusal: refusal, isMissing: true)
+    }
+    let target = Target(log: log.id, refusal: log.settings.appendRefusal(name))
+    lastTarget = (name, target)
+    return target
+  }
+
+  private func failure(of target: Target, expecting expected: UInt64?) -> LogFailure? {
+    if let refusal = target.refusal { return .log(refusal) }
+    guard let expected else { return nil }
+    let next =
+      target.log == 0
+      ? tail.nextOffset
+      : target.log == partLog ? batch.nextOffsetInPart : logs[id: target.log]?.parts.endOffset ?? 0
+    return expected == next ? nil : .offsetMismatch(next: next)
   }
 
   /// Maximum uncommitted entries per producer. Less than `ProducerTable.remembered`, so that repeats are recognized.
   private static let maxUncommitted = 48
 
-  /// Checks whether a request can be appended at the current end of the log (rule 24). Returns nil if it can, otherwise
-  /// the answer, which the client may get only when all entries now in the log are committed.
-  func validate(
-    _ condition: AppendBatch.Condition, count: UInt64, subject: String
+  private func producer(_ id: UInt64) -> ProducerTable.Producer? {
+    touched[id] ?? producers.producers[id]
+  }
+
+  /// Checks whether a producer's request can be appended at the current end of the log (rule 24). Returns nil if it can,
+  /// otherwise the answer, which the client may get only when all entries now in the log are committed.
+  private func validate(
+    _ stamp: ProducerStamp, _ count: Int, _ subject: String, log: UInt64
   ) -> AppendBatch.Placement? {
-    if let stamp = condition.producer {
-      let producer = touched[stamp.id] ?? producers.producers[stamp.id]
-      switch ProducerTable.validate(stamp, count: count, subject: subject, of: producer) {
-      case .append: break
-      case .duplicate(let offset): return .duplicate(firstOffset: offset)
-      case .refuse(let why): return .refused(.producer(why))
-      }
-      if let producer, producer.entries(after: committed) >= Self.maxUncommitted {
-        return .refused(.producerTooFast)
-      }
+    let producer = producer(stamp.id)
+    switch ProducerTable.validate(
+      stamp, count: UInt64(count), subject: subject, log: log, of: producer)
+    {
+    case .append: break
+    case .duplicate(let offset): return .duplicate(firstOffset: offset)
+    case .refuse(let why): return .refused(.producer(why))
     }
-    if let expectedOffset = condition.expectedOffset, expectedOffset != tail.nextOffset {
-      return .refused(.offsetMismatch(next: tail.nextOffset))
+    guard let producer, producer.entries(after: committed) >= Self.maxUncommitted else {
+      return nil
     }
-    return nil
+    return .refused(.producerTooFast)
   }
 
-  /// Adds a record and returns its timestamp.
-  @inline(__always)
-  mutating func append(_ fields: RecordFields) -> UInt64 {
-    let timestamp = fields.timestamp == 0 ? logTime : fields.timestamp
-    batch.append(fields)
-    tail.maxTimestamp = max(tail.maxTimestamp, timestamp)
-    tail.nextOffset += 1
-    return timestamp
+  // MARK: Building
+
+  private mutating func note(_ stamp: ProducerStamp, _ count: Int, at offset: UInt64, log: UInt64) {
+    if touched[stamp.id] == nil { touched[stamp.id] = producers.producers[stamp.id] }
+    touched[stamp.id]?.append(
+      stamp.sequence, count: UInt64(count), baseOffset: offset, index: tail.nextIndex, log: log)
   }
 
-  private mutating func begin(_ stamp: ProducerStamp?) {
-    isOpen = true
-    continuation = stamp
+  /// Appends the entry that creates a log.
+  private mutating func create(_ name: String) -> Target {
+    end()
+    let change = logs.creation(of: name)
+    let body = LogChanges([change]).serialized()
+    tail.commitMark = committed
+    batch.append(.logs, body, behind: tail, term: term, clock: logTime)
+    entries.append(PendingEntry(header: batch.last, body: body))
+    tail.nextIndex += 1
+    logs.apply(change, at: logTime)
+    return Target(log: change.log)
+  }
+
+  /// Adds records to the open entry. Returns the offset and timestamp of the first.
+  private mutating func append(
+    _ records: BatchRecords, to log: UInt64
+  ) -> (firstOffset: UInt64, timestamp: UInt64) {
+    var records = records
+    var timestamp: UInt64?
+    if log != 0, log != partLog { beginPart(of: log) }
+    let first = log == 0 ? tail.nextOffset : batch.nextOffsetInPart
+    while let record = records.next() {
+      let own = record.timestamp == 0 ? logTime : record.timestamp
+      if timestamp == nil { timestamp = own }
+      guard log == 0 else {
+        batch.appendToPart(record)
+        continue
+      }
+      batch.append(record)
+      tail.maxTimestamp = max(tail.maxTimestamp, own)
+      tail.nextOffset += 1
+    }
+    return (first, timestamp ?? 0)
+  }
+
+  private mutating func beginPart(of id: UInt64) {
+    endPart()
+    guard let log = logs[id: id] else { preconditionFailure("the log \(id) does not exist") }
+    batch.beginPart(
+      after: log.parts, bytesBefore: log.totalBytes, maxTimestampSoFar: log.maxTimestamp)
+    partLog = id
+  }
+
+  private mutating func endPart() {
+    guard partLog.take() != nil else { return }
+    let part = batch.endPart()
+    logs.add(part, in: tail.nextIndex)
+    parts.append(part)
+  }
+
+  private mutating func begin(_ next: Open) {
+    open = next
     batch.begin(
       kind: .data, index: tail.nextIndex, term: term, baseOffset: tail.nextOffset,
       logTime: logTime, commitMark: committed, maxTimestampSoFar: tail.maxTimestamp,
-      producerID: stamp?.id ?? 0, producerEpoch: stamp?.epoch ?? 0,
-      baseSequence: stamp?.sequence ?? 0)
+      producerID: next.stamp?.id ?? 0, producerEpoch: next.stamp?.epoch ?? 0,
+      baseSequence: next.stamp?.sequence ?? 0)
   }
 
+  /// Finishes the open entry, if there is one.
   mutating func end() {
-    guard isOpen else { return }
-    isOpen = false
-    continuation = nil
-    if batch.end() { tail.nextIndex += 1 }
+    guard open.take() != nil else { return }
+    endPart()
+    guard batch.end() else { return }
+    entries.append(PendingEntry(header: batch.last, parts: parts))
+    parts = []
+    tail.nextIndex += 1
   }
 }

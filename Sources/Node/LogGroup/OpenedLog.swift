@@ -106,7 +106,8 @@ extension LogEngine {
     try headers(from: first, through: last) { (header) throws(CommitLogError) in
       if let error = header.unknownKind { throw error }
       var entry = PendingEntry(header: header)
-      if header.kind != .data, header.bodyLength > 0 {
+      if header.kind == .parts { entry.parts = try parts(of: header) }
+      if !header.kind.hasRecords, header.bodyLength > 0 {
         let frames = try frames(from: header.index, through: header.index, maxBytes: 0)
         if !frames.isEmpty { entry.body = frames.body(0) }
       }

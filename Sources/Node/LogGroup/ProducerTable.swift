@@ -10,8 +10,13 @@ package struct ProducerTable: Equatable, Sendable {
     package var count: UInt64
     package var baseOffset: UInt64
     package var index: UInt64
+    /// Id of a named log, 0 for the default log, or `severalLogs`.
+    package var log: UInt64
 
-    package init(sequence: UInt64, count: UInt64, baseOffset: UInt64, index: UInt64) {
+    package init(
+      sequence: UInt64, count: UInt64, baseOffset: UInt64, index: UInt64, log: UInt64 = 0
+    ) {
+      self.log = log
       self.sequence = sequence
       self.count = count
       self.baseOffset = baseOffset
@@ -30,14 +35,16 @@ package struct ProducerTable: Equatable, Sendable {
     package var lastIndex: UInt64
 
     /// Records a request in the entry at `index`, which may already hold earlier requests.
-    mutating func append(_ sequence: UInt64, count: UInt64, baseOffset: UInt64, index: UInt64) {
+    mutating func append(
+      _ sequence: UInt64, count: UInt64, baseOffset: UInt64, index: UInt64, log: UInt64
+    ) {
       lastIndex = index
       if let last = appended.last, last.index == index {
         appended[appended.count - 1].count += count
         return
       }
       appended.append(
-        Appended(sequence: sequence, count: count, baseOffset: baseOffset, index: index))
+        Appended(sequence: sequence, count: count, baseOffset: baseOffset, index: index, log: log))
       if appended.count > ProducerTable.remembered { appended.removeFirst() }
     }
 
@@ -59,6 +66,8 @@ package struct ProducerTable: Equatable, Sendable {
     case refuse(ProducerRefusal)
   }
 
+  /// Stands for the logs of an atomic append.
+  static let severalLogs = UInt64.max
   /// Number of log entries remembered per producer, to recognize repeated requests.
   package static let remembered = 64
   /// Maximum number of producers. Above it, the one that has been idle for longest is removed.
@@ -110,11 +119,11 @@ package struct ProducerTable: Equatable, Sendable {
 
   /// Validates a request of `count` records against this table.
   package func validate(_ stamp: ProducerStamp, count: UInt64, subject: String) -> Verdict {
-    Self.validate(stamp, count: count, subject: subject, of: producers[stamp.id])
+    Self.validate(stamp, count: count, subject: subject, log: 0, of: producers[stamp.id])
   }
 
   static func validate(
-    _ stamp: ProducerStamp, count: UInt64, subject: String, of producer: Producer?
+    _ stamp: ProducerStamp, count: UInt64, subject: String, log: UInt64, of producer: Producer?
   ) -> Verdict {
     guard let producer else { return .refuse(.unknown) }
     guard producer.subject.isExactly(subject) else { return .refuse(.notYours) }
@@ -128,7 +137,9 @@ package struct ProducerTable: Equatable, Sendable {
       return .refuse(.gap(expected: expected))
     }
     let holding = producer.appended.last { $0.sequence <= stamp.sequence }
-    guard let holding, stamp.sequence + count <= holding.sequence + holding.count else {
+    guard let holding, holding.log == log,
+      stamp.sequence + count <= holding.sequence + holding.count
+    else {
       return .refuse(.tooOld)
     }
     return .duplicate(offset: holding.baseOffset + stamp.sequence - holding.sequence)
@@ -136,10 +147,10 @@ package struct ProducerTable: Equatable, Sendable {
 
   /// Records the requests of an entry that is being applied.
   package mutating func note(
-    _ stamp: ProducerStamp, count: UInt64, baseOffset: UInt64, index: UInt64
+    _ stamp: ProducerStamp, count: UInt64, baseOffset: UInt64, index: UInt64, log: UInt64 = 0
   ) {
     producers[stamp.id]?.append(
-      stamp.sequence, count: count, baseOffset: baseOffset, index: index)
+      stamp.sequence, count: count, baseOffset: baseOffset, index: index, log: log)
   }
 
   /// The id and epoch for a producer that registers: the next epoch if its name exists, otherwise a new id.
@@ -205,9 +216,11 @@ extension ProducerState {
         last.index &+= requests[place + 3]
         appended.append(last)
       }
+      for (place, log) in zip(appended.indices, logs) { appended[place].log = log }
       return appended
     }
     set {
+      if newValue.contains(where: { $0.log != 0 }) { logs = newValue.map(\.log) }
       requests.reserveCapacity(4 * newValue.count)
       var last = ProducerTable.Appended(sequence: 0, count: 0, baseOffset: 0, index: 0)
       for request in newValue {

@@ -61,18 +61,7 @@ extension Replica {
   private func writeQueued() {
     var write = appends.takeNextWrite()
     let frames = diskQueue.emptyBatch()
-    var builder = EntryBuilder(
-      frames, after: latest, term: core.hard.term, committed: committedIndex,
-      clock: time(at: now) ?? 0)
-    for batch in write.batches {
-      batch.writtenAt = now.nanoseconds
-      batch.wasForwarded = false
-      builder.place(batch)
-    }
-    builder.end()
-    // Ends the builder's reference to the producer table. Otherwise `extend` would copy the table to change it.
-    _ = consume builder
-    extend((0..<frames.frames).map { PendingEntry(header: frames.header($0)) })
+    extend(build(write.batches, in: frames))
     write.last = latest.tail.nextIndex - 1
     write.term = core.hard.term
     write.began = now
@@ -82,6 +71,34 @@ extension Replica {
       effects.append(.proposed(batch, lastIndex: write.last))
     }
     submit(frames)
+  }
+
+  /// Builds the entries. The builder ends here: with its reference to the producer table, `extend` would copy the table.
+  @inline(never)
+  private func build(_ batches: [AppendBatch], in frames: FrameBatch) -> [PendingEntry] {
+    var builder = EntryBuilder(
+      frames, after: latest, term: core.hard.term, committed: committedIndex,
+      clock: time(at: now) ?? 0)
+    if let mayCreate = settings.mayCreate, supports(.logs) { builder.mayCreate = mayCreate }
+    builder.earlierEntry = entry
+    builder.mutant = core.mutant
+    for batch in batches {
+      batch.writtenAt = now.nanoseconds
+      batch.wasForwarded = false
+      builder.place(batch)
+    }
+    builder.end()
+    return builder.entries
+  }
+
+  /// The entry with this index; nil if it was removed or cannot be read.
+  private func entry(_ index: UInt64) -> PendingEntry? {
+    guard index <= committedIndex else { return pending.first { $0.header.index == index } }
+    var found: PendingEntry?
+    if index >= engine.firstIndex {
+      try? engine.entries(from: index, through: index) { found = $0 }
+    }
+    return found
   }
 
   func refuseQueued(_ failure: LogFailure) {
@@ -137,7 +154,9 @@ extension Replica {
     answerCommitted()
     for write in appends.takeWritten(from: index) {
       for batch in write.batches {
-        batch.refuse(diskFullFailure, butDuplicatesBelow: committedEnd)
+        batch.refuse(diskFullFailure) { name in
+          name.map { applied.logs[$0]?.offsets.upperBound ?? 0 } ?? committedEnd
+        }
       }
       answer(write)
     }
@@ -150,28 +169,5 @@ extension Replica {
     failForwarded()
     refuseQueued(.draining)
     return takeEffects()
-  }
-}
-
-extension EntryBuilder {
-  /// Appends the requests to the entries being built, or records why a request is rejected.
-  mutating func place(_ batch: AppendBatch) {
-    batch.placeEach { request, condition, subject, records in
-      var records = records
-      var stamp: ProducerStamp?
-      if let condition {
-        stamp = condition.producer
-        let count = UInt64(request.count)
-        if let known = validate(condition, count: count, subject: subject) { return known }
-      }
-      begin(bytes: request.bytes, count: UInt64(request.count), stamp)
-      let first = nextOffset
-      var timestamp: UInt64?
-      while let record = records.next() {
-        let own = append(record)
-        if timestamp == nil { timestamp = own }
-      }
-      return .placed(firstOffset: first, timestamp: timestamp ?? 0)
-    }
   }
 }

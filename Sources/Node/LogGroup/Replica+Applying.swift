@@ -38,14 +38,19 @@ extension Replica {
   func apply(through index: UInt64) {
     let before = committedIndex
     var count = 0
+    var changed: [UInt64] = []
     while count < pending.count, pending[count].header.index <= index {
       applied.apply(pending[count], core.mutant)
       onEntry?(pending[count], true)
       if pending[count].header.kind == .logStart { retention.due = now }
+      changed += changedLogs(by: pending[count])
       count += 1
     }
     pending.removeFirst(count)
+    // Equal tables share their memory.
+    if pending.isEmpty { latest.logs = applied.logs }
     effects.append(.committed(index: index, end: applied.tail.nextOffset))
+    if !changed.isEmpty { effects.append(.logsChanged(changed)) }
     appends.committed(after: before, through: index, at: now)
     resolveWaiters(...index) { $0.outcome }
     answerReads()

@@ -8,9 +8,10 @@ package enum Command: Sendable {
   case initProducer(subject: String, name: String)
   /// Move the log's start forward. No effect if the log already starts there or later.
   case moveStart(LogStart)
-  /// Change the log's retention. A value of 0 leaves that setting unchanged.
+  /// Change the default log's settings. A value of 0 leaves that setting unchanged.
   case changeRetention(LogSettings)
   case changeCursor(CursorChange)
+  case changeLog(LogRequest)
   case changeMembers(MembershipChange)
   /// Raise the feature level to the highest that all members support, without the usual delay.
   case finishUpgrade
@@ -80,21 +81,21 @@ extension Replica {
     case .moveStart(let start):
       guard start.offset <= committedEnd else { throw .raft(.notReady) }
       require(start.index <= committedIndex, "the log cannot start after the commit index")
-      if start.isBeyond(latest.start) || core.mutant == .logStartMovesBack {
-        propose(.logStart, start)
-      }
+      proposeStart(start)
     case .changeRetention(let change):
       var new = latest.settings
-      if change.retentionBytes != 0 { new.retentionBytes = change.retentionBytes }
-      if change.retentionMs != 0 { new.retentionMs = change.retentionMs }
-      if change.retainForCursors != 0 {
-        guard supports(.cursors) else { throw .featureLevel }
-        new.retainForCursors = change.retainForCursors
-      }
+      guard change.retainForCursors == 0 || supports(.cursors),
+        !change.needsNamedLogs || supports(.logs)
+      else { throw .featureLevel }
+      do throws(LogRefusal) { try new.merge(change) } catch { throw .log(error) }
       propose(.settings, new)
     case .changeCursor(let change):
       guard supports(.cursors) else { throw .featureLevel }
       cursorQueue.add(change, id)
+      return nil
+    case .changeLog(let request):
+      guard supports(.logs) else { throw .featureLevel }
+      logQueue.append((id, request))
       return nil
     case .finishUpgrade:
       let level = commonLevel

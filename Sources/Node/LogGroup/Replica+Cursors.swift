@@ -22,10 +22,16 @@ extension Replica {
     var created = 0
     var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
     for (id, change) in cursorQueue.takeFirstOfEachName() {
+      let log = change.log.flatMap { latest.logs[$0] }
+      if let name = change.log, log == nil {
+        outcomes.append((id, .refused(.log(.notFound(name)))))
+        continue
+      }
       do throws(CursorRefusal) {
-        let current = table[change.name]
+        let current = table[change.name, of: log?.id ?? 0]
         let new = try change.applied(
-          to: current, revision: index, end: latest.tail.nextOffset,
+          to: current, revision: index, log: log?.id ?? 0,
+          end: log?.offsets.upperBound ?? latest.tail.nextOffset,
           isTableFull: table.count + created >= CursorTable.limit)
         if new != current { entry.cursors.append(new) }
         if current == nil { created += 1 }
@@ -39,7 +45,7 @@ extension Replica {
     for (id, outcome) in outcomes {
       var outcome = outcome
       if case .cursor(let cursor) = outcome {
-        outcome = .cursor(latest.cursors[cursor.name] ?? cursor)
+        outcome = .cursor(latest.cursors[cursor.name, of: cursor.log] ?? cursor)
       }
       waiters.append(Waiter(id: id, index: latest.tail.nextIndex - 1, outcome: outcome))
     }

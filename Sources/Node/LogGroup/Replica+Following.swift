@@ -57,6 +57,7 @@ extension Replica {
       } else {
         described.runs.append(TermRun(term: header.term, count: 1))
       }
+      if header.kind == .parts, frames.parts(place) == nil { return nil }
       if header.kind == .configuration {
         guard let entry = try? MembersEntry(serialized: frames.body(place)) else { return nil }
         described.memberships.append(
@@ -83,8 +84,10 @@ extension Replica {
   func write(from first: UInt64, _ ticket: UInt64) {
     var entries: [PendingEntry] = []
     for (place, header) in incoming.headers.enumerated() where header.index >= first {
-      let body = header.kind == .data ? [] : incoming.body(place)
-      entries.append(PendingEntry(header: header, body: body))
+      var entry = PendingEntry(header: header)
+      if header.kind == .parts { entry.parts = incoming.parts(place) ?? [] }
+      if !header.kind.hasRecords { entry.body = incoming.body(place) }
+      entries.append(entry)
     }
     extend(entries)
     diskQueue.jobs.append(

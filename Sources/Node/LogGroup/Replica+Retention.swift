@@ -15,14 +15,34 @@ package struct RetentionRun: Sendable {
   package var isDiskFull: Bool
   /// The cluster time in nanoseconds since 1970; nil if unknown: then no record expires by its age.
   package var now: UInt64?
+  /// The default log's end.
+  var end: UInt64
+  var settings: LogSettings
+  var logs: LogTable
+  /// The first record that a cursor has not passed, by the id of the log. Empty if no records are kept for cursors now.
+  var firstNeeded: [UInt64: UInt64]
+  /// As in `Replica.Settings`.
+  var retainsForCursors: Bool
+  var maxBytesForCursors: UInt64
+
+  /// The first record of a named log that is kept for a cursor; nil if none is.
+  func firstNeeded(of log: NamedLog) -> UInt64? {
+    log.settings.retainsForCursors(orElse: retainsForCursors) ? firstNeeded[log.id] : nil
+  }
+}
+
+extension LogSettings {
+  fileprivate func retainsForCursors(orElse configured: Bool) -> Bool {
+    retainForCursors == 0 ? configured : retainForCursors > 0
+  }
 }
 
 package enum RetentionResult: Sendable {
   case nothing
   /// The oldest segment was removed. `through` is the index of its last entry.
   case removed(RetentionStep, through: UInt64)
-  /// The leader should append an entry that makes this the log's start.
-  case moveStart(LogStart)
+  /// The leader should append entries that make this the default log's start, and that change named logs.
+  case moveStarts(LogStart?, [LogTrim])
 }
 
 /// Schedules retention runs. Only one runs at a time.
@@ -74,27 +94,22 @@ struct RetentionSchedule {
 extension Replica {
   /// The input of a retention run that starts now.
   package func retentionRun(at now: Instant) -> RetentionRun {
-    RetentionRun(
+    // A consumer that never comes back must not stop all writes.
+    let needed = freeSpace == .full || isDiskFull ? [:] : applied.cursors.firstNeeded
+    let hold = needed[0].map { RetentionHold(offset: $0, maxBytes: settings.maxBytesForCursors) }
+    return RetentionRun(
       start: applied.start, applied: applied.tail.nextIndex - 1,
-      retention: disk.retention(applied.settings), hold: retentionHold,
+      retention: disk.retention(applied.settings),
+      hold: retainsForCursors(applied.settings) ? hold : nil,
       mayPropose: core.role == .leader && core.hasCommittedInTerm, isDiskFull: diskFullError != nil,
-      now: time(at: now))
+      now: time(at: now), end: committedEnd, settings: applied.settings, logs: applied.logs,
+      firstNeeded: needed, retainsForCursors: settings.retainsForCursors,
+      maxBytesForCursors: settings.maxBytesForCursors)
   }
 
   /// Whether retention keeps records that a cursor has not passed yet. Any thread.
   package func retainsForCursors(_ log: LogSettings) -> Bool {
-    log.retainForCursors == 0 ? settings.retainsForCursors : log.retainForCursors > 0
-  }
-
-  /// Keeps the records that a cursor has not passed yet, if that is set.
-  private var retentionHold: RetentionHold? {
-    // A consumer that never comes back must not stop all writes.
-    guard retainsForCursors(applied.settings), freeSpace != .full, !isDiskFull,
-      let offset = applied.cursors.firstNeeded
-    else {
-      return nil
-    }
-    return RetentionHold(offset: offset, maxBytes: settings.maxBytesForCursors)
+    log.retainsForCursors(orElse: settings.retainsForCursors)
   }
 
   func startRetention() {
@@ -117,10 +132,10 @@ extension Replica {
         effects.append(.removed(step))
         // Runs again at once: a run removes only one segment, so that other work is not delayed.
         runsAgain = true
-      case .success(.moveStart(let start)):
-        if core.canPropose, !isDiskFull, start.isBeyond(latest.start) {
-          propose(.logStart, start)
-        }
+      case .success(.moveStarts(let start, let trims)):
+        guard core.canPropose, !isDiskFull else { break }
+        if let start, start.isBeyond(latest.start) { proposeStart(start) }
+        propose(trims)
       case .failure(let error):
         if case .corrupt(let file, _, _, _) = error, file.hasSuffix(".store") {
           // This effect starts a repair of the damaged entries. Retention continues with a later run.
@@ -171,13 +186,43 @@ extension ReplicaDisk {
     try checkpointClosedSegments(run)
     try engine.rollIfOld(run.retention.age, now: run.now)
     if let (step, last) = try removeSegment(run) { return .removed(step, through: last) }
-    guard run.mayPropose, !run.isDiskFull,
-      let target = try engine.retentionTarget(
-        run.retention, now: run.now, keeping: run.hold),
-      target.index <= run.applied
-    else { return .nothing }
-    let cause: LogStart.Cause = target.cause == .bytes ? .bytes : .age
-    return .moveStart(LogStart(offset: target.offset, index: target.index, cause: cause))
+    guard run.mayPropose, !run.isDiskFull else { return .nothing }
+    let (start, trims) = (try nextStart(run), try trims(run))
+    return start == nil && trims.isEmpty ? .nothing : .moveStarts(start, trims)
+  }
+
+  /// Where the default log has to start, and which entries can go; nil if that has not changed.
+  private func nextStart(_ run: RetentionRun) throws(CommitLogError) -> LogStart? {
+    var start = run.start
+    if let target = try target(run), target.index <= run.applied {
+      start = LogStart(
+        offset: target.offset, index: target.index, cause: target.cause == .bytes ? .bytes : .age)
+    }
+    let byRecords = firstKeptRecord(run)
+    if byRecords > max(start.offset, run.start.offset) {
+      start = logStart(at: byRecords, applied: run.applied)
+    }
+    if run.logs.wasUsed {
+      // The default log's new start counts in the next run, when it is committed.
+      let last = try lastUnneeded(run)
+      let freesSegment = engine.segmentEnds.contains { $0 > run.start.index && $0 <= last }
+      start.index = freesSegment ? last : run.start.index
+    }
+    return start.isBeyond(run.start) ? start : nil
+  }
+
+  private func target(
+    _ run: RetentionRun
+  ) throws(CommitLogError) -> (offset: UInt64, index: UInt64, cause: RetentionStep.Cause)? {
+    try engine.retentionTarget(
+      run.retention, now: run.now, keeping: run.hold, isShared: run.logs.wasUsed)
+  }
+
+  /// The default log's first offset by its limit on records.
+  private func firstKeptRecord(_ run: RetentionRun) -> UInt64 {
+    let first = run.settings.firstKept(of: run.end)
+    guard let hold = run.hold, hold.offset < first else { return first }
+    return engine.firstOffset(keeping: hold, before: first)
   }
 
   /// The argument of `Command.moveStart` that makes `offset` the log's first offset. Any thread may call this.
@@ -210,8 +255,8 @@ extension ReplicaDisk {
       let step = try engine.advanceStart(
         to: start.offset, through: start.index, cause: start.retentionCause, mayRemove)
       // The entry that moves the log's start does not fit on a full disk, so this server applies retention without it.
-      guard step == nil, run.isDiskFull,
-        try engine.retentionTarget(run.retention, now: run.now, keeping: run.hold) != nil
+      guard step == nil, run.isDiskFull, try target(run) != nil,
+        engine.segmentEnds.first ?? 0 <= run.logs.lastUnneeded
       else { return step }
       return try engine.applyRetention(by: run.retention, now: run.now, mayRemove)
     }

@@ -89,6 +89,7 @@ extension Replica {
     let entry = StoredMembership(index: position.index, membership: membership)
     perform(core.handle(.snapshotInstalled(position, entry), at: now))
     effects.append(.committed(index: position.index, end: state.tail.nextOffset))
+    effects.append(.logsChanged(nil))
     answerReads()
     effects.append(.snapshotInstalled(index: position.index, start: state.tail.nextOffset))
   }

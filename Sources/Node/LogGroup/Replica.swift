@@ -4,7 +4,7 @@ package import CommitLog
 /// One server's part in a Raft group: the Raft core and its log on disk. Synchronous and deterministic: the same
 /// events at the same times give the same effects, so that the simulator can run this code, too.
 ///
-/// Each Raft log entry is one frame, written once. The state that follows from the entries (offsets, producers,
+/// Each Raft log entry is one frame, written once. The state that follows from the entries (offsets, named logs, producers,
 /// members) is kept twice: `applied` as of the last applied entry, and `latest` as of the log's end, against which the
 /// leader validates requests. A truncation rebuilds `latest` from `applied` and the remaining entries (rules 24, 25).
 package final class Replica<D: Disk> {
@@ -30,12 +30,14 @@ package final class Replica<D: Disk> {
     package var upgradeDelay: UInt64 = 600_000_000_000
     /// Learners that have joined by themselves become voters until there are this many.
     package var maxVoters = 5
+    /// How long such a learner must have been caught up before, in nanoseconds.
+    package var promotionDelay: UInt64 = 30_000_000_000
     /// Whether retention keeps records that a cursor has not passed yet, unless the log's own settings say otherwise.
     package var retainsForCursors = false
     /// How much is kept for that reason alone, in bytes.
     package var maxBytesForCursors: UInt64 = 1 << 30
-    /// How long such a learner must have been caught up before, in nanoseconds.
-    package var promotionDelay: UInt64 = 30_000_000_000
+    /// Whether a client, given by its subject, creates a log by appending to it; nil: none does.
+    package var mayCreate: (@Sendable (_ subject: String, _ log: String) -> Bool)?
     /// The wall clock that this server reports to the other voters, in nanoseconds since 1970; nil: `log.clock`. A
     /// server that has been the only voter since its start uses `log.clock` instead, which does not jump ahead with
     /// the wall clock.
@@ -65,6 +67,7 @@ package final class Replica<D: Disk> {
   var waiters: [Waiter] = []
   var reads: [ConfirmedRead] = []
   var cursorQueue = CursorQueue()
+  var logQueue: [(id: UInt64, request: LogRequest)] = []
 
   var diskQueue = DiskQueue()
   package internal(set) var isDiskFull = false
@@ -169,7 +172,9 @@ package final class Replica<D: Disk> {
   package var deadline: Instant {
     min(
       min(core.deadline, appendsDue, diskDeadline, reads.first?.deadline ?? .never),
-      min(leaderQueryDue, cursorQueue.isEmpty || diskQueue.isBusy ? retention.due : now))
+      min(
+        leaderQueryDue,
+        cursorQueue.isEmpty && logQueue.isEmpty || diskQueue.isBusy ? retention.due : now))
   }
   /// The error of the last write that found the disk full; nil once a write has succeeded.
   package var diskFullError: CommitLogError? { diskQueue.diskFullError }
@@ -218,6 +223,7 @@ package final class Replica<D: Disk> {
   package func endTurn(at now: Instant) -> [ReplicaEffect] {
     within(now) {
       handleQueued()
+      writeLogChanges()
       writeCursors()
       perform(core.handle(.turnEnded, at: self.now))
       pump()

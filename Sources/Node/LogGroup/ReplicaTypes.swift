@@ -96,6 +96,8 @@ package enum CommandOutcome: Equatable, Sendable {
   case producer(id: UInt64, epoch: UInt32)
   /// The cursor has this state.
   case cursor(CursorState)
+  /// The named log has this state.
+  case log(NamedLog)
   /// The command was not executed and never will be.
   case refused(CommandRefusal)
   /// The leader lost leadership before the command was committed. The next leader may or may not have its entry.
@@ -112,6 +114,7 @@ package enum CommandRefusal: Error, Equatable, Sendable {
   case featureLevel
   case membership(MembershipRefusal)
   case cursor(CursorRefusal)
+  case log(LogRefusal)
   case caller(CallerRefusal)
 }
 
@@ -149,6 +152,8 @@ package enum ReplicaEffect {
   case probe(NodeID)
   /// Entries up to `index` are applied. Records below the offset `end` may be served.
   case committed(index: UInt64, end: UInt64)
+  /// The entries that were just applied have changed the named logs with these ids; nil: any may have changed.
+  case logsChanged([UInt64]?)
   /// Answer a linearizable read: it may return the records below the offset `end`. They include all that were
   /// acknowledged before the read was requested. nil: the read cannot be served now.
   case read(id: UInt64, end: UInt64?)

@@ -7,7 +7,8 @@ package struct ReplicatedState: Sendable {
   package internal(set) var tail: LogTail
   package internal(set) var producers = ProducerTable()
   package internal(set) var cursors = CursorTable()
-  /// Where the log starts, as set by retention or a request. Earlier records are deleted soon.
+  package internal(set) var logs = LogTable()
+  /// Where the default log starts, as set by retention or a request. No log needs the entries up to its `index`.
   package internal(set) var start = LogStart()
   package internal(set) var settings = LogSettings()
   /// The group's feature level (`FeatureLevel`), which all members support.
@@ -29,12 +30,14 @@ package struct ReplicatedState: Sendable {
     tail.lastLogTime = header.logTime
     tail.maxTimestamp = header.maxTimestamp
     switch header.kind {
-    case .data:
+    case .data, .parts:
+      for part in entry.parts { logs.add(part, in: header.index) }
       guard header.producerID != 0 else { return }
+      let (log, baseOffset, count) = entry.producerRequests
       producers.note(
         ProducerStamp(
           id: header.producerID, epoch: header.producerEpoch, sequence: header.baseSequence),
-        count: UInt64(header.recordCount), baseOffset: header.baseOffset, index: header.index)
+        count: count, baseOffset: baseOffset, index: header.index, log: log)
     case .configuration:
       if let entry = try? MembersEntry(serialized: entry.body) { members = entry.members }
     case .producers:
@@ -61,6 +64,11 @@ package struct ReplicatedState: Sendable {
       if let entry = try? CursorsEntry(serialized: entry.body) {
         cursors.apply(entry, at: header.logTime)
       }
+    case .logs:
+      for change in (try? LogChanges(serialized: entry.body))?.changes ?? [] {
+        logs.apply(change, at: header.logTime)
+        if change.deletes { cursors.removeAll(of: change.log) }
+      }
     default: break
     }
   }
@@ -72,7 +80,7 @@ extension FrameHeader {
     guard kind.featureLevel == nil else { return nil }
     return .unsupportedFormat(
       file: "entry \(index) of the log", found: Int(kind.rawValue),
-      supported: Int(FrameKind.cursors.rawValue))
+      supported: Int(FrameKind.logs.rawValue))
   }
 }
 
@@ -80,4 +88,19 @@ extension FrameHeader {
 package struct PendingEntry: Sendable {
   package internal(set) var header: FrameHeader
   package internal(set) var body: [UInt8] = []
+  package internal(set) var parts: [PartHeader] = []
+
+  /// The offsets of a log's first records in this entry; nil if there are none. The default log has the id 0.
+  func offsets(of log: UInt64) -> Range<UInt64>? {
+    guard log != 0 else { return header.recordCount > 0 ? header.offsets : nil }
+    return parts.first { $0.log == log }.map { $0.baseOffset..<$0.endOffset }
+  }
+
+  /// What the table of producers remembers of an entry that has a producer.
+  fileprivate var producerRequests: (log: UInt64, baseOffset: UInt64, count: UInt64) {
+    let count = parts.reduce(UInt64(header.recordCount)) { $0 + UInt64($1.recordCount) }
+    guard let part = parts.first else { return (0, header.baseOffset, count) }
+    return part.recordCount == count
+      ? (part.log, part.baseOffset, count) : (ProducerTable.severalLogs, 0, count)
+  }
 }

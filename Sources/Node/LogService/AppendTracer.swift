@@ -53,7 +53,8 @@ final class AppendTracer {
       guard count < Self.maxTraces else { return tracer.countLimited() }
       count += 1
       let span = tracer.span(
-        "append \(LogName.default)", parent == call?.context ? .internal : .server, under: parent,
+        "append \(batch.log(of: batch.requests[batch.count - 1]) ?? LogName.default)",
+        parent == call?.context ? .internal : .server, under: parent,
         from: call?.start ?? Tracer.now)
       span.set("distlog.subject", subject)
       batch.traces.append(span.context)
@@ -68,7 +69,7 @@ final class AppendTracer {
     for each in traced.removeValue(forKey: ObjectIdentifier(batch)) ?? [] {
       count -= 1
       let (span, request) = (each.span, batch.requests[each.request])
-      span.setRecords(count: request.count)
+      span.setRecords(count: request.count, of: batch.log(of: request) ?? LogName.default)
       if let failure = batch.failure(of: each.request) {
         let status = Status(failure, isIdempotent: request.isIdempotent)
         span.fail(status.errorInfo()?.reason ?? status.code.name, status.message)
@@ -84,9 +85,9 @@ final class AppendTracer {
 
 extension Span {
   /// Sets the attributes of OpenTelemetry's semantic conventions for messaging.
-  func setRecords(count: Int) {
+  func setRecords(count: Int, of log: String) {
     set("messaging.system", "distlog")
-    set("messaging.destination.name", LogName.default)
+    set("messaging.destination.name", log)
     set("messaging.batch.message_count", count)
   }
 }

@@ -2,6 +2,7 @@ import GroupRunner
 import CommitLog
 import GRPCWire
 import LogAPI
+import LogGroup
 import NIOCore
 import RPC
 
@@ -36,9 +37,14 @@ final class BackupCall: ServerCallHandler, OpenCall {
     switch BackupRequest.decoded(message) {
     case .failure(let status): finish(status)
     case .success(let request):
-      if let other = request.logs.first(where: { !LogName.isDefault($0) }) {
+      let hasNamed = service.runner.logs.named.wasUsed
+      if let other = request.logs.first(where: { !LogName.isDefault($0) }), !hasNamed {
         return finish(.noSuchLog(other, field: "logs"))
       }
+      guard request.logs.isEmpty || !hasNamed else {
+        return finish(.invalid("logs", "a backup always has all logs: leave this empty"))
+      }
+      if hasNamed, let refusal = call.refusal(on: ["*"]) { return finish(refusal) }
       if let refusal = call.reserveMemory(Self.blockBytes) { return finish(refusal) }
       read = service.coldReads.run(for: call) { [runner = service.runner] _ in
         Result { () throws(CommitLogError) in try runner.backupStream() }
@@ -48,11 +54,12 @@ final class BackupCall: ServerCallHandler, OpenCall {
     }
   }
 
-  private func begin(_ result: Result<BackupStream, CommitLogError>) {
+  private func begin(_ result: Result<(stream: BackupStream, hasNamedLogs: Bool), CommitLogError>) {
     guard !isOver else { return }
     read = nil
     switch result {
-    case .success(let stream):
+    case .success(let (stream, hasNamedLogs)):
+      if hasNamedLogs, let refusal = call.refusal(on: ["*"]) { return finish(refusal) }
       self.stream = stream
       pump()
     case .failure(let error): finish(service.status(of: error))

@@ -2,6 +2,7 @@ import GroupRunner
 import CommitLog
 import GRPCWire
 import LogAPI
+import LogGroup
 import RPC
 
 /// One call of the gRPC method Checksum: computes a CRC-32C over stored records, from a given offset on. Reads 1 MiB at
@@ -14,6 +15,8 @@ final class ChecksumCall: ServerCallHandler {
   /// The checksum and position reached so far.
   private struct Sum: Sendable {
     var response = ChecksumResponse()
+    /// Nil for the default log.
+    let parts: PartTree?
     var cursor: LogCursor
     var end: UInt64
     var bytes = 0
@@ -27,7 +30,7 @@ final class ChecksumCall: ServerCallHandler {
   init(_ service: LogServiceCore) { self.service = service }
 
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
-    switch ChecksumRequest.decoded(message).flatMap(begin) {
+    switch ChecksumRequest.decoded(message).flatMap({ begin($0, call) }) {
     case .failure(let status): call.finish(status)
     case .success(let sum): readNext(sum, call)
     }
@@ -35,9 +38,11 @@ final class ChecksumCall: ServerCallHandler {
 
   func ended(_ reason: CallEnd, on call: ServerCall) { read?.cancel() }
 
-  private func begin(_ request: ChecksumRequest) -> Result<Sum, Status> {
-    guard LogName.isDefault(request.log) else { return .failure(.noSuchLog(request.log)) }
-    let available = service.available
+  private func begin(_ request: ChecksumRequest, _ call: ServerCall) -> Result<Sum, Status> {
+    if let refusal = call.refusal(on: [LogName.meant(by: request.log)]) { return .failure(refusal) }
+    let log: NamedLog?
+    do throws(Status) { log = try service.log(named: request.log) } catch { return .failure(error) }
+    let available = service.available(log)
     let end = request.toOffset == 0 ? available.upperBound : request.toOffset
     guard request.fromOffset >= available.lowerBound else {
       return .failure(
@@ -46,7 +51,7 @@ final class ChecksumCall: ServerCallHandler {
     guard request.fromOffset <= end, end <= available.upperBound else {
       return .failure(.offsetOutOfRange(offset: max(request.fromOffset, end), available: available))
     }
-    var sum = Sum(cursor: LogCursor(nextOffset: request.fromOffset), end: end)
+    var sum = Sum(parts: log?.parts, cursor: LogCursor(nextOffset: request.fromOffset), end: end)
     sum.response.fromOffset = request.fromOffset
     return .success(sum)
   }
@@ -70,7 +75,8 @@ final class ChecksumCall: ServerCallHandler {
     let partEnd = sum.bytes + partBytes
     while !sum.isDone, sum.bytes < partEnd {
       let outcome = try reader.read(
-        &sum.cursor, limit: sum.end, maxRecords: .max, maxBytes: partBytes, mayBlock: true
+        &sum.cursor, of: sum.parts, limit: sum.end, maxRecords: .max, maxBytes: partBytes,
+        mayBlock: true
       ) { run throws(CommitLogError) in
         sum.response.crc32c = CRC32C.checksum(run.bytes, continuing: sum.response.crc32c)
         sum.response.records += UInt64(run.count)

@@ -2,6 +2,7 @@ import CommitLog
 import GRPCWire
 import GroupRunner
 import LogAPI
+import LogGroup
 import NIOCore
 import RPC
 import Raft
@@ -27,6 +28,10 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   private let call: ServerCall
   private let isStream: Bool
   private var phase = Phase.reading
+  /// The named log, as it was at the last look; nil for the default log.
+  private var log: NamedLog?
+  /// Takes over if the request is for several logs.
+  private var several: ConsumeSeveralCall?
   private var cursor = LogCursor(nextOffset: 0)
   /// Whether the start position is known. Before, `cursor` has no meaning and must not be sent to the client.
   private var hasBegun = false
@@ -59,6 +64,8 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     case .failure(let status): return finish(status)
     case .success(let decoded): request = decoded
     }
+    guard request.logs.isEmpty else { return handOver(request) }
+    if let refusal = call.refusal(on: [LogName.meant(by: request.log)]) { return finish(refusal) }
     reply = ConsumeReply(request, limits: service.limits, isStream: isStream)
     if !isStream, request.waitMs > 0 { beginToWait(request.waitMs) }
     if isStream, request.heartbeatMs > 0 {
@@ -70,10 +77,23 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     // A cursor must not be older than the last commit of its consumer.
     let mustBeCurrent = request.consistency == .linearizable || request.start == .cursor
     // A client that has written through this server expects to find its records here.
-    guard mustBeCurrent || service.runner.lacksAcknowledged && dependsOnEnd(request) else {
+    guard
+      mustBeCurrent || service.runner.lacksAcknowledged && dependsOnEnd(request)
+        || service.mayBeNew(request.log)
+    else {
       return plan(request)
     }
     loop.catchUp { [weak self] refusal in self?.caughtUp(request, mustBeCurrent ? refusal : nil) }
+  }
+
+  private func handOver(_ request: ConsumeRequest) {
+    do throws(Status) {
+      several = try ConsumeSeveralCall(request, service, loop, call)
+    } catch {
+      return finish(error)
+    }
+    release()
+    several?.begin()
   }
 
   /// Whether a read would have another result if this server had more records now.
@@ -81,7 +101,9 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     guard request.stop != .end, request.start == .offset || request.start == .earliest else {
       return true
     }
-    return !isStream && max(request.offset, service.available.lowerBound) >= service.committedEnd
+    guard !isStream else { return false }
+    let available = service.available(try? service.log(named: request.log))
+    return max(request.offset, available.lowerBound) >= available.upperBound
   }
 
   private func caughtUp(_ request: ConsumeRequest, _ refusal: Status?) {
@@ -102,13 +124,14 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
       return finish(refusal)
     }
     // The response shows the cursor's position.
-    guard call.authorization?.laterCheck(of: LogMethod.getCursor.path)() != false else {
-      return finish(
-        .aclDenied(subject: call.subject, action: "cursor", object: LogName.default))
+    let name = LogName.meant(by: request.log)
+    guard call.authorization?.laterCheck(of: LogMethod.getCursor.path)(name) != false else {
+      return finish(.aclDenied(subject: call.subject, action: "cursor", object: name))
     }
+    do throws(Status) { log = try service.log(named: name) } catch { return finish(error) }
     let bound = NIOLoopBound(self, eventLoop: loop.eventLoop)
-    Task { [runner = service.runner] in
-      let cursor = await runner.cursor(named: request.cursor)
+    Task { [runner = service.runner, id = log?.id ?? 0] in
+      let cursor = await runner.cursor(named: request.cursor, of: id)
       bound.eventLoop.execute {
         guard bound.value.phase == .reading else { return }
         var request = request
@@ -133,7 +156,9 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
 
   private func plan(_ request: ConsumeRequest) {
     do throws(Status) {
-      let plan = try ConsumePlan(request, available: service.available)
+      // With a cursor, the log is known: its position must not be used in a new log of the same name.
+      if log == nil { log = try service.log(named: request.log) } else { try refresh() }
+      let plan = try ConsumePlan(request, available: available)
       stopOffset = plan.stopOffset
       lost = plan.lost
       switch plan.start {
@@ -145,6 +170,20 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     }
   }
 
+  private var available: Range<UInt64> { service.available(log) }
+  private var end: UInt64 { log?.offsets.upperBound ?? service.committedEnd }
+
+  /// Takes the named log's newest committed state.
+  private func refresh() throws(Status) {
+    guard let old = log else { return }
+    guard let new = service.runner.logs.named[id: old.id] else {
+      throw Status(
+        .notFound, "the log \"\(old.name)\" was deleted", reason: "LOG_NOT_FOUND",
+        metadata: [("log", old.name)])
+    }
+    log = new
+  }
+
   private func begin(at offset: UInt64) {
     cursor = LogCursor(nextOffset: offset)
     hasBegun = true
@@ -152,8 +191,8 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   }
 
   private func begin(atTime time: UInt64) {
-    read = service.coldReads.run(for: call) { [service] _ in
-      Result { () throws(CommitLogError) in try service.findOffset(at: time).offset }
+    read = service.coldReads.run(for: call) { [service, log] _ in
+      Result { () throws(CommitLogError) in try service.findOffset(at: time, in: log).offset }
     } then: { [weak self] result in
       guard let self else { return }
       switch result {
@@ -166,6 +205,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   // MARK: - Sending
 
   func readyToSend(on call: ServerCall) {
+    several?.readyToSend()
     blockedSince = nil
     pump()
   }
@@ -188,9 +228,13 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   private func pump() {
     guard let reply else { return }
     while phase == .sending, hasCapacity() {
-      let end = service.committedEnd
+      do throws(Status) { try refresh() } catch { return finish(error) }
+      let end = end
       let limit = min(end, stopOffset ?? end)
       if let stopOffset, cursor.nextOffset >= stopOffset { return finishEmpty() }
+      if let start = log?.offsets.lowerBound, cursor.nextOffset < start {
+        return finish(.offsetTruncated(offset: cursor.nextOffset, start: start))
+      }
       guard cursor.nextOffset < limit else { return wait(past: max(end, cursor.nextOffset)) }
       step(reply, limit: limit, end: end)
     }
@@ -208,14 +252,20 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   }
 
   private func wait(past offset: UInt64) {
-    guard isStream || waitTimeout != nil && !hasWaited else { return finishEmpty() }
+    guard isStream || waitTimeout != nil && !hasWaited, log?.settings.isClosed != true else {
+      return finishEmpty()
+    }
     phase = .waiting
-    loop.wait(self, past: offset)
+    if let log {
+      loop.logWaiters.wait(self, for: log.id, past: offset)
+    } else {
+      loop.wait(self, past: offset)
+    }
   }
 
   private func step(_ reply: ConsumeReply, limit: UInt64, end: UInt64) {
     let limits = RunBatcher.Limits(
-      offset: limit,
+      log: log?.parts, offset: limit,
       records: isStream && reply.isSingle ? service.limits.batchRecords : reply.maxRecords,
       bytes: reply.maxBytes)
     if let filter = reply.filter { return scan(reply, limits, filter) }
@@ -243,11 +293,13 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   }
 
   private func deliveryTracer() -> DeliveryTracer? {
-    DeliveryTracer(service.tracer, to: call.subject, at: call.connection.remoteAddress)
+    DeliveryTracer(
+      service.tracer, of: log?.name ?? LogName.default, to: call.subject,
+      at: call.connection.remoteAddress)
   }
 
   private func position(end: UInt64) -> ConsumeReply.Position {
-    .init(end: end, start: service.available.lowerBound, lost: lost)
+    .init(end: end, start: available.lowerBound, lost: lost)
   }
 
   private func sent() {
@@ -264,11 +316,11 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     let delivery = deliveryTracer()
     read = service.scans.run(from: cursor, limits, filter, for: call) { [weak self] part in
       guard let self, self.phase == .reading else { return }
-      if let failure = part.failure { return self.finish(Status(failure)) }
+      if let failure = part.failure { return self.finish(self.service.status(of: failure)) }
       self.cursor = part.cursor
       if !part.records.isEmpty {
         reply.send(
-          part.records, next: part.cursor.nextOffset, self.position(end: self.service.committedEnd),
+          part.records, next: part.cursor.nextOffset, self.position(end: self.end),
           on: self.call)
         delivery?.sent(part.records)
         self.sent()
@@ -284,12 +336,20 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   private func readCold(limit: UInt64, _ reply: ConsumeReply) {
     phase = .reading
     coldReads += 1
-    read = service.coldReads.run(for: call) { [log = service.runner.log, cursor] _ in
+    read = service.coldReads.run(for: call) {
+      [log = service.runner.log, parts = log?.parts, cursor] _ in
       var cursor = cursor
       // Errors are ignored here: the event loop reads the same records again, and reports the error.
-      _ = try? LogReader(log: log).read(
-        &cursor, limit: limit, maxRecords: .max, maxBytes: reply.maxBytes, mayBlock: true
-      ) { _ in }
+      let reader = LogReader(log: log)
+      var bytes = 0
+      repeat {
+        let outcome = try? reader.read(
+          &cursor, of: parts, limit: limit, maxRecords: .max, maxBytes: reply.maxBytes,
+          mayBlock: true
+        ) { bytes += $0.bytes.count }
+        guard outcome == .run else { break }
+        // The parts of a named log may be scattered: the kernel's read-ahead does not bring the next ones.
+      } while parts != nil && bytes < min(reply.maxBytes, 32 << 10)
     } then: { [weak self] in
       self?.resume()
     }
@@ -303,14 +363,17 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
 
   private func sendPosition(isStalled: Bool = false) {
     reply?.sendPosition(
-      next: cursor.nextOffset, position(end: service.available.upperBound), heartbeat: isStream,
+      next: cursor.nextOffset, position(end: available.upperBound), heartbeat: isStream,
       isStalled: isStalled, on: call)
     lost = 0
   }
 
   // MARK: - Ending
 
-  func ended(_ reason: CallEnd, on call: ServerCall) { release() }
+  func ended(_ reason: CallEnd, on call: ServerCall) {
+    several.take()?.release()
+    release()
+  }
 
   func drain() { finish(.stopping) }
 
@@ -333,7 +396,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
       return finish(.ok)
     }
     guard waitTimeout != nil || stopOffset != nil || reply?.filter != nil else {
-      return finish(.offsetOutOfRange(offset: cursor.nextOffset, available: service.available))
+      return finish(.offsetOutOfRange(offset: cursor.nextOffset, available: available))
     }
     sendPosition()
     finish(.ok)
@@ -353,7 +416,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     waitTimeout?.cancel()
     heartbeat?.stop()
     heartbeat = nil
-    loop.stopWaiting(self)
+    if let log { loop.logWaiters.stopWaiting(self, for: log.id) } else { loop.stopWaiting(self) }
     loop.closed(self)
     return true
   }

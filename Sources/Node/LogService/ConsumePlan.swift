@@ -17,7 +17,9 @@ struct ConsumePlan {
 
   /// - Parameter available: the offsets that can be read now, up to the last committed record.
   init(_ request: ConsumeRequest, available: Range<UInt64>) throws(Status) {
-    guard LogName.isDefault(request.log) else { throw .noSuchLog(request.log) }
+    guard request.position.isEmpty else {
+      throw .invalid("position", "only with `logs`: one log is read by offset")
+    }
     switch request.stop {
     case .never, .timestamp: stopOffset = nil
     case .end: stopOffset = available.upperBound

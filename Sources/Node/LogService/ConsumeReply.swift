@@ -18,6 +18,9 @@ struct ConsumeReply {
   /// Buffer size in bytes for the fields after the records: three offsets, and the number of lost records.
   private static let numbersBytes = 64
 
+  /// The tag of the field `record`.
+  static let recordTag: UInt8 = 2 << 3 | 2
+
   init(_ request: ConsumeRequest, limits: ServiceLimits, isStream: Bool) {
     maxRecords = max(1, Int(request.maxRecords))
     let defaultBytes = isStream ? limits.streamMessageBytes : limits.responseBytes
@@ -56,7 +59,7 @@ struct ConsumeReply {
       call.send(capacity: stored.field.count + Self.numbersBytes) { buffer in
         var writer = ResponseWriter(buffer)
         writer.bytes(stored.field)
-        buffer[0] = 2 << 3 | 2
+        buffer[0] = Self.recordTag
         Self.write(position, next: offset, to: &writer)
         return writer.count
       }

@@ -13,6 +13,7 @@ struct DeliveryTracer {
   }
 
   private let tracer: Tracer
+  private let log: String
   private let subject: String
   private let address: String
   private let start = Tracer.now
@@ -21,9 +22,13 @@ struct DeliveryTracer {
   /// - Parameters:
   ///   - subject: the consumer's name in the access rules.
   ///   - address: its `address:port`.
-  init?(_ tracer: Tracer?, to subject: @autoclosure () -> String, at address: String) {
+  init?(
+    _ tracer: Tracer?, of log: @autoclosure () -> String, to subject: @autoclosure () -> String,
+    at address: String
+  ) {
     guard let tracer else { return nil }
     self.tracer = tracer
+    self.log = log()
     self.subject = subject()
     self.address = address
   }
@@ -70,8 +75,8 @@ struct DeliveryTracer {
   private func end(_ groups: [Group]) {
     for group in groups {
       let span = tracer.span(
-        "deliver \(LogName.default)", .server, under: group.context, from: start)
-      span.setRecords(count: group.count)
+        "deliver \(log)", .server, under: group.context, from: start)
+      span.setRecords(count: group.count, of: log)
       span.set("distlog.offset", group.offset)
       span.set(subject: subject, address: address)
       span.end(at: Tracer.now)

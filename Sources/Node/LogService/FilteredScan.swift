@@ -1,10 +1,11 @@
 import CommitLog
 import LogAPI
+import LogGroup
 import RPC
 
 /// Reads and filters records for consumers on a separate thread. A filter may read the whole log for a few matching
 /// records. On an event loop that would delay all other clients.
-final class FilteredScan: @unchecked Sendable {  // `reader` is used on `thread` only
+final class FilteredScan: @unchecked Sendable {  // the readers are used on `thread` only
   /// Approximate number of bytes to read for one consumer before the next consumer's turn.
   private static let partBytes = 1 << 20
 
@@ -22,6 +23,7 @@ final class FilteredScan: @unchecked Sendable {  // `reader` is used on `thread`
   private let thread: ReaderThread
   private let log: CommitLog
   private lazy var reader = RunBatcher(LogReader(log: log))
+  private lazy var orderReader = OrderReader(log.engine)
 
   init(_ log: CommitLog, on thread: ReaderThread) {
     self.log = log
@@ -34,6 +36,14 @@ final class FilteredScan: @unchecked Sendable {  // `reader` is used on `thread`
     for call: ServerCall, _ done: @escaping (Part) -> Void
   ) -> ReaderThread.Job {
     thread.run(for: call, { [self] in part(from: cursor, limits, filter, for: $0) }, then: done)
+  }
+
+  /// Runs `work` for a consumer of several logs.
+  func inOrder<Value>(
+    for call: ServerCall, _ work: @escaping @Sendable (OrderReader<LinuxDisk>) -> Value,
+    then done: @escaping (Value) -> Void
+  ) -> ReaderThread.Job {
+    thread.run(for: call, { [self] _ in work(orderReader) }, then: done)
   }
 
   private func part(

@@ -20,7 +20,15 @@ package final class LogService: Sendable {
 
   /// Wakes the consumers that wait for new records. Any thread.
   package func committed() {
-    for loop in loops { loop.committed() }
+    for loop in loops {
+      loop.committed()
+      loop.logWaiters.committed()
+    }
+  }
+
+  /// Wakes the consumers that wait for records of the named logs with these ids; nil: of any. Any thread.
+  package func logsChanged(_ logs: [UInt64]?) {
+    for loop in loops { loop.logWaiters.changed(logs) }
   }
 
   /// Sends the new list of servers to the clients that watch it. Any thread.
@@ -53,21 +61,28 @@ package final class LogService: Sendable {
     }
     switch method {
     case .produce: return ProduceCall(loop, call)
+    case .produceAll: return ProduceAllCall(loop, call)
     case .produceStream: return ProduceStreamCall(core, loop, call)
     case .consume, .consumeStream: return ConsumeCall(core, loop, call)
     case .getServers: return UnaryCall(core.servers)
     case .watchServers: return WatchServersCall(core, loop, call)
-    case .describeLog: return read(core.describeLog)
-    case .listLogs: return read(core.listLogs)
-    case .findOffset: return read(core.findOffset)
+    case .describeLog: return read(loop, of: \.name, core.describeLog)
+    case .listLogs:
+      return read(loop, of: { _ in nil }) {
+        [core, permits = call.permittedObjects] (request: ListLogsRequest) throws(Status) in
+        try core.listLogs(request, permits: permits)
+      }
+    case .findOffset: return read(loop, of: \.log, core.findOffset)
     case .backup: return BackupCall(core, loop, call)
     case .whoAmI, .checkAccess: preconditionFailure("\(method.path) is served by access control")
     case .checksum: return ChecksumCall(core)
     case .getStatus:
       return AsyncCall { [core] request in await core.clusterStatus(request) }
-    case .getCursor: return AsyncCall { [core] in await core.getCursor($0) }
-    case .listCursors: return AsyncCall { [core] in await core.listCursors($0) }
-    case .initProducer, .updateLog, .truncateLog, .commitCursor, .deleteCursor, .addServer,
+    case .getCursor: return AsyncCall { [core] in await core.getCursor($0) }.checkingLog(of: method)
+    case .listCursors:
+      return AsyncCall { [core] in await core.listCursors($0) }.checkingLog(of: method)
+    case .initProducer, .updateLog, .truncateLog, .commitCursor, .deleteCursor, .createLog,
+      .closeLog, .deleteLog, .addServer,
       .promoteServer, .removeServer,
       .transferLeadership, .finishUpgrade:
       return change(method, call)
@@ -79,28 +94,44 @@ package final class LogService: Sendable {
   private func change(_ method: LogMethod, _ call: ServerCall) -> any ServerCallHandler {
     let subject = call.subject
     let check = call.authorization?.laterCheck(of: method.path)
-    let rights = CallRights(subject: subject) {
-      guard check?() == false, let action = method.action else { return nil }
-      return .denied(subject: subject, action: action, object: LogName.default)
-    }
     let mayForward = call.mayForward
     return AsyncCall(
       UnknownOutcomeStatuses(
         atDeadline: .outcomeUnknownAtDeadline, whenStopping: .outcomeUnknownWhenStopping),
       serialized: { [core] request in
-        mayForward
+        let rights = CallRights(subject, method, request) { check?($0) ?? true }
+        return mayForward
           ? await core.changeAnywhere(method, request, by: rights)
           : await core.change(method, request, by: rights)
-      })
+      }
+    ).checkingLog(of: method)
   }
 
   /// Handles a call on the reader thread, because it may have to wait for the disk.
+  /// - Parameter log: returns the log that a request is about, if it is about one.
   private func read<Request: ProtobufMessage, Response: ProtobufMessage>(
-    _ body: @escaping @Sendable (Request) -> Result<Response, Status>
+    _ loop: ServiceLoop, of log: @escaping (Request) -> String?,
+    _ body: @escaping @Sendable (Request) throws(Status) -> Response
   ) -> any ServerCallHandler {
-    UnaryCall(later: { [core] request, call, done in
-      let job = core.coldReads.run(for: call, { _ in body(request) }, then: done)
-      return { job.cancel() }
+    UnaryCall(later: {
+      [core] (request: Request, call, done: @escaping (Result<Response, Status>) -> Void) in
+      let name = log(request).map(LogName.meant)
+      if let name, let refusal = call.refusal(on: [name]) {
+        done(.failure(refusal))
+        return nil
+      }
+      var job: ReaderThread.Job?
+      var isOver = false
+      func begin(_: Status? = nil) {
+        guard !isOver else { return }
+        job = core.coldReads.run(
+          for: call, { _ in Result { () throws(Status) in try body(request) } }, then: done)
+      }
+      if let name, core.mayBeNew(name) { loop.catchUp(begin) } else { begin() }
+      return {
+        isOver = true
+        job?.cancel()
+      }
     })
   }
 
@@ -119,6 +150,14 @@ package final class LogService: Sendable {
       preconditionFailure("a connection runs on an event loop without a ServiceLoop")
     }
     return loop
+  }
+}
+
+extension AsyncCall {
+  /// Lets the call check the rules for the log that its request is about.
+  fileprivate func checkingLog(of method: LogMethod) -> AsyncCall {
+    if method.scope == .firstField { object = method.log }
+    return self
   }
 }
 

@@ -1,3 +1,4 @@
+import CommitLog
 import GRPCWire
 import LogAPI
 import LogGroup
@@ -7,61 +8,88 @@ import Raft
 
 /// Calls that change the log. The leader replicates these changes to all servers.
 extension LogServiceCore {
-  func updateLog(
-    _ request: UpdateLogRequest, by rights: CallRights
-  ) async -> Result<LogInfo, Status> {
-    if let refusal = LogName.refusal(name: request.name) { return .failure(refusal) }
-    let config = request.config ?? LogConfig()
-    for (field, value, most) in [
-      ("config.retention_bytes", config.retentionBytes, LogConfig.maxBytes),
-      ("config.retention_ms", config.retentionMs, LogConfig.maxMilliseconds),
-    ] where value < -1 || value > most {
-      return .failure(
-        .invalid(field, "\(value) is invalid: use -1 (no limit), 0 (no change) or 1 to \(most)"))
+  func createLog(_ request: CreateLogRequest, by rights: CallRights) async throws(Status) -> LogInfo
+  {
+    guard LogName.isValid(request.name) else { throw .noSuchLog(request.name, field: "name") }
+    guard !LogName.isReserved(request.name) else {
+      throw .invalid("name", "names that begin with __ are reserved")
     }
-    for (field, value) in [
-      ("config.segment_bytes", config.segmentBytes),
-      ("config.max_record_bytes", Int64(config.maxRecordBytes)),
-    ] where value != 0 {
-      return .failure(
-        .invalid(field, "cannot be changed here: it is set in each server's configuration"))
+    let settings = try (request.config ?? LogConfig()).settings(isNew: true, now: validator.clock())
+    guard !LogName.isDefault(request.name) else {
+      guard request.ifNotExists else { throw Status(.log(.exists(request.name))) }
+      return describe(nil)
     }
-    var change = LogSettings(
-      retentionBytes: config.retentionBytes, retentionMs: config.retentionMs)
-    switch config.retainForCursors {
-    case .unspecified: break
-    case .on: change.retainForCursors = 1
-    case .off: change.retainForCursors = -1
-    default:
-      return .failure(
-        .invalid(
-          "config.retain_for_cursors", "\(config.retainForCursors.rawValue) is not a Toggle"))
-    }
-    let outcome = await runner.request(.changeRetention(change), by: rights)
-    if case .refused(.featureLevel) = outcome { return .failure(needsCursors) }
-    if let failure = runner.failure(of: outcome) {
-      return .failure(Status(failure))
-    }
-    return .success(describeLog())
+    return describe(
+      try await change(
+        request.name, .create(settings, ifNotExists: request.ifNotExists), by: rights))
   }
 
-  func truncateLog(
-    _ request: TruncateLogRequest, by rights: CallRights
-  ) async -> Result<LogInfo, Status> {
-    if let refusal = LogName.refusal(name: request.name) { return .failure(refusal) }
+  func updateLog(_ request: UpdateLogRequest, by rights: CallRights) async throws(Status) -> LogInfo
+  {
+    let settings = try (request.config ?? LogConfig()).settings(
+      isNew: false, now: validator.clock())
+    guard LogName.isDefault(request.name) else {
+      return describe(try await change(request.name, .update(settings), by: rights))
+    }
+    guard settings.expires == 0 else { throw Self.permanent("config.expires_unix_nano", "expire") }
+    let outcome = await runner.request(.changeRetention(settings), by: rights)
+    if case .refused(.featureLevel) = outcome {
+      throw needsLevel(settings.needsNamedLogs ? .logs : .cursors)
+    }
+    if let failure = runner.failure(of: outcome) { throw Status(failure) }
+    return describe(nil)
+  }
+
+  func closeLog(_ request: CloseLogRequest, by rights: CallRights) async throws(Status) -> LogInfo {
+    guard !LogName.isDefault(request.name) else {
+      throw Self.permanent("name", "be closed; make it read-only")
+    }
+    return describe(try await change(request.name, .close, by: rights))
+  }
+
+  func deleteLog(_ request: DeleteLogRequest, by rights: CallRights) async throws(Status)
+    -> DeleteLogResponse
+  {
+    guard !LogName.isDefault(request.name) else {
+      throw Self.permanent("name", "be deleted; truncate it")
+    }
+    _ = try await change(request.name, .delete, by: rights)
+    return DeleteLogResponse()
+  }
+
+  private static func permanent(_ field: String, _ what: String) -> Status {
+    .invalid(field, "the log \"default\" cannot \(what)")
+  }
+
+  /// Changes a named log. Returns its new state; nil if it is deleted.
+  private func change(
+    _ name: String, _ action: LogRequest.Action, by rights: CallRights
+  ) async throws(Status) -> NamedLog? {
+    guard LogName.isValid(name) else { throw .noSuchLog(name, field: "name") }
+    let outcome = await runner.request(.changeLog(LogRequest(name, action)), by: rights)
+    if case .refused(.featureLevel) = outcome { throw needsLevel(.logs) }
+    if let failure = runner.failure(of: outcome) { throw Status(failure) }
+    return if case .log(let log) = outcome { log } else { nil }
+  }
+
+  func truncateLog(_ request: TruncateLogRequest, by rights: CallRights) async throws(Status)
+    -> LogInfo
+  {
+    guard LogName.isDefault(request.name) else {
+      return describe(
+        try await change(request.name, .truncate(before: request.beforeOffset), by: rights))
+    }
     guard request.beforeOffset <= available.upperBound else {
-      return .failure(.offsetOutOfRange(offset: request.beforeOffset, available: available))
+      throw .offsetOutOfRange(offset: request.beforeOffset, available: available)
     }
     let outcome = await runner.truncate(before: request.beforeOffset, by: rights)
-    if let failure = runner.failure(of: outcome) {
-      return .failure(Status(failure))
-    }
+    if let failure = runner.failure(of: outcome) { throw Status(failure) }
     // Waits until the segments before the new start are deleted. If the call was cancelled, nobody needs this wait:
     // retention deletes them anyway.
     if !Task.isCancelled, let error = await runner.applyLogStart() {
-      return .failure(Status(LogFailure(of: error)))
+      throw Status(LogFailure(of: error))
     }
-    return .success(describeLog())
+    return describe(nil)
   }
 
   /// Registers a producer and returns its id. For a known name, also raises the epoch, so that older producers with
@@ -83,11 +111,4 @@ extension LogServiceCore {
     }
     return .failure(Status(failure))
   }
-}
-
-extension LogConfig {
-  /// Maximum retention size, 2^53 bytes. Clients that store numbers as doubles, as JavaScript does, lose no digit.
-  static let maxBytes: Int64 = 1 << 53
-  /// Maximum retention age, 584 years. A longer time does not fit into 64 bits as nanoseconds.
-  static let maxMilliseconds = Int64(UInt64.max / 1_000_000)
 }

@@ -17,11 +17,14 @@ extension LogServiceCore {
         .invalid("metadata", "\(bytes) bytes, the limit is \(Self.maxCursorMetadata)"))
     }
     var change = CursorChange(name: request.name, nextOffset: request.nextOffset)
+    change.log = LogName.isDefault(request.log) ? nil : request.log
     change.expectedRevision = request.expectedRevision
     change.allowsRewind = request.allowRewind
     change.metadata = request.metadata
     let outcome = await self.change(change, by: rights)
-    if case .cursor(let cursor) = outcome { return .success(describe(cursor)) }
+    if case .cursor(let cursor) = outcome {
+      return .success(describe(cursor, of: request.log, runner.logs.named[id: cursor.log]))
+    }
     return .failure(status(of: outcome, request.name, mayRepeat: request.isIdempotent))
   }
 
@@ -33,7 +36,9 @@ extension LogServiceCore {
     _ request: DeleteCursorRequest, by rights: CallRights
   ) async -> Result<DeleteCursorResponse, Status> {
     if let refusal = cursorRefusal(request.log, request.name) { return .failure(refusal) }
-    let outcome = await change(CursorChange(name: request.name), by: rights)
+    var change = CursorChange(name: request.name)
+    change.log = LogName.isDefault(request.log) ? nil : request.log
+    let outcome = await self.change(change, by: rights)
     return outcome == .done
       ? .success(DeleteCursorResponse())
       : .failure(status(of: outcome, request.name, mayRepeat: false))
@@ -51,7 +56,10 @@ extension LogServiceCore {
       cursorRate.count(rights.subject, textBytes: bytes, entry: entry)
       return outcome
     }
-    guard case .cursor = refusal else { return outcome }
+    switch refusal {
+    case .cursor, .log: break
+    default: return outcome
+    }
     let isConfirmed = await runner.linearizableEnd() != nil
     return isConfirmed && runner.isLeader && runner.status.term == term
       ? outcome : .refused(.raft(.notLeader(nil)))
@@ -61,12 +69,17 @@ extension LogServiceCore {
   func getCursor(_ request: GetCursorRequest) async -> Result<CursorInfo, Status> {
     if let refusal = cursorRefusal(request.log, request.name) { return .failure(refusal) }
     guard await runner.linearizableEnd() != nil else { return .failure(.noLeaderToAsk) }
-    let cursor = await runner.cursor(named: request.name)
-    return cursor.map { .success(describe($0)) } ?? .failure(.noSuchCursor(request.name))
+    let log: NamedLog?
+    do throws(Status) { log = try self.log(named: request.log) } catch { return .failure(error) }
+    let cursor = await runner.cursor(named: request.name, of: log?.id ?? 0)
+    return cursor.map { .success(describe($0, of: request.log, log)) }
+      ?? .failure(.noSuchCursor(request.name))
   }
 
   func listCursors(_ request: ListCursorsRequest) async -> Result<ListCursorsResponse, Status> {
-    guard LogName.isDefault(request.log) else { return .failure(.noSuchLog(request.log)) }
+    if mayBeNew(request.log) { _ = await runner.linearizableEnd() }
+    let log: NamedLog?
+    do throws(Status) { log = try self.log(named: request.log) } catch { return .failure(error) }
     for (field, name) in [("prefix", request.prefix), ("after", request.after)] {
       guard name.isEmpty || LogName.isValid(name) else {
         return .failure(.invalid(field, Self.nameRule))
@@ -74,16 +87,18 @@ extension LogServiceCore {
     }
     var response = ListCursorsResponse()
     let limit = Self.cursorsPerPage
-    let found = await runner.cursors(request.prefix, after: request.after, limit: limit + 1)
-    response.cursors = found.prefix(limit).map(describe)
+    let found = await runner.cursors(
+      request.prefix, after: request.after, of: log?.id ?? 0, limit: limit + 1)
+    response.cursors = found.prefix(limit).map { describe($0, of: request.log, log) }
     response.more = found.count > limit
     return .success(response)
   }
 
-  private func describe(_ state: CursorState) -> CursorInfo {
-    let available = available
+  /// - Parameter log: the named log with this name; nil if it is the default log, or has just been deleted.
+  private func describe(_ state: CursorState, of name: String, _ log: NamedLog?) -> CursorInfo {
+    let available = state.log != 0 && log == nil ? 0..<0 : available(log)
     var cursor = CursorInfo()
-    cursor.log = LogName.default
+    cursor.log = LogName.meant(by: name)
     cursor.name = state.name
     cursor.nextOffset = state.nextOffset
     cursor.revision = state.revision
@@ -96,28 +111,17 @@ extension LogServiceCore {
 
   /// Why a request cannot be about a cursor with this name; nil if it can.
   func cursorRefusal(_ log: String, _ name: String, field: String = "name") -> Status? {
-    guard LogName.isDefault(log) else { return .noSuchLog(log) }
+    guard LogName.isValid(LogName.meant(by: log)) else { return .noSuchLog(log) }
     return LogName.isValid(name) ? nil : .invalid(field, Self.nameRule)
   }
 
   /// The same as for logs. Shells and file systems give these characters no meaning.
-  private static let nameRule =
-    "a cursor name has 1 to 128 characters of A-Z a-z 0-9 . _ -, and is not . or .."
-
-  /// The status for a request that needs cursors, which some members may not support yet.
-  var needsCursors: Status {
-    let (have, need) = (runner.status.featureLevel, FrameKind.cursors.featureLevel ?? 0)
-    return Status(
-      .failedPrecondition,
-      "cursors need feature level \(need), and the cluster has \(have): upgrade all servers, then run "
-        + "`cluster upgrade`",
-      reason: "FEATURE_LEVEL", metadata: [("have", "\(have)"), ("need", "\(need)")])
-  }
+  private static let nameRule = "a cursor name has \(LogName.rule)"
 
   private func status(of outcome: CommandOutcome, _ name: String, mayRepeat: Bool) -> Status {
     switch outcome {
     case .refused(.cursor(let why)): return Status(why, name)
-    case .refused(.featureLevel): return needsCursors
+    case .refused(.featureLevel): return needsLevel(.cursors)
     default:
       guard let failure = runner.failure(of: outcome) else {
         preconditionFailure("a change of a cursor has the outcome \(outcome)")

@@ -32,18 +32,18 @@ extension LogServiceCore {
   }
 
   /// Runs a call for a client of another server.
-  /// - Parameter permits: whether the access rules allow a client the method.
+  /// - Parameter permits: whether the access rules allow a client the method for a log; nil: for any one.
   package func run(
-    _ call: ForwardedCall, permits: @escaping @Sendable (_ subject: String, LogMethod) -> Bool
+    _ call: ForwardedCall,
+    permits: @escaping @Sendable (_ subject: String, LogMethod, _ log: String?) -> Bool
   ) async -> Result<[UInt8], Status> {
     guard let method = LogMethod(rawValue: call.method) else {
       return .failure(Status(.unimplemented, "the leader's version does not know \(call.method)"))
     }
-    let rights = CallRights(subject: call.subject) {
-      permits(call.subject, method)
-        ? nil
-        : .denied(subject: call.subject, action: method.action ?? "", object: LogName.default)
+    let rights = CallRights(call.subject, method, call.request) {
+      permits(call.subject, method, $0)
     }
+    if let refusal = rights.refusal() { return .failure(Status(.caller(refusal))) }
     return await change(method, call.request, by: rights)
   }
 
@@ -53,8 +53,11 @@ extension LogServiceCore {
   ) async -> Result<[UInt8], Status> {
     switch method {
     case .initProducer: await AsyncCall.answer(request) { await initProducer($0, by: rights) }
-    case .updateLog: await AsyncCall.answer(request) { await updateLog($0, by: rights) }
-    case .truncateLog: await AsyncCall.answer(request) { await truncateLog($0, by: rights) }
+    case .createLog: await answer(request, rights, createLog)
+    case .updateLog: await answer(request, rights, updateLog)
+    case .closeLog: await answer(request, rights, closeLog)
+    case .deleteLog: await answer(request, rights, deleteLog)
+    case .truncateLog: await answer(request, rights, truncateLog)
     case .commitCursor: await AsyncCall.answer(request) { await commitCursor($0, by: rights) }
     case .deleteCursor: await AsyncCall.answer(request) { await deleteCursor($0, by: rights) }
     case .addServer:
@@ -75,8 +78,19 @@ extension LogServiceCore {
       }
     case .produce, .consume, .consumeStream, .produceStream, .getServers, .watchServers,
       .describeLog, .listLogs, .findOffset, .getCursor, .listCursors, .getStatus, .checksum,
-      .backup, .whoAmI, .checkAccess:
+      .backup, .produceAll, .whoAmI, .checkAccess:
       .failure(Status(.unimplemented, "\(method.path) changes nothing"))
+    }
+  }
+
+  private func answer<Request: ProtobufMessage, Response: ProtobufMessage>(
+    _ request: [UInt8], _ rights: CallRights,
+    _ body: (Request, CallRights) async throws(Status) -> Response
+  ) async -> Result<[UInt8], Status> {
+    await AsyncCall.answer(request) { (request: Request) -> Result<Response, Status> in
+      do throws(Status) { return .success(try await body(request, rights)) } catch {
+        return .failure(error)
+      }
     }
   }
 
@@ -87,6 +101,22 @@ extension LogServiceCore {
     await AsyncCall.answer(request) { (request: Request) -> Result<GetServersResponse, Status> in
       if let refusal = await body(request) { return .failure(refusal) }
       return .success(servers(includeLearners: true))
+    }
+  }
+}
+
+extension CallRights {
+  /// The rights of a client for one request.
+  /// - Parameter permits: whether the current rules allow the method for a log; nil: for any one.
+  init(
+    _ subject: String, _ method: LogMethod, _ request: [UInt8],
+    permits: @escaping @Sendable (_ log: String?) -> Bool
+  ) {
+    let log = request.withUnsafeBytes(method.log)
+    self.init(subject: subject) {
+      permits(log)
+        ? nil
+        : .denied(subject: subject, action: method.action ?? "", object: log ?? LogName.default)
     }
   }
 }

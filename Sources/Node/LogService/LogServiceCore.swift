@@ -49,11 +49,8 @@ package final class LogServiceCore: Sendable {
   /// The offset after the last committed record. Only records below it may be read.
   var committedEnd: UInt64 { runner.committedEnd }
 
-  /// The offsets that may be read: from the start of the log to the last committed record.
-  var available: Range<UInt64> {
-    let start = runner.log.offsets.lowerBound
-    return start..<max(start, runner.committedEnd)
-  }
+  /// The offsets that may be read of the default log.
+  var available: Range<UInt64> { runner.available }
 
   /// The status with which a server that is not a member refuses reads and writes; nil if it serves them.
   var memberRefusal: Status? {
@@ -71,32 +68,6 @@ package final class LogServiceCore: Sendable {
       reason: "CLUSTER_MISMATCH")
   }
 
-  /// Returns the offset of the first committed record at or after `time`, in nanoseconds since 1970. If there is none,
-  /// returns the offset after the last committed record, without a timestamp. May wait for the disk.
-  func findOffset(
-    at time: UInt64
-  ) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64?) {
-    // The end of the log is read only once: if it were read again after the search, the result would skip records that
-    // were committed meanwhile.
-    let end = available.upperBound
-    guard let found = try runner.log.offset(at: time, below: end) else { return (end, nil) }
-    return found
-  }
-
-  @Sendable func findOffset(_ request: FindOffsetRequest) -> Result<FindOffsetResponse, Status> {
-    guard LogName.isDefault(request.log) else { return .failure(.noSuchLog(request.log)) }
-    do throws(CommitLogError) {
-      let found = try findOffset(at: request.timestampUnixNano)
-      var response = FindOffsetResponse()
-      response.offset = found.offset
-      response.timestampUnixNano = found.timestamp ?? 0
-      response.atEnd = found.timestamp == nil
-      return .success(response)
-    } catch {
-      return .failure(status(of: error))
-    }
-  }
-
   /// Returns the status for a failed read. If the log is damaged, this also starts its repair.
   func status(of error: CommitLogError) -> Status {
     runner.noteDamage(error)
@@ -107,47 +78,18 @@ package final class LogServiceCore: Sendable {
 
   /// Returns the status of all servers. Simultaneous calls share one request to the other servers.
   func clusterStatus(_ request: GetStatusRequest) async -> Result<StatusResponse, Status> {
-    guard LogName.isDefault(request.log) else { return .failure(.noSuchLog(request.log)) }
+    guard LogName.isValid(LogName.meant(by: request.log)) else {
+      return .failure(.noSuchLog(request.log))
+    }
     let answer = await statusAnswers.next { [cluster] in await cluster.status() }
     // `answer` is nil if the call was cancelled.
     return answer.map { .success($0) } ?? .failure(.deadlineExceeded)
   }
 
-  @Sendable func describeLog(_ request: DescribeLogRequest) -> Result<LogInfo, Status> {
-    LogName.refusal(name: request.name).map { .failure($0) } ?? .success(describeLog())
-  }
-
-  @Sendable func listLogs(_ request: ListLogsRequest) -> Result<ListLogsResponse, Status> {
-    var response = ListLogsResponse()
-    if LogName.default.utf8.starts(with: request.prefix.utf8) { response.logs = [describeLog()] }
-    return .success(response)
-  }
-
-  func describeLog() -> LogInfo {
-    let log = runner.log
-    let available = available
-    var info = LogInfo()
-    info.name = LogName.default
-    let retention = runner.retention
-    info.config = LogConfig(
-      retentionBytes: retention.bytes == 0 ? -1 : Int64(clamping: retention.bytes),
-      retentionMs: retention.age == 0 ? -1 : Int64(clamping: retention.age / 1_000_000),
-      segmentBytes: Int64(about.segmentBytes), maxRecordBytes: UInt32(limits.recordBytes),
-      retainForCursors: Toggle(runner.retainsForCursors))
-    info.startOffset = available.lowerBound
-    info.endOffset = available.upperBound
-    info.bytes = log.sizeBytes
-    info.segments = UInt32(log.segmentCount)
-    info.createdUnixNano = about.logCreated
-    // If a segment is unreadable, only these times are missing. Reads of its records report the damage.
-    info.firstTimestampUnixNano = ((try? log.firstLogTime()) ?? nil) ?? 0
-    info.lastTimestampUnixNano = ((try? log.lastLogTime(below: available.upperBound)) ?? nil) ?? 0
-    info.instanceId = log.identity.logInstanceID.description
-    return info
-  }
-
   func servers(_ request: GetServersRequest) -> Result<GetServersResponse, Status> {
-    guard LogName.isDefault(request.log) else { return .failure(.noSuchLog(request.log)) }
+    guard LogName.isValid(LogName.meant(by: request.log)) else {
+      return .failure(.noSuchLog(request.log))
+    }
     return .success(servers(includeLearners: request.includeLearners))
   }
 

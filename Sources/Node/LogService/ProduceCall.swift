@@ -25,7 +25,7 @@ final class ProduceCall: AppendCaller, ServerCallHandler {
 
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
     if let refusal = loop.append(
-      message, for: self, isStream: false, mayForward: mayForward, span: call.span)
+      message, for: self, on: call, isStream: false, mayForward: mayForward, span: call.span)
     {
       self.call = nil
       call.finish(refusal)

@@ -66,7 +66,8 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
     guard !isClosing else { return call.giveBack(message.count) }
     if let refusal = loop.append(
-      message, for: self, isStream: true, mayForward: mayForward, mayBeginTrace: mayBeginTraces)
+      message, for: self, on: call, isStream: true, mayForward: mayForward,
+      mayBeginTrace: mayBeginTraces)
     {
       refuse(message, refusal)
     } else {

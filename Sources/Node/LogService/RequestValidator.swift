@@ -10,16 +10,23 @@ struct RequestValidator: Sendable {
   let clock: @Sendable () -> UInt64
 
   /// Copies the records of a request into `batch`. If the request is invalid, copies nothing and returns the reason.
+  ///
+  /// - Parameters:
+  ///   - log: the request's log, which the caller has checked; nil for the default log.
+  ///   - isAtomic: whether the request is one of an atomic append. It must have passed `check`.
   func add(
-    _ request: ProduceRequestView, bytes: Int, to batch: AppendBatch, for caller: any AppendCaller
+    _ request: ProduceRequestView, bytes: Int, log: String? = nil, isAtomic: Bool = false,
+    to batch: AppendBatch, for caller: any AppendCaller
   ) -> Status? {
     if let refusal = refusal(of: request) { return refusal }
     batch.begin()
     if request.hasRecord {
-      if let refusal = add(request.record, at: nil, to: batch) { return refusal }
+      if let refusal = add(request.record, at: nil, to: batch, isChecked: isAtomic) {
+        return refusal
+      }
     } else {
       for (index, record) in request.records.enumerated() {
-        if let refusal = add(record, at: index, to: batch) { return refusal }
+        if let refusal = add(record, at: index, to: batch, isChecked: isAtomic) { return refusal }
       }
     }
     var condition = AppendBatch.Condition(expectedOffset: request.expectedOffset)
@@ -28,13 +35,25 @@ struct RequestValidator: Sendable {
         id: request.producerID, epoch: request.producerEpoch, sequence: request.sequence)
     }
     batch.keep(
-      bytes: bytes, wantsInlineFailure: request.inlineFailures, condition: condition, for: caller)
+      bytes: bytes, log: log, isAtomic: isAtomic, wantsInlineFailure: request.inlineFailures,
+      condition: condition, for: caller)
     return nil
   }
 
+  /// Why `add` would refuse a request; nil if it is valid.
+  func check(_ request: ProduceRequestView) -> Status? {
+    if let refusal = refusal(of: request) { return refusal }
+    if request.hasRecord { return refusal(of: request.record, at: nil) }
+    return request.records.enumerated().lazy.compactMap { refusal(of: $1, at: $0) }.first { _ in
+      true
+    }
+  }
+
   @inline(__always)
-  private func add(_ record: RecordView, at index: Int?, to batch: AppendBatch) -> Status? {
-    if let refusal = refusal(of: record, at: index) {
+  private func add(_ record: RecordView, at index: Int?, to batch: AppendBatch, isChecked: Bool)
+    -> Status?
+  {
+    if !isChecked, let refusal = refusal(of: record, at: index) {
       batch.drop()
       return refusal
     }
@@ -47,9 +66,6 @@ struct RequestValidator: Sendable {
 
   /// Checks a request, except the contents of its records. Returns the reason if the request is invalid.
   private func refusal(of request: ProduceRequestView) -> Status? {
-    guard LogName.isDefault(request.log) else {
-      return .noSuchLog(String(decoding: request.log, as: UTF8.self))
-    }
     guard request.recordCount <= limits.batchRecords else {
       return .invalid("records", "more than \(limits.batchRecords) records in one batch")
     }

@@ -7,6 +7,8 @@ import CommitLog
 final class RunBatcher {
   /// Maximum size of one message to a consumer.
   struct Limits {
+    /// The parts of the named log to read; nil for the default log.
+    var log: PartTree?
     /// Only records below this offset are returned.
     let offset: UInt64
     let records: Int
@@ -39,7 +41,8 @@ final class RunBatcher {
     used = 0
     records = 0
     let outcome = try reader.read(
-      &cursor, limit: limits.offset, maxRecords: limits.records, maxBytes: limits.bytes,
+      &cursor, of: limits.log, limit: limits.offset, maxRecords: limits.records,
+      maxBytes: limits.bytes,
       mayBlock: mayBlock
     ) { run throws(CommitLogError) in
       if isEnough(run, limits) { body(run) } else { copy(run) }
@@ -60,7 +63,7 @@ final class RunBatcher {
       let before = cursor
       var fits = false
       let outcome = try? reader.read(
-        &cursor, limit: limits.offset, maxRecords: limits.records - records,
+        &cursor, of: limits.log, limit: limits.offset, maxRecords: limits.records - records,
         maxBytes: limits.bytes - used, mayBlock: false
       ) { run throws(CommitLogError) in
         fits = run.bytes.count <= limits.bytes - used

@@ -21,7 +21,10 @@ package final class ServiceLoop: @unchecked Sendable {
   private var farWaiters: [ObjectIdentifier: (waiter: any TailWaiter, offset: UInt64)] = [:]
   /// No consumer in `farWaiters` waits for an offset below this one.
   private var nearestFarOffset = UInt64.max
+  let logWaiters: LogWaiters
   let requests: ProduceRequestReader
+  /// The last valid name of a named log in a produce request.
+  private var lastLog: String?
   /// Produce requests received in this iteration of the event loop.
   private var batch: AppendBatch?
   /// Requests of ProduceStream calls received in this iteration of the event loop. They have a batch of their own,
@@ -47,6 +50,7 @@ package final class ServiceLoop: @unchecked Sendable {
   init(_ eventLoop: any EventLoop, _ core: LogServiceCore) {
     self.eventLoop = eventLoop
     self.core = core
+    logWaiters = LogWaiters(eventLoop, core.runner)
     tracer = core.tracer.map(AppendTracer.init)
     requests = ProduceRequestReader(
       .init(records: core.limits.batchRecords, headers: core.limits.headers))
@@ -59,34 +63,133 @@ package final class ServiceLoop: @unchecked Sendable {
   /// iteration, the requests of all connections are passed to the log together.
   ///
   /// - Parameters:
+  ///   - call: the call whose rights are checked for the request's log; nil if that was done.
   ///   - mayForward: whether another server may get the request if this one does not lead.
   ///   - span: the span of the call, if that is traced and has only this request.
   ///   - mayBeginTrace: whether `trace.ratio` applies to the request by itself, not to its call.
   func append(
-    _ request: UnsafeRawBufferPointer, for caller: any AppendCaller, isStream: Bool,
+    _ request: UnsafeRawBufferPointer, for caller: any AppendCaller, on call: ServerCall?,
+    isStream: Bool,
     mayForward: Bool = true, span: Span? = nil, mayBeginTrace: Bool = false
   ) -> Status? {
-    if mayForward {
-      if let refusal = core.memberRefusal { return refusal }
-    } else if !core.runner.isLeader {
-      return Status(core.runner.changeRefusal)
+    let view: ProduceRequestView
+    let log: String?
+    do throws(Status) {
+      view = try read(request)
+      log = try self.log(of: view, on: call)
+    } catch {
+      return error
     }
+    if let refusal = writeRefusal(mayForward) { return refusal }
+    let batch = currentBatch(isStream: isStream)
+    if let refusal = core.validator.add(
+      view, bytes: request.count, log: log, to: batch, for: caller)
+    {
+      return refusal
+    }
+    tracer?.added(view, to: batch, by: caller.subject, call: span, mayBeginTrace: mayBeginTrace)
+    endTurnSoon()
+    return nil
+  }
+
+  /// Adds the requests of an atomic append to the current batch: all, or none if one is refused.
+  /// - Returns: whether they are those of an idempotent producer.
+  func append(
+    all requests: [UnsafeRawBufferPointer], for caller: any AppendCaller, on call: ServerCall,
+    mayForward: Bool
+  ) throws(Status) -> Bool {
+    var logs: [String?] = []
+    var (records, isIdempotent) = (0, false)
+    for (place, request) in requests.enumerated() {
+      let view = try read(request)
+      let log = try log(of: view, on: call)
+      if let refusal = core.validator.check(view) { throw refusal }
+      guard !logs.contains(log) else {
+        throw .invalid(
+          "requests[\(place)].log", "an earlier request has the same log: join their records")
+      }
+      guard place == 0 || view.producerID == 0 else {
+        throw .invalid(
+          "requests[\(place)].producer_id", "only the first request can name the producer")
+      }
+      guard !view.inlineFailures else {
+        throw .invalid("requests[\(place)].inline_failures", "only for ProduceStream")
+      }
+      logs.append(log)
+      records += max(1, view.recordCount)
+      isIdempotent = isIdempotent || view.producerID != 0
+    }
+    guard records <= core.limits.batchRecords else {
+      throw .invalid("requests", "more than \(core.limits.batchRecords) records in all")
+    }
+    if let refusal = writeRefusal(mayForward) { throw refusal }
+    let batch = currentBatch(isStream: false)
+    for (request, log) in zip(requests, logs) {
+      let view = try read(request)
+      if let refusal = core.validator.add(
+        view, bytes: request.count, log: log, isAtomic: requests.count > 1, to: batch, for: caller)
+      {
+        precondition(
+          requests.count == 1, "a request of an atomic append was refused after its check")
+        throw refusal
+      }
+      tracer?.added(view, to: batch, by: caller.subject, call: call.span, mayBeginTrace: false)
+    }
+    endTurnSoon()
+    return isIdempotent
+  }
+
+  @inline(__always)
+  private func read(_ request: UnsafeRawBufferPointer) throws(Status) -> ProduceRequestView {
+    do throws(ProtobufError) {
+      return try requests.read(request)
+    } catch {
+      throw .undecodable("ProduceRequest", error)
+    }
+  }
+
+  /// The name of a request's log, nil for the default log. Throws if the rules do not let the caller append to it.
+  /// - Parameter call: nil if the rules were checked already.
+  @inline(__always)
+  private func log(of request: ProduceRequestView, on call: ServerCall?) throws(Status) -> String? {
+    let name = LogName.isDefault(request.log) ? nil : try namedLog(request.log)
+    guard let call, !call.mayUseAllObjects, call.objects.first != name ?? LogName.default,
+      let refusal = call.refusal(on: [name ?? LogName.default])
+    else { return name }
+    throw refusal
+  }
+
+  private func namedLog(_ bytes: UnsafeRawBufferPointer) throws(Status) -> String {
+    if let lastLog, lastLog.utf8.count == bytes.count, lastLog.utf8.elementsEqual(bytes) {
+      return lastLog
+    }
+    let name = String(decoding: bytes.prefix(129), as: UTF8.self)
+    guard LogName.isValid(name) else { throw .noSuchLog(name) }
+    // A leader of an earlier version would append the records of a forwarded request to the default log.
+    guard lastLog != nil || core.runner.logs.hasNamedLogs else {
+      throw core.runner.status.leader == nil ? Status(.noLeader) : core.needsLevel(.logs)
+    }
+    lastLog = name
+    return name
+  }
+
+  @inline(__always)
+  private func writeRefusal(_ mayForward: Bool) -> Status? {
+    mayForward ? core.memberRefusal : core.runner.isLeader ? nil : Status(core.runner.changeRefusal)
+  }
+
+  @inline(__always)
+  private func currentBatch(isStream: Bool) -> AppendBatch {
     let batch = (isStream ? streamBatch : batch) ?? emptyBatch()
     if isStream { streamBatch = batch } else { self.batch = batch }
-    do throws(ProtobufError) {
-      let view = try requests.read(request)
-      if let refusal = core.validator.add(view, bytes: request.count, to: batch, for: caller) {
-        return refusal
-      }
-      tracer?.added(view, to: batch, by: caller.subject, call: span, mayBeginTrace: mayBeginTrace)
-    } catch {
-      return .undecodable("ProduceRequest", error)
-    }
-    if !isTurnScheduled {
-      isTurnScheduled = true
-      eventLoop.assumeIsolated().execute { self.endTurn() }
-    }
-    return nil
+    return batch
+  }
+
+  @inline(__always)
+  private func endTurnSoon() {
+    guard !isTurnScheduled else { return }
+    isTurnScheduled = true
+    eventLoop.assumeIsolated().execute { self.endTurn() }
   }
 
   private func endTurn() {

@@ -19,7 +19,7 @@ extension LogService {
     var request = ProduceRequest()
     request.record = record
     let refusal = request.serialized().withUnsafeBytes {
-      loop(on: eventLoop).append($0, for: caller, isStream: false, span: span?.span)
+      loop(on: eventLoop).append($0, for: caller, on: nil, isStream: false, span: span?.span)
     }
     if let refusal { caller.finish(.failure(refusal)) }
   }
@@ -56,7 +56,8 @@ extension LogService {
             ? .offsetTruncated(offset: offset, start: available.lowerBound)
             : .offsetOutOfRange(offset: offset, available: available)))
     }
-    let delivery = DeliveryTracer(core.tracer, to: client.subject, at: client.address)
+    let delivery = DeliveryTracer(
+      core.tracer, of: LogName.default, to: client.subject, at: client.address)
     _ = core.coldReads.run(for: client.subject, on: eventLoop) { [core] _ in
       core.record(at: offset, below: available.upperBound).map { record in
         delivery?.sent([record])

@@ -3,6 +3,7 @@ import CommitLog
 package import GRPCWire
 import LogAPI
 import RPC
+import Raft
 
 // Maps errors of the log to gRPC statuses.
 
@@ -54,10 +55,10 @@ extension Status {
   package static func noSuchLog(_ name: String, field: String = "log") -> Status {
     guard LogName.isValid(name) else {
       return .invalid(
-        field, "a log name has 1 to 128 characters of A-Z a-z 0-9 . _ -, and is not . or ..")
+        field, "a log name has \(LogName.rule)")
     }
     return Status(
-      .notFound, "no log \"\(name)\": this server has only the log \"default\"",
+      .notFound, "no log \"\(name)\": create it first",
       reason: "LOG_NOT_FOUND", metadata: [("log", name)])
   }
 
@@ -80,6 +81,20 @@ extension Status {
       .outOfRange, "offset \(offset) is no longer kept: the log starts at \(start)",
       reason: "OFFSET_TRUNCATED", metadata: [("offset", "\(offset)"), ("start", "\(start)")])
   }
+
+  /// For a consumer of several logs.
+  static func offsetTruncated(offset: UInt64, start: UInt64, of log: String) -> Status {
+    Status(
+      .outOfRange,
+      "offset \(offset) of the log \"\(log)\" is no longer kept: the log starts at \(start)",
+      reason: "OFFSET_TRUNCATED",
+      metadata: [("offset", "\(offset)"), ("start", "\(start)"), ("log", log)])
+  }
+
+  static let positionTruncated = Status(
+    .outOfRange,
+    "the position is older than all that is kept: records after it may have been deleted",
+    reason: "OFFSET_TRUNCATED")
 
   static func consumerStalled(nextOffset: UInt64, after limit: Duration) -> Status {
     Status(
@@ -128,11 +143,14 @@ extension Status {
       self.init(
         .unavailable, "the cluster has no leader at the moment", reason: "NO_LEADER",
         retryAfter: .milliseconds(200))
-    case .offsetMismatch(let next):
+    case .offsetMismatch(let next, let log):
       self.init(
         .failedPrecondition,
-        "the log's next offset is \(next), not the expected one: nothing was written",
-        reason: "OFFSET_MISMATCH", metadata: [("next", "\(next)")])
+        (log.isEmpty ? "the log's next offset" : "the next offset of the log \"\(log)\"")
+          + " is \(next), not the expected one: nothing was written",
+        reason: "OFFSET_MISMATCH",
+        metadata: [("next", "\(next)")] + (log.isEmpty ? [] : [("log", log)]))
+    case .log(let why): self.init(why)
     case .producerTooFast:
       self.init(
         .resourceExhausted, "this producer has too many uncommitted requests: nothing was written",
@@ -144,6 +162,38 @@ extension Status {
         unknown,
         "this server lost its leadership before the request was committed: the request may or may not be in the log",
         reason: "OUTCOME_UNKNOWN", metadata: [("term", "\(term)"), ("index", "\(index)")])
+    }
+  }
+
+  private init(_ why: LogRefusal) {
+    switch why {
+    case .notFound(let name): self = .noSuchLog(name)
+    case .exists(let name):
+      self.init(
+        .alreadyExists, "the log \"\(name)\" exists already", reason: "LOG_EXISTS",
+        metadata: [("log", name)])
+    case .tooMany:
+      self.init(
+        .resourceExhausted,
+        "the cluster has \(LogTable.limit) named logs, which is the limit: delete some",
+        reason: "TOO_MANY_LOGS", metadata: [("limit", "\(LogTable.limit)")])
+    case .readOnly(let name):
+      self.init(
+        .failedPrecondition, "the log \"\(name)\" is read-only: nothing was written",
+        reason: "LOG_READ_ONLY",
+        metadata: [("log", name)])
+    case .closed(let name):
+      self.init(
+        .failedPrecondition, "the log \"\(name)\" is closed for good: nothing was written",
+        reason: "LOG_CLOSED",
+        metadata: [("log", name)])
+    case .beyondEnd(let offset, let offsets):
+      self = .offsetOutOfRange(offset: offset, available: offsets)
+    case .tooManyLabels:
+      self = .invalid(
+        "config.labels",
+        "a log can have \(LogSettings.maxLabels) labels, with \(LogSettings.maxLabelBytes) bytes in all"
+      )
     }
   }
 

@@ -25,7 +25,9 @@ final class WatchServersCall: ServerCallHandler, OpenCall {
     switch WatchServersRequest.decoded(message) {
     case .failure(let status): finish(status)
     case .success(let request):
-      guard LogName.isDefault(request.log) else { return finish(.noSuchLog(request.log)) }
+      guard LogName.isValid(LogName.meant(by: request.log)) else {
+        return finish(.noSuchLog(request.log))
+      }
       self.request = request
       sendLatest()
     }

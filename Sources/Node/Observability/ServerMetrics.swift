@@ -1,6 +1,7 @@
 import CommitLog
 import Foundation
 package import GroupRunner
+import LogGroup
 import Metrics
 package import RPC
 import Raft
@@ -56,19 +57,28 @@ package final class ServerMetrics: Sendable {
 
   private func writeLog(_ runner: GroupRunner, to text: inout MetricsText) {
     let status = runner.status
-    let labels = [(name: "log", value: "default")]
+    let named = runner.logs.named
+    let logs =
+      [(name: "default", offsets: runner.available, bytes: runner.defaultBytes)]
+      + named.all.prefix(Self.maxSeries).map {
+        (name: $0.name, offsets: $0.offsets, bytes: $0.bytes)
+      }
+    text.begin("distlog_log_start_offset", .gauge, "Offset of the oldest record.")
+    for log in logs {
+      text.add("distlog_log_start_offset", [("log", log.name)], log.offsets.lowerBound)
+    }
+    text.begin("distlog_log_end_offset", .gauge, "Offset after the newest record.")
+    for log in logs {
+      text.add("distlog_log_end_offset", [("log", log.name)], log.offsets.upperBound)
+    }
+    text.begin("distlog_log_size_bytes", .gauge, "Size of the log on disk.")
+    for log in logs { text.add("distlog_log_size_bytes", [("log", log.name)], log.bytes) }
     text.write(
-      "distlog_log_start_offset", .gauge, "Offset of the oldest record.",
-      runner.log.offsets.lowerBound, labels: labels)
-    text.write(
-      "distlog_log_end_offset", .gauge, "Offset after the newest record.",
-      runner.committedEnd, labels: labels)
-    text.write(
-      "distlog_log_size_bytes", .gauge, "Size of the log's files.", runner.log.sizeBytes,
-      labels: labels)
-    text.write(
-      "distlog_log_segments", .gauge, "Number of segments.", runner.log.segmentCount,
-      labels: labels)
+      "distlog_log_segments", .gauge, "Number of segments, which all logs share.",
+      runner.log.segmentCount,
+      labels: [(name: "log", value: "default")])
+    text.write("distlog_logs", .gauge, "Number of logs.", named.count + 1)
+    text.write("distlog_storage_size_bytes", .gauge, "Size of all segments.", runner.log.sizeBytes)
     text.write(
       "distlog_log_crc_errors_total", .counter,
       "Damaged segments that this server has found since its start.",
@@ -94,29 +104,34 @@ package final class ServerMetrics: Sendable {
     }
   }
 
-  /// Maximum number of cursors with a value of their own: each is a time series in the monitoring system.
-  private static let maxCursors = 1_000
+  /// Maximum number of cursors, or of named logs, with a value of their own: each is a time series in the monitoring system.
+  private static let maxSeries = 1_000
 
   private func writeCursors(_ runner: GroupRunner, to text: inout MetricsText) async {
     let cursors = await runner.cursors()
     guard !cursors.isEmpty else { return }
+    let logs = runner.logs.named
+    func offsets(_ cursor: CursorState) -> Range<UInt64> {
+      cursor.log == 0 ? runner.available : logs[id: cursor.log]?.offsets ?? 0..<0
+    }
     func write(_ name: String, _ help: String, _ value: (CursorState) -> UInt64) {
       text.begin(name, .gauge, help)
-      for cursor in cursors.prefix(Self.maxCursors) {
-        text.add(name, [("cursor", cursor.name)], value(cursor))
+      for cursor in cursors.prefix(Self.maxSeries) {
+        guard cursor.log == 0 || logs[id: cursor.log] != nil else { continue }
+        // The cursors of the default log have no label "log", as before there were others.
+        let log = logs[id: cursor.log].map { [("log", $0.name)] } ?? []
+        text.add(name, [("cursor", cursor.name)] + log, value(cursor))
       }
-      if let most = cursors.dropFirst(Self.maxCursors).map(value).max() {
+      if let most = cursors.dropFirst(Self.maxSeries).map(value).max() {
         // No cursor can have this name.
         text.add(name, [("cursor", "(other)")], most)
       }
     }
-    let start = runner.log.offsets.lowerBound
-    let log = start..<max(start, runner.committedEnd)
     write("distlog_cursor_lag_records", "Records that a consumer has not processed yet.") {
-      $0.lag(in: log)
+      $0.lag(in: offsets($0))
     }
     write("distlog_cursor_lost_records", "Records deleted before a consumer processed them.") {
-      $0.lost(before: log)
+      $0.lost(before: offsets($0))
     }
   }
 

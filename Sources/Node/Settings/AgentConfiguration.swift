@@ -66,6 +66,8 @@ package struct AgentConfiguration: Sendable {
   package var retention: Retention
   /// Whether retention keeps records that a cursor has not passed yet.
   package var retainsForCursors: Bool
+  /// Whether an append creates its log.
+  package var createsLogs: Bool
   /// How much is kept for that reason alone, in bytes.
   package var maxBytesForCursors: Int
   package var recordBytes: Int
@@ -159,6 +161,7 @@ package struct AgentConfiguration: Sendable {
       age: try read.duration("logs.retentionAge", .zero).nanoseconds)
     retainsForCursors = try read.choice("logs.retainForCursors", Switch.self) == .on
     maxBytesForCursors = try read.size("logs.retainForCursorsBytes", 0...(1 << 60))
+    createsLogs = try read.choice("logs.autoCreate", Switch.self) == .on
     recordBytes = try read.size("logs.maxRecordBytes", 1...(3 << 20))
     messageBytes = try read.size("limits.messageBytes", (64 << 10)...(12 << 20))
     memoryBytes =

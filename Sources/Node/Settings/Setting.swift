@@ -63,6 +63,7 @@ extension Setting {
     logs.retentionAge           | 0s             | Delete segments whose records are all older than this; 0s = keep all.
     logs.retainForCursors       | off            | Keep records that a cursor has not passed yet although they exceed these limits: on or off.
     logs.retainForCursorsBytes  | 1GiB           | Maximum size of what is kept for cursors alone.
+    logs.autoCreate             | off            | Create a log with its first record, if the rules allow the client to create it: on or off.
     logs.maxRecordBytes         | 1MiB           | Maximum record size: value, key and headers; up to 3MiB.
     raft.heartbeat              | 50ms           | Heartbeat interval of the leader.
     raft.electionTimeout        | 400ms          | Election timeout; each server waits 1 to 1.5 times this.

@@ -8,7 +8,7 @@ import Glibc
 struct BackupCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "backup",
-    abstract: "Back up a log to a file.",
+    abstract: "Back up all logs to a file.",
     discussion: """
         distlog-client backup orders.backup
         distlog-client backup - | ssh vault 'cat > orders.backup'
@@ -33,7 +33,8 @@ struct BackupWriteCommand: Verb {
   @Argument(help: "The file to write; - is standard output.")
   var file: String
 
-  @Option(help: ArgumentHelp("The log to back up. (DISTLOG_LOG)", valueName: "name"))
+  // Scripts from before there were named logs may say `--log default`.
+  @Option(help: .private)
   var log: String?
 
   @Flag(help: "Replace the file if it exists.")
@@ -93,7 +94,7 @@ struct BackupWriteCommand: Verb {
     _ context: VerbContext, _ sink: (_ piece: [UInt8]) throws -> Void
   ) async throws {
     try await context.client().backup(
-      of: context.log(log), progress: { context.notes.progress(bytes: $0, of: $1) }, sink)
+      of: log ?? "", progress: { context.notes.progress(bytes: $0, of: $1) }, sink)
   }
 
   private static func syncFolder(of file: String) throws(ProgramFailure) {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClientProgram
 import DistlogClient
+import LogAPI
 
 struct ClusterVerifyCommand: Verb {
   static let configuration = CommandConfiguration(
@@ -15,28 +16,91 @@ struct ClusterVerifyCommand: Verb {
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @Option(help: ArgumentHelp("The log's name.", valueName: "log"))
+  @Option(
+    help: ArgumentHelp(
+      "Check only this log. (default: all that you may describe)", valueName: "log"))
   var log: String?
 
   @MainActor
   func run(_ context: VerbContext) async throws {
     let view = try await ClusterView(context.client())
     let replicas = view.status.replicas
-    let common = CommonOffsets(replicas.map(\.offsets))
+    let servers = view.servers.servers.filter { server in replicas.contains { $0.id == server.id } }
+    let missing = view.servers.servers.map(\.id).filter { id in !servers.contains { $0.id == id } }
+    var clients: [String: DistlogClient] = [:]
+    for server in servers { clients[server.id] = try context.client(at: server.address) }
+    let only = try context.log(log)
+    var held = try await namedOffsets(clients, only: only)
+    let first = LogName.meant(by: only)
+    if first == LogName.default {
+      held[first] = Dictionary(replicas.map { ($0.id, $0.offsets) }) { $1 }
+    }
+    let result = try await compare(first, held.removeValue(forKey: first) ?? [:], clients)
+    var (others, differing) = (0, [String]())
+    for (name, offsets) in held.sorted(by: { $0.key < $1.key }) {
+      do {
+        if try await !compare(name, offsets, clients).isSame { differing.append(name) }
+        others += 1
+      } catch let failure as ProgramFailure
+        where ["NOTHING_IN_COMMON", "LOG_NOT_FOUND"].contains(failure.code)
+      {
+        context.notes.warn("log \"\(name)\" was not compared: \(failure.message)")
+      }
+    }
+    let isSame = result.isSame && differing.isEmpty
+    try show(
+      result.parts, of: result.offsets, isSame: isSame, missing: missing,
+      others: (others, differing), context)
+    guard isSame, missing.isEmpty else {
+      let what =
+        isSame
+        ? "\(missing.joined(separator: ", ")) did not answer"
+        : "the servers hold different records"
+      throw ProgramFailure(.unhealthy, code: isSame ? "UNREACHABLE" : "DIVERGED", what)
+    }
+  }
+
+  /// The offsets of the named logs on each server: of the log `only`, or of all if that is empty.
+  private func namedOffsets(
+    _ clients: [String: DistlogClient], only: String
+  ) async throws -> [String: [String: Range<UInt64>]] {
+    var held: [String: [String: Range<UInt64>]] = [:]
+    for (id, client) in clients where only != LogName.default {
+      let logs: [LogDescription]
+      do {
+        logs = only.isEmpty ? try await client.logs() : [try await client.describeLog(only)]
+      } catch {
+        guard only.isEmpty, error.reason == "ACL_DENIED" else { throw error }
+        return [:]
+      }
+      for log in logs where log.name != LogName.default {
+        held[log.name, default: [:]][id] = log.offsets
+      }
+    }
+    return held
+  }
+
+  /// Compares the records of a log that all servers hold.
+  /// - Parameter held: the log's offsets on each server that knows it.
+  @MainActor
+  private func compare(
+    _ log: String, _ held: [String: Range<UInt64>], _ clients: [String: DistlogClient]
+  ) async throws -> (parts: [String: [LogChecksum]], offsets: Range<UInt64>, isSame: Bool) {
+    let servers = clients.sorted { $0.key < $1.key }
+    let common = CommonOffsets(servers.map { held[$0.key] ?? 0..<0 })
     guard !common.isNothing else {
-      let own = replicas.map { "\($0.id) \(RecordsText.offsets($0.offsets))" }
+      let own = servers.map { "\($0.key) \(RecordsText.offsets(held[$0.key] ?? 0..<0))" }
       throw ProgramFailure(
         .unhealthy, code: "NOTHING_IN_COMMON",
         "no record is on all servers, so there is nothing to compare; offsets on each server: \(own.joined(separator: ", "))",
         hint: "a server that was just started may still be catching up: see `cluster status`")
     }
-    let servers = view.servers.servers.filter { server in replicas.contains { $0.id == server.id } }
     var (start, end) = (common.offsets.lowerBound, common.offsets.upperBound)
     var parts: [String: [LogChecksum]] = [:]
     while parts.count < servers.count {
-      let server = servers[parts.count]
+      let (id, client) = servers[parts.count]
       do {
-        parts[server.id] = try await checksums(of: server, start..<end, context)
+        parts[id] = try await checksums(of: log, start..<end, at: id, client)
       } catch let moved as StartMoved {
         // Retention removed records during the comparison. Start again further on: skip the removed records and as many
         // more, so that retention does not catch up with the second attempt.
@@ -50,18 +114,10 @@ struct ClusterVerifyCommand: Verb {
         }
       }
     }
-    let missing = view.servers.servers.map(\.id).filter { parts[$0] == nil }
     // Every server splits the range at the same record boundaries, so equal logs give equal lists of checksums.
     let isSame =
       Set(parts.values.map { $0.map { [$0.offsets.lowerBound, UInt64($0.crc32c)] } }).count <= 1
-    try show(parts, of: start..<end, isSame: isSame, missing: missing, context)
-    guard isSame, missing.isEmpty else {
-      let what =
-        isSame
-        ? "\(missing.joined(separator: ", ")) did not answer"
-        : "the servers hold different records"
-      throw ProgramFailure(.unhealthy, code: isSame ? "UNREACHABLE" : "DIVERGED", what)
-    }
+    return (parts, start..<end, isSame)
   }
 
   /// Retention moved the log's start to `offset`.
@@ -71,10 +127,8 @@ struct ClusterVerifyCommand: Verb {
 
   @MainActor
   private func checksums(
-    of server: ServerList.Server, _ offsets: Range<UInt64>, _ context: VerbContext
+    of log: String, _ offsets: Range<UInt64>, at id: String, _ client: DistlogClient
   ) async throws -> [LogChecksum] {
-    let client = try context.client(at: server.address)
-    let log = try context.log(log)
     var parts: [LogChecksum] = []
     var next = offsets.lowerBound
     do {
@@ -96,7 +150,7 @@ struct ClusterVerifyCommand: Verb {
         failure.hint =
           "the server repairs damaged records from other servers and logs the repair: run `cluster verify` again in a moment"
       }
-      failure.message = "\(server.id): \(failure.message)"
+      failure.message = "\(id): \(failure.message)"
       throw failure
     }
     return parts
@@ -112,7 +166,7 @@ struct ClusterVerifyCommand: Verb {
   @MainActor
   private func show(
     _ parts: [String: [LogChecksum]], of offsets: Range<UInt64>, isSame: Bool,
-    missing: [String], _ context: VerbContext
+    missing: [String], others: (count: Int, differing: [String]), _ context: VerbContext
   ) throws {
     var table = Table([("ID", .left), ("OFFSETS", .left), ("CRC32C", .left)])
     var servers: [JSONObject] = []
@@ -125,14 +179,22 @@ struct ClusterVerifyCommand: Verb {
       servers.append(entry)
     }
     for id in missing { table.add([id, "-", "did not answer"]) }
-    let verdict =
+    var verdict =
       isSame ? "the same on \(parts.count) server\(parts.count == 1 ? "" : "s")" : "not the same"
+    if others.count > 0 {
+      verdict += "; \(DecimalText.grouped(others.count)) other logs were compared, too"
+    }
+    if !others.differing.isEmpty {
+      verdict += "; these differ: \(others.differing.joined(separator: ", "))"
+    }
     var object = JSONObject()
     object.set("same", isSame)
     object.set("startOffset", offsets.lowerBound)
     object.set("endOffset", offsets.upperBound)
     object.set("servers", servers)
     object.set("missing", missing)
+    object.set("otherLogs", others.count)
+    object.set("differingLogs", others.differing)
     try context.show(json: object.text, table: table.text + verdict + "\n")
   }
 }

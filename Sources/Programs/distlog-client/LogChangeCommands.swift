@@ -5,13 +5,14 @@ import LogAPI
 
 struct LogSetCommand: Verb {
   static let configuration = CommandConfiguration(
-    commandName: "set", abstract: "Set the retention of a log, on every server.",
+    commandName: "set", abstract: "Change the settings of a log, on every server.",
     discussion: """
         distlog-client log set --retention-bytes 10GiB --retention-age 7d
         distlog-client log set --retention-age none
+        distlog-client log set orders --read-only on
 
-      Overrides the retention in the servers' configuration. Retention removes whole segments, the oldest first. Asks for \
-      confirmation if the new limits remove records immediately.
+      Overrides the retention in the servers' configuration. Asks for confirmation if the new limits remove records \
+      immediately, or the log is to expire.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
@@ -19,68 +20,35 @@ struct LogSetCommand: Verb {
   @Argument(help: "The log's name.")
   var log = "default"
 
-  @Option(
-    parsing: .unconditional,
-    help: ArgumentHelp("Approximate maximum size, or none for no limit.", valueName: "size"),
-    transform: Limit<ByteCountValue>.read)
-  var retentionBytes: Limit<ByteCountValue>?
-
-  @Option(
-    parsing: .unconditional,
-    help: ArgumentHelp("Maximum age of records, or none for no limit.", valueName: "duration"),
-    transform: Limit<DurationValue>.read)
-  var retentionAge: Limit<DurationValue>?
-
-  @Option(help: "Keep records that a cursor has not passed yet, although they exceed these limits.")
-  var retainForCursors: OnOff?
+  @OptionGroup var settings: LogSettingOptions
 
   @OptionGroup var confirmation: Confirmation
 
-  enum OnOff: String, CaseIterable, ExpressibleByArgument {
-    case on
-    case off
-  }
-
   func validate() throws {
-    guard retentionBytes != nil || retentionAge != nil || retainForCursors != nil else {
+    guard settings.options != LogOptions() else {
       throw ValidationError(
-        "nothing to set: give --retention-bytes, --retention-age or --retain-for-cursors")
-    }
-    if case .value(let size)? = retentionBytes, size.bytes == 0 || size.bytes > 1 << 53 {
-      throw ValidationError("--retention-bytes must be 1 to 2^53, or none")
-    }
-    if case .value(let age)? = retentionAge,
-      age.duration < .milliseconds(1) || age.duration > .seconds(1 << 33)
-    {
-      throw ValidationError("--retention-age must be 1ms to 272 years, or none")
+        "nothing to set: give --retention-bytes, --retention-age or another setting")
     }
   }
 
   @MainActor
   func run(_ context: VerbContext) async throws {
-    let bytes = retentionBytes.map { limit in
-      if case .value(let size) = limit { Int64(size.bytes) } else { Int64(-1) }
-    }
-    let age = retentionAge.map { limit in
-      if case .value(let age) = limit { age.duration.inNanoseconds / 1_000_000 } else { Int64(-1) }
-    }
     let goesOn = try await confirmation.permits(context) {
-      try await effect(context.client(), bytes: bytes, age: age)
+      try await effect(context.client(), settings.options)
     }
     guard goesOn else { return }
-    let description = try await context.client().updateLog(
-      log, retentionBytes: bytes, retentionMilliseconds: age,
-      retainsForCursors: retainForCursors.map { $0 == .on })
+    let description = try await context.client().updateLog(log, settings.options)
     try context.show(json: description.json.text, table: description.table)
   }
 
   /// Returns which records the new limits remove immediately. Only limits stricter than the old ones remove any.
   @MainActor
   private func effect(
-    _ client: DistlogClient, bytes: Int64?, age: Int64?
+    _ client: DistlogClient, _ options: LogOptions
   ) async throws(DistlogError) -> Confirmation.Effect {
     func isStricter(_ new: Int64, than old: Int64) -> Bool { new > 0 && (old <= 0 || new < old) }
     let there = try await client.describeLog(log)
+    let (bytes, age) = (options.retentionBytes, options.retentionMilliseconds)
     var limit: UInt64?
     if let bytes, isStricter(bytes, than: there.retentionBytes) { limit = UInt64(bytes) }
     var firstYoung: UInt64?
@@ -91,13 +59,22 @@ struct LogSetCommand: Verb {
         firstYoung = try await client.findOffset(in: log, at: now - nanoseconds).offset
       }
     }
+    if let count = options.retentionRecords, count > 0, count < there.offsets.count {
+      firstYoung = max(firstYoung ?? 0, there.offsets.upperBound - UInt64(count))
+    }
+    // Named logs do not wait for the end of a segment.
     let cut = RetentionCut(
-      offsets: there.offsets, bytes: there.bytes, segments: there.segments, limit: limit,
+      offsets: there.offsets, bytes: there.bytes,
+      segments: LogName.isDefault(log) ? there.segments : .max, limit: limit,
       firstYoung: firstYoung)
     var effect = Confirmation.Effect()
     if !cut.removed.isEmpty {
       effect.text =
         "permanently remove records from log \"\(there.name)\" on every server, within seconds: \(cut.text)"
+    }
+    if let time = options.expires, time < .max {
+      let deletion = "permanently delete log \"\(there.name)\" at \(CalendarTime.format(time))"
+      effect.text = effect.text.map { "\($0), and \(deletion)" } ?? deletion
     }
     effect.json.set("removedRecords", cut.removed.count)
     effect.json.set("estimated", cut.isEstimate)

@@ -2,14 +2,17 @@ import LogAPI
 import ArgumentParser
 import ClientProgram
 import DistlogClient
+import JSON
 
 struct LogCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "log", abstract: "Show and change logs.",
-    discussion: "  distlog-client log list\n  distlog-client log set --retention-age 7d",
+    commandName: "log", abstract: "Create, show, change and delete logs.",
+    discussion:
+      "  distlog-client log create orders\n  distlog-client log list\n  distlog-client log set --retention-age 7d",
     subcommands: [
-      LogListCommand.self, LogShowCommand.self, LogOffsetCommand.self, LogSetCommand.self,
-      LogTruncateCommand.self,
+      LogCreateCommand.self, LogListCommand.self, LogShowCommand.self, LogOffsetCommand.self,
+      LogSetCommand.self,
+      LogTruncateCommand.self, LogCloseCommand.self, LogDeleteCommand.self,
     ])
 }
 
@@ -36,7 +39,7 @@ struct LogListCommand: Verb {
       table.add([
         log.name, String(log.offsets.lowerBound), String(log.offsets.upperBound),
         DecimalText.grouped(log.offsets.count), ByteCountText.format(log.bytes),
-        String(log.segments),
+        log.segments == 0 ? "-" : String(log.segments),
       ])
     }
     try context.show(json: object.text, table: table.text)
@@ -109,6 +112,14 @@ extension LogDescription {
     object.set("retentionMs", retentionMilliseconds)
     object.set("retainForCursors", retainsForCursors)
     object.set("instanceId", instanceID)
+    object.set("retentionRecords", retentionRecords)
+    object.set("readOnly", isReadOnly)
+    object.set("closed", isClosed)
+    object.set("expires", time: expires)
+    object.set("contentType", contentType)
+    var pairs = JSONObject()
+    for (name, value) in labels.sorted(by: <) { pairs.set(name, value) }
+    object.set("labels", pairs)
     return object
   }
 
@@ -123,7 +134,7 @@ extension LogDescription {
     table.add(["end offset", String(offsets.upperBound)])
     table.add(["records", DecimalText.grouped(offsets.count)])
     table.add(["size", ByteCountText.format(bytes)])
-    table.add(["segments", String(segments)])
+    if segments > 0 { table.add(["segments", String(segments)]) }
     table.add(["created", time(created)])
     table.add(["first record", time(firstTimestamp)])
     table.add(["last record", time(lastTimestamp)])
@@ -145,7 +156,16 @@ extension LogDescription {
         retentionMilliseconds < 0 ? "no limit" : "\(retentionMilliseconds / 1000) s",
       ])
     }
+    if retentionRecords > 0 {
+      table.add(["retention records", DecimalText.grouped(Int(retentionRecords))])
+    }
     if retainsForCursors { table.add(["retention", "waits for cursors"]) }
+    if isClosed || isReadOnly { table.add(["state", isClosed ? "closed" : "read-only"]) }
+    if expires > 0 { table.add(["expires", time(expires)]) }
+    if !contentType.isEmpty { table.add(["content type", contentType]) }
+    for (name, value) in labels.sorted(by: <) {
+      table.add(["label \(name)", JSONText.quoted(value)])
+    }
     return table.text
   }
 }

@@ -5,8 +5,19 @@ import Foundation
 
 /// The flags shared by `consume`, `cat` and `tail`: how much to read and how to print records.
 struct ReadingOptions: ParsableArguments {
-  @Option(help: ArgumentHelp("The log to read. (DISTLOG_LOG)", valueName: "name"))
+  @Option(
+    help: ArgumentHelp(
+      "The log to read (DISTLOG_LOG). Several, in the order of their commits: a,b or 'orders-*' or '*'.",
+      valueName: "name"))
   var log: String?
+
+  /// The names and prefixes if several logs are read; otherwise empty.
+  @MainActor
+  func several(_ context: VerbContext) throws -> [String] {
+    let text = try context.log(log)
+    return text.contains { $0 == "," || $0 == "*" }
+      ? text.split(separator: ",", omittingEmptySubsequences: false).map(String.init) : []
+  }
 
   @Option(name: .short, help: ArgumentHelp("Stop after this many records.", valueName: "n"))
   var number: UInt64?
@@ -58,7 +69,12 @@ struct ReadingOptions: ParsableArguments {
     cursor: (name: String, interval: CursorKeeper.Interval)? = nil
   ) async throws {
     var options = ConsumeOptions()
-    options.log = try context.log(log)
+    options.logs = try several(context)
+    if options.logs.isEmpty {
+      options.log = try context.log(log)
+    } else {
+      try checkForSeveral(start, stop, hasCursor: cursor != nil)
+    }
     options.stop = stop?.resolved(now: WallClock.now) ?? .never
     options.lost = onLost == .skip ? .skip : .fail
     options.isLinearizable = linearizable
@@ -95,11 +111,31 @@ struct ReadingOptions: ParsableArguments {
     try await reading.value
   }
 
+  private func checkForSeveral(_ start: StartPosition, _ stop: StopPosition?, hasCursor: Bool)
+    throws(ProgramFailure)
+  {
+    func refuse(_ what: String) -> ProgramFailure {
+      ProgramFailure(.usage, code: "USAGE", "with several logs, \(what)")
+    }
+    switch start {
+    case .earliest, .next, .time: break
+    default:
+      throw refuse("a read starts at earliest, next or a time: each log has offsets of its own")
+    }
+    guard stop == nil || stop == .end else { throw refuse("--to can only be end") }
+    guard !hasCursor, keyFilter == nil else {
+      throw refuse("there is no --cursor and no --key-filter")
+    }
+  }
+
   /// `-o json` also prints records as JSON, unless --frame or --format is given.
   @MainActor
   private func writer(_ context: VerbContext) throws -> RecordWriter {
     // `validate` has already rejected a wrong format.
     if let format { return .format(try RecordFormat(format)) }
+    if frame == nil, !context.isJSON, try !several(context).isEmpty {
+      return .format(try RecordFormat("%l\t%v"))
+    }
     return .framing(frame ?? (context.isJSON ? .json : .lines))
   }
 }

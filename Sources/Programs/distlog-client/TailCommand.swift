@@ -8,6 +8,7 @@ struct TailCommand: Verb {
         distlog-client tail             the last 10, then new ones
         distlog-client tail -n 3        the last 3; also tail -3
         distlog-client tail -f -n 3     the last 3, then new ones
+        distlog-client tail 'orders-*'  new records of all these logs, each after its log's name
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
@@ -24,12 +25,25 @@ struct TailCommand: Verb {
 
   @OptionGroup var reading: ReadingOptions
 
+  @Argument(
+    help: ArgumentHelp(
+      "Instead of --log: names of logs, or prefixes that end in *.", valueName: "log"))
+  var logs: [String] = []
+
+  func validate() throws {
+    guard logs.isEmpty || reading.log == nil else {
+      throw ValidationError("Name the logs once: as arguments or with --log.")
+    }
+  }
+
   @MainActor
   func run(_ context: VerbContext) async throws {
-    guard from == nil, let last = reading.number else {
-      return try await reading.run(from: from ?? .tail(10), to: nil, context)
-    }
     var reading = reading
+    if !logs.isEmpty { reading.log = logs.joined(separator: ",") }
+    let isSeveral = try !reading.several(context).isEmpty
+    guard from == nil, !isSeveral, let last = reading.number else {
+      return try await reading.run(from: from ?? (isSeveral ? .next : .tail(10)), to: nil, context)
+    }
     if follow { reading.number = nil }
     try await reading.run(from: .tail(last), to: follow ? nil : .end, context)
   }

@@ -3,6 +3,7 @@ import ClientProgram
 import CommitLog
 import Foundation
 import JSON
+import LogGroup
 
 struct Dump: ParsableCommand {
   static let configuration = CommandConfiguration(
@@ -16,6 +17,8 @@ struct Dump: ParsableCommand {
 
   @Argument(help: "The data folder.")
   var folder: String
+  @Option(name: .long, help: "The log to print.")
+  var log = "default"
   @Option(name: .long, help: "The first offset to print (default: the log's start).")
   var from: UInt64?
   @Option(name: [.short, .customLong("count")], help: "Stop after this many records.")
@@ -30,19 +33,25 @@ struct Dump: ParsableCommand {
     var faults = 0
     guard left > 0 else { return }
     var buffer = Data()
+    func print(_ record: Record) -> Bool {
+      buffer.append(contentsOf: (line(record) + "\n").utf8)
+      if buffer.count > 1 << 16 { flush(&buffer) }
+      left -= 1
+      return left > 0
+    }
+    func skipped(_ what: String) {
+      faults += 1
+      FileHandle.standardError.write(Data("distlogd: \(what)\n".utf8))
+    }
     do {
-      try CommitLog.dump(
-        folder: folder, from: from,
-        { record in
-          buffer.append(contentsOf: (line(record) + "\n").utf8)
-          if buffer.count > 1 << 16 { flush(&buffer) }
-          left -= 1
-          return left > 0
-        },
-        skipped: { what in
-          faults += 1
-          FileHandle.standardError.write(Data("distlogd: \(what)\n".utf8))
-        })
+      if log == "default" {
+        try CommitLog.dump(folder: folder, from: from, print, skipped: skipped)
+      } else if try !LogTable.dump(log, folder: folder, from: from, print, skipped: skipped) {
+        FileHandle.standardError.write(Data("distlogd: \(folder) has no log \"\(log)\"\n".utf8))
+        throw ArgumentParser.ExitCode.validationFailure
+      }
+    } catch let code as ArgumentParser.ExitCode {
+      throw code
     } catch {
       flush(&buffer)
       Exit.leave(error)

@@ -67,6 +67,7 @@ struct RestoreCommand: ParsableCommand {
     LogSink.standardError.flush(seconds: 1)
     print(
       "\(dryRun ? "verified" : "restored") \(RecordsText.format(summary.offsets)), "
+        + (summary.namedRecords > 0 ? "\(summary.namedRecords) records of named logs, " : "")
         + "\(summary.frames) batches, \(summary.bytes) bytes, from cluster "
         + summary.clusterID)
   }

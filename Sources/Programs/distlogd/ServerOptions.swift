@@ -70,6 +70,8 @@ struct ServerOptions: ParsableArguments {
   var storageFull: String?
   @Option(name: .long, help: help("storage.scrubRate"))
   var storageScrubRate: String?
+  @Option(name: .long, help: help("logs.autoCreate"))
+  var logsAutoCreate: String?
   @Option(name: .long, help: help("logs.retentionBytes"))
   var logsRetentionBytes: String?
   @Option(name: .long, help: help("logs.retentionAge"))
@@ -128,7 +130,7 @@ struct ServerOptions: ParsableArguments {
       "tls.minVersion": tlsMinVersion, "auth.subject": authSubject,
       "acl.policy": aclPolicy, "storage.segmentBytes": storageSegmentBytes,
       "storage.low": storageLow, "storage.full": storageFull, "storage.scrubRate": storageScrubRate,
-      "logs.retentionBytes": logsRetentionBytes,
+      "logs.autoCreate": logsAutoCreate, "logs.retentionBytes": logsRetentionBytes,
       "logs.retentionAge": logsRetentionAge,
       "logs.retainForCursors": logsRetainForCursors,
       "logs.retainForCursorsBytes": logsRetainForCursorsBytes,

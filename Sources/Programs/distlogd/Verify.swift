@@ -89,6 +89,7 @@ enum InspectionText {
     let count = inspection.findings.count
     let verdict = count == 0 ? "sound" : count == 1 ? "1 fault" : "\(count) faults"
     return text + "\n\(RecordsText.format(inspection.offsets)), "
+      + (inspection.namedRecords > 0 ? "\(inspection.namedRecords) records of named logs, " : "")
       + (inspection.wasClosed ? "closed properly" : "not closed properly") + ": \(verdict)"
   }
 
@@ -98,6 +99,7 @@ enum InspectionText {
     object.set("closed", inspection.wasClosed)
     object.set("startOffset", inspection.offsets.lowerBound)
     object.set("endOffset", inspection.offsets.upperBound)
+    object.set("namedRecords", inspection.namedRecords)
     object.set("logId", inspection.identity?.logInstanceID.description ?? "")
     object.set(
       "segments",

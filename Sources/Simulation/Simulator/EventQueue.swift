@@ -16,6 +16,7 @@ struct EventQueue {
     case consumer(Int)
     /// A client commits a position to the cursor. `isSecond`: right after another one.
     case cursor(isSecond: Bool)
+    case namedLogs
     /// A client's request times out if it is not answered yet.
     case timeout(operation: UInt64)
     case start(node: Int)

@@ -11,7 +11,7 @@ extension Oracle {
     var state = states[min(end / Oracle.stateStep, states.count - 1)]
     while Int(state.index) < end {
       let place = Int(state.index)
-      state.apply(committed[place], bodies[state.index + 1] ?? [])
+      state.apply(committed[place], bodies[state.index + 1] ?? [], parts[state.index + 1] ?? [])
       if Int(state.index) == states.count * Oracle.stateStep { states.append(state) }
     }
     return state
@@ -30,9 +30,14 @@ extension Oracle {
 
   /// Records a committed log start, and checks that it was requested. One before the current start has no effect.
   mutating func noteLogStart(_ entry: LogStart, by index: UInt64) {
-    if !requestedStarts.contains(where: { $0.offset == entry.offset && $0.index == entry.index }) {
+    // Named logs may need some of the entries.
+    if !requestedStarts.contains(where: {
+      $0.offset == entry.offset
+        && ($0.index == entry.index || $0.index > entry.index && !created.isEmpty)
+    }) {
       fail("entry \(index) moves the log start to offset \(entry.offset), which nobody requested")
     }
+    checkUnneeded(through: entry.index)
     var next = start
     next.offset = max(next.offset, entry.offset)
     next.index = max(next.index, entry.index)

@@ -39,6 +39,18 @@ struct Oracle {
   /// Each committed log start and the index of its entry, ascending.
   var starts: [(index: UInt64, start: LogStart)] = []
   var requestedStarts: [LogStart] = []
+  /// The parts of the committed entries, by index and by log.
+  var parts: [UInt64: [PartHeader]] = [:]
+  var partsOfLog: [UInt64: [(index: UInt64, part: PartHeader)]] = [:]
+  /// The named logs after the last committed entry.
+  var newest = ReplayedLogs()
+  /// All named logs that were ever created, and when each was deleted.
+  var created: [(id: UInt64, name: String)] = []
+  var deleted: [UInt64: UInt64] = [:]
+  /// What clients have asked to remove from named logs.
+  var truncations: [(name: String, offset: UInt64)] = []
+  /// The named logs are known to need no entry up to this one.
+  var unneeded: UInt64 = 0
   /// For each committed entry, the highest record timestamp up to that entry.
   private var timestamps: [UInt64] = []
   /// All memberships that were ever in the log of any node.
@@ -210,6 +222,7 @@ struct Oracle {
       timestamps.append(header.maxTimestamp)
       committedIn.append(max(term, committedIn.last ?? 0))
       if header.kind != .data { bodies[header.index] = applied.body }
+      noteLogs(applied)
       if header.kind == .logStart, let start = try? LogStart(serialized: applied.body) {
         noteLogStart(start, by: header.index)
       }

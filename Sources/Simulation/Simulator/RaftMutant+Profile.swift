@@ -15,7 +15,7 @@ extension RaftMutant {
     case .changeBeforeNoOperation, .ignoresElectedNonMember, .leaderCountsItselfEarly: .members
     case .snapshotOverNewerLog, .snapshotInstalledBeforeDurable, .snapshotWithoutProducers,
       .snapshotWithoutMembers, .entriesInsteadOfSnapshot, .segmentsRemovedWithoutState,
-      .logStartBeforeCommit, .logStartMovesBack:
+      .logStartBeforeCommit, .logStartMovesBack, .removesWhatOtherLogsNeed:
       .trims
     case .leadsWithFailedDisk, .answersOutOfOrder: .disk
     case .doubtWaitsForAll: .gone
@@ -23,7 +23,7 @@ extension RaftMutant {
     case .stampsByOwnClock: .clocks
     case .stateFallsBackToInitialMembers: .rot
     case .commitsToLogEnd: .leader
-    case .levelWithoutAll, .cursorsJudgedByApplied: .calm
+    case .levelWithoutAll, .cursorsJudgedByApplied, .atomicAppendInPieces: .calm
     case .electsWithoutProof: .links
     case .forwardsAgain: .net
     default: nil

@@ -23,16 +23,20 @@ struct Replay {
   private(set) var members: [Member]
   /// The cursor of the simulated clients; nil before its first commit.
   private(set) var cursor: CursorState?
+  private var logs = ReplayedLogs()
   /// Whether the members come from an entry. If not, they are the initial members.
   private(set) var hasMembers = false
 
   init(initialMembers: [Member]) { members = initialMembers }
 
-  mutating func apply(_ entry: Oracle.Fingerprint, _ body: [UInt8]) {
+  mutating func apply(_ entry: Oracle.Fingerprint, _ body: [UInt8], _ parts: [PartHeader] = []) {
     index += 1
     nextOffset = entry.baseOffset + UInt64(entry.count)
     switch FrameKind(rawValue: entry.kind) {
-    case .data: if entry.producer != 0 { note(entry) }
+    case .data, .parts:
+      for part in parts { logs.apply(part) }
+      if entry.producer != 0 { note(entry, parts) }
+    case .logs: for change in LogChanges(of: .logs, body).changes { logs.apply(change) }
     case .producers:
       guard let body = try? ProducerEntry(serialized: body) else { return }
       let producer = Producer(id: body.id, epoch: body.epoch)
@@ -59,12 +63,17 @@ struct Replay {
     }
   }
 
-  private mutating func note(_ entry: Oracle.Fingerprint) {
+  private mutating func note(_ entry: Oracle.Fingerprint, _ parts: [PartHeader]) {
     guard let place = producers.firstIndex(where: { $0.id == entry.producer }) else { return }
-    producers[place].appended.append(
-      ProducerTable.Appended(
-        sequence: entry.sequence, count: UInt64(entry.count), baseOffset: entry.baseOffset,
-        index: index))
+    var appended = ProducerTable.Appended(
+      sequence: entry.sequence, count: UInt64(entry.count), baseOffset: entry.baseOffset,
+      index: index)
+    for part in parts {
+      (appended.log, appended.baseOffset) =
+        appended.count == 0 ? (part.log, part.baseOffset) : (.max, 0)
+      appended.count += UInt64(part.recordCount)
+    }
+    producers[place].appended.append(appended)
     if producers[place].appended.count > ProducerTable.remembered {
       producers[place].appended.removeFirst()
     }
@@ -98,6 +107,6 @@ struct Replay {
         other.appended == producer.appended
       else { return "the last requests of producer \(producer.id) differ" }
     }
-    return nil
+    return logs.difference(from: state.logs)
   }
 }

@@ -141,6 +141,7 @@ extension Simulation {
       }
       checkState(node)
       checkRecords("n\(node + 1)", other.engine, end: other.committedEnd)
+      readLogs(node)
       if isMember { checkLogStart(node, other) }
     }
     checkAnswers(since: options.duration - Simulation.quietEnd)

@@ -50,7 +50,7 @@ extension Simulation {
     }
     if postpone(.forwarded(forward), node) { return }
     let inbox = UncheckedBox(forwardInbox)
-    let batch = AppendBatch(forward.message, mayAppend: { _ in true }) {
+    let batch = AppendBatch(forward.message, mayAppend: { _, _ in true }) {
       inbox.value.answers.append((forward, $0))
     }
     guard let batch else { return oracle.fail("n\(forward.from + 1) passes on invalid requests") }
@@ -68,7 +68,8 @@ extension Simulation {
       openForwards.removeAll {
         $0.from == forward.from && $0.sender == forward.sender && $0.number == forward.number
       }
-      for outcome in outcomes.outcomes where outcome.failure == nil && !outcome.isDuplicate {
+      for (request, outcome) in zip(forward.message.requests, outcomes.outcomes)
+      where outcome.failure == nil && !outcome.isDuplicate && request.log.isEmpty {
         checkHolders(forward.to, outcome.firstOffset)
       }
       let delay = network.delays(from: forward.to, to: forward.from, answer: nil).first

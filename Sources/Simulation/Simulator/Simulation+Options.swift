@@ -35,6 +35,8 @@ extension Simulation {
     package var consumed = 0
     /// Number of acknowledgements for which the disks of the voters were inspected.
     package var diskChecks = 0
+    /// Number of acknowledged appends to named logs.
+    package var namedAppends = 0
     package var backups = 0
     /// Number of times that damaged entries were replaced by copies from other nodes.
     package var repairs = 0
@@ -60,7 +62,7 @@ extension Simulation {
       let outcome = breach.map { "BREACH at \(breachTime / 1_000_000) ms: \($0)" } ?? "ok"
       return "seed \(seed), \(nodes) nodes, \(profile.rawValue): \(outcome); \(events) events, "
         + "\(faults) faults, \(elections) elections, \(acknowledged) of \(proposed) acknowledged, "
-        + "\(reads) reads, \(consumed) consumed, \(backups) backups, \(repairs) repairs, \(removals) damaged segments removed, \(diskChecks) disk checks, \(changes) membership changes, \(trims) log start moves, \(segments) segments removed, \(snapshots) snapshots, \(wipes) disks replaced, "
+        + "\(namedAppends) appends to named logs, \(reads) reads, \(consumed) consumed, \(backups) backups, \(repairs) repairs, \(removals) damaged segments removed, \(diskChecks) disk checks, \(changes) membership changes, \(trims) log start moves, \(segments) segments removed, \(snapshots) snapshots, \(wipes) disks replaced, "
         + "trace \(String(traceHash, radix: 16))"
     }
   }

@@ -15,6 +15,7 @@ extension Simulation {
       mix(step.removed.upperBound)
       note("n\(node + 1) removes \(step.removed), all entries up to \(last)")
       verdict.segments += 1
+      oracle.checkUnneeded(through: last)
       checkStart(node)
     }
     let delay = 10_000 + diskRandom.below(1_500_000 as UInt64)
@@ -27,7 +28,7 @@ extension Simulation {
     guard nodes[node].incarnation == incarnation, let replica = nodes[node].replica else { return }
     if postpone(.retention(node: node, incarnation: incarnation, result), node) { return }
     nodes[node].isCheckingRetention = false
-    if case .success(.moveStart(let start)) = result, start.isBeyond(replica.latest.start) {
+    if case .success(.moveStarts(let start?, _)) = result, start.isBeyond(replica.latest.start) {
       checkAge(node, start)
       oracle.noteRequestedStart(start)
     }
@@ -54,11 +55,15 @@ extension Simulation {
   }
 
   /// Nanoseconds by which correct clocks may differ, including the time of a retention run.
-  private static let clockTolerance: UInt64 = 300_000_000
+  static let clockTolerance: UInt64 = 300_000_000
 
   /// Checks in true time that no entry expires before it reaches the retention age, whatever the wall clocks show.
   private mutating func checkAge(_ node: Int, _ start: LogStart) {
-    guard LogStart.Cause(rawValue: start.cause) == .age, let age = oracle.age(of: start.index),
+    // With named logs, entries are also removed because their records are deleted already.
+    let last =
+      start.offset > oracle.start.offset ? oracle.committed(holding: start.offset - 1)?.index : nil
+    guard LogStart.Cause(rawValue: start.cause) == .age,
+      let age = oracle.age(of: hasNamedLogs ? last ?? 0 : start.index),
       age + Simulation.clockTolerance < plan.conditions.retentionAge
     else { return }
     oracle.fail(
@@ -70,7 +75,9 @@ extension Simulation {
   /// first entry expires, and removed when its last one does.
   mutating func checkAges(_ node: Int, _ replica: Replica<SimulatedDisk>) {
     let age = plan.conditions.retentionAge
-    guard age > 0, let oldest = oracle.age(of: replica.engine.firstIndex) else { return }
+    guard age > 0, !hasNamedLogs, let oldest = oracle.age(of: replica.engine.firstIndex) else {
+      return
+    }
     let most = 2 * age + 2 * plan.conditions.looksAfter + 3 * Plan.second
     if oldest > most {
       oracle.fail(

@@ -31,6 +31,7 @@ extension Simulation {
   mutating func noteSnapshot(_ part: SnapshotChunk, from sender: Int, to node: Int) {
     var start = nodes[sender].allowedStart
     if nodes[sender].hasLostCheckpoints {
+      hasLateSnapshots = true
       start = oracle.state(at: min(part.position.index, oracle.lastCommitted)).nextOffset
     }
     nodes[node].allowedStart = max(nodes[node].allowedStart, start)

@@ -8,9 +8,12 @@ extension Simulation {
   mutating func chooseVersion(_ node: Int) {
     let start = UInt64(node) << 32 | UInt64(nodes[node].incarnation)
     var draw = SeededRandom(seed: options.seed &* 0x9E37_79B9 &+ start)
-    nodes[node].isOldVersion = draw.oneIn(4) && !nodes[node].needsNewVersion
+    nodes[node].isOldVersion = draw.oneIn(4) && !nodes[node].needsNewVersion && !startsUpgraded
     nodes[node].began = now
   }
+
+  /// Whether all nodes have the new version from the start, as in most runs with named logs: those need its feature level.
+  var startsUpgraded: Bool { hasNamedLogs && options.seed / 8 % 8 != 0 }
 
   /// Whether the previous version is 0.4, as in half of the runs. Version 0.4 does not know feature levels and refuses
   /// streams from a higher level. In the other runs the previous version stops at an entry of a higher level.

@@ -18,6 +18,9 @@ package struct Simulation {
   var network: Network
   var nodes: [SimulatedNode]
   var workload: Workload
+  var named: NamedClients
+  /// Whether a node has sent a later snapshot than it should, because its earlier checkpoints were damaged.
+  var hasLateSnapshots = false
   var now: UInt64 = 0
   var random: SeededRandom
   var diskRandom: SeededRandom
@@ -54,6 +57,7 @@ package struct Simulation {
     diskRandom = root.fork()
     let workloadRandom = root.fork()
     random = root.fork()
+    named = NamedClients(random: root.fork())
     let profile = options.profile ?? Profile.chosen(&planRandom)
     self.options = options
     plan =
@@ -87,6 +91,7 @@ package struct Simulation {
       queue.add(.consumer(consumer), at: 1_000_000_000 * UInt64(consumer + 1))
     }
     queue.add(.cursor(isSecond: false), at: 1_000_000_000)
+    if hasNamedLogs { queue.add(.namedLogs, at: 1_000_000_000) }
     queue.add(.progressCheck, at: Simulation.progressInterval)
     run(until: options.duration)
     if hasMemberIgnoringLeader {
@@ -139,6 +144,7 @@ package struct Simulation {
     case .reader(let reader): read(reader)
     case .consumer(let consumer): consume(consumer)
     case .cursor(let isSecond): commitCursor(isSecond: isSecond)
+    case .namedLogs: useNamedLogs()
     case .timeout(let operation): timeOut(operation)
     case .start(let node): if !nodes[node].isUp, !nodes[node].isUnrepairable { start(node) }
     case .crash(let node, let incarnation, let time): finishAmbush(node, incarnation, time)
@@ -186,9 +192,10 @@ package struct Simulation {
       storageID: UniqueID(high: id(node).high, low: id(node).low),
       logInstanceID: UniqueID(high: 9, low: 9))
     settings.log.newIdentity = { identity }
-    settings.upgradeDelay = 2_000_000_000
+    settings.upgradeDelay = startsUpgraded ? 0 : 2_000_000_000
     settings.promotionDelay = 500_000_000
     settings.forwardBytes = 64
+    settings.mayCreate = { _, log in log == NamedClients.names[0] }
     if nodes[node].isOldVersion { settings.featureLevel = 0 }
     return settings
   }
@@ -393,7 +400,7 @@ package struct Simulation {
       case .answer(let batch, let term): answered(node, batch, term: term)
       case .forward(let message, let number, let leader):
         forward(node, message, number, to: leader)
-      case .proposed: break
+      case .proposed, .logsChanged: break
       case .probe(let other): probe(node, other)
       case .resolved(let id, let outcome): resolved(id, outcome)
       case .committed: if isLeader(node) { ambush(.committed, node) }

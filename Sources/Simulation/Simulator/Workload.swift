@@ -41,7 +41,9 @@ struct Workload {
     case again(producer: Int, Written)
     case read(node: Int, acknowledgedBefore: UInt64)
     case change
+    /// A command that moves the start of a log, or changes a named log.
     case moveStart
+    case initNamedProducer
     case cursor(CursorChange)
   }
 
@@ -226,6 +228,9 @@ extension Simulation {
         changeTarget(producer)
       }
       answered(producer)
+    case .initNamedProducer?:
+      guard case .producer(let id, let epoch) = outcome, named.stamp == nil else { return }
+      named.stamp = ProducerStamp(id: id, epoch: epoch, sequence: 0)
     case .cursor(let change)?: committedCursor(change, outcome)
     case .change?: if outcome == .done { verdict.changes += 1 }
     case .moveStart?, nil: break
@@ -333,7 +338,7 @@ extension Simulation {
     case .initProducer(let producer), .again(let producer, _):
       changeTarget(producer)
       answered(producer)
-    case .read, .change, .moveStart, .cursor: break
+    case .read, .change, .moveStart, .cursor, .initNamedProducer: break
     }
   }
 }

@@ -19,6 +19,8 @@ typedef struct Log__V1__Record Log__V1__Record;
 typedef struct Log__V1__Header Log__V1__Header;
 typedef struct Log__V1__ProduceRequest Log__V1__ProduceRequest;
 typedef struct Log__V1__ProduceResponse Log__V1__ProduceResponse;
+typedef struct Log__V1__ProduceAllRequest Log__V1__ProduceAllRequest;
+typedef struct Log__V1__ProduceAllResponse Log__V1__ProduceAllResponse;
 typedef struct Log__V1__Failure Log__V1__Failure;
 typedef struct Log__V1__Failure__MetadataEntry Log__V1__Failure__MetadataEntry;
 typedef struct Log__V1__ConsumeRequest Log__V1__ConsumeRequest;
@@ -52,7 +54,12 @@ typedef struct Log__V1__ChecksumResponse Log__V1__ChecksumResponse;
 typedef struct Log__V1__BackupRequest Log__V1__BackupRequest;
 typedef struct Log__V1__BackupChunk Log__V1__BackupChunk;
 typedef struct Log__V1__LogConfig Log__V1__LogConfig;
+typedef struct Log__V1__LogConfig__LabelsEntry Log__V1__LogConfig__LabelsEntry;
 typedef struct Log__V1__LogInfo Log__V1__LogInfo;
+typedef struct Log__V1__CreateLogRequest Log__V1__CreateLogRequest;
+typedef struct Log__V1__CloseLogRequest Log__V1__CloseLogRequest;
+typedef struct Log__V1__DeleteLogRequest Log__V1__DeleteLogRequest;
+typedef struct Log__V1__DeleteLogResponse Log__V1__DeleteLogResponse;
 typedef struct Log__V1__UpdateLogRequest Log__V1__UpdateLogRequest;
 typedef struct Log__V1__DescribeLogRequest Log__V1__DescribeLogRequest;
 typedef struct Log__V1__ListLogsRequest Log__V1__ListLogsRequest;
@@ -245,7 +252,7 @@ struct  Log__V1__ProduceRequest
   uint64_t producer_id;
   uint32_t producer_epoch;
   /*
-   * number of the request's first record; each epoch starts at 0
+   * number of the request's first record; each epoch starts at 0,
    */
   uint64_t sequence;
   /*
@@ -291,6 +298,32 @@ struct  Log__V1__ProduceResponse
 #define LOG__V1__PRODUCE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__produce_response__descriptor) \
     , 0, 0, 0, 0, 0, LOG__V1__DURABILITY__DURABILITY_UNSPECIFIED, NULL }
+
+
+/*
+ * Each request is for another log. At most 100 logs, 10,000 records and 1 MiB. An idempotent producer sets producer_id,
+ * producer_epoch and sequence in the first request only; the records of all requests take up sequence numbers.
+ */
+struct  Log__V1__ProduceAllRequest
+{
+  ProtobufCMessage base;
+  size_t n_requests;
+  Log__V1__ProduceRequest **requests;
+};
+#define LOG__V1__PRODUCE_ALL_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__produce_all_request__descriptor) \
+    , 0,NULL }
+
+
+struct  Log__V1__ProduceAllResponse
+{
+  ProtobufCMessage base;
+  size_t n_responses;
+  Log__V1__ProduceResponse **responses;
+};
+#define LOG__V1__PRODUCE_ALL_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__produce_all_response__descriptor) \
+    , 0,NULL }
 
 
 struct  Log__V1__Failure__MetadataEntry
@@ -361,10 +394,21 @@ struct  Log__V1__ConsumeRequest
    * return only records with exactly this key; empty = all
    */
   ProtobufCBinaryData key_filter;
+  /*
+   * ConsumeStream of several logs, in the order of their commits: up to 100 names, or prefixes such as orders-* and *. A
+   * prefix means the logs that the caller may consume, also future ones. Not with log, offsets, a cursor or filters.
+   * START_TIMESTAMP goes by the time of the append.
+   */
+  size_t n_logs;
+  char **logs;
+  /*
+   * with `logs`: go on after the response that had this position; empty = as `start` says
+   */
+  ProtobufCBinaryData position;
 };
 #define LOG__V1__CONSUME_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__consume_request__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, LOG__V1__START_FROM__START_OFFSET, 0, 0, LOG__V1__STOP_AT__STOP_NEVER, (char *)protobuf_c_empty_string, LOG__V1__READ_CONSISTENCY__READ_LOCAL, 0, 0, 0, 0, LOG__V1__ON_TRUNCATED__ON_TRUNCATED_FAIL, 0, 0, {0,NULL} }
+    , 0, (char *)protobuf_c_empty_string, LOG__V1__START_FROM__START_OFFSET, 0, 0, LOG__V1__STOP_AT__STOP_NEVER, (char *)protobuf_c_empty_string, LOG__V1__READ_CONSISTENCY__READ_LOCAL, 0, 0, 0, 0, LOG__V1__ON_TRUNCATED__ON_TRUNCATED_FAIL, 0, 0, {0,NULL}, 0,NULL, {0,NULL} }
 
 
 struct  Log__V1__ConsumeResponse
@@ -400,13 +444,21 @@ struct  Log__V1__ConsumeResponse
    */
   uint64_t lost_records;
   /*
+   * with `logs`: the log of the records and offsets in this response
+   */
+  char *log;
+  /*
+   * with `logs`: where to resume
+   */
+  ProtobufCBinaryData position;
+  /*
    * in a heartbeat: this server gets no new records (no leader, or a disk fault); try another one
    */
   protobuf_c_boolean stalled;
 };
 #define LOG__V1__CONSUME_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__consume_response__descriptor) \
-    , NULL, 0,NULL, 0, 0, 0, 0, 0, 0 }
+    , NULL, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, {0,NULL}, 0 }
 
 
 struct  Log__V1__GetServersRequest
@@ -414,7 +466,7 @@ struct  Log__V1__GetServersRequest
   ProtobufCMessage base;
   protobuf_c_boolean include_learners;
   /*
-   * empty or "default", the only log
+   * ignored if it is a valid name: one leader leads all logs
    */
   char *log;
 };
@@ -706,7 +758,7 @@ struct  Log__V1__Alarm
   ProtobufCMessage base;
   char *server_id;
   /*
-   * DISK_LOW, DISK_FULL, SLOW_DISK, STORAGE_FAILED, OLD_VERSION, COMMIT_STALLED, CORRUPTION, LOSS_IN_DOUBT, CLOCK, CERTIFICATE_EXPIRES, RULES_DIFFER, NEW_DATA_FOLDER, OTHER_CLUSTER
+   * DISK_LOW, DISK_FULL, SLOW_DISK, STORAGE_FAILED, OLD_VERSION, COMMIT_STALLED, CORRUPTION, LOSS_IN_DOUBT, CLOCK, CERTIFICATE_EXPIRES, RULES_DIFFER, NEW_DATA_FOLDER, OTHER_CLUSTER, LOG_PINS_SPACE
    */
   char *kind;
   char *message;
@@ -874,24 +926,50 @@ struct  Log__V1__BackupChunk
     , {0,NULL}, 0 }
 
 
+struct  Log__V1__LogConfig__LabelsEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  char *value;
+};
+#define LOG__V1__LOG_CONFIG__LABELS_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__log_config__labels_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
 /*
- * In LogInfo, -1 = no limit. In UpdateLogRequest, 0 = unchanged, and only the retention settings can be set.
+ * -1 = no limit. In requests, 0 = unchanged, or as the server is configured. segment_bytes and max_record_bytes cannot be set.
  */
 struct  Log__V1__LogConfig
 {
   ProtobufCMessage base;
   int64_t retention_bytes;
   int64_t retention_ms;
+  int64_t retention_records;
   int64_t segment_bytes;
   uint32_t max_record_bytes;
+  Log__V1__Toggle read_only;
   /*
    * keep records that a cursor has not passed yet, up to logs.retainForCursorsBytes
    */
   Log__V1__Toggle retain_for_cursors;
+  /*
+   * of the records' values, for their readers; can be set only when the log is created
+   */
+  char *content_type;
+  /*
+   * at most 16, with 1 KiB in all; in a request, an empty value removes the label
+   */
+  size_t n_labels;
+  Log__V1__LogConfig__LabelsEntry **labels;
+  /*
+   * the log is deleted at this time; in a request, 2^64 - 1 = never
+   */
+  uint64_t expires_unix_nano;
 };
 #define LOG__V1__LOG_CONFIG__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__log_config__descriptor) \
-    , 0, 0, 0, 0, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED }
+    , 0, 0, 0, 0, 0, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0,NULL, 0 }
 
 
 struct  Log__V1__LogInfo
@@ -913,10 +991,55 @@ struct  Log__V1__LogInfo
    * id of the log, new if it is created again or restored from a backup
    */
   char *instance_id;
+  /*
+   * takes no more records, for good
+   */
+  protobuf_c_boolean closed;
 };
 #define LOG__V1__LOG_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__log_info__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Log__V1__CreateLogRequest
+{
+  ProtobufCMessage base;
+  char *name;
+  Log__V1__LogConfig *config;
+  protobuf_c_boolean if_not_exists;
+};
+#define LOG__V1__CREATE_LOG_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__create_log_request__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL, 0 }
+
+
+struct  Log__V1__CloseLogRequest
+{
+  ProtobufCMessage base;
+  char *name;
+};
+#define LOG__V1__CLOSE_LOG_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__close_log_request__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+struct  Log__V1__DeleteLogRequest
+{
+  ProtobufCMessage base;
+  char *name;
+};
+#define LOG__V1__DELETE_LOG_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__delete_log_request__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+struct  Log__V1__DeleteLogResponse
+{
+  ProtobufCMessage base;
+};
+#define LOG__V1__DELETE_LOG_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__delete_log_response__descriptor) \
+     }
 
 
 struct  Log__V1__UpdateLogRequest
@@ -940,14 +1063,20 @@ struct  Log__V1__DescribeLogRequest
     , (char *)protobuf_c_empty_string }
 
 
+/*
+ * The logs that the caller may describe, by name, in pages of at most 1,000: if the response has `more`, call again with the
+ * last name in `after`.
+ */
 struct  Log__V1__ListLogsRequest
 {
   ProtobufCMessage base;
   char *prefix;
+  char *after;
+  uint32_t limit;
 };
 #define LOG__V1__LIST_LOGS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_logs_request__descriptor) \
-    , (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Log__V1__ListLogsResponse
@@ -955,10 +1084,11 @@ struct  Log__V1__ListLogsResponse
   ProtobufCMessage base;
   size_t n_logs;
   Log__V1__LogInfo **logs;
+  protobuf_c_boolean more;
 };
 #define LOG__V1__LIST_LOGS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_logs_response__descriptor) \
-    , 0,NULL }
+    , 0,NULL, 0 }
 
 
 struct  Log__V1__TruncateLogRequest
@@ -1140,6 +1270,44 @@ Log__V1__ProduceResponse *
                       const uint8_t       *data);
 void   log__v1__produce_response__free_unpacked
                      (Log__V1__ProduceResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ProduceAllRequest methods */
+void   log__v1__produce_all_request__init
+                     (Log__V1__ProduceAllRequest         *message);
+size_t log__v1__produce_all_request__get_packed_size
+                     (const Log__V1__ProduceAllRequest   *message);
+size_t log__v1__produce_all_request__pack
+                     (const Log__V1__ProduceAllRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__produce_all_request__pack_to_buffer
+                     (const Log__V1__ProduceAllRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ProduceAllRequest *
+       log__v1__produce_all_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__produce_all_request__free_unpacked
+                     (Log__V1__ProduceAllRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ProduceAllResponse methods */
+void   log__v1__produce_all_response__init
+                     (Log__V1__ProduceAllResponse         *message);
+size_t log__v1__produce_all_response__get_packed_size
+                     (const Log__V1__ProduceAllResponse   *message);
+size_t log__v1__produce_all_response__pack
+                     (const Log__V1__ProduceAllResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__produce_all_response__pack_to_buffer
+                     (const Log__V1__ProduceAllResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ProduceAllResponse *
+       log__v1__produce_all_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__produce_all_response__free_unpacked
+                     (Log__V1__ProduceAllResponse *message,
                       ProtobufCAllocator *allocator);
 /* Log__V1__Failure__MetadataEntry methods */
 void   log__v1__failure__metadata_entry__init
@@ -1717,6 +1885,9 @@ Log__V1__BackupChunk *
 void   log__v1__backup_chunk__free_unpacked
                      (Log__V1__BackupChunk *message,
                       ProtobufCAllocator *allocator);
+/* Log__V1__LogConfig__LabelsEntry methods */
+void   log__v1__log_config__labels_entry__init
+                     (Log__V1__LogConfig__LabelsEntry         *message);
 /* Log__V1__LogConfig methods */
 void   log__v1__log_config__init
                      (Log__V1__LogConfig         *message);
@@ -1754,6 +1925,82 @@ Log__V1__LogInfo *
                       const uint8_t       *data);
 void   log__v1__log_info__free_unpacked
                      (Log__V1__LogInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__CreateLogRequest methods */
+void   log__v1__create_log_request__init
+                     (Log__V1__CreateLogRequest         *message);
+size_t log__v1__create_log_request__get_packed_size
+                     (const Log__V1__CreateLogRequest   *message);
+size_t log__v1__create_log_request__pack
+                     (const Log__V1__CreateLogRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__create_log_request__pack_to_buffer
+                     (const Log__V1__CreateLogRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__CreateLogRequest *
+       log__v1__create_log_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__create_log_request__free_unpacked
+                     (Log__V1__CreateLogRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__CloseLogRequest methods */
+void   log__v1__close_log_request__init
+                     (Log__V1__CloseLogRequest         *message);
+size_t log__v1__close_log_request__get_packed_size
+                     (const Log__V1__CloseLogRequest   *message);
+size_t log__v1__close_log_request__pack
+                     (const Log__V1__CloseLogRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__close_log_request__pack_to_buffer
+                     (const Log__V1__CloseLogRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__CloseLogRequest *
+       log__v1__close_log_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__close_log_request__free_unpacked
+                     (Log__V1__CloseLogRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__DeleteLogRequest methods */
+void   log__v1__delete_log_request__init
+                     (Log__V1__DeleteLogRequest         *message);
+size_t log__v1__delete_log_request__get_packed_size
+                     (const Log__V1__DeleteLogRequest   *message);
+size_t log__v1__delete_log_request__pack
+                     (const Log__V1__DeleteLogRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__delete_log_request__pack_to_buffer
+                     (const Log__V1__DeleteLogRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__DeleteLogRequest *
+       log__v1__delete_log_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__delete_log_request__free_unpacked
+                     (Log__V1__DeleteLogRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__DeleteLogResponse methods */
+void   log__v1__delete_log_response__init
+                     (Log__V1__DeleteLogResponse         *message);
+size_t log__v1__delete_log_response__get_packed_size
+                     (const Log__V1__DeleteLogResponse   *message);
+size_t log__v1__delete_log_response__pack
+                     (const Log__V1__DeleteLogResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__delete_log_response__pack_to_buffer
+                     (const Log__V1__DeleteLogResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__DeleteLogResponse *
+       log__v1__delete_log_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__delete_log_response__free_unpacked
+                     (Log__V1__DeleteLogResponse *message,
                       ProtobufCAllocator *allocator);
 /* Log__V1__UpdateLogRequest methods */
 void   log__v1__update_log_request__init
@@ -1978,6 +2225,12 @@ typedef void (*Log__V1__ProduceRequest_Closure)
 typedef void (*Log__V1__ProduceResponse_Closure)
                  (const Log__V1__ProduceResponse *message,
                   void *closure_data);
+typedef void (*Log__V1__ProduceAllRequest_Closure)
+                 (const Log__V1__ProduceAllRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__ProduceAllResponse_Closure)
+                 (const Log__V1__ProduceAllResponse *message,
+                  void *closure_data);
 typedef void (*Log__V1__Failure__MetadataEntry_Closure)
                  (const Log__V1__Failure__MetadataEntry *message,
                   void *closure_data);
@@ -2074,11 +2327,26 @@ typedef void (*Log__V1__BackupRequest_Closure)
 typedef void (*Log__V1__BackupChunk_Closure)
                  (const Log__V1__BackupChunk *message,
                   void *closure_data);
+typedef void (*Log__V1__LogConfig__LabelsEntry_Closure)
+                 (const Log__V1__LogConfig__LabelsEntry *message,
+                  void *closure_data);
 typedef void (*Log__V1__LogConfig_Closure)
                  (const Log__V1__LogConfig *message,
                   void *closure_data);
 typedef void (*Log__V1__LogInfo_Closure)
                  (const Log__V1__LogInfo *message,
+                  void *closure_data);
+typedef void (*Log__V1__CreateLogRequest_Closure)
+                 (const Log__V1__CreateLogRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__CloseLogRequest_Closure)
+                 (const Log__V1__CloseLogRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__DeleteLogRequest_Closure)
+                 (const Log__V1__DeleteLogRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__DeleteLogResponse_Closure)
+                 (const Log__V1__DeleteLogResponse *message,
                   void *closure_data);
 typedef void (*Log__V1__UpdateLogRequest_Closure)
                  (const Log__V1__UpdateLogRequest *message,
@@ -2140,6 +2408,10 @@ struct Log__V1__Log_Service
                       const Log__V1__GetServersRequest *input,
                       Log__V1__GetServersResponse_Closure closure,
                       void *closure_data);
+  void (*produce_all)(Log__V1__Log_Service *service,
+                      const Log__V1__ProduceAllRequest *input,
+                      Log__V1__ProduceAllResponse_Closure closure,
+                      void *closure_data);
 };
 typedef void (*Log__V1__Log_ServiceDestroy)(Log__V1__Log_Service *);
 void log__v1__log__init (Log__V1__Log_Service *service,
@@ -2152,7 +2424,8 @@ void log__v1__log__init (Log__V1__Log_Service *service,
       function_prefix__ ## consume,\
       function_prefix__ ## consume_stream,\
       function_prefix__ ## produce_stream,\
-      function_prefix__ ## get_servers  }
+      function_prefix__ ## get_servers,\
+      function_prefix__ ## produce_all  }
 void log__v1__log__produce(ProtobufCService *service,
                            const Log__V1__ProduceRequest *input,
                            Log__V1__ProduceResponse_Closure closure,
@@ -2172,6 +2445,10 @@ void log__v1__log__produce_stream(ProtobufCService *service,
 void log__v1__log__get_servers(ProtobufCService *service,
                                const Log__V1__GetServersRequest *input,
                                Log__V1__GetServersResponse_Closure closure,
+                               void *closure_data);
+void log__v1__log__produce_all(ProtobufCService *service,
+                               const Log__V1__ProduceAllRequest *input,
+                               Log__V1__ProduceAllResponse_Closure closure,
                                void *closure_data);
 typedef struct Log__V1__Producers_Service Log__V1__Producers_Service;
 struct Log__V1__Producers_Service
@@ -2198,6 +2475,18 @@ typedef struct Log__V1__Logs_Service Log__V1__Logs_Service;
 struct Log__V1__Logs_Service
 {
   ProtobufCService base;
+  void (*create_log)(Log__V1__Logs_Service *service,
+                     const Log__V1__CreateLogRequest *input,
+                     Log__V1__LogInfo_Closure closure,
+                     void *closure_data);
+  void (*close_log)(Log__V1__Logs_Service *service,
+                    const Log__V1__CloseLogRequest *input,
+                    Log__V1__LogInfo_Closure closure,
+                    void *closure_data);
+  void (*delete_log)(Log__V1__Logs_Service *service,
+                     const Log__V1__DeleteLogRequest *input,
+                     Log__V1__DeleteLogResponse_Closure closure,
+                     void *closure_data);
   void (*describe_log)(Log__V1__Logs_Service *service,
                        const Log__V1__DescribeLogRequest *input,
                        Log__V1__LogInfo_Closure closure,
@@ -2226,11 +2515,26 @@ void log__v1__logs__init (Log__V1__Logs_Service *service,
     { &log__v1__logs__descriptor, protobuf_c_service_invoke_internal, NULL }
 #define LOG__V1__LOGS__INIT(function_prefix__) \
     { LOG__V1__LOGS__BASE_INIT,\
+      function_prefix__ ## create_log,\
+      function_prefix__ ## close_log,\
+      function_prefix__ ## delete_log,\
       function_prefix__ ## describe_log,\
       function_prefix__ ## list_logs,\
       function_prefix__ ## find_offset,\
       function_prefix__ ## update_log,\
       function_prefix__ ## truncate_log  }
+void log__v1__logs__create_log(ProtobufCService *service,
+                               const Log__V1__CreateLogRequest *input,
+                               Log__V1__LogInfo_Closure closure,
+                               void *closure_data);
+void log__v1__logs__close_log(ProtobufCService *service,
+                              const Log__V1__CloseLogRequest *input,
+                              Log__V1__LogInfo_Closure closure,
+                              void *closure_data);
+void log__v1__logs__delete_log(ProtobufCService *service,
+                               const Log__V1__DeleteLogRequest *input,
+                               Log__V1__DeleteLogResponse_Closure closure,
+                               void *closure_data);
 void log__v1__logs__describe_log(ProtobufCService *service,
                                  const Log__V1__DescribeLogRequest *input,
                                  Log__V1__LogInfo_Closure closure,
@@ -2436,6 +2740,8 @@ extern const ProtobufCMessageDescriptor log__v1__record__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__header__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__produce_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__produce_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__produce_all_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__produce_all_response__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__failure__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__failure__metadata_entry__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__consume_request__descriptor;
@@ -2469,7 +2775,12 @@ extern const ProtobufCMessageDescriptor log__v1__checksum_response__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__backup_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__backup_chunk__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__log_config__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__log_config__labels_entry__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__log_info__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__create_log_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__close_log_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__delete_log_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__delete_log_response__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__update_log_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__describe_log_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__list_logs_request__descriptor;

@@ -41,6 +41,11 @@ typedef struct Raft__V1__Checkpoint Raft__V1__Checkpoint;
 typedef struct Raft__V1__Level Raft__V1__Level;
 typedef struct Raft__V1__LogStart Raft__V1__LogStart;
 typedef struct Raft__V1__LogSettings Raft__V1__LogSettings;
+typedef struct Raft__V1__LogSettings__LabelsEntry Raft__V1__LogSettings__LabelsEntry;
+typedef struct Raft__V1__LogChanges Raft__V1__LogChanges;
+typedef struct Raft__V1__LogChange Raft__V1__LogChange;
+typedef struct Raft__V1__NamedLogStart Raft__V1__NamedLogStart;
+typedef struct Raft__V1__NamedLogState Raft__V1__NamedLogState;
 typedef struct Raft__V1__Cursors Raft__V1__Cursors;
 typedef struct Raft__V1__CursorState Raft__V1__CursorState;
 typedef struct Raft__V1__ProducerState Raft__V1__ProducerState;
@@ -393,6 +398,14 @@ struct  Raft__V1__ForwardedAppend
   uint64_t producer_id;
   uint32_t producer_epoch;
   uint64_t sequence;
+  /*
+   * empty = the default log; others need feature level 3
+   */
+  char *log;
+  /*
+   * all requests of this caller are appended together, or none
+   */
+  protobuf_c_boolean is_atomic;
   Raft__V1__ForwardedAppend__ExpectCase expect_case;
   union {
     uint64_t expected_offset;
@@ -400,7 +413,7 @@ struct  Raft__V1__ForwardedAppend
 };
 #define RAFT__V1__FORWARDED_APPEND__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__forwarded_append__descriptor) \
-    , 0, 0, 0, 0, 0, 0, RAFT__V1__FORWARDED_APPEND__EXPECT__NOT_SET, {0} }
+    , 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, RAFT__V1__FORWARDED_APPEND__EXPECT__NOT_SET, {0} }
 
 
 struct  Raft__V1__ForwardedOutcomes
@@ -614,10 +627,16 @@ struct  Raft__V1__Checkpoint
   uint32_t feature_level;
   size_t n_cursors;
   Raft__V1__CursorState **cursors;
+  size_t n_logs;
+  Raft__V1__NamedLogState **logs;
+  /*
+   * highest id that a named log has had
+   */
+  uint64_t last_log;
 };
 #define RAFT__V1__CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__checkpoint__descriptor) \
-    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL }
+    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0 }
 
 
 /*
@@ -654,6 +673,17 @@ struct  Raft__V1__LogStart
     , 0, 0, RAFT__V1__LOG_START_CAUSE__LOG_START_CAUSE_UNSPECIFIED }
 
 
+struct  Raft__V1__LogSettings__LabelsEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  char *value;
+};
+#define RAFT__V1__LOG_SETTINGS__LABELS_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_settings__labels_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
 /*
  * Settings of the log that override the configuration of each server.
  */
@@ -669,10 +699,137 @@ struct  Raft__V1__LogSettings
    * 0 = use the server's configuration; 1 = on, -1 = off
    */
   int64_t retain_for_cursors;
+  /*
+   * 0 or -1 = no limit; this and the following need feature level 3
+   */
+  int64_t retention_records;
+  /*
+   * 1 = on
+   */
+  int64_t read_only;
+  char *content_type;
+  size_t n_labels;
+  Raft__V1__LogSettings__LabelsEntry **labels;
+  /*
+   * when the log is deleted, ns since 1970; 0 = never
+   */
+  uint64_t expires;
+  protobuf_c_boolean is_closed;
 };
 #define RAFT__V1__LOG_SETTINGS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_settings__descriptor) \
-    , 0, 0, 0 }
+    , 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0 }
+
+
+/*
+ * Creates, changes or deletes named logs.
+ */
+struct  Raft__V1__LogChanges
+{
+  ProtobufCMessage base;
+  size_t n_changes;
+  Raft__V1__LogChange **changes;
+};
+#define RAFT__V1__LOG_CHANGES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_changes__descriptor) \
+    , 0,NULL }
+
+
+struct  Raft__V1__LogChange
+{
+  ProtobufCMessage base;
+  /*
+   * id, counted from 1 and never used again
+   */
+  uint64_t log;
+  /*
+   * if not empty, the log is created
+   */
+  char *name;
+  /*
+   * replaces all settings
+   */
+  Raft__V1__LogSettings *settings;
+  /*
+   * moves the start forward
+   */
+  Raft__V1__NamedLogStart *start;
+  protobuf_c_boolean deletes;
+};
+#define RAFT__V1__LOG_CHANGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_change__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, NULL, NULL, 0 }
+
+
+/*
+ * index, bytes and time describe the part with the log's first record, or an earlier place.
+ */
+struct  Raft__V1__NamedLogStart
+{
+  ProtobufCMessage base;
+  /*
+   * first record that is served
+   */
+  uint64_t offset;
+  /*
+   * the log needs no entry before this one
+   */
+  uint64_t index;
+  /*
+   * size of the log's earlier parts
+   */
+  uint64_t bytes;
+  /*
+   * log time, ns since 1970
+   */
+  uint64_t time;
+  /*
+   * that part has not been looked up yet
+   */
+  protobuf_c_boolean is_rough;
+  /*
+   * its size
+   */
+  uint64_t part_bytes;
+};
+#define RAFT__V1__NAMED_LOG_START__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__named_log_start__descriptor) \
+    , 0, 0, 0, 0, 0, 0 }
+
+
+struct  Raft__V1__NamedLogState
+{
+  ProtobufCMessage base;
+  uint64_t id;
+  char *name;
+  Raft__V1__LogSettings *settings;
+  /*
+   * log time, ns since 1970
+   */
+  uint64_t created;
+  Raft__V1__NamedLogStart *start;
+  /*
+   * size of all parts that the log has ever had
+   */
+  uint64_t bytes;
+  /*
+   * their number
+   */
+  uint64_t parts;
+  /*
+   * log time of the last one
+   */
+  uint64_t last_time;
+  uint64_t max_timestamp;
+  /*
+   * index, end offset, position and length of each part to which no other one links
+   */
+  size_t n_roots;
+  uint64_t *roots;
+};
+#define RAFT__V1__NAMED_LOG_STATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__named_log_state__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, NULL, 0, NULL, 0, 0, 0, 0, 0,NULL }
 
 
 /*
@@ -709,10 +866,14 @@ struct  Raft__V1__CursorState
    */
   uint64_t updated;
   char *metadata;
+  /*
+   * id of a named log; 0 = the default log
+   */
+  uint64_t log;
 };
 #define RAFT__V1__CURSOR_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__cursor_state__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Raft__V1__ProducerState
@@ -731,10 +892,15 @@ struct  Raft__V1__ProducerState
    */
   size_t n_requests;
   uint64_t *requests;
+  /*
+   * id of the log of each request, 2^64 - 1 = several; empty if all are of the default log
+   */
+  size_t n_logs;
+  uint64_t *logs;
 };
 #define RAFT__V1__PRODUCER_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__producer_state__descriptor) \
-    , NULL, 0, 0,NULL, 0,NULL }
+    , NULL, 0, 0,NULL, 0,NULL, 0,NULL }
 
 
 struct  Raft__V1__AppendedRequest
@@ -1238,6 +1404,9 @@ Raft__V1__LogStart *
 void   raft__v1__log_start__free_unpacked
                      (Raft__V1__LogStart *message,
                       ProtobufCAllocator *allocator);
+/* Raft__V1__LogSettings__LabelsEntry methods */
+void   raft__v1__log_settings__labels_entry__init
+                     (Raft__V1__LogSettings__LabelsEntry         *message);
 /* Raft__V1__LogSettings methods */
 void   raft__v1__log_settings__init
                      (Raft__V1__LogSettings         *message);
@@ -1256,6 +1425,82 @@ Raft__V1__LogSettings *
                       const uint8_t       *data);
 void   raft__v1__log_settings__free_unpacked
                      (Raft__V1__LogSettings *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__LogChanges methods */
+void   raft__v1__log_changes__init
+                     (Raft__V1__LogChanges         *message);
+size_t raft__v1__log_changes__get_packed_size
+                     (const Raft__V1__LogChanges   *message);
+size_t raft__v1__log_changes__pack
+                     (const Raft__V1__LogChanges   *message,
+                      uint8_t             *out);
+size_t raft__v1__log_changes__pack_to_buffer
+                     (const Raft__V1__LogChanges   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__LogChanges *
+       raft__v1__log_changes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__log_changes__free_unpacked
+                     (Raft__V1__LogChanges *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__LogChange methods */
+void   raft__v1__log_change__init
+                     (Raft__V1__LogChange         *message);
+size_t raft__v1__log_change__get_packed_size
+                     (const Raft__V1__LogChange   *message);
+size_t raft__v1__log_change__pack
+                     (const Raft__V1__LogChange   *message,
+                      uint8_t             *out);
+size_t raft__v1__log_change__pack_to_buffer
+                     (const Raft__V1__LogChange   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__LogChange *
+       raft__v1__log_change__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__log_change__free_unpacked
+                     (Raft__V1__LogChange *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__NamedLogStart methods */
+void   raft__v1__named_log_start__init
+                     (Raft__V1__NamedLogStart         *message);
+size_t raft__v1__named_log_start__get_packed_size
+                     (const Raft__V1__NamedLogStart   *message);
+size_t raft__v1__named_log_start__pack
+                     (const Raft__V1__NamedLogStart   *message,
+                      uint8_t             *out);
+size_t raft__v1__named_log_start__pack_to_buffer
+                     (const Raft__V1__NamedLogStart   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__NamedLogStart *
+       raft__v1__named_log_start__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__named_log_start__free_unpacked
+                     (Raft__V1__NamedLogStart *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__NamedLogState methods */
+void   raft__v1__named_log_state__init
+                     (Raft__V1__NamedLogState         *message);
+size_t raft__v1__named_log_state__get_packed_size
+                     (const Raft__V1__NamedLogState   *message);
+size_t raft__v1__named_log_state__pack
+                     (const Raft__V1__NamedLogState   *message,
+                      uint8_t             *out);
+size_t raft__v1__named_log_state__pack_to_buffer
+                     (const Raft__V1__NamedLogState   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__NamedLogState *
+       raft__v1__named_log_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__named_log_state__free_unpacked
+                     (Raft__V1__NamedLogState *message,
                       ProtobufCAllocator *allocator);
 /* Raft__V1__Cursors methods */
 void   raft__v1__cursors__init
@@ -1429,8 +1674,23 @@ typedef void (*Raft__V1__Level_Closure)
 typedef void (*Raft__V1__LogStart_Closure)
                  (const Raft__V1__LogStart *message,
                   void *closure_data);
+typedef void (*Raft__V1__LogSettings__LabelsEntry_Closure)
+                 (const Raft__V1__LogSettings__LabelsEntry *message,
+                  void *closure_data);
 typedef void (*Raft__V1__LogSettings_Closure)
                  (const Raft__V1__LogSettings *message,
+                  void *closure_data);
+typedef void (*Raft__V1__LogChanges_Closure)
+                 (const Raft__V1__LogChanges *message,
+                  void *closure_data);
+typedef void (*Raft__V1__LogChange_Closure)
+                 (const Raft__V1__LogChange *message,
+                  void *closure_data);
+typedef void (*Raft__V1__NamedLogStart_Closure)
+                 (const Raft__V1__NamedLogStart *message,
+                  void *closure_data);
+typedef void (*Raft__V1__NamedLogState_Closure)
+                 (const Raft__V1__NamedLogState *message,
                   void *closure_data);
 typedef void (*Raft__V1__Cursors_Closure)
                  (const Raft__V1__Cursors *message,
@@ -1565,6 +1825,11 @@ extern const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__level__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__log_start__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__log_settings__labels_entry__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__log_change__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__named_log_start__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__cursors__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__cursor_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__producer_state__descriptor;

@@ -92,11 +92,11 @@ spec:
             runbook: docs/operations.md#certificates
 
         - alert: DistlogConsumerLostRecords
-          expr: max by (namespace, job, cursor) (distlog_cursor_lost_records) > 0
+          expr: max by (namespace, job, log, cursor) (distlog_cursor_lost_records) > 0
           for: 1m
           labels: {severity: warning}
           annotations:
-            summary: "Records were deleted before the consumer {{ $labels.cursor }} read them."
+            summary: "Records of {{ $labels.log }} were deleted before the consumer {{ $labels.cursor }} read them."
             runbook: docs/operations.md#limit-what-is-kept
 
         - alert: DistlogAlarm

@@ -95,6 +95,10 @@ package enum RaftMutant: String, CaseIterable, Sendable {
   case levelWithoutAll
   /// A change of a cursor is validated against the committed cursors, without those in the log's last entries.
   case cursorsJudgedByApplied
+  /// Breaks rule 46: truncating the default log removes entries with records of named logs.
+  case removesWhatOtherLogsNeed
+  /// Breaks rule 47: each log of an atomic append gets an entry of its own.
+  case atomicAppendInPieces
   /// Breaks rule 23: a server passes on requests again whose outcome is unknown.
   case forwardsAgain
   /// Breaks rule 45: lost connections alone count as the end of the leader's process.

@@ -13,6 +13,9 @@ package struct Checkpoint: ProtobufMessage {
   package var settings: LogSettings?
   package var featureLevel: UInt32 = 0
   package var cursors: [CursorState] = []
+  package var logs: [NamedLogState] = []
+  /// The highest id that a named log has had.
+  package var lastLog: UInt64 = 0
 
   package init() {}
 
@@ -32,6 +35,8 @@ package struct Checkpoint: ProtobufMessage {
     FieldDescription(9, "settings", .message, of: "raft.v1.LogSettings"),
     FieldDescription(10, "feature_level", .uint32),
     FieldDescription(11, "cursors", .message, of: "raft.v1.CursorState", repeated: true),
+    FieldDescription(12, "logs", .message, of: "raft.v1.NamedLogState", repeated: true),
+    FieldDescription(13, "last_log", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -48,6 +53,8 @@ package struct Checkpoint: ProtobufMessage {
       case .length(9): try reader.message(into: &settings)
       case .varint(10): featureLevel = try reader.uint32()
       case .length(11): try reader.message(appendingTo: &cursors)
+      case .length(12): try reader.message(appendingTo: &logs)
+      case .varint(13): lastLog = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -65,6 +72,13 @@ package struct Checkpoint: ProtobufMessage {
     writer.message(9, settings)
     writer.varint(10, featureLevel)
     writer.messages(11, cursors)
+    for log in logs { Self.write(log, to: &writer) }
+    writer.varint(13, lastLog)
+  }
+
+  /// Writes one element of `logs`.
+  package static func write(_ log: NamedLogState, to writer: inout WireWriter) {
+    writer.message(12, log)
   }
 
   /// Writes one element of `producers`. So the caller needs no array of all producers: there can be 100,000.
@@ -81,6 +95,8 @@ package struct ProducerState: ProtobufMessage {
   package var appended: [AppendedRequest] = []
   /// The latest requests, as four numbers each; Protos/raft.proto defines them.
   package var requests: [UInt64] = []
+  /// The id of the log of each request; empty if all are of the default log.
+  package var logs: [UInt64] = []
 
   package init() {}
 
@@ -90,6 +106,7 @@ package struct ProducerState: ProtobufMessage {
     FieldDescription(2, "last_index", .uint64),
     FieldDescription(3, "appended", .message, of: "raft.v1.AppendedRequest", repeated: true),
     FieldDescription(4, "requests", .uint64, repeated: true),
+    FieldDescription(5, "logs", .uint64, repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -103,6 +120,9 @@ package struct ProducerState: ProtobufMessage {
         try reader.packed { number throws(ProtobufError) in
           requests.append(try number.varint())
         }
+      case .varint(5): logs.append(try reader.varint())
+      case .length(5):
+        try reader.packed { number throws(ProtobufError) in logs.append(try number.varint()) }
       default: try reader.skip(tag)
       }
     }
@@ -113,6 +133,7 @@ package struct ProducerState: ProtobufMessage {
     writer.varint(2, lastIndex)
     writer.messages(3, appended)
     writer.packed(4, requests) { $0.rawVarint($1) }
+    writer.packed(5, logs) { $0.rawVarint($1) }
   }
 }
 

@@ -10,6 +10,8 @@ package struct CursorState: ProtobufMessage, Equatable {
   /// Log time of the last commit, in nanoseconds since 1970. Not set in a log entry, whose header has the time.
   package var updated: UInt64 = 0
   package var metadata = ""
+  /// Id of a named log; 0 for the default log.
+  package var log: UInt64 = 0
 
   package init() {}
 
@@ -27,7 +29,7 @@ package struct CursorState: ProtobufMessage, Equatable {
   package static let fields = [
     FieldDescription(1, "name", .string), FieldDescription(2, "next_offset", .uint64),
     FieldDescription(3, "revision", .uint64), FieldDescription(4, "updated", .fixed64),
-    FieldDescription(5, "metadata", .string),
+    FieldDescription(5, "metadata", .string), FieldDescription(6, "log", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -38,6 +40,7 @@ package struct CursorState: ProtobufMessage, Equatable {
       case .varint(3): revision = try reader.varint()
       case .fixed64(4): updated = try reader.fixed64()
       case .length(5): metadata = try reader.string(field: 5)
+      case .varint(6): log = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -49,6 +52,7 @@ package struct CursorState: ProtobufMessage, Equatable {
     writer.varint(3, revision)
     writer.fixed64(4, updated)
     writer.string(5, metadata)
+    writer.varint(6, log)
   }
 }
 

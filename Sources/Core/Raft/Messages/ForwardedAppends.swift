@@ -55,6 +55,10 @@ package struct ForwardedAppend: ProtobufMessage {
   package var producerEpoch: UInt32 = 0
   package var sequence: UInt64 = 0
   package var expectedOffset: UInt64?
+  /// Name of a named log; empty for the default log.
+  package var log = ""
+  /// Whether all requests of the same caller are appended together, or none.
+  package var isAtomic = false
 
   package init() {}
 
@@ -63,7 +67,8 @@ package struct ForwardedAppend: ProtobufMessage {
     FieldDescription(1, "caller", .uint32), FieldDescription(2, "record_count", .uint32),
     FieldDescription(3, "inline_failures", .bool), FieldDescription(4, "producer_id", .uint64),
     FieldDescription(5, "producer_epoch", .uint32), FieldDescription(6, "sequence", .uint64),
-    FieldDescription(7, "expected_offset", .uint64),
+    FieldDescription(7, "expected_offset", .uint64), FieldDescription(8, "log", .string),
+    FieldDescription(9, "is_atomic", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -76,6 +81,8 @@ package struct ForwardedAppend: ProtobufMessage {
       case .varint(5): producerEpoch = try reader.uint32()
       case .varint(6): sequence = try reader.varint()
       case .varint(7): expectedOffset = try reader.varint()
+      case .length(8): log = try reader.string(field: 8)
+      case .varint(9): isAtomic = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -89,6 +96,8 @@ package struct ForwardedAppend: ProtobufMessage {
     writer.varint(5, producerEpoch)
     writer.varint(6, sequence)
     if let expectedOffset { writer.varint(7, expectedOffset, always: true) }
+    writer.string(8, log)
+    writer.bool(9, isAtomic)
   }
 }
 

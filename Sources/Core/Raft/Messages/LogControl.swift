@@ -80,6 +80,16 @@ package struct LogSettings: ProtobufMessage, Equatable {
   package var retentionMs: Int64 = 0
   /// Whether retention keeps records that a cursor has not passed yet: 0 = as configured on each server, 1 = yes, -1 = no.
   package var retainForCursors: Int64 = 0
+  /// Maximum number of records; 0 or -1 = unlimited. This and the following settings need feature level 3.
+  package var retentionRecords: Int64 = 0
+  /// Whether appends are rejected: 1 = yes, 0 or -1 = no.
+  package var readOnly: Int64 = 0
+  package var contentType = ""
+  package var labels = StringMap()
+  /// When the log is deleted, in nanoseconds since 1970; 0 = never.
+  package var expires: UInt64 = 0
+  /// Whether appends are rejected for good.
+  package var isClosed = false
 
   package init() {}
 
@@ -93,6 +103,10 @@ package struct LogSettings: ProtobufMessage, Equatable {
   package static let fields = [
     FieldDescription(1, "retention_bytes", .sint64), FieldDescription(2, "retention_ms", .sint64),
     FieldDescription(3, "retain_for_cursors", .sint64),
+    FieldDescription(4, "retention_records", .sint64),
+    FieldDescription(5, "read_only", .sint64), FieldDescription(6, "content_type", .string),
+    FieldDescription(7, "labels", .message, of: "raft.v1.LogSettings.LabelsEntry", repeated: true),
+    FieldDescription(8, "expires", .fixed64), FieldDescription(9, "is_closed", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -101,6 +115,12 @@ package struct LogSettings: ProtobufMessage, Equatable {
       case .varint(1): retentionBytes = try reader.sint64()
       case .varint(2): retentionMs = try reader.sint64()
       case .varint(3): retainForCursors = try reader.sint64()
+      case .varint(4): retentionRecords = try reader.sint64()
+      case .varint(5): readOnly = try reader.sint64()
+      case .length(6): contentType = try reader.string(field: 6)
+      case .length(7): try reader.entry(into: &labels, field: 7)
+      case .fixed64(8): expires = try reader.fixed64()
+      case .varint(9): isClosed = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -110,5 +130,11 @@ package struct LogSettings: ProtobufMessage, Equatable {
     writer.zigZag(1, retentionBytes)
     writer.zigZag(2, retentionMs)
     writer.zigZag(3, retainForCursors)
+    writer.zigZag(4, retentionRecords)
+    writer.zigZag(5, readOnly)
+    writer.string(6, contentType)
+    writer.map(7, labels)
+    writer.fixed64(8, expires)
+    writer.bool(9, isClosed)
   }
 }

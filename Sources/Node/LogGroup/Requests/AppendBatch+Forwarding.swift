@@ -14,14 +14,14 @@ extension AppendBatch {
     runs.contains { if case .committed = $0.outcome { true } else { false } }
   }
 
-  /// The highest offset that another server has committed for these requests; nil if it has committed none.
+  /// The highest offset in the default log that another server has committed for these requests; nil if there is none.
   package var lastForwardedOffset: UInt64? {
     guard hasForwarded else { return nil }
     let refused = Set(refusals.lazy.map(\.request))
     var last: UInt64?
     for run in runs {
       guard case .committed = run.outcome else { continue }
-      for index in run.range where !refused.contains(index) {
+      for index in run.range where !refused.contains(index) && requests[index].log == nil {
         last = max(last ?? 0, requests[index].lastOffset)
       }
     }
@@ -63,6 +63,8 @@ extension AppendBatch {
     forwarded.caller = caller
     forwarded.recordCount = UInt32(request.count)
     forwarded.inlineFailures = request.wantsInlineFailure
+    forwarded.log = log(of: request) ?? ""
+    forwarded.isAtomic = request.isAtomic
     guard let condition = request.condition.map({ conditions[$0] }) else { return forwarded }
     forwarded.producerID = condition.producer?.id ?? 0
     forwarded.producerEpoch = condition.producer?.epoch ?? 0
@@ -88,10 +90,10 @@ extension AppendBatch {
   /// The requests in a message from another server; nil if the message is invalid.
   ///
   /// - Parameters:
-  ///   - mayAppend: returns whether a client, given by its name in the access rules, may append records.
+  ///   - mayAppend: returns whether a client, given by its name in the access rules, may append records to a log.
   ///   - done: gets the outcomes of the requests.
   package convenience init?(
-    _ message: ForwardedAppends, mayAppend: (_ subject: String) -> Bool,
+    _ message: ForwardedAppends, mayAppend: (_ subject: String, _ log: String) -> Bool,
     then done: @escaping @Sendable (ForwardedOutcomes) -> Void
   ) {
     let answers = ForwardedAnswers()
@@ -102,15 +104,23 @@ extension AppendBatch {
     }
     isFromOtherServer = true
     traces = message.traces.prefix(Self.maxForwardedTraces).compactMap(TraceContext.init(text:))
-    let callers = message.callers.map { subject in
-      let denied = CallerRefusal.denied(subject: subject, action: "produce", object: "default")
-      return ForwardedCaller(subject, mayAppend(subject) ? nil : .caller(denied), answers)
+    let callers = message.callers.map { ForwardedCaller($0, answers) }
+    for request in message.requests where request.caller < callers.count {
+      callers[Int(request.caller)].check(request.log.isEmpty ? "default" : request.log, mayAppend)
     }
     let isValid = message.records.withUnsafeBytes { records in
       var rest = records
       return message.requests.allSatisfy { add($0, &rest, callers) } && rest.isEmpty
     }
-    guard isValid, !isEmpty else { return nil }
+    guard isValid, !isEmpty, runs.allSatisfy(isWellFormed) else { return nil }
+  }
+
+  /// Whether a run is no atomic append, or a whole one for different logs.
+  private func isWellFormed(_ run: Run) -> Bool {
+    let own = requests[run.range]
+    return !own.contains(where: \.isAtomic)
+      || own.allSatisfy(\.isAtomic) && (2...Self.maxAtomicRequests).contains(own.count)
+        && Set(own.map(log(of:))).count == own.count
   }
 
   /// Adds a request whose records are at the start of `records`. Returns false if it is invalid.
@@ -131,7 +141,8 @@ extension AppendBatch {
         id: request.producerID, epoch: request.producerEpoch, sequence: request.sequence)
     }
     keep(
-      bytes: size - records.count, wantsInlineFailure: request.inlineFailures,
+      bytes: size - records.count, log: request.log.isEmpty ? nil : request.log,
+      isAtomic: request.isAtomic, wantsInlineFailure: request.inlineFailures,
       condition: condition, for: callers[Int(request.caller)])
     return true
   }
@@ -150,10 +161,21 @@ private final class ForwardedCaller: AppendCaller {
   var hasUnanswered: Bool { false }
   private let answers: ForwardedAnswers
 
-  init(_ subject: String, _ cut: LogFailure?, _ answers: ForwardedAnswers) {
+  /// The log for which the client's rights were checked last.
+  private var checked: String?
+
+  init(_ subject: String, _ answers: ForwardedAnswers) {
     self.subject = subject
-    self.cut = cut
     self.answers = answers
+  }
+
+  /// Rejects all requests of the client in this message, unless it may append to `log`.
+  func check(_ log: String, _ mayAppend: (_ subject: String, _ log: String) -> Bool) {
+    guard cut == nil, checked != log else { return }
+    checked = log
+    if !mayAppend(subject, log) {
+      cut = .caller(.denied(subject: subject, action: "produce", object: log))
+    }
   }
 
   func committed(_ requests: UnsafeBufferPointer<AppendBatch.Request>, term: UInt64) {

@@ -18,6 +18,10 @@ package final class AppendBatch: @unchecked Sendable {
     package let wantsInlineFailure: Bool
     /// Index in `conditions`; nil for an unconditional request.
     let condition: Int?
+    /// Index in `logs`; nil for the default log.
+    let log: Int32?
+    /// Whether all requests of the call are appended together, or none. They are for different logs.
+    let isAtomic: Bool
     /// Whether an idempotent producer has sent the request, so that it may be repeated if its outcome is unknown.
     package let isIdempotent: Bool
     /// Whether the records were already in the log, at `firstOffset`.
@@ -42,6 +46,14 @@ package final class AppendBatch: @unchecked Sendable {
     }
 
     package var isNone: Bool { producer == nil && expectedOffset == nil }
+  }
+
+  /// One of the requests of an atomic append.
+  package struct AtomicRequest {
+    /// Nil for the default log.
+    let log: String?
+    let condition: Condition?
+    let records: BatchRecords
   }
 
   /// The result of appending one request.
@@ -80,6 +92,8 @@ package final class AppendBatch: @unchecked Sendable {
 
   package private(set) var requests: [Request] = []
   var conditions: [Condition] = []
+  /// The names of the requests' logs. Consecutive requests for the same log share one.
+  private var logs: [String] = []
   var runs: [Run] = []
   /// The requests that were rejected although others of their run were appended. `request` is an index in `requests`.
   private(set) var refusals: [(request: Int, failure: LogFailure)] = []
@@ -121,6 +135,14 @@ package final class AppendBatch: @unchecked Sendable {
   private static let usualBytes = 64 << 10
   private static let maxKeptBytes = 4 << 20
 
+  /// Maximum number of logs in an atomic append.
+  package static let maxAtomicRequests = 100
+
+  /// The name of a request's log; nil for the default log.
+  package func log(of request: Request) -> String? { request.log.map { logs[Int($0)] } }
+  /// The name of the last request's log that is a named log.
+  package var lastLog: String? { logs.last }
+
   package var count: Int { requests.count }
   package var isEmpty: Bool { requests.isEmpty }
   /// Approximate memory for the batch and its records until they are on disk, in bytes.
@@ -157,19 +179,25 @@ package final class AppendBatch: @unchecked Sendable {
 
   /// Completes the current request.
   ///
-  /// - Parameter bytes: size of the request message.
+  /// - Parameters:
+  ///   - bytes: size of the request message.
+  ///   - log: a valid name of a named log; nil for the default log.
+  ///   - isAtomic: see `Request`. Then the call must have at least 2 and at most `maxAtomicRequests`, all in this batch.
   package func keep(
-    bytes: Int, wantsInlineFailure: Bool = false, condition: Condition = Condition(),
+    bytes: Int, log: String? = nil, isAtomic: Bool = false, wantsInlineFailure: Bool = false,
+    condition: Condition = Condition(),
     for caller: any AppendCaller
   ) {
     guard let (start, count) = open else { preconditionFailure("no request was begun") }
     precondition(count > 0, "a request without records must be refused, not submitted")
     open = nil
     recordCount += count
+    if let log, log != logs.last { logs.append(log) }
     requests.append(
       Request(
         start: start, count: count, bytes: bytes, wantsInlineFailure: wantsInlineFailure,
         condition: condition.isNone ? nil : conditions.count,
+        log: log == nil ? nil : Int32(logs.count - 1), isAtomic: isAtomic,
         isIdempotent: condition.producer != nil))
     if !condition.isNone { conditions.append(condition) }
     let isSameCaller = lastCaller == ObjectIdentifier(caller)
@@ -186,14 +214,16 @@ package final class AppendBatch: @unchecked Sendable {
 
   /// Adds a complete request.
   package func add(
-    _ records: [Record], wantsInlineFailure: Bool = false, condition: Condition = Condition(),
+    _ records: [Record], log: String? = nil, isAtomic: Bool = false,
+    wantsInlineFailure: Bool = false, condition: Condition = Condition(),
     for caller: any AppendCaller
   ) {
     let before = used
     begin()
     for record in records { record.withFields { add($0) } }
     keep(
-      bytes: used - before, wantsInlineFailure: wantsInlineFailure, condition: condition,
+      bytes: used - before, log: log, isAtomic: isAtomic, wantsInlineFailure: wantsInlineFailure,
+      condition: condition,
       for: caller)
   }
 
@@ -209,6 +239,7 @@ package final class AppendBatch: @unchecked Sendable {
     requests.removeAll(keepingCapacity: requests.capacity <= 64 << 10)
     runs.removeAll(keepingCapacity: runs.capacity <= 64 << 10)
     conditions.removeAll(keepingCapacity: conditions.capacity <= 64 << 10)
+    logs.removeAll(keepingCapacity: logs.capacity <= 64 << 10)
     refusals.removeAll()
     lastCaller = nil
     used = 0
@@ -229,11 +260,12 @@ package final class AppendBatch: @unchecked Sendable {
   // MARK: - Used by the Raft group
 
   /// Calls `place` for each request in order. After a failure that ends a call, the call's later requests are rejected
-  /// without calling `place`.
+  /// without calling `place`. The requests of an atomic append are passed to `atomically` together.
   package func placeEach(
     _ place: (
       _ request: Request, _ condition: Condition?, _ subject: String, _ records: BatchRecords
-    ) -> Placement
+    ) -> Placement,
+    atomically: (_ requests: [AtomicRequest], _ subject: String) -> [Placement] = { _, _ in [] }
   ) {
     for number in runs.indices {
       guard runs[number].isOpen else { continue }
@@ -243,6 +275,17 @@ package final class AppendBatch: @unchecked Sendable {
         continue
       }
       runs[number].outcome = .placed
+      if requests[runs[number].range.lowerBound].isAtomic {
+        let all = requests[runs[number].range].map { request in
+          AtomicRequest(
+            log: log(of: request), condition: request.condition.map { conditions[$0] },
+            records: BatchRecords(at: memory + request.start, count: request.count))
+        }
+        for (index, placement) in zip(runs[number].range, atomically(all, caller.subject)) {
+          settle(index, of: number, placement)
+        }
+        continue
+      }
       for index in runs[number].range {
         if let cut = caller.cut {
           refuseOne(index, of: number, cut)
@@ -278,8 +321,10 @@ package final class AppendBatch: @unchecked Sendable {
 
   /// Marks all requests as failed. If the failure ends a call, the call's later requests are rejected as well.
   ///
-  /// - Parameter end: end of the committed records. Repeats of requests below this offset are still acknowledged.
-  package func refuse(_ failure: LogFailure, butDuplicatesBelow end: UInt64 = 0) {
+  /// - Parameter end: returns the end of a log's committed records. Repeats of requests below it are still acknowledged.
+  package func refuse(
+    _ failure: LogFailure, butDuplicatesBelow end: (_ log: String?) -> UInt64 = { _ in 0 }
+  ) {
     for number in runs.indices {
       switch runs[number].outcome {
       case .refused, .committed: continue
@@ -287,7 +332,9 @@ package final class AppendBatch: @unchecked Sendable {
       }
       runs[number].outcome = .refused(failure)
       for index in runs[number].range
-      where !(requests[index].isDuplicate && requests[index].lastOffset < end) {
+      where
+        !(requests[index].isDuplicate && requests[index].lastOffset < end(log(of: requests[index])))
+      {
         requests[index].isDuplicate = false
         if !requests[index].wantsInlineFailure { runs[number].caller.cut = failure }
       }

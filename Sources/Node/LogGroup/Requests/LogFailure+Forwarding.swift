@@ -13,7 +13,7 @@ extension LogFailure {
     case .fenced(let reason): .init(5, [], [reason])
     case .overloaded(let limit): .init(6, [UInt64(limit)])
     case .producerTooFast: .init(7)
-    case .offsetMismatch(let next): .init(8, [next])
+    case .offsetMismatch(let next, let log): .init(8, [next], [log])
     case .leadershipLost(let term, let index): .init(9, [term, index])
     case .producer(.unknown): .init(10)
     case .producer(.notYours): .init(11)
@@ -24,6 +24,12 @@ extension LogFailure {
       .init(15, [], [subject, action, object])
     case .caller(.tooMany(let limit)): .init(16, [UInt64(limit)])
     case .caller(.cancelled): .init(17)
+    case .log(.notFound(let name)): .init(18, [], [name])
+    case .log(.tooMany): .init(19)
+    case .log(.readOnly(let name)): .init(20, [], [name])
+    case .log(.closed(let name)): .init(21, [], [name])
+    case .log(.exists), .log(.beyondEnd), .log(.tooManyLabels):
+      preconditionFailure("an append cannot fail with \(self)")
     }
   }
 
@@ -40,7 +46,7 @@ extension LogFailure {
     case 5: self = .fenced(reason: text(0))
     case 6: self = .overloaded(limit: Int(clamping: number(0)))
     case 7: self = .producerTooFast
-    case 8: self = .offsetMismatch(next: number(0))
+    case 8: self = .offsetMismatch(next: number(0), log: text(0))
     case 9: self = .leadershipLost(term: number(0), index: number(1))
     case 10: self = .producer(.unknown)
     case 11: self = .producer(.notYours)
@@ -50,6 +56,10 @@ extension LogFailure {
     case 15: self = .caller(.denied(subject: text(0), action: text(1), object: text(2)))
     case 16: self = .caller(.tooMany(limit: Int(clamping: number(0))))
     case 17: self = .caller(.cancelled)
+    case 18: self = .log(.notFound(text(0)))
+    case 19: self = .log(.tooMany)
+    case 20: self = .log(.readOnly(text(0)))
+    case 21: self = .log(.closed(text(0)))
     default:
       self = .outcomeUnknown(
         reason: "the leader has a later version, and its answer is unknown here")

@@ -22,8 +22,10 @@ package enum LogFailure: Error, Hashable, Sendable {
   case producer(ProducerRefusal)
   /// Not written: the producer has too many uncommitted entries.
   case producerTooFast
-  /// Not written: the log's next offset is not the expected one.
-  case offsetMismatch(next: UInt64)
+  /// Not written: the log's next offset is not the expected one. `log` is its name if the request has several logs.
+  case offsetMismatch(next: UInt64, log: String = "")
+  /// Not written: the log does not exist, or takes no records.
+  case log(LogRefusal)
   /// Not written: the request was rejected before it started.
   case caller(CallerRefusal)
   /// The server lost leadership before the commit. The next leader may or may not have the records.
@@ -37,6 +39,12 @@ package enum LogFailure: Error, Hashable, Sendable {
     case .closed: self = .draining
     default: self = .outcomeUnknown(reason: "\(error)")
     }
+  }
+
+  /// The failure of one request of an atomic append, with the name of its log; nil for the default log.
+  func naming(_ log: String?) -> LogFailure {
+    guard case .offsetMismatch(let next, _) = self else { return self }
+    return .offsetMismatch(next: next, log: log ?? "default")
   }
 
   /// Whether the records are certainly not in the log.

@@ -1,0 +1,145 @@
+internal import LogAPI
+internal import Protobuf
+
+/// The settings of a log. Those that are nil stay as they are; a new log gets them from the servers' configuration.
+public struct LogOptions: Sendable, Equatable {
+  /// Older records are deleted if the newer ones alone have this size; -1 for no limit.
+  public var retentionBytes: Int64?
+  /// Records are deleted this long after they were appended; -1 for no limit.
+  public var retentionMilliseconds: Int64?
+  /// Number of records to keep; -1 for no limit.
+  public var retentionRecords: Int64?
+  /// Whether to keep records that a cursor has not passed yet although they exceed these limits, up to the size in the
+  /// servers' setting `logs.retainForCursorsBytes`.
+  public var retainsForCursors: Bool?
+  /// Whether appends are rejected.
+  public var isReadOnly: Bool?
+  /// When the log is deleted, in nanoseconds since 1970; `.max` for never.
+  public var expires: UInt64?
+  /// Labels to set. An empty value removes the label. A log can have 16, with 1 KiB in all.
+  public var labels: [String: String] = [:]
+
+  /// Creates options that change nothing.
+  public init() {}
+
+  fileprivate var config: LogConfig {
+    var config = LogConfig(
+      retentionBytes: retentionBytes ?? 0, retentionMs: retentionMilliseconds ?? 0,
+      retainForCursors: retainsForCursors.map { Toggle($0) } ?? .unspecified)
+    config.retentionRecords = retentionRecords ?? 0
+    config.readOnly = isReadOnly.map { Toggle($0) } ?? .unspecified
+    config.expiresUnixNano = expires ?? 0
+    config.labels = StringMap(labels.map { ($0, $1) })
+    return config
+  }
+}
+
+/// The records for one of the logs of `DistlogClient.produceAll`.
+public struct Append: Sendable, Equatable {
+  /// The log's name; empty for the default log.
+  public var log: String
+  /// At least one.
+  public var records: [Record]
+  /// The offset that the first record must get; nil for any.
+  public var expectedOffset: UInt64?
+
+  /// Creates an append of `records` to `log`.
+  public init(_ records: [Record], to log: String, expectedOffset: UInt64? = nil) {
+    self.records = records
+    self.log = log
+    self.expectedOffset = expectedOffset
+  }
+}
+
+extension DistlogClient {
+  /// Appends records to several logs: to all or to none. Consumers of several logs get them one after the other.
+  ///
+  /// After an error with `isOutcomeUnknown`, they may be in the logs. With an expected offset the call can be repeated
+  /// safely: it then fails with the reason OFFSET_MISMATCH if they are.
+  ///
+  /// - Parameter appends: each for another log; at most 100 logs, 10,000 records and 1 MiB.
+  /// - Returns: an acknowledgement for each append, in their order.
+  @discardableResult
+  public func produceAll(_ appends: [Append]) async throws(DistlogError) -> [Acknowledgement] {
+    var writer = WireWriter()
+    for append in appends {
+      let batch = ProduceBatch(log: append.log)
+      for record in append.records {
+        batch.append(configuration.addsTraceHeaders ? record.withTraceContext() : record)
+      }
+      batch.expectedOffset = append.expectedOffset
+      batch.complete(as: nil, sequence: 0)
+      batch.withUnsafeBytes { writer.bytes(1, $0, always: true) }
+    }
+    let answer: ProduceAllResponse = try await callLeader(.produceAll, writer.bytes())
+    guard answer.responses.count == appends.count else {
+      var error = DistlogError.unexpectedResponse(
+        "\(answer.responses.count) acknowledgements for \(appends.count) logs")
+      error.setOutcome(isUnknown: true)
+      throw error
+    }
+    var acknowledgements: [Acknowledgement] = []
+    for (response, append) in zip(answer.responses, appends) {
+      acknowledgements.append(try Acknowledgement(response, toRecords: append.records.count))
+    }
+    return acknowledgements
+  }
+
+  /// Creates a log. Throws an error with the reason LOG_EXISTS if it exists, unless `ifNotExists` is true.
+  ///
+  /// - Parameters:
+  ///   - name: 1 to 128 characters of A-Z a-z 0-9 . _ -
+  ///   - options: the log's settings.
+  ///   - contentType: what the records' values are, for their readers. It cannot be changed later.
+  ///   - ifNotExists: whether an existing log counts as success. It keeps its settings.
+  @discardableResult
+  public func createLog(
+    _ name: String, _ options: LogOptions = LogOptions(), contentType: String = "",
+    ifNotExists: Bool = false
+  ) async throws(DistlogError) -> LogDescription {
+    var request = CreateLogRequest()
+    request.name = name
+    request.config = options.config
+    request.config?.contentType = contentType
+    request.ifNotExists = ifNotExists
+    return LogDescription(
+      try await callLeader(.createLog, request.serialized(), isRepeatable: ifNotExists))
+  }
+
+  /// Changes the settings of a log on every server; an empty name means the default log.
+  @discardableResult
+  public func updateLog(_ name: String, _ options: LogOptions) async throws(DistlogError)
+    -> LogDescription
+  {
+    let request = UpdateLogRequest(name: name, config: options.config)
+    return LogDescription(try await callLeader(.updateLog, request.serialized()))
+  }
+
+  /// Closes a log for good: it takes no more records, and reads that follow it end at its last one.
+  @discardableResult
+  public func closeLog(_ name: String) async throws(DistlogError) -> LogDescription {
+    LogDescription(try await callLeader(.closeLog, CloseLogRequest(name: name).serialized()))
+  }
+
+  /// Permanently deletes a log with its records and cursors.
+  public func deleteLog(_ name: String) async throws(DistlogError) {
+    let _: DeleteLogResponse = try await callLeader(
+      .deleteLog, DeleteLogRequest(name: name).serialized())
+  }
+
+  /// Returns the logs whose names start with `prefix` and that the access rules let this client describe, by name.
+  public func logs(prefix: String = "") async throws(DistlogError) -> [LogDescription] {
+    var request = ListLogsRequest(prefix: prefix)
+    var logs: [LogDescription] = []
+    while true {
+      let response: ListLogsResponse = try await askLeaderFirst(.listLogs, request.serialized()) {
+        _ in true
+      }
+      logs += response.logs.map { LogDescription($0) }
+      guard response.more, let last = response.logs.last?.name, last > request.after else {
+        return logs
+      }
+      request.after = last
+    }
+  }
+}

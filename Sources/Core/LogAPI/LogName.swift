@@ -1,0 +1,39 @@
+import Protobuf
+
+/// Names of logs. The log "default" always exists; all others are "named logs".
+package enum LogName {
+  package static let `default` = "default"
+
+  /// What `isValid` accepts.
+  package static let rule = "1 to 128 characters of A-Z a-z 0-9 . _ -, and is not . or .."
+
+  /// An empty name means the default log, as in proglog.
+  package static func isDefault(_ name: String) -> Bool {
+    name.isEmpty || name.isExactly(Self.default)
+  }
+
+  /// Whether `name`, in UTF-8, means the default log: it is empty or "default".
+  package static func isDefault(_ name: UnsafeRawBufferPointer) -> Bool {
+    name.isEmpty || name.elementsEqual(Self.default.utf8)
+  }
+
+  /// The name of the log that a request's field means.
+  package static func meant(by name: String) -> String { name.isEmpty ? Self.default : name }
+
+  /// Whether `name` is a valid name for a log, even if no log has this name.
+  package static func isValid(_ name: String) -> Bool {
+    !name.isEmpty && isPrefix(name) && name != "." && name != ".."
+  }
+
+  /// Whether valid names can begin with `text`, which may be empty.
+  package static func isPrefix(_ text: String) -> Bool {
+    text.utf8.count <= 128
+      && text.utf8.allSatisfy { byte in
+        (0x61...0x7A).contains(byte | 0x20) || (0x30...0x39).contains(byte) || byte == 0x2E
+          || byte == 0x5F || byte == 0x2D
+      }
+  }
+
+  /// Whether the valid name `name` is kept for logs of distlog itself.
+  package static func isReserved(_ name: String) -> Bool { name.hasPrefix("__") }
+}

@@ -1,0 +1,191 @@
+package import Protobuf
+
+/// Content of a log entry that creates, changes or deletes named logs.
+package struct LogChanges: ProtobufMessage, Equatable {
+  package var changes: [LogChange] = []
+
+  package init() {}
+
+  package init(_ changes: [LogChange]) { self.changes = changes }
+
+  package static let descriptorName = "raft.v1.LogChanges"
+  package static let fields = [
+    FieldDescription(1, "changes", .message, of: "raft.v1.LogChange", repeated: true)
+  ]
+
+  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
+    while let tag = try reader.next() {
+      switch tag {
+      case .length(1): try reader.message(appendingTo: &changes)
+      default: try reader.skip(tag)
+      }
+    }
+  }
+
+  package func write(to writer: inout WireWriter) {
+    writer.messages(1, changes)
+  }
+}
+
+/// A change of one named log.
+package struct LogChange: ProtobufMessage, Equatable {
+  /// The log's id.
+  package var log: UInt64 = 0
+  /// If not empty, the log is created with this name.
+  package var name = ""
+  /// Replaces all settings.
+  package var settings: LogSettings?
+  /// Moves the start forward.
+  package var start: NamedLogStart?
+  package var deletes = false
+
+  package init() {}
+
+  package init(of log: UInt64) { self.log = log }
+
+  package static let descriptorName = "raft.v1.LogChange"
+  package static let fields = [
+    FieldDescription(1, "log", .uint64),
+    FieldDescription(2, "name", .string),
+    FieldDescription(3, "settings", .message, of: "raft.v1.LogSettings"),
+    FieldDescription(4, "start", .message, of: "raft.v1.NamedLogStart"),
+    FieldDescription(5, "deletes", .bool),
+  ]
+
+  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
+    while let tag = try reader.next() {
+      switch tag {
+      case .varint(1): log = try reader.varint()
+      case .length(2): name = try reader.string(field: 2)
+      case .length(3): try reader.message(into: &settings)
+      case .length(4): try reader.message(into: &start)
+      case .varint(5): deletes = try reader.bool()
+      default: try reader.skip(tag)
+      }
+    }
+  }
+
+  package func write(to writer: inout WireWriter) {
+    writer.varint(1, log)
+    writer.string(2, name)
+    writer.message(3, settings)
+    writer.message(4, start)
+    writer.bool(5, deletes)
+  }
+}
+
+/// Where a named log starts. `index`, `bytes` and `time` describe the part with the first record, or an earlier place.
+package struct NamedLogStart: ProtobufMessage, Equatable {
+  /// Offset of the first record that is not deleted.
+  package var offset: UInt64 = 0
+  /// The log needs no entry before this one.
+  package var index: UInt64 = 0
+  /// Size of the log's earlier parts.
+  package var bytes: UInt64 = 0
+  /// Log time, in nanoseconds since 1970.
+  package var time: UInt64 = 0
+  /// Whether the part with the first record has not been looked up yet.
+  package var isRough = false
+  /// Size of that part.
+  package var partBytes: UInt64 = 0
+
+  package init() {}
+
+  package static let descriptorName = "raft.v1.NamedLogStart"
+  package static let fields = [
+    FieldDescription(1, "offset", .uint64),
+    FieldDescription(2, "index", .uint64),
+    FieldDescription(3, "bytes", .uint64),
+    FieldDescription(4, "time", .fixed64),
+    FieldDescription(5, "is_rough", .bool), FieldDescription(6, "part_bytes", .uint64),
+  ]
+
+  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
+    while let tag = try reader.next() {
+      switch tag {
+      case .varint(1): offset = try reader.varint()
+      case .varint(2): index = try reader.varint()
+      case .varint(3): bytes = try reader.varint()
+      case .fixed64(4): time = try reader.fixed64()
+      case .varint(5): isRough = try reader.bool()
+      case .varint(6): partBytes = try reader.varint()
+      default: try reader.skip(tag)
+      }
+    }
+  }
+
+  package func write(to writer: inout WireWriter) {
+    writer.varint(1, offset)
+    writer.varint(2, index)
+    writer.varint(3, bytes)
+    writer.fixed64(4, time)
+    writer.bool(5, isRough)
+    writer.varint(6, partBytes)
+  }
+}
+
+/// A named log in a checkpoint.
+package struct NamedLogState: ProtobufMessage, Equatable {
+  package var id: UInt64 = 0
+  package var name = ""
+  package var settings: LogSettings?
+  package var created: UInt64 = 0
+  package var start: NamedLogStart?
+  /// Size of all parts that the log has ever had.
+  package var bytes: UInt64 = 0
+  /// Their number.
+  package var parts: UInt64 = 0
+  package var lastTime: UInt64 = 0
+  package var maxTimestamp: UInt64 = 0
+  /// Index, end offset, position and length of each part to which no other one links.
+  package var roots: [UInt64] = []
+
+  package init() {}
+
+  package static let descriptorName = "raft.v1.NamedLogState"
+  package static let fields = [
+    FieldDescription(1, "id", .uint64),
+    FieldDescription(2, "name", .string),
+    FieldDescription(3, "settings", .message, of: "raft.v1.LogSettings"),
+    FieldDescription(4, "created", .fixed64),
+    FieldDescription(5, "start", .message, of: "raft.v1.NamedLogStart"),
+    FieldDescription(6, "bytes", .uint64),
+    FieldDescription(7, "parts", .uint64),
+    FieldDescription(8, "last_time", .fixed64),
+    FieldDescription(9, "max_timestamp", .fixed64),
+    FieldDescription(10, "roots", .uint64, repeated: true),
+  ]
+
+  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
+    while let tag = try reader.next() {
+      switch tag {
+      case .varint(1): id = try reader.varint()
+      case .length(2): name = try reader.string(field: 2)
+      case .length(3): try reader.message(into: &settings)
+      case .fixed64(4): created = try reader.fixed64()
+      case .length(5): try reader.message(into: &start)
+      case .varint(6): bytes = try reader.varint()
+      case .varint(7): parts = try reader.varint()
+      case .fixed64(8): lastTime = try reader.fixed64()
+      case .fixed64(9): maxTimestamp = try reader.fixed64()
+      case .varint(10): roots.append(try reader.varint())
+      case .length(10):
+        try reader.packed { number throws(ProtobufError) in roots.append(try number.varint()) }
+      default: try reader.skip(tag)
+      }
+    }
+  }
+
+  package func write(to writer: inout WireWriter) {
+    writer.varint(1, id)
+    writer.string(2, name)
+    writer.message(3, settings)
+    writer.fixed64(4, created)
+    writer.message(5, start)
+    writer.varint(6, bytes)
+    writer.varint(7, parts)
+    writer.fixed64(8, lastTime)
+    writer.fixed64(9, maxTimestamp)
+    writer.packed(10, roots) { $0.rawVarint($1) }
+  }
+}

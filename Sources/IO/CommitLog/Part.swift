@@ -1,0 +1,181 @@
+/// Where a part is in the log, and where its records end.
+package struct PartLink: Sendable, Equatable {
+  static let size = 24
+
+  /// Index of the entry that has the part.
+  package var index: UInt64
+  /// Offset after the part's last record.
+  package var endOffset: UInt64
+  /// Bytes between the start of the frame and the part.
+  package var position: UInt32
+  package var length: UInt32
+
+  package init(index: UInt64, endOffset: UInt64, position: UInt32, length: UInt32) {
+    self.index = index
+    self.endOffset = endOffset
+    self.position = position
+    self.length = length
+  }
+}
+
+/// The header of a part: consecutive records of one named log. Parts stand at the end of a frame's body, after any
+/// records of the default log. Each has its own checksums, so that it can be read without the rest of the frame.
+///
+///     byte  size  field
+///        0     4  CRC-32C over the rest of the header and the links
+///        4     4  length of the whole part
+///        8     8  id of the log
+///       16     8  offset of the first record in that log
+///       24     4  record count
+///       28     4  CRC-32C of the records
+///       32     8  `bytes` of all earlier parts of the log
+///       40     8  log time, ns since 1970
+///       48     8  highest record timestamp of the log up to this part
+///       56     4  number of links
+///       60        links to earlier parts (`PartTree`): index 8, end offset 8, position 4, length 4; then the records
+package struct PartHeader: Sendable, Equatable {
+  static let size = 60
+  /// Maximum size of a header with its links, in bytes: three for each level of a `PartTree`.
+  static let maxBytes = size + 3 * 32 * PartLink.size
+
+  package var log: UInt64 = 0
+  package var baseOffset: UInt64 = 0
+  package var bytesBefore: UInt64 = 0
+  package var logTime: UInt64 = 0
+  package var maxTimestamp: UInt64 = 0
+  package var recordCount: UInt32 = 0
+  package var length: UInt32 = 0
+  package var linkCount: UInt32 = 0
+  var recordsChecksum: UInt32 = 0
+  /// Bytes between the start of the frame and the part. Not stored.
+  package var position: UInt32 = 0
+
+  package init() {}
+
+  package var endOffset: UInt64 { baseOffset + UInt64(recordCount) }
+  /// The disk space that counts for the part's log. A part at the start of a body is charged for the frame's header.
+  package var bytes: UInt64 { UInt64(length) + UInt64(position == FrameHeader.size ? position : 0) }
+  var recordsStart: Int { Self.size + Int(linkCount) * PartLink.size }
+
+  /// Parses and verifies the header and links at the start of `bytes`; nil if they are incomplete or damaged.
+  init?(checking bytes: UnsafeRawBufferPointer, at position: Int) {
+    guard bytes.count >= Self.size, let base = bytes.baseAddress else { return nil }
+    length = base.little32(4)
+    log = base.little64(8)
+    baseOffset = base.little64(16)
+    recordCount = base.little32(24)
+    recordsChecksum = base.little32(28)
+    bytesBefore = base.little64(32)
+    logTime = base.little64(40)
+    maxTimestamp = base.little64(48)
+    linkCount = base.little32(56)
+    self.position = UInt32(position)
+    guard recordsStart <= min(bytes.count, Int(length), Self.maxBytes), recordCount > 0,
+      max(baseOffset, bytesBefore) < CountLimit.end,
+      CRC32C.checksum(UnsafeRawBufferPointer(rebasing: bytes[4..<recordsStart])) == base.little32(0)
+    else { return nil }
+  }
+
+  /// Writes the header before the links, which must be there already.
+  func write(to bytes: UnsafeMutableRawPointer) {
+    bytes.store32(length, 4)
+    bytes.store64(log, 8)
+    bytes.store64(baseOffset, 16)
+    bytes.store32(recordCount, 24)
+    bytes.store32(recordsChecksum, 28)
+    bytes.store64(bytesBefore, 32)
+    bytes.store64(logTime, 40)
+    bytes.store64(maxTimestamp, 48)
+    bytes.store32(linkCount, 56)
+    bytes.store32(
+      CRC32C.checksum(UnsafeRawBufferPointer(start: bytes + 4, count: recordsStart - 4)), 0)
+  }
+
+  static func write(_ link: PartLink, to bytes: UnsafeMutableRawPointer) {
+    bytes.store64(link.index, 0)
+    bytes.store64(link.endOffset, 8)
+    bytes.store32(link.position, 16)
+    bytes.store32(link.length, 20)
+  }
+
+  /// The link with this number, from a verified part.
+  static func link(_ number: Int, of part: UnsafeRawBufferPointer) -> PartLink {
+    guard let base = part.baseAddress else { preconditionFailure("the part is empty") }
+    let bytes = base + size + number * PartLink.size
+    return PartLink(
+      index: bytes.little64(0), endOffset: bytes.little64(8), position: bytes.little32(16),
+      length: bytes.little32(20))
+  }
+
+  /// The records of this part, from the body of its frame.
+  package func records(in body: UnsafeRawBufferPointer) -> RecordRun {
+    let start = Int(position) - FrameHeader.size
+    return RecordRun(
+      bytes: UnsafeRawBufferPointer(rebasing: body[start + recordsStart..<start + Int(length)]),
+      firstOffset: baseOffset, count: Int(recordCount))
+  }
+}
+
+extension FrameHeader {
+  /// The parts in the body of the frame with this header; nil if they are malformed.
+  package func parts(in body: UnsafeRawBufferPointer) -> [PartHeader]? {
+    var parts: [PartHeader] = []
+    var start = recordBytes
+    while start < body.count {
+      let rest = UnsafeRawBufferPointer(rebasing: body[start...])
+      guard let part = PartHeader(checking: rest, at: Self.size + start), part.length <= rest.count
+      else { return nil }
+      parts.append(part)
+      start += Int(part.length)
+    }
+    return parts
+  }
+
+  func namedRecords(in body: UnsafeRawBufferPointer) -> UInt64 {
+    parts(in: body)?.reduce(0) { $0 + UInt64($1.recordCount) } ?? 0
+  }
+
+  /// The records of the default log in the body of the frame with this header.
+  package func records(in body: UnsafeRawBufferPointer) -> RecordRun {
+    RecordRun(
+      bytes: UnsafeRawBufferPointer(rebasing: body[..<(recordCount > 0 ? recordBytes : 0)]),
+      firstOffset: baseOffset, count: Int(recordCount))
+  }
+}
+
+/// Leads to every part of a named log, without an index file: the parts link to each other.
+///
+/// Each 4th part links to the three before it. Each 16th also links to the three 4th parts before those, and so on. The
+/// parts to which none links yet are the roots, at most three for each power of four. So a part is found with one read for
+/// each level, and reading all parts in order takes 1.25 reads for each.
+package struct PartTree: Sendable, Equatable {
+  package let log: UInt64
+  /// Number of parts that the log has ever had.
+  package private(set) var count: UInt64
+  /// In the order of their offsets.
+  package private(set) var roots: [PartLink]
+  /// Offset after the log's last record.
+  package private(set) var endOffset: UInt64
+
+  package init(log: UInt64, count: UInt64 = 0, roots: [PartLink] = []) {
+    self.log = log
+    self.count = count
+    self.roots = roots
+    endOffset = roots.last?.endOffset ?? 0
+  }
+
+  /// The links that the next part gets.
+  package var nextLinks: ArraySlice<PartLink> {
+    roots.suffix(3 * ((count + 1).trailingZeroBitCount / 2))
+  }
+
+  /// Adds the next part, which is in the entry `index`.
+  package mutating func add(_ part: PartHeader, in index: UInt64) {
+    count += 1
+    endOffset = part.endOffset
+    roots.removeLast(min(roots.count, Int(part.linkCount)))
+    roots.append(
+      PartLink(
+        index: index, endOffset: part.endOffset, position: part.position, length: part.length))
+  }
+}

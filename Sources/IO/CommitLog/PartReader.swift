@@ -1,0 +1,217 @@
+/// Reads the records of named logs for the consumers of one thread, and caches recently used parts. Only for committed
+/// parts, which never change.
+package final class PartReader<D: Disk> {
+  /// A part in memory. Its header and links are verified.
+  private final class Slot {
+    var link: PartLink?
+    var header = PartHeader()
+    var region = ReadRegion(capacity: 0)
+    /// Whether the records were read and verified, too.
+    var isWhole = false
+    var lastUse = 0
+
+    var bytes: UnsafeRawBufferPointer { region.bytes(from: region.start) }
+
+    subscript(link number: Int) -> PartLink {
+      PartHeader.link(number, of: bytes)
+    }
+  }
+
+  /// A part up to this size is read at once. Of a larger one only the links are read, until its records are needed.
+  private static var firstReadBytes: Int { 4096 }
+
+  private let engine: LogEngine<D>
+  private let slots = (0..<8).map { _ in Slot() }
+  private var uses = 0
+
+  package init(_ engine: LogEngine<D>) { self.engine = engine }
+
+  /// Like `EngineReader.read`, for the named log with these parts.
+  package func read(
+    _ cursor: inout LogCursor, of tree: PartTree, limit: UInt64, maxRecords: Int, maxBytes: Int,
+    mayBlock: Bool, _ body: (RecordRun) throws(CommitLogError) -> Void
+  ) throws(CommitLogError) -> ReadOutcome {
+    let offset = cursor.nextOffset
+    guard offset < min(limit, tree.endOffset) else { return .atEnd }
+    let view = engine.currentView
+    while let last = cursor.upcoming.last, last.endOffset <= offset { cursor.upcoming.removeLast() }
+    if cursor.upcoming.isEmpty {
+      cursor.upcoming += tree.roots.reversed().prefix { $0.endOffset > offset }
+    }
+    while let link = cursor.upcoming.last {
+      guard link.index >= view.firstIndex else {
+        throw .offsetTruncated(offset: offset, start: link.endOffset)
+      }
+      guard let slot = try load(link, of: tree.log, view, mayBlock: mayBlock) else {
+        return .wouldBlock
+      }
+      guard offset >= slot.header.baseOffset else {
+        let before = cursor.upcoming.count
+        for number in (0..<Int(slot.header.linkCount)).reversed()
+        where slot[link: number].endOffset > offset {
+          cursor.upcoming.append(slot[link: number])
+        }
+        guard cursor.upcoming.count > before else {
+          throw damaged(link, view, "a record is missing")
+        }
+        continue
+      }
+      guard try loadRecords(slot, link, view, mayBlock: mayBlock) else { return .wouldBlock }
+      let records = UnsafeRawBufferPointer(rebasing: slot.bytes[slot.header.recordsStart...])
+      let skipped = Int(offset - slot.header.baseOffset)
+      let most = Int(min(UInt64(max(1, maxRecords)), min(limit, link.endOffset) - offset))
+      guard
+        let start = skipped > 0 && cursor.byteInPart > 0
+          ? cursor.byteInPart : RecordFormat.start(ofRecord: skipped, in: records),
+        case let run = RecordFormat.prefix(
+          records, from: start, maxRecords: most, maxBytes: maxBytes), run.count > 0
+      else { throw damaged(link, view, "the records in this frame cannot be decoded") }
+      try body(
+        RecordRun(
+          bytes: UnsafeRawBufferPointer(rebasing: records[start..<run.end]), firstOffset: offset,
+          count: run.count))
+      cursor.move(to: offset + UInt64(run.count), nil)
+      cursor.byteInPart = run.end
+      return .run
+    }
+    preconditionFailure("the last root ends after the offset \(offset)")
+  }
+
+  /// The first part on this disk that matches `fits`, and the index of its entry; nil if there is none. All parts after a
+  /// match must match, too. May wait for the disk.
+  package func first(
+    of tree: PartTree, where fits: (PartHeader) -> Bool
+  ) throws(CommitLogError) -> (header: PartHeader, index: UInt64)? {
+    let view = engine.currentView
+    var found: (header: PartHeader, index: UInt64)?
+    var links = tree.roots[...]
+    while let link = links.popFirst() {
+      guard link.index >= view.firstIndex,
+        let slot = try load(link, of: tree.log, view, mayBlock: true), fits(slot.header)
+      else { continue }
+      found = (slot.header, link.index)
+      links = (0..<Int(slot.header.linkCount)).map { slot[link: $0] }[...]
+    }
+    return found
+  }
+
+  /// Like `LogEngine.offset(at:below:)`, for the records of a named log from the offset `start` on.
+  package func offset(
+    at timestamp: UInt64, of tree: PartTree, from start: UInt64
+  ) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)? {
+    guard start < tree.endOffset,
+      let part = try first(
+        of: tree, where: { $0.maxTimestamp >= timestamp && $0.endOffset > start })
+    else { return nil }
+    var cursor = LogCursor(nextOffset: max(start, part.header.baseOffset))
+    var found: Record?
+    _ = try read(
+      &cursor, of: tree, limit: .max, maxRecords: .max, maxBytes: .max, mayBlock: true
+    ) { run in
+      let records = run.decoded
+      // If the record that reached the time first was removed, the result is the first one that is left.
+      found = records.first { $0.timestamp >= timestamp } ?? records.first
+    }
+    return found.map { ($0.offset, $0.timestamp) }
+  }
+
+  // MARK: Parts in memory
+
+  /// The slot with a part's header and links; nil if reading would block.
+  private func load(
+    _ link: PartLink, of log: UInt64, _ view: LogView<D.File>, mayBlock: Bool
+  ) throws(CommitLogError) -> Slot? {
+    if view.isClosed { throw .closed }
+    uses += 1
+    var oldest = slots[0]
+    for slot in slots {
+      if slot.link == link {
+        slot.lastUse = uses
+        return slot
+      }
+      if slot.lastUse < oldest.lastUse { oldest = slot }
+    }
+    oldest.link = nil
+    if oldest.region.memory.count > 512 << 10 { oldest.region = ReadRegion(capacity: 0) }
+    let segment = view.segments[view.segment(ofIndex: link.index)]
+    let ordinal = Int(link.index - segment.firstIndex)
+    let size = min(Int(link.length), Self.firstReadBytes)
+    // The index file is only a cache. If it does not lead to the part, the frame's header is verified first.
+    for isTrusted in [true, false] {
+      let frame =
+        isTrusted ? segment.index[ordinal]?.position : try segment.frame(at: ordinal).position
+      guard let frame, frame < segment.end else { continue }
+      oldest.region.forget()
+      guard
+        try oldest.region.load(
+          segment.store, at: frame + UInt64(link.position), need: size, want: size,
+          mayBlock: mayBlock)
+      else { return nil }
+      guard let header = PartHeader(checking: oldest.bytes, at: Int(link.position)),
+        header.log == log, header.endOffset == link.endOffset, header.length == link.length
+      else { continue }
+      oldest.link = link
+      oldest.header = header
+      oldest.isWhole = false
+      oldest.lastUse = uses
+      return oldest
+    }
+    throw damaged(link, view, "the header of a named log's records is damaged")
+  }
+
+  /// Reads and verifies the records of the part in a slot. Returns false if reading would block.
+  private func loadRecords(
+    _ slot: Slot, _ link: PartLink, _ view: LogView<D.File>, mayBlock: Bool
+  ) throws(CommitLogError) -> Bool {
+    if slot.isWhole { return true }
+    let (store, size) = (view.segments[view.segment(ofIndex: link.index)].store, Int(link.length))
+    guard
+      try slot.region.load(store, at: slot.region.start, need: size, want: size, mayBlock: mayBlock)
+    else { return false }
+    let records = UnsafeRawBufferPointer(rebasing: slot.bytes[slot.header.recordsStart...])
+    guard CRC32C.checksum(records) == slot.header.recordsChecksum else {
+      slot.link = nil
+      throw damaged(link, view, "the checksum of a named log's records is wrong")
+    }
+    slot.isWhole = true
+    return true
+  }
+
+  private func damaged(_ link: PartLink, _ view: LogView<D.File>, _ what: String) -> CommitLogError
+  {
+    let segment = view.segments[view.segment(ofIndex: link.index)]
+    return .corrupt(
+      file: segment.store.path,
+      position: segment.index[Int(link.index - segment.firstIndex)]?.position ?? 0,
+      offset: link.endOffset - 1, what: what)
+  }
+}
+
+extension LogEngine {
+  /// The headers of the parts of the entry with this header. Like `headers`, does not verify records.
+  package func parts(of header: FrameHeader) throws(CommitLogError) -> [PartHeader] {
+    try consistently { (view) throws(CommitLogError) in
+      let segment = view.segments[view.segment(ofIndex: header.index)]
+      let frame = try segment.frame(at: Int(header.index - segment.firstIndex))
+      let region = ReadRegion(capacity: 0)
+      var parts: [PartHeader] = []
+      var start = frame.position + UInt64(FrameHeader.size + frame.header.recordBytes)
+      while start < frame.end {
+        _ = try region.load(
+          segment.store, at: start, need: PartHeader.maxBytes, want: 16 << 10, limit: frame.end,
+          mayBlock: true)
+        guard
+          let part = PartHeader(
+            checking: region.bytes(from: start), at: Int(start - frame.position))
+        else {
+          throw .corrupt(
+            file: segment.store.path, position: frame.position, offset: header.baseOffset,
+            what: "the header of a named log's records is damaged")
+        }
+        parts.append(part)
+        start += UInt64(part.length)
+      }
+      return parts
+    }
+  }
+}

@@ -1,0 +1,75 @@
+package import CommitLog
+package import LogGroup
+import NIOCore
+package import Raft
+import Synchronization
+
+/// What readers may see of all logs, as of one committed entry.
+package struct CommittedLogs: Sendable {
+  package let named: LogTable
+  /// Index of that entry.
+  package let index: UInt64
+  /// The default log's end.
+  package let defaultEnd: UInt64
+  package let featureLevel: UInt32
+
+  init(_ state: ReplicatedState) {
+    named = state.logs
+    index = state.position.index
+    defaultEnd = state.tail.nextOffset
+    featureLevel = state.featureLevel
+  }
+}
+
+extension GroupRunner {
+  /// The logs as of the last applied entry. Any thread.
+  package var logs: CommittedLogs { committedLogs.withLock { $0 } }
+
+  /// The offsets that may be read of the default log: from its start to its last committed record. Any thread.
+  package var available: Range<UInt64> {
+    let start = log.offsets.lowerBound
+    return start..<max(start, committedEnd)
+  }
+
+  /// The offsets that may be read of a named log. Any thread.
+  package func available(_ named: NamedLog) -> Range<UInt64> {
+    let offsets = named.offsets
+    guard !offsets.isEmpty, named.start.index < log.engine.firstIndex else { return offsets }
+    // This server lacks the oldest records, usually because it has got a snapshot and not yet the entry that deletes them.
+    let first = try? PartReader(log.engine).first(of: named.parts) { _ in true }
+    return max(
+      offsets.lowerBound, first?.header.baseOffset ?? offsets.upperBound)..<offsets.upperBound
+  }
+
+  /// Size of the default log on this server's disk, in bytes. Any thread.
+  package var defaultBytes: UInt64 { logs.named.wasUsed ? log.engine.defaultBytes : log.sizeBytes }
+
+  /// The limits in force for a log with these settings: its own, or else those of this server's configuration.
+  package func retention(_ settings: LogSettings) -> (limits: Retention, waitsForCursors: Bool) {
+    (replica.disk.retention(settings), replica.retainsForCursors(settings))
+  }
+
+  /// A backup of all committed entries, those without records included. May wait for the disk. Any thread.
+  /// - Returns: the backup, and whether it has named logs.
+  package func backupStream() throws(CommitLogError) -> (stream: BackupStream, hasNamedLogs: Bool) {
+    replica.engine.noteCommitted(logs.index)
+    let plain = logs.named.wasUsed ? nil : try log.backupStream(committedEnd: committedEnd)
+    // Asks again, because the first log may have been created meanwhile.
+    if let plain, !logs.named.wasUsed { return (plain, false) }
+    let whole = try replica.disk.withFirstState { (state) throws(CommitLogError) in
+      try log.backupStream(committedEnd: committedEnd, state: state)
+    }
+    return (whole, true)
+  }
+
+  /// The alarm about a log that keeps old segments on disk.
+  var pinnedSpaceAlarm: ServerAlarm? {
+    pinnedSpace.map { pinned in
+      let name = pinned.log.isEmpty ? "default" : pinned.log
+      return ServerAlarm(
+        "LOG_PINS_SPACE",
+        "old records of the log \"\(name)\" keep \(pinned.bytes >> 20) MiB of deleted data on disk, because all logs share "
+          + "their files; truncate or delete that log, or give it a retention by age")
+    }
+  }
+}

@@ -1,0 +1,48 @@
+package import CommitLog
+import Raft
+
+extension LogTable {
+  /// Like `CommitLog.dump`, for a named log. Returns false if the folder has no log of this name.
+  package static func dump(
+    _ name: String, folder path: String, from start: UInt64?, _ record: (Record) -> Bool,
+    skipped: (String) -> Void
+  ) throws -> Bool {
+    // Damage is reported when the records are read.
+    guard let log = try read(folder: path, skipped: { _ in })[name] else { return false }
+    let first = max(start ?? 0, log.offsets.lowerBound)
+    try CommitLog.dumpEntries(folder: path) { _ in
+      log.start.index
+    } _: { header, body in
+      (header.parts(in: body) ?? []).allSatisfy { part in
+        part.log != log.id
+          || part.records(in: body).decoded.allSatisfy { $0.offset < first || record($0) }
+      }
+    } skipped: {
+      skipped($0)
+    }
+    return true
+  }
+
+  /// The named logs in the data folder `path`, after its last entry, committed or not.
+  private static func read(folder path: String, skipped: (String) -> Void) throws -> LogTable {
+    var state = ReplicatedState(tail: LogTail(), members: [])
+    try CommitLog.dumpEntries(folder: path) { folder in
+      let disk = LinuxDisk(readOnly: true)
+      if let saved = try Checkpoints(folder: folder, disk: disk).latest() {
+        state = saved
+      } else if let restored = try LogEngine.restoredState(in: folder, disk) {
+        state = try ReplicatedState(serialized: restored)
+      }
+      return state.tail.nextIndex
+    } _: { header, body in
+      var entry = PendingEntry(header: header)
+      if header.kind == .parts { entry.parts = header.parts(in: body) ?? [] }
+      if header.kind == .logs { entry.body = Array(body) }
+      state.apply(entry)
+      return true
+    } skipped: {
+      skipped($0)
+    }
+    return state.logs
+  }
+}

@@ -1,0 +1,148 @@
+package import CommitLog
+package import Raft
+
+/// The replicated state of one named log.
+package struct NamedLog: Keyed, Equatable {
+  /// What seldom changes. Shared by all copies of the log's state.
+  private final class Facts: Sendable, Equatable {
+    let name: String
+    let created: UInt64
+    let settings: LogSettings
+
+    init(_ name: String, _ created: UInt64, _ settings: LogSettings) {
+      self.name = name
+      self.created = created
+      self.settings = settings
+    }
+
+    static func == (left: Facts, right: Facts) -> Bool {
+      (left.name, left.created, left.settings) == (right.name, right.created, right.settings)
+    }
+  }
+
+  private var facts: Facts
+  /// Whether the settings limit what the log keeps. Stored here, so that a scan of all logs does not have to load `facts`.
+  private(set) var hasLimits: Bool
+  package private(set) var parts: PartTree
+  /// Without records, only its offset and bytes have a meaning.
+  package private(set) var start = NamedLogStart()
+  /// Size of all parts that the log has ever had.
+  private(set) var totalBytes: UInt64 = 0
+  /// Log time of the last part, in nanoseconds since 1970; 0 if there was none.
+  package private(set) var lastTime: UInt64 = 0
+  private(set) var maxTimestamp: UInt64 = 0
+
+  init(id: UInt64, name: String, settings: LogSettings, at time: UInt64) {
+    facts = Facts(name, time, settings)
+    hasLimits = settings.hasLimits
+    parts = PartTree(log: id)
+  }
+
+  /// Counted from 1. A name that is created again gets a new id.
+  package var id: UInt64 { parts.log }
+  var key: UInt64 { id }
+  package var name: String { facts.name }
+  /// Log time of the creation, in nanoseconds since 1970.
+  package var created: UInt64 { facts.created }
+  package var offsets: Range<UInt64> { start.offset..<parts.endOffset }
+  /// Size of the parts with records that are not deleted.
+  package var bytes: UInt64 { totalBytes - start.bytes }
+
+  package internal(set) var settings: LogSettings {
+    get { facts.settings }
+    set {
+      facts = Facts(name, created, newValue)
+      hasLimits = newValue.hasLimits
+    }
+  }
+
+  /// Adds the log's next part, which is in the entry `index`.
+  mutating func add(_ part: PartHeader, in index: UInt64) {
+    if offsets.isEmpty { start = NamedLogStart(part.baseOffset, in: part, of: index) }
+    parts.add(part, in: index)
+    totalBytes += part.bytes
+    lastTime = part.logTime
+    maxTimestamp = part.maxTimestamp
+  }
+
+  /// Moves the start forward, never back.
+  mutating func moveStart(to new: NamedLogStart) {
+    guard (start.offset...parts.endOffset).contains(new.offset) else { return }
+    start.offset = new.offset
+    start.index = max(start.index, new.index)
+    start.bytes = offsets.isEmpty ? totalBytes : min(totalBytes, max(start.bytes, new.bytes))
+    start.partBytes = new.partBytes
+    start.time = max(start.time, new.time)
+    start.isRough = new.isRough && !offsets.isEmpty
+  }
+}
+
+extension LogSettings {
+  fileprivate var hasLimits: Bool {
+    retentionBytes > 0 || retentionMs > 0 || retentionRecords > 0 || expires > 0
+  }
+}
+
+extension NamedLogStart {
+  /// The start at `offset`, which is in this part of the entry `index`.
+  init(_ offset: UInt64, in part: PartHeader, of index: UInt64) {
+    self.init()
+    self.offset = offset
+    self.index = index
+    bytes = part.bytesBefore
+    partBytes = part.bytes
+    time = part.logTime
+  }
+
+  /// The start at `offset`, whose part is not known.
+  init(roughly offset: UInt64) {
+    self.init()
+    self.offset = offset
+    isRough = true
+  }
+}
+
+// MARK: - In checkpoints
+
+extension NamedLog {
+  init(_ state: NamedLogState) {
+    facts = Facts(state.name, state.created, state.settings ?? LogSettings())
+    hasLimits = facts.settings.hasLimits
+    let numbers = state.roots
+    parts = PartTree(
+      log: state.id, count: state.parts,
+      roots: stride(from: 0, to: numbers.count - 3, by: 4).map {
+        PartLink(
+          index: numbers[$0], endOffset: numbers[$0 + 1],
+          position: UInt32(truncatingIfNeeded: numbers[$0 + 2]),
+          length: UInt32(truncatingIfNeeded: numbers[$0 + 3]))
+      })
+    totalBytes = state.bytes
+    start = state.start ?? NamedLogStart()
+    start.offset = min(start.offset, parts.endOffset)
+    start.bytes = min(start.bytes, totalBytes)
+    lastTime = state.lastTime
+    maxTimestamp = state.maxTimestamp
+  }
+
+  var state: NamedLogState {
+    var state = NamedLogState()
+    state.id = id
+    state.name = name
+    state.settings = settings
+    state.created = created
+    state.start = start
+    state.bytes = totalBytes
+    state.parts = parts.count
+    state.lastTime = lastTime
+    state.maxTimestamp = maxTimestamp
+    state.roots.reserveCapacity(4 * parts.roots.count)
+    for root in parts.roots {
+      state.roots.append(root.index)
+      state.roots.append(root.endOffset)
+      state.roots.append(UInt64(root.position))
+      state.roots.append(UInt64(root.length))
+    }
+    return state
+  }
+}

@@ -1,0 +1,166 @@
+import CommitLog
+import Raft
+
+/// A change that retention proposes for a named log, and the settings from which it follows.
+package struct LogTrim: Sendable {
+  let change: LogChange
+  let settings: LogSettings
+}
+
+/// The log whose old records keep segments on disk that are mostly dead otherwise.
+package struct PinnedSpace: Sendable, Equatable {
+  /// Empty for the default log.
+  package let log: String
+  /// Size of the deleted records and control entries that are still on disk.
+  package let bytes: UInt64
+}
+
+/// Retention of named logs. Each has a start of its own. A segment is removed when it lies before the starts of all logs.
+extension ReplicaDisk {
+  /// Maximum number of logs that one run changes.
+  private static var maxTrims: Int { 10_000 }
+
+  /// The changes that the limits of the named logs ask for.
+  func trims(_ run: RetentionRun) throws(CommitLogError) -> [LogTrim] {
+    let ofServer = engine.options.retention
+    var due =
+      ofServer.bytes > 0 || ofServer.age > 0
+      ? run.logs.all.filter { isDue($0, run) } : run.logs.limited.filter { isDue($0, run) }
+    if due.count > Self.maxTrims {
+      // Another part in each run, so that all logs get their turn.
+      let first = Int(run.applied % UInt64(due.count) * 7919) % due.count
+      due = Array((due[first...] + due[..<first]).prefix(Self.maxTrims))
+    }
+    let reader = PartReader(engine)
+    var trims: [LogTrim] = []
+    for log in due {
+      var change = LogChange(of: log.id)
+      change.deletes = log.hasExpired(at: run.now)
+      if !change.deletes { change.start = try start(of: log, run, reader) }
+      if change.deletes || change.start != log.start {
+        trims.append(LogTrim(change: change, settings: log.settings))
+      }
+    }
+    return trims
+  }
+
+  /// Whether a log may exceed a limit. Reads nothing from the disk.
+  private func isDue(_ log: NamedLog, _ run: RetentionRun) -> Bool {
+    if log.hasExpired(at: run.now) { return true }
+    guard !log.offsets.isEmpty else { return false }
+    if log.start.isRough { return true }
+    if let needed = run.firstNeeded(of: log), needed <= log.start.offset,
+      log.bytes <= run.maxBytesForCursors
+    {
+      return false
+    }
+    let (settings, limits) = (log.settings, retention(log.settings))
+    return limits.bytes > 0 && log.bytes >= limits.bytes + log.start.partBytes
+      || log.start.time < limits.oldestTime(at: run.now)
+      || settings.retentionRecords > 0 && log.offsets.count > settings.retentionRecords
+  }
+
+  /// Where a log has to start. As with the default log, at least the bytes of the limit are kept.
+  private func start(
+    of log: NamedLog, _ run: RetentionRun, _ reader: PartReader<D>
+  ) throws(CommitLogError) -> NamedLogStart {
+    let (limits, end) = (retention(log.settings), log.offsets.upperBound)
+    let oldestTime = limits.oldestTime(at: run.now)
+    func first(
+      behind: UInt64, since time: UInt64 = 0
+    ) throws(CommitLogError) -> PartHeader? {
+      try reader.first(of: log.parts) {
+        log.totalBytes - min(log.totalBytes, $0.bytesBefore + $0.bytes) < behind
+          && $0.logTime >= time
+      }?.header
+    }
+    let kept = try first(behind: limits.bytes > 0 ? limits.bytes : .max, since: oldestTime)
+    var offset = max(kept?.baseOffset ?? end, log.settings.firstKept(of: end))
+    if let needed = run.firstNeeded(of: log), needed < offset {
+      // A consumer that never comes back keeps only so much.
+      let part = try reader.first(of: log.parts) { $0.endOffset > offset }?.header
+      let most = (log.totalBytes - (part?.bytesBefore ?? log.totalBytes)) + run.maxBytesForCursors
+      offset = min(offset, max(needed, try first(behind: most)?.baseOffset ?? end))
+    }
+    // Parts that this server lacks, after a repair by a snapshot, are no reason to delete them on the others.
+    if log.start.index < engine.firstIndex,
+      offset <= (try reader.first(of: log.parts) { _ in true })?.header.baseOffset ?? end
+    {
+      return log.start
+    }
+    offset = max(offset, log.offsets.lowerBound)
+    guard let part = try reader.first(of: log.parts, where: { $0.endOffset > offset }) else {
+      // Records may have been appended since the run began.
+      var start = NamedLogStart(roughly: end)
+      start.index = run.applied + 1
+      start.bytes = log.totalBytes
+      return start
+    }
+    return NamedLogStart(offset, in: part.header, of: part.index)
+  }
+
+  /// The last entry that no log needs, nor any entry before it.
+  func lastUnneeded(_ run: RetentionRun) throws(CommitLogError) -> UInt64 {
+    min(try lastUnneededByDefault(run), run.logs.lastUnneeded)
+  }
+
+  private func lastUnneededByDefault(_ run: RetentionRun) throws(CommitLogError) -> UInt64 {
+    let start = max(run.start.offset, engine.offsets.lowerBound)
+    return start < run.end ? min(run.applied, try engine.lastIndex(before: start)) : run.applied
+  }
+
+  /// The log that keeps much more on disk than all logs hold: at least as much again, and eight segments. Nil if none does.
+  package func pinnedSpace(_ run: RetentionRun) -> PinnedSpace? {
+    guard run.logs.wasUsed else { return nil }
+    let (size, live) = (engine.sizeBytes, engine.defaultBytes + run.logs.bytes)
+    let dead = size - min(size, live)
+    guard dead > max(live, 8 * UInt64(engine.options.segmentBytes)),
+      let ofDefault = try? lastUnneededByDefault(run),
+      // Otherwise the oldest segment is about to be removed.
+      min(ofDefault, run.logs.lastUnneeded) < engine.segmentEnds.first ?? 0
+    else { return nil }
+    let name = ofDefault < run.logs.lastUnneeded ? nil : run.logs.oldest?.name
+    return PinnedSpace(log: name ?? "", bytes: dead)
+  }
+}
+
+extension Replica {
+  /// Appends the changes that retention has found, except for logs whose settings have changed since.
+  func propose(_ trims: [LogTrim]) {
+    let changes = trims.filter { latest.logs[id: $0.change.log]?.settings == $0.settings }
+    if !changes.isEmpty { propose(.logs, LogChanges(changes.map(\.change))) }
+  }
+
+  /// Appends an entry that moves the default log's start, unless it would change nothing. Entries that a named log needs
+  /// stay, as judged by committed starts only.
+  func proposeStart(_ start: LogStart) {
+    var start = start
+    if core.mutant != .removesWhatOtherLogsNeed {
+      start.index = min(start.index, applied.logs.lastUnneeded)
+    }
+    if start.isBeyond(latest.start) || core.mutant == .logStartMovesBack {
+      propose(.logStart, start)
+    }
+  }
+}
+
+extension NamedLog {
+  fileprivate func hasExpired(at now: UInt64?) -> Bool {
+    settings.expires > 0 && settings.expires <= now ?? 0
+  }
+}
+
+extension LogSettings {
+  /// The first offset that the limit on records keeps, in a log that ends at `end`.
+  func firstKept(of end: UInt64) -> UInt64 {
+    retentionRecords > 0 ? end - min(end, UInt64(retentionRecords)) : 0
+  }
+}
+
+extension Retention {
+  /// Records that were appended before this time have expired; 0 if none has.
+  fileprivate func oldestTime(at now: UInt64?) -> UInt64 {
+    guard age > 0, let now else { return 0 }
+    return now - min(now, age)
+  }
+}

@@ -1,0 +1,131 @@
+import CommitLog
+import Protobuf
+package import Raft
+
+/// A client's request to create, change or delete a named log.
+package struct LogRequest: Sendable {
+  package enum Action: Sendable {
+    case create(LogSettings, ifNotExists: Bool)
+    /// Settings that are 0 or empty stay as they are; see `LogSettings.merge`.
+    case update(LogSettings)
+    case close
+    case truncate(before: UInt64)
+    case delete
+  }
+
+  package let name: String
+  package let action: Action
+
+  package init(_ name: String, _ action: Action) {
+    self.name = name
+    self.action = action
+  }
+
+  /// The change that carries out the request. It is empty if there is nothing to do.
+  func change(of logs: LogTable) throws(LogRefusal) -> LogChange {
+    guard let log = logs[name] else {
+      guard case .create(let settings, _) = action else { throw .notFound(name) }
+      guard logs.count < LogTable.limit else { throw .tooMany }
+      var initial = LogSettings()
+      try initial.merge(settings)
+      initial.contentType = settings.contentType
+      return logs.creation(of: name, initial)
+    }
+    var change = LogChange(of: log.id)
+    var settings = log.settings
+    switch action {
+    case .create(_, let ifNotExists): guard ifNotExists else { throw .exists(name) }
+    case .update(let new): try settings.merge(new)
+    case .close: settings.isClosed = true
+    case .truncate(let offset):
+      guard offset <= log.offsets.upperBound else {
+        throw .beyondEnd(offset: offset, offsets: log.offsets)
+      }
+      if offset > log.offsets.lowerBound { change.start = NamedLogStart(roughly: offset) }
+    case .delete: change.deletes = true
+    }
+    if settings != log.settings { change.settings = settings }
+    return change
+  }
+}
+
+/// Why a log was not changed, or records were not appended to it.
+package enum LogRefusal: Error, Hashable, Sendable {
+  case notFound(String)
+  case exists(String)
+  case tooMany
+  case readOnly(String)
+  case closed(String)
+  case beyondEnd(offset: UInt64, offsets: Range<UInt64>)
+  case tooManyLabels
+}
+
+extension LogSettings {
+  package static let maxLabels = 16
+  /// Maximum size of the names and values of a log's labels together.
+  package static let maxLabelBytes = 1024
+
+  /// Takes the settings that are not 0 in `change`. An empty label is removed, and so is the expiry by `.max`.
+  mutating func merge(_ change: LogSettings) throws(LogRefusal) {
+    if change.retentionBytes != 0 { retentionBytes = change.retentionBytes }
+    if change.retentionMs != 0 { retentionMs = change.retentionMs }
+    if change.retentionRecords != 0 { retentionRecords = change.retentionRecords }
+    if change.retainForCursors != 0 { retainForCursors = change.retainForCursors }
+    if change.readOnly != 0 { readOnly = change.readOnly }
+    if change.expires != 0 { expires = change.expires == .max ? 0 : change.expires }
+    for (name, value) in change.labels.pairs { labels[name] = value.isEmpty ? nil : value }
+    let bytes = labels.pairs.reduce(0) { $0 + $1.key.utf8.count + $1.value.utf8.count }
+    guard labels.count <= Self.maxLabels, bytes <= Self.maxLabelBytes else { throw .tooManyLabels }
+  }
+
+  /// Why the log with these settings takes no records; nil if it does.
+  func appendRefusal(_ name: @autoclosure () -> String) -> LogRefusal? {
+    isClosed ? .closed(name()) : readOnly > 0 ? .readOnly(name()) : nil
+  }
+
+  /// Whether a setting is used that servers below feature level 3 do not know.
+  package var needsNamedLogs: Bool { retentionRecords != 0 || readOnly != 0 || labels.count > 0 }
+}
+
+/// Changes of named logs: queued, and written together when the disk is free.
+extension Replica {
+  /// Appends one entry for the queued requests, when the disk can write it.
+  func writeLogChanges() {
+    guard !logQueue.isEmpty else { return }
+    let requests = logQueue
+    do throws(CommandRefusal) {
+      try requireWritable()
+    } catch {
+      logQueue = []
+      for (id, _) in requests { effects.append(.resolved(id: id, .refused(error))) }
+      return
+    }
+    guard !diskQueue.isBusy else { return }
+    logQueue = []
+    var logs = latest.logs
+    let time = max(time(at: now) ?? 0, latest.tail.lastLogTime)
+    var entry = LogChanges()
+    var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
+    for (id, request) in requests {
+      do throws(LogRefusal) {
+        let change = try request.change(of: logs)
+        logs.apply(change, at: time)
+        entry.changes.append(change)
+        outcomes.append((id, logs[id: change.log].map { .log($0) } ?? .done))
+      } catch {
+        outcomes.append((id, .refused(.log(error))))
+      }
+    }
+    // Even refusals get an entry. Its commit proves that they rest on the current state, and not on a deposed leader's.
+    propose(.logs, entry)
+    for (id, outcome) in outcomes {
+      waiters.append(Waiter(id: id, index: latest.tail.nextIndex - 1, outcome: outcome))
+    }
+  }
+
+  /// The ids of the named logs that an entry changes.
+  func changedLogs(by entry: PendingEntry) -> [UInt64] {
+    guard entry.header.kind == .logs else { return entry.parts.map(\.log) }
+    return (try? LogChanges(serialized: entry.body))?.changes.map(\.log) ?? []
+  }
+}

@@ -1,0 +1,199 @@
+import CommitLog
+import GRPCWire
+import GroupRunner
+import LogAPI
+import LogGroup
+import NIOCore
+import RPC
+
+/// A ConsumeStream call for several logs, whose records it sends in the order of their commits. The scan thread reads the
+/// next ones when at least half of a message is sent, so a consumer that does not read slows down no other.
+final class ConsumeSeveralCall: TailWaiter, OpenCall {
+  private let service: LogServiceCore
+  private let loop: ServiceLoop
+  private let call: ServerCall
+  private let scan: OrderScan
+  /// Nil until the start is known.
+  private var position: OrderPosition?
+  /// The last entry to read.
+  private var last = UInt64.max
+  private var read: ReaderThread.Job?
+  private var heartbeat: HeartbeatTimer?
+  private var blockedSince: NIODeadline?
+  private var isWaiting = false
+  private var isOver = false
+
+  init(
+    _ request: ConsumeRequest, _ service: LogServiceCore, _ loop: ServiceLoop, _ call: ServerCall
+  ) throws(Status) {
+    try Self.validate(request, isStream: call.shape == .serverStreaming)
+    self.service = service
+    self.loop = loop
+    self.call = call
+    scan = OrderScan(
+      core: service, request: request,
+      reply: ConsumeReply(request, limits: service.limits, isStream: true),
+      selection: try LogSelection(request.logs), subject: call.subject,
+      address: call.connection.remoteAddress)
+    if let refusal = call.refusal(on: scan.selection.names.sorted()) { throw refusal }
+  }
+
+  private static func validate(_ request: ConsumeRequest, isStream: Bool) throws(Status) {
+    guard isStream else { throw .invalid("logs", "only ConsumeStream reads several logs") }
+    for (field, isInvalid) in [
+      ("log", !request.log.isEmpty), ("offset", request.offset != 0),
+      ("cursor", !request.cursor.isEmpty), ("key_filter", !request.keyFilter.isEmpty),
+      ("omit_values", request.omitValues),
+    ] where isInvalid {
+      throw .invalid(field, "cannot be combined with `logs`")
+    }
+    for (field, isValid, valid) in [
+      (
+        "start", [.offset, .earliest, .next, .timestamp].contains(request.start),
+        "START_EARLIEST, START_NEXT or START_TIMESTAMP"
+      ),
+      ("stop", [.never, .end].contains(request.stop), "STOP_NEVER or STOP_END"),
+      (
+        "on_truncated", [.fail, .earliest].contains(request.onTruncated),
+        "ON_TRUNCATED_FAIL or ON_TRUNCATED_EARLIEST"
+      ),
+      (
+        "consistency", [.local, .linearizable].contains(request.consistency),
+        "READ_LOCAL or READ_LINEARIZABLE"
+      ),
+    ] where !isValid {
+      throw .invalid(field, "with `logs`, it must be \(valid)")
+    }
+  }
+
+  func begin() {
+    loop.opened(self)
+    let mustBeCurrent = scan.request.consistency == .linearizable
+    guard
+      mustBeCurrent || service.runner.lacksAcknowledged
+        || scan.selection.names.contains(where: service.mayBeNew)
+    else { return findStart() }
+    loop.catchUp { [weak self] refusal in
+      guard let self, !self.isOver else { return }
+      if let refusal, mustBeCurrent { self.finish(refusal) } else { self.findStart() }
+    }
+  }
+
+  /// Which logs the caller may consume by the current rules. The result may be used on any thread.
+  private var permits: @Sendable (String) -> Bool { call.permittedObjects }
+
+  private func findStart() {
+    do throws(Status) {
+      // A consumer that goes on may name a log that was deleted meanwhile.
+      for name in scan.selection.names.sorted() where scan.request.position.isEmpty {
+        _ = try service.log(named: name, field: "logs")
+      }
+    } catch {
+      return finish(error)
+    }
+    if scan.request.stop == .end { last = service.runner.logs.index }
+    read = service.scans.inOrder(for: call) { [scan, permits] reader in
+      Result { () throws(Status) in try scan.start(reader, permits) }
+    } then: { [weak self] result in
+      guard let self, !self.isOver else { return }
+      self.read = nil
+      switch result {
+      case .failure(let status): self.finish(status)
+      case .success(let position): self.start(at: position)
+      }
+    }
+  }
+
+  private func start(at position: OrderPosition) {
+    self.position = position
+    if scan.request.heartbeatMs > 0 {
+      heartbeat = HeartbeatTimer(every: .milliseconds(Int64(scan.request.heartbeatMs))) {
+        [weak self] in
+        if self?.call.bufferedBytes == 0 { self?.sendPosition() }
+      }
+      heartbeat?.start(on: loop.eventLoop)
+      // Without this, a consumer that starts at the end could not go on there if it lost the connection now.
+      sendPosition()
+    }
+    pump()
+  }
+
+  // MARK: - Sending
+
+  func readyToSend() {
+    blockedSince = nil
+    pump()
+  }
+
+  func recordsCommitted() {
+    call.runFairly { [self] in
+      isWaiting = false
+      pump()
+    }
+  }
+
+  private func pump() {
+    guard !isOver, !isWaiting, read == nil, let position else { return }
+    guard position.index <= last else {
+      if heartbeat != nil { sendPosition() }
+      return finish(.ok)
+    }
+    guard call.bufferedBytes < service.limits.streamMessageBytes / 2 else {
+      if blockedSince == nil { loop.blocked(self) }
+      return blockedSince = blockedSince ?? .now()
+    }
+    guard position.index <= service.runner.logs.index else {
+      isWaiting = true
+      return loop.logWaiters.wait(self, for: LogWaiters.anyLog, past: position.index)
+    }
+    read = service.scans.inOrder(for: call) { [scan, permits, last] reader in
+      scan.step(from: position, through: last, reader, permits)
+    } then: { [weak self] step in
+      guard let self, !self.isOver else { return }
+      for message in step.messages { message.withUnsafeBytes { self.call.send($0) } }
+      if !step.messages.isEmpty { self.heartbeat?.sent() }
+      self.position = step.position
+      self.read = nil
+      if let failure = step.failure { self.finish(failure) } else { self.pump() }
+    }
+  }
+
+  private func sendPosition() {
+    var response = ConsumeResponse()
+    response.heartbeat = true
+    response.position = position?.token(service.runner.identity) ?? []
+    response.stalled = isWaiting && service.runner.status.isStalled
+    call.send(response)
+  }
+
+  // MARK: - Ending
+
+  func drain() { finish(.stopping) }
+
+  func check(_ now: NIODeadline) {
+    if let refusal = service.memberRefusal { return finish(refusal) }
+    let limit = service.limits.consumerStall
+    guard let blockedSince, now - blockedSince > TimeAmount(limit), release() else { return }
+    call.finish(
+      Status(
+        .aborted, "the client read nothing for \(limit): resume at the last position",
+        reason: "CONSUMER_STALLED"),
+      orResetAfter: TimeAmount(min(limit, .seconds(30))))
+  }
+
+  private func finish(_ status: Status) {
+    if release() { call.finish(status) }
+  }
+
+  /// Stops all timers and reads of the call. Returns false if the call had already ended.
+  @discardableResult
+  func release() -> Bool {
+    if isOver { return false }
+    isOver = true
+    read?.cancel()
+    heartbeat.take()?.stop()
+    loop.logWaiters.stopWaiting(self, for: LogWaiters.anyLog)
+    loop.closed(self)
+    return true
+  }
+}

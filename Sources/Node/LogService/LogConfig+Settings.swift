@@ -1,0 +1,66 @@
+import GRPCWire
+import LogAPI
+import LogGroup
+import Protobuf
+import Raft
+
+extension LogConfig {
+  /// Maximum retention size or count, 2^53. Clients that store numbers as doubles, as JavaScript does, lose no digit.
+  private static let maxBytes: Int64 = 1 << 53
+  /// Maximum retention age, 584 years. A longer time does not fit into 64 bits as nanoseconds.
+  private static let maxMilliseconds = Int64(UInt64.max / 1_000_000)
+
+  /// The settings that a request to create or update a log asks for.
+  /// - Parameter now: nanoseconds since 1970.
+  func settings(isNew: Bool, now: UInt64) throws(Status) -> LogSettings {
+    for (field, value, most) in [
+      ("config.retention_bytes", retentionBytes, Self.maxBytes),
+      ("config.retention_ms", retentionMs, Self.maxMilliseconds),
+      ("config.retention_records", retentionRecords, Self.maxBytes),
+    ] where value < -1 || value > most {
+      throw .invalid(field, "\(value) is invalid: use -1 (no limit), 0 (no change) or 1 to \(most)")
+    }
+    for (field, value) in [
+      ("config.segment_bytes", segmentBytes), ("config.max_record_bytes", Int64(maxRecordBytes)),
+    ] where value != 0 {
+      throw .invalid(field, "cannot be changed here: it is set in each server's configuration")
+    }
+    guard isNew || contentType.isEmpty else {
+      throw .invalid("config.content_type", "can be set only when a log is created")
+    }
+    guard contentType.utf8.count <= 128, contentType.utf8.allSatisfy({ (0x20...0x7E).contains($0) })
+    else {
+      throw .invalid("config.content_type", "must have at most 128 printable ASCII characters")
+    }
+    guard labels.pairs.allSatisfy({ LogName.isValid($0.key) }) else {
+      throw .invalid("config.labels", "the name of a label has \(LogName.rule)")
+    }
+    // Seconds or milliseconds by mistake would delete the log at once.
+    guard expiresUnixNano == 0 || expiresUnixNano > now else {
+      throw .invalid(
+        "config.expires_unix_nano",
+        "\(expiresUnixNano) is in the past: it is \(now) nanoseconds since 1970 now")
+    }
+    var settings = LogSettings(
+      retentionBytes: retentionBytes, retentionMs: retentionMs,
+      retainForCursors: try retainForCursors.setting("config.retain_for_cursors"))
+    settings.retentionRecords = retentionRecords
+    settings.readOnly = try readOnly.setting("config.read_only")
+    settings.contentType = contentType
+    settings.labels = labels
+    settings.expires = expiresUnixNano
+    return settings
+  }
+}
+
+extension Toggle {
+  /// The value as in `LogSettings`.
+  fileprivate func setting(_ field: String) throws(Status) -> Int64 {
+    switch self {
+    case .unspecified: 0
+    case .on: 1
+    case .off: -1
+    default: throw .invalid(field, "\(rawValue) is not a Toggle")
+    }
+  }
+}

@@ -1,0 +1,81 @@
+import GroupRunner
+import LogGroup
+import NIOCore
+import Raft
+import Synchronization
+
+/// The consumers of one event loop that wait for records of named logs. A commit wakes only those of the logs that it has
+/// changed. Confined to the event loop, except for methods marked "any thread".
+final class LogWaiters: @unchecked Sendable {
+  /// Stands for the id of a log if a consumer waits for the next entry, whichever log that is for.
+  static let anyLog = UInt64.max
+
+  private let eventLoop: any EventLoop
+  private let runner: GroupRunner
+  /// By the id of the log. `past` is the offset of the awaited record; for `anyLog`, the index of the awaited entry.
+  private var waiters: [UInt64: [ObjectIdentifier: (waiter: any TailWaiter, past: UInt64)]] = [:]
+  private let hasWaiters = Atomic(false)
+  private let waitsForAnyLog = Atomic(false)
+
+  init(_ eventLoop: any EventLoop, _ runner: GroupRunner) {
+    self.eventLoop = eventLoop
+    self.runner = runner
+  }
+
+  /// Calls `waiter.recordsCommitted()` once, when a log has the record at `offset`, is closed or deleted.
+  func wait(_ waiter: any TailWaiter, for log: UInt64, past offset: UInt64) {
+    waiters[log, default: [:]][ObjectIdentifier(waiter)] = (waiter, offset)
+    publish()
+    // A commit just before that did not wake this event loop. Wakes later: a consumer must not continue inside this call.
+    if end(of: log, in: runner.logs) > offset { eventLoop.execute { self.wake([log]) } }
+  }
+
+  func stopWaiting(_ waiter: any TailWaiter, for log: UInt64) {
+    guard waiters[log]?.removeValue(forKey: ObjectIdentifier(waiter)) != nil else { return }
+    if waiters[log]?.isEmpty == true { waiters[log] = nil }
+    publish()
+  }
+
+  /// Handles a commit that has changed these named logs; nil: any may have changed. Any thread.
+  func changed(_ logs: [UInt64]?) {
+    guard hasWaiters.load(ordering: .sequentiallyConsistent) else { return }
+    eventLoop.execute { self.wake(logs ?? Array(self.waiters.keys)) }
+  }
+
+  /// Handles any commit. Any thread.
+  func committed() {
+    guard waitsForAnyLog.load(ordering: .sequentiallyConsistent) else { return }
+    eventLoop.execute { self.wake([Self.anyLog]) }
+  }
+
+  private func publish() {
+    let waitsForAny = waiters[Self.anyLog] != nil
+    waitsForAnyLog.store(waitsForAny, ordering: .sequentiallyConsistent)
+    hasWaiters.store(waiters.count > (waitsForAny ? 1 : 0), ordering: .sequentiallyConsistent)
+  }
+
+  /// Consumers that wait for something below the result have to go on.
+  private func end(of id: UInt64, in logs: CommittedLogs) -> UInt64 {
+    guard id != Self.anyLog else { return logs.index + 1 }
+    guard let log = logs.named[id: id], !log.settings.isClosed else { return .max }
+    return log.offsets.upperBound
+  }
+
+  private func wake(_ ids: [UInt64]) {
+    let logs = runner.logs
+    var woken: [any TailWaiter] = []
+    for id in ids {
+      guard let own = waiters.removeValue(forKey: id) else { continue }
+      let end = end(of: id, in: logs)
+      for (key, each) in own {
+        if each.past < end || end == .max {
+          woken.append(each.waiter)
+        } else {
+          waiters[id, default: [:]][key] = each
+        }
+      }
+    }
+    publish()
+    for waiter in woken { waiter.recordsCommitted() }
+  }
+}

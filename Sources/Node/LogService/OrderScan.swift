@@ -1,0 +1,198 @@
+import CommitLog
+import GRPCWire
+import GroupRunner
+import LogAPI
+import LogGroup
+import Protobuf
+
+/// The logs that a consumer of several logs asks for: names, and prefixes that end in a star.
+struct LogSelection: Sendable {
+  /// Maximum number of names and prefixes.
+  private static let limit = 100
+
+  private(set) var names: Set<String> = []
+  private var prefixes: [String] = []
+
+  init(_ patterns: [String]) throws(Status) {
+    guard patterns.count <= Self.limit else {
+      throw .invalid("logs", "more than \(Self.limit) names: use a prefix such as orders-*")
+    }
+    for pattern in patterns {
+      if pattern.utf8.last == UInt8(ascii: "*"),
+        case let prefix = String(Substring(pattern.utf8.dropLast())),
+        LogName.isPrefix(prefix)
+      {
+        prefixes.append(prefix)
+      } else if LogName.isValid(pattern) {
+        names.insert(pattern)
+      } else {
+        throw .invalid("logs", "a log name has \(LogName.rule); a prefix ends in *")
+      }
+    }
+  }
+
+  func contains(_ name: String) -> Bool {
+    prefixes.contains { name.hasPrefix($0) } || names.contains(name)
+  }
+}
+
+/// Makes the messages for one consumer of several logs. Used on the scan thread, one step at a time.
+struct OrderScan: Sendable {
+  /// The result of one step.
+  struct Step: Sendable {
+    /// Serialized responses.
+    var messages: [[UInt8]] = []
+    var position: OrderPosition
+    var failure: Status?
+  }
+
+  /// A step ends when its messages have this size.
+  private static let stepBytes = 128 << 10
+
+  let core: LogServiceCore
+  let request: ConsumeRequest
+  let reply: ConsumeReply
+  let selection: LogSelection
+  let subject: String
+  let address: String
+
+  /// Where the consumer starts.
+  func start(_ reader: OrderReader<LinuxDisk>, _ permits: @escaping (String) -> Bool) throws(Status)
+    -> OrderPosition
+  {
+    guard request.position.isEmpty else {
+      return try OrderPosition(request.position, core.runner.identity)
+    }
+    let (logs, index) = committed()
+    if request.start == .next { return OrderPosition(index: index + 1) }
+    do throws(CommitLogError) {
+      var position = try reader.earliest(logs, wanted(permits))
+      if request.start == .timestamp {
+        let found = try core.runner.log.engine.index(atLogTime: request.startTimestampUnixNano)
+        position.index = max(position.index, min(found ?? .max, index + 1))
+      }
+      return position
+    } catch {
+      throw core.status(of: error)
+    }
+  }
+
+  private func committed() -> (OrderReader<LinuxDisk>.Logs, index: UInt64) {
+    let (logs, start) = (core.runner.logs, core.runner.log.offsets.lowerBound)
+    return (
+      .init(logs.named, index: logs.index, default: start..<max(start, logs.defaultEnd)), logs.index
+    )
+  }
+
+  /// Returns a function that tells whether the consumer gets a log's records. It remembers its last answer.
+  private func wanted(_ permits: @escaping (String) -> Bool) -> (NamedLog?) -> Bool {
+    var last: (id: UInt64, isWanted: Bool)?
+    return { log in
+      let (id, name) = (log?.id ?? 0, log?.name ?? LogName.default)
+      if last?.id != id { last = (id, selection.contains(name) && permits(name)) }
+      return last?.isWanted == true
+    }
+  }
+
+  /// Reads from `position` on, up to the entry `last` at most.
+  func step(
+    from position: OrderPosition, through last: UInt64, _ reader: OrderReader<LinuxDisk>,
+    _ permits: @escaping (String) -> Bool
+  ) -> Step {
+    var step = Step(position: position)
+    var position = position
+    var bytes = 0
+    let (logs, isWanted) = (committed().0, wanted(permits))
+    do throws(CommitLogError) {
+      if try reader.skipRemoved(&position, logs, isWanted), request.onTruncated == .fail {
+        step.failure = .positionTruncated
+        return step
+      }
+      try reader.read(&position, through: last, logs, isWanted) { found in
+        guard bytes < Self.stepBytes else { return nil }
+        guard found.lost == 0 || request.onTruncated != .fail else {
+          step.failure = .offsetTruncated(
+            offset: found.run.firstOffset - found.lost, start: found.offsets.lowerBound,
+            of: found.log?.name ?? LogName.default)
+          return nil
+        }
+        var taken = 0
+        var rest = found.run
+        repeat {
+          let run = rest.prefix(maxRecords: reply.maxRecords, maxBytes: reply.maxBytes)
+          rest = RecordRun(
+            bytes: UnsafeRawBufferPointer(rebasing: rest.bytes[run.bytes.count...]),
+            firstOffset: rest.firstOffset + UInt64(run.count), count: rest.count - run.count)
+          step.messages.append(message(run, of: found, after: taken))
+          bytes += step.messages[step.messages.count - 1].count
+          taken += run.count
+        } while rest.count > 0 && bytes < Self.stepBytes
+        return taken
+      }
+    } catch .offsetTruncated {
+      // Retention was faster. The next step skips what it has removed.
+    } catch {
+      step.failure = core.status(of: error)
+    }
+    step.position = position
+    return step
+  }
+
+  /// The response with `run`, which begins `before` records after those of `found`.
+  private func message(
+    _ run: RecordRun, of found: OrderReader<LinuxDisk>.Found, after before: Int
+  ) -> [UInt8] {
+    var position = found.position
+    position.record += UInt32(before + run.count)
+    var response = ConsumeResponse()
+    response.log = found.log?.name ?? LogName.default
+    response.position = position.token(core.runner.identity)
+    response.nextOffset = run.firstOffset + UInt64(run.count)
+    response.startOffset = found.offsets.lowerBound
+    response.endOffset = found.offsets.upperBound
+    response.lostRecords = before == 0 ? found.lost : 0
+    response.heartbeat = run.count == 0
+    DeliveryTracer(core.tracer, of: response.log, to: subject, at: address)?.sent(run)
+    var writer = WireWriter(capacity: run.bytes.count + 256)
+    writer.raw(run.bytes)
+    response.write(to: &writer)
+    var bytes = writer.bytes()
+    if reply.isSingle, run.count == 1 { bytes[0] = ConsumeReply.recordTag }
+    return bytes
+  }
+}
+
+/// Positions as clients get them: a format number, the id of the log's copy, the three numbers, and a checksum.
+extension OrderPosition {
+  private static let tokenBytes = 1 + 8 + 8 + 4 + 8 + 4
+
+  func token(_ identity: LogIdentity) -> [UInt8] {
+    var writer = LittleEndianWriter()
+    writer.bytes.reserveCapacity(Self.tokenBytes)
+    writer.add(UInt8(1))
+    writer.add(identity.logInstanceID.high)
+    writer.add(index)
+    writer.add(record)
+    writer.add(floor)
+    writer.add(CRC32C.checksum(writer.bytes))
+    return writer.bytes
+  }
+
+  init(_ token: [UInt8], _ identity: LogIdentity) throws(Status) {
+    var reader = LittleEndianReader(token.dropFirst())
+    let instance: UInt64 = reader.number()
+    self.init(index: reader.number())
+    record = reader.number()
+    floor = reader.number()
+    guard token.count == Self.tokenBytes, token[0] == 1, (1..<1 << 62).contains(index),
+      record < 1 << 30,
+      reader.number() == CRC32C.checksum(Array(token.dropLast(4)))
+    else { throw .invalid("position", "it is damaged, or not the `position` of a response") }
+    guard instance == identity.logInstanceID.high else {
+      throw Status(
+        .failedPrecondition,
+        "the position is from another cluster, or from before a restore: start without it",
+        reason: "POSITION_MISMATCH")
+    }
+  }
+}

@@ -1,0 +1,100 @@
+import GRPCWire
+import LogAPI
+import LogGroup
+import Protobuf
+import RPC
+
+/// One call of the gRPC method ProduceAll: appends records to several logs, to all or to none.
+final class ProduceAllCall: AppendCaller, ServerCallHandler {
+  /// Maximum size of a request.
+  private static let maxBytes = 1 << 20
+
+  let subject: String
+  var cut: LogFailure?
+  var hasUnanswered: Bool { false }
+  private let loop: ServiceLoop
+  private var call: ServerCall?
+  private let mayForward: Bool
+  /// Number of requests that were passed to the log.
+  private var submitted = 0
+  /// Whether the first request, and with it the whole call, is that of an idempotent producer.
+  private var isIdempotent = false
+  private var response = ProduceAllResponse()
+
+  init(_ loop: ServiceLoop, _ call: ServerCall) {
+    self.loop = loop
+    self.call = call
+    subject = call.subject
+    mayForward = call.mayForward
+  }
+
+  func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
+    do throws(Status) {
+      let requests = try Self.requests(in: message)
+      isIdempotent = try loop.append(all: requests, for: self, on: call, mayForward: mayForward)
+      submitted = requests.count
+    } catch {
+      finish(.failure(error))
+    }
+  }
+
+  /// The encoded requests in a `ProduceAllRequest`.
+  private static func requests(
+    in message: UnsafeRawBufferPointer
+  ) throws(Status) -> [UnsafeRawBufferPointer] {
+    guard message.count <= maxBytes else {
+      throw .invalid("requests", "\(message.count) bytes, the limit is \(maxBytes)")
+    }
+    let most = AppendBatch.maxAtomicRequests
+    var requests: [UnsafeRawBufferPointer] = []
+    var reader = WireReader(message)
+    do throws(ProtobufError) {
+      while requests.count <= most, let tag = try reader.next() {
+        if tag == .length(1) { requests.append(try reader.content()) } else { try reader.skip(tag) }
+      }
+    } catch {
+      throw .undecodable("ProduceAllRequest", error)
+    }
+    guard (1...most).contains(requests.count) else {
+      throw .invalid("requests", "there must be 1 to \(most), each for another log")
+    }
+    return requests
+  }
+
+  func runFairly(_ body: @escaping () -> Void) {
+    if let call { call.runFairly(body) } else { body() }
+  }
+
+  func committed(_ requests: UnsafeBufferPointer<AppendBatch.Request>, term: UInt64) {
+    for request in requests {
+      var one = ProduceResponse(
+        offset: request.firstOffset, lastOffset: request.lastOffset,
+        timestampUnixNano: request.timestamp, term: term, durability: .quorumSynced)
+      one.duplicate = request.isDuplicate
+      response.responses.append(one)
+    }
+    if response.responses.count == submitted { finish(.success(response)) }
+  }
+
+  func failed(_ request: AppendBatch.Request, _ failure: LogFailure) {
+    finish(.failure(Status(failure, isIdempotent: isIdempotent)))
+  }
+
+  private func finish(_ result: Result<ProduceAllResponse, Status>) {
+    call.take()?.finish(with: result)
+  }
+
+  func authorizationRevoked(_ status: Status, on call: ServerCall) {
+    if submitted == 0 { call.fail(status) }
+  }
+
+  func ended(_ reason: CallEnd, on call: ServerCall) { self.call = nil }
+
+  func statusAtDeadline(on call: ServerCall) -> Status {
+    submitted > 0 ? .outcomeUnknownAtDeadline : .deadlineExceeded
+  }
+
+  func statusWhenStopping(on call: ServerCall) -> Status {
+    submitted > 0 ? .outcomeUnknownWhenStopping : .stopping
+  }
+}

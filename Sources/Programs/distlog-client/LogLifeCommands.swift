@@ -1,0 +1,193 @@
+import ArgumentParser
+import ClientProgram
+import DistlogClient
+import LogAPI
+
+/// The flags of `log create` and `log set`.
+struct LogSettingOptions: ParsableArguments {
+  @Option(
+    parsing: .unconditional,
+    help: ArgumentHelp("Approximate maximum size, or none for no limit.", valueName: "size"),
+    transform: Limit<ByteCountValue>.read)
+  var retentionBytes: Limit<ByteCountValue>?
+
+  @Option(
+    parsing: .unconditional,
+    help: ArgumentHelp("Maximum age of records, or none for no limit.", valueName: "duration"),
+    transform: Limit<DurationValue>.read)
+  var retentionAge: Limit<DurationValue>?
+
+  @Option(
+    parsing: .unconditional,
+    help: ArgumentHelp("Number of records to keep, or none for no limit.", valueName: "n"),
+    transform: Limit<RecordCount>.read)
+  var retentionRecords: Limit<RecordCount>?
+
+  @Option(help: "Keep records that a cursor has not passed yet, although they exceed these limits.")
+  var retainForCursors: OnOff?
+
+  @Option(help: "Reject appends.")
+  var readOnly: OnOff?
+
+  @Option(
+    parsing: .unconditional,
+    help: ArgumentHelp("Delete the whole log after this time, or none.", valueName: "duration"),
+    transform: Limit<DurationValue>.read)
+  var expiresIn: Limit<DurationValue>?
+
+  @Option(
+    help: ArgumentHelp("A label; repeatable. An empty value removes it.", valueName: "name=value"))
+  var label: [String] = []
+
+  enum OnOff: String, CaseIterable, ExpressibleByArgument {
+    case on
+    case off
+  }
+
+  struct RecordCount: ArgumentValue {
+    static let forms = "a number from 1 to 2^53"
+    let count: Int64
+
+    static func parse(_ text: String) -> RecordCount? {
+      Int64(text).flatMap { (1...1 << 53).contains($0) ? RecordCount(count: $0) : nil }
+    }
+  }
+
+  func validate() throws {
+    if case .value(let size)? = retentionBytes, size.bytes == 0 || size.bytes > 1 << 53 {
+      throw ValidationError("--retention-bytes must be 1 to 2^53, or none")
+    }
+    for (flag, limit) in [("--retention-age", retentionAge), ("--expires-in", expiresIn)] {
+      if case .value(let time)? = limit,
+        time.duration < .milliseconds(1) || time.duration > .seconds(1 << 33)
+      {
+        throw ValidationError("\(flag) must be 1ms to 272 years, or none")
+      }
+    }
+    guard label.allSatisfy({ $0.dropFirst().contains("=") }) else {
+      throw ValidationError("--label must be name=value")
+    }
+  }
+
+  var options: LogOptions {
+    var options = LogOptions()
+    options.retentionBytes = retentionBytes?.number(or: -1) { Int64($0.bytes) }
+    options.retentionMilliseconds = retentionAge?.number(or: -1) {
+      $0.duration.inNanoseconds / 1_000_000
+    }
+    options.retentionRecords = retentionRecords?.number(or: -1, \.count)
+    options.retainsForCursors = retainForCursors.map { $0 == .on }
+    options.isReadOnly = readOnly.map { $0 == .on }
+    options.expires = expiresIn?.number(or: .max) {
+      WallClock.now + UInt64($0.duration.inNanoseconds)
+    }
+    for text in label {
+      let name = text.prefix { $0 != "=" }
+      options.labels[String(name)] = String(text.dropFirst(name.count + 1))
+    }
+    return options
+  }
+}
+
+extension Limit {
+  fileprivate func number<Number>(or none: Number, _ convert: (Value) -> Number) -> Number {
+    if case .value(let value) = self { convert(value) } else { none }
+  }
+}
+
+struct LogCreateCommand: Verb {
+  static let configuration = CommandConfiguration(
+    commandName: "create", abstract: "Create a log.",
+    discussion: """
+        distlog-client log create orders
+        distlog-client log create clicks --retention-age 7d --label team=web
+
+      Without a retention of its own, the log has that of the servers' configuration.
+      """)
+
+  @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
+
+  @Argument(help: "The log's name: 1 to 128 characters of A-Z a-z 0-9 . _ -")
+  var log: String
+
+  @OptionGroup var settings: LogSettingOptions
+
+  @Option(
+    help: ArgumentHelp("What the records' values are, such as application/json.", valueName: "type")
+  )
+  var contentType = ""
+
+  @Flag(help: "Succeed if the log exists. It keeps its settings.")
+  var ifNotExists = false
+
+  @MainActor
+  func run(_ context: VerbContext) async throws {
+    let description = try await context.client().createLog(
+      log, settings.options, contentType: contentType, ifNotExists: ifNotExists)
+    try context.show(json: description.json.text, table: description.table)
+  }
+}
+
+struct LogCloseCommand: Verb {
+  static let configuration = CommandConfiguration(
+    commandName: "close", abstract: "Close a log for good: it takes no more records.",
+    discussion: """
+        distlog-client log close orders-2025
+
+      Consumers that follow the log end at its last record. To stop appends for a while: log set --read-only on.
+      """)
+
+  @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
+
+  @Argument(help: "The log's name.")
+  var log: String
+
+  @OptionGroup var confirmation: Confirmation
+
+  @MainActor
+  func run(_ context: VerbContext) async throws {
+    let goesOn = try await confirmation.permits(context) {
+      let there = try await context.client().describeLog(log)
+      var effect = Confirmation.Effect()
+      if !there.isClosed { effect.text = "close log \"\(there.name)\" for good" }
+      effect.json.set("endOffset", there.offsets.upperBound)
+      return effect
+    }
+    guard goesOn else { return }
+    let description = try await context.client().closeLog(log)
+    try context.show(
+      json: description.json.text,
+      table: "log \"\(log)\" is closed, and holds \(RecordsText.format(description.offsets))\n")
+  }
+}
+
+struct LogDeleteCommand: Verb {
+  static let configuration = CommandConfiguration(
+    commandName: "delete", abstract: "Delete a log with its records and cursors, on every server.",
+    discussion:
+      "  distlog-client log delete orders --dry-run\n  distlog-client log delete orders --yes")
+
+  @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
+
+  @Argument(help: "The log's name.")
+  var log: String
+
+  @OptionGroup var confirmation: Confirmation
+
+  @MainActor
+  func run(_ context: VerbContext) async throws {
+    let goesOn = try await confirmation.permits(context) {
+      let there = try await context.client().describeLog(log)
+      var effect = Confirmation.Effect()
+      effect.text =
+        "permanently delete log \"\(there.name)\" with its cursors: \(RecordsText.format(there.offsets))"
+      effect.json.set("removedRecords", there.offsets.count)
+      return effect
+    }
+    guard goesOn else { return }
+    try await context.client().deleteLog(log)
+    var object = JSONObject()
+    object.set("deleted", log)
+    try context.show(json: object.text, table: "log \"\(log)\" is deleted\n")
+  }
+}

@@ -1,0 +1,121 @@
+import CommitLog
+import LogGroup
+import Protobuf
+import Raft
+
+/// The expected state of the named logs, computed by code that the server does not use.
+struct ReplayedLogs {
+  struct Log {
+    var name: String
+    var settings: LogSettings
+    var offsets: Range<UInt64> = 0..<0
+  }
+
+  /// By id.
+  private(set) var logs: [UInt64: Log] = [:]
+  /// The first committed entry that should not have been written; nil if there is none.
+  private(set) var fault: String?
+
+  mutating func apply(_ change: LogChange) {
+    if !change.name.isEmpty {
+      if logs[change.log] != nil || logs.values.contains(where: { $0.name == change.name }) {
+        fault = fault ?? "the log \(change.name) is created twice"
+      }
+      logs[change.log] = Log(name: change.name, settings: LogSettings())
+    }
+    if change.deletes { logs[change.log] = nil }
+    if let settings = change.settings { logs[change.log]?.settings = settings }
+    if let start = change.start?.offset, let old = logs[change.log]?.offsets, start > old.lowerBound
+    {
+      logs[change.log]?.offsets = min(start, old.upperBound)..<old.upperBound
+    }
+  }
+
+  mutating func apply(_ part: PartHeader) {
+    guard let log = logs[part.log], log.offsets.upperBound == part.baseOffset,
+      !log.settings.isClosed,
+      log.settings.readOnly <= 0
+    else { return fault = fault ?? "log \(part.log) must not get the offset \(part.baseOffset)" }
+    logs[part.log]?.offsets = log.offsets.lowerBound..<part.endOffset
+  }
+
+  /// Whether a part has records that are not deleted.
+  func needs(_ part: PartHeader) -> Bool {
+    logs[part.log].map { $0.offsets.lowerBound < part.endOffset } ?? false
+  }
+
+  /// The first difference between `table` and the expected logs; nil if there is none.
+  func difference(from table: LogTable) -> String? {
+    guard table.count == logs.count else {
+      return "it has \(table.count) named logs, not \(logs.count)"
+    }
+    for found in table.all {
+      guard let log = logs[found.id], table[log.name]?.id == found.id, found.offsets == log.offsets,
+        found.settings == log.settings
+      else { return "the log \(found.name) differs" }
+    }
+    return fault
+  }
+}
+
+/// Checks of the entries for named logs.
+extension Oracle {
+  /// Checks that entries up to `index`, which a node removes or may remove, have no records that a named log still has.
+  mutating func checkUnneeded(through index: UInt64) {
+    guard index > unneeded, !parts.isEmpty else { return }
+    for entry in unneeded + 1...index {
+      guard let part = parts[entry]?.first(where: newest.needs) else { continue }
+      return fail(
+        "entry \(entry) is removed, but log \(part.log) still has the offset \(part.endOffset - 1)")
+    }
+    unneeded = index
+  }
+
+  /// Follows a newly committed entry.
+  mutating func noteLogs(_ entry: PendingEntry) {
+    let index = entry.header.index
+    if !entry.parts.isEmpty { parts[index] = entry.parts }
+    for part in entry.parts {
+      newest.apply(part)
+      partsOfLog[part.log, default: []].append((index, part))
+    }
+    for change in LogChanges(of: entry.header.kind, entry.body).changes {
+      if let start = change.start { checkTrim(of: change.log, to: start.offset) }
+      if !change.name.isEmpty { created.append((change.log, change.name)) }
+      if change.deletes, deleted[change.log] == nil { deleted[change.log] = now }
+      newest.apply(change)
+    }
+    if let fault = newest.fault { fail("entry \(index): \(fault)") }
+  }
+
+  /// Checks that a client or a limit asks for the new start of a log.
+  private mutating func checkTrim(of id: UInt64, to offset: UInt64) {
+    guard let log = newest.logs[id], offset > log.offsets.lowerBound,
+      !truncations.contains(where: { $0.name == log.name && $0.offset >= offset }),
+      let all = partsOfLog[id], let last = all.last(where: { $0.part.baseOffset < offset })
+    else { return }
+    let settings = log.settings
+    let kept = all.reduce(0) { $1.part.endOffset > offset ? $0 + $1.part.bytes : $0 }
+    // The limits of a log that an append has created are those of the servers.
+    guard settings.retentionBytes != 0 else { return }
+    if settings.retentionRecords > 0, log.offsets.upperBound - offset >= settings.retentionRecords {
+      return
+    }
+    if settings.retentionBytes > 0, kept >= settings.retentionBytes { return }
+    if settings.retentionMs > 0, let age = age(of: last.index),
+      age + Simulation.clockTolerance >= settings.retentionMs * 1_000_000
+    {
+      return
+    }
+    fail(
+      "the log \(log.name) starts at offset \(offset) now, which neither a client nor a limit asks for"
+    )
+  }
+}
+
+extension LogChanges {
+  /// The changes in an entry; none unless it is of their kind.
+  init(of kind: FrameKind, _ body: [UInt8]) {
+    self = (kind == .logs ? try? LogChanges(serialized: body) : nil) ?? LogChanges()
+  }
+}

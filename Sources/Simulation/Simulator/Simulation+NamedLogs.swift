@@ -1,0 +1,373 @@
+import CommitLog
+import LogGroup
+import Raft
+import SimulatedDisk
+
+/// The clients of named logs. They have a random stream of their own, and are active in half of all runs: the others test
+/// clusters that have only the default log.
+struct NamedClients {
+  /// An append to one log or, atomically, to several.
+  final class Append: AppendCaller {
+    /// The values for each log; nil stands for the default log.
+    var requests: [(log: String?, values: [UInt64], expected: UInt64?)] = []
+    var stamp: ProducerStamp?
+    /// Simulated time of the first attempt.
+    var began: UInt64 = 0
+    /// The offsets of the first acknowledgement.
+    var offsets: [UInt64]?
+
+    let subject = ""
+    var cut: LogFailure?
+    var hasUnanswered: Bool { false }
+    /// The answers that the simulation has not checked yet.
+    var answers: [Result<UInt64, LogFailure>] = []
+
+    func committed(_ requests: UnsafeBufferPointer<AppendBatch.Request>, term: UInt64) {
+      answers += requests.map { .success($0.firstOffset) }
+    }
+
+    func failed(_ request: AppendBatch.Request, _ failure: LogFailure) {
+      answers.append(.failure(failure))
+    }
+  }
+
+  struct Place: Hashable {
+    var log: UInt64
+    var offset: UInt64
+  }
+
+  static let names = ["a", "b", "c", "d", "e"]
+
+  var random: SeededRandom
+  /// Appends that wait for their answer.
+  var open: [Append] = []
+  /// The append of each value.
+  var appends: [UInt64: Append] = [:]
+  /// The value that clients saw at each place, and the place of each value.
+  var values: [Place: UInt64] = [:]
+  var places: [UInt64: Place] = [:]
+  /// The stamp for the idempotent producer's next request; nil before it has an id.
+  var stamp: ProducerStamp?
+  /// Its request that is not acknowledged yet, or else its last one.
+  var current: Append?
+  /// The consumer of all logs: its position, the node that it reads from, and the next offset of each log.
+  var position: OrderPosition?
+  var node = 0
+  var next: [UInt64: UInt64] = [:]
+}
+
+extension Simulation {
+  var hasNamedLogs: Bool { options.seed / 4 % 2 == 1 }
+
+  /// Lets one client of named logs do something.
+  mutating func useNamedLogs() {
+    queue.add(.namedLogs, at: now + 5_000_000 + named.random.below(30_000_000 as UInt64))
+    let node = named.random.oneIn(5) ? named.random.below(nodes.count) : leader
+    guard let node, let replica = nodes[node].replica, nodes[node].pausedUntil <= now,
+      // Servers refuse requests for named logs before, without passing them to the replica.
+      replica.applied.featureLevel >= FrameKind.logs.featureLevel ?? 0
+    else { return }
+    clock.set(now)
+    switch named.random.below(20) {
+    case 0..<3: changeLog(node, replica)
+    case 3..<6: repeatOrAppend(node, replica)
+    case 6..<16: send((0...named.random.below(3)).map { _ in newAppend(replica) }, node, replica)
+    case 16..<19: return consumeInOrder()
+    default: return readLogs(named.random.below(nodes.count))
+    }
+    endTurn(node)
+  }
+
+  private mutating func anyName() -> String {
+    NamedClients.names[named.random.below(NamedClients.names.count)]
+  }
+
+  private mutating func changeLog(_ node: Int, _ replica: Replica<SimulatedDisk>) {
+    let name = anyName()
+    let action: LogRequest.Action
+    var settings = LogSettings()
+    switch (replica.latest.logs[name], named.random.below(8)) {
+    case (nil, let choice):
+      settings = LogSettings(
+        retentionBytes: choice % 3 == 0 ? 600 : -1, retentionMs: choice % 3 == 1 ? 700 : -1)
+      settings.retentionRecords = choice % 3 == 2 ? 7 : -1
+      settings.expires = choice == 7 ? WallClock(clock).now + Plan.second : 0
+      action = .create(settings, ifNotExists: choice < 4)
+    case (_, 0): action = .close
+    case (let log?, 1), (let log?, 2):
+      settings.readOnly = log.settings.readOnly > 0 ? -1 : 1
+      action = .update(settings)
+    case (let log?, 3), (let log?, 4), (let log?, 5):
+      let offset =
+        log.offsets.upperBound - min(log.offsets.upperBound, named.random.below(4 as UInt64))
+      oracle.truncations.append((name, offset))
+      action = .truncate(before: offset)
+    default: action = .delete
+    }
+    let id = workload.newOperation(.moveStart)
+    carryOut(node, replica.request(.changeLog(LogRequest(name, action)), id: id, at: instant))
+  }
+
+  // MARK: Appending
+
+  private mutating func newAppend(_ replica: Replica<SimulatedDisk>) -> NamedClients.Append {
+    let append = NamedClients.Append()
+    append.began = now
+    for _ in 0..<(named.random.oneIn(3) ? 3 : 1) {
+      let log = !append.requests.isEmpty && named.random.oneIn(3) ? nil : anyName()
+      guard !append.requests.contains(where: { $0.log == log }) else { continue }
+      let values = (0...named.random.below(3)).map { _ in
+        workload.lastValue += 1
+        workload.isIdempotent.append(false)
+        named.appends[workload.lastValue] = append
+        return workload.lastValue
+      }
+      let end =
+        log.map { replica.latest.logs[$0]?.offsets.upperBound ?? 0 }
+        ?? replica.latest.tail.nextOffset
+      append.requests.append(
+        (log, values, named.random.oneIn(8) ? end + named.random.below(2 as UInt64) : nil))
+    }
+    return append
+  }
+
+  /// The idempotent producer repeats its request until it is answered, and sometimes afterwards.
+  private mutating func repeatOrAppend(_ node: Int, _ replica: Replica<SimulatedDisk>) {
+    guard let stamp = named.stamp else {
+      let id = workload.newOperation(.initNamedProducer)
+      return carryOut(
+        node, replica.request(.initProducer(subject: "", name: ""), id: id, at: instant))
+    }
+    let append = NamedClients.Append()
+    if let last = named.current, last.stamp == stamp || named.random.oneIn(3) {
+      (append.requests, append.stamp, append.began) = (last.requests, last.stamp, last.began)
+      return send([append], node, replica)
+    }
+    let new = newAppend(replica)
+    new.stamp = stamp
+    named.current = new
+    send([new], node, replica)
+  }
+
+  private mutating func send(
+    _ appends: [NamedClients.Append], _ node: Int, _ replica: Replica<SimulatedDisk>
+  ) {
+    let batch = AppendBatch()
+    for append in appends {
+      for (place, request) in append.requests.enumerated() {
+        batch.add(
+          request.values.map { value in Record(value: withUnsafeBytes(of: value) { Array($0) }) },
+          log: request.log, isAtomic: append.requests.count > 1,
+          condition: .init(
+            producer: place == 0 ? append.stamp : nil, expectedOffset: request.expected),
+          for: append)
+      }
+    }
+    named.open += appends
+    carryOut(node, replica.append(batch, at: instant))
+  }
+
+  /// Checks the answers that have arrived: the same for all requests of an append, with committed offsets.
+  mutating func checkNamedAnswers(_ node: Int) {
+    let answered = named.open.filter { !$0.answers.isEmpty }
+    named.open.removeAll { !$0.answers.isEmpty || $0.began + 20 * Plan.second < now }
+    for attempt in answered {
+      guard let append = named.appends[attempt.requests[0].values[0]] else { continue }
+      let offsets = attempt.answers.compactMap { try? $0.get() }
+      guard attempt.answers.count == append.requests.count,
+        offsets.isEmpty || offsets.count == append.requests.count
+      else {
+        return oracle.fail("n\(node + 1) answers an atomic append by half: \(attempt.answers)")
+      }
+      if case .failure(let failure) = attempt.answers[0] {
+        refused(append, failure)
+      } else {
+        acknowledged(append, at: offsets, by: node)
+      }
+    }
+  }
+
+  private mutating func refused(_ append: NamedClients.Append, _ failure: LogFailure) {
+    guard let stamp = append.stamp else {
+      if failure.isNotWritten {
+        for value in append.requests.flatMap(\.values) { workload.refused.insert(value) }
+      }
+      return
+    }
+    // An earlier attempt may still arrive, so the sequence cannot be used for other records: the producer gets a new id.
+    switch failure {
+    case .log, .offsetMismatch, .producer:
+      if named.stamp == stamp { (named.stamp, named.current) = (nil, nil) }
+    default: break
+    }
+  }
+
+  private mutating func acknowledged(
+    _ append: NamedClients.Append, at offsets: [UInt64], by node: Int
+  ) {
+    guard append.offsets ?? offsets == offsets else {
+      return oracle.fail(
+        "a repeated append is acknowledged at \(offsets), before at \(append.offsets ?? [])")
+    }
+    guard append.offsets == nil else { return verdict.repeats += 1 }
+    append.offsets = offsets
+    verdict.namedAppends += 1
+    if append.stamp != nil, append.stamp == named.stamp {
+      named.stamp?.sequence += UInt64(append.requests.flatMap(\.values).count)
+    }
+    for (request, offset) in zip(append.requests, offsets) {
+      mix(offset)
+      if offset != request.expected ?? offset {
+        oracle.fail("n\(node + 1) ignores an expected offset")
+      }
+      guard let name = request.log else {
+        for (place, value) in request.values.enumerated() {
+          workload.acknowledge(value, at: offset + UInt64(place))
+        }
+        continue
+      }
+      // The answer does not say which log of this name has the records.
+      let end = offset + UInt64(request.values.count)
+      let logs = oracle.created.filter {
+        $0.name == name && oracle.deleted[$0.id] ?? .max >= append.began
+          && oracle.partsOfLog[$0.id]?.last?.part.endOffset ?? 0 >= end
+      }
+      if logs.isEmpty {
+        oracle.fail("n\(node + 1) acknowledges offset \(offset) of \(name), which is not committed")
+      }
+      guard logs.count == 1 else { continue }
+      for (place, value) in request.values.enumerated() {
+        note(value, at: .init(log: logs[0].id, offset: offset + UInt64(place)))
+      }
+    }
+  }
+
+  /// Checks that a value has one place, and a place one value.
+  private mutating func note(_ value: UInt64, at place: NamedClients.Place) {
+    if named.values.updateValue(value, forKey: place) ?? value != value {
+      oracle.fail("offset \(place.offset) of log \(place.log) has had two values")
+    }
+    if named.places.updateValue(place, forKey: value) ?? place != place {
+      oracle.fail("the value \(value) is at two places")
+    }
+    if workload.refused.contains(value) {
+      oracle.fail("the value \(value) was reported as not written")
+    }
+  }
+
+  // MARK: Reading
+
+  private mutating func check(_ records: [Record], from offset: UInt64, of log: NamedLog) {
+    for (place, record) in records.enumerated() {
+      let value = record.value.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
+      guard record.offset == offset + UInt64(place),
+        named.appends[value]?.requests.contains(where: {
+          $0.log == log.name && $0.values.contains(value)
+        }) == true
+      else {
+        return oracle.fail(
+          "offset \(offset + UInt64(place)) of \(log.name) has a record from elsewhere")
+      }
+      note(value, at: .init(log: log.id, offset: record.offset))
+    }
+  }
+
+  /// Reads all records of all named logs on a node.
+  mutating func readLogs(_ node: Int) {
+    guard let replica = nodes[node].replica else { return }
+    let reader = PartReader(replica.engine)
+    for log in replica.applied.logs.all {
+      var cursor = LogCursor(nextOffset: log.offsets.lowerBound)
+      while cursor.nextOffset < log.offsets.upperBound {
+        let offset = cursor.nextOffset
+        var records: [Record] = []
+        do throws(CommitLogError) {
+          _ = try reader.read(
+            &cursor, of: log.parts, limit: .max, maxRecords: 2, maxBytes: .max, mayBlock: true
+          ) {
+            records = $0.decoded
+          }
+          check(records, from: offset, of: log)
+        } catch .offsetTruncated(_, let start) where isDeleted(offset, of: log) || hasLateSnapshots
+        {
+          cursor = LogCursor(nextOffset: start)
+        } catch {
+          return failedToRead(node, error)
+        }
+      }
+    }
+  }
+
+  /// Whether a record is deleted by now. A node that has got a snapshot learns that later.
+  private func isDeleted(_ offset: UInt64, of log: NamedLog) -> Bool {
+    oracle.newest.logs[log.id].map { offset < $0.offsets.lowerBound } ?? true
+  }
+
+  private mutating func failedToRead(_ node: Int, _ error: CommitLogError) {
+    if case .corrupt = error, mayRot(node) { return foundDamage(node, error) }
+    oracle.fail("n\(node + 1) cannot read a named log: \(error)")
+  }
+
+  /// Lets the consumer of all logs read some records. It must see each once, in order, and atomic appends in one entry.
+  private mutating func consumeInOrder() {
+    if named.random.oneIn(10) { named.node = named.random.below(nodes.count) }
+    let node = named.node
+    guard let replica = nodes[node].replica, nodes[node].pausedUntil <= now else { return }
+    let (reader, start) = (OrderReader(replica.engine), replica.engine.offsets.lowerBound)
+    let logs = OrderReader<SimulatedDisk>.Logs(
+      replica.applied.logs, index: replica.applied.position.index,
+      default: start..<max(start, replica.committedEnd))
+    var found: [(log: NamedLog?, lost: UInt64, first: UInt64, records: [Record], index: UInt64)] =
+      []
+    do throws(CommitLogError) {
+      var position =
+        if let position = named.position { position } else {
+          try reader.earliest(logs) { _ in true }
+        }
+      if try reader.skipRemoved(&position, logs, { _ in true }) { named.next = [:] }
+      var left = 1 + named.random.below(400)
+      defer { named.position = position }
+      try reader.read(&position, through: .max, logs, { _ in true }) {
+        guard left > 0 else { return nil }
+        let run = $0.run.prefix(maxRecords: left, maxBytes: .max)
+        found.append(($0.log, $0.lost, run.firstOffset, run.decoded, $0.position.index))
+        left -= run.count
+        return run.count
+      }
+    } catch {
+      failedToRead(node, error)
+    }
+    for each in found {
+      let id = each.log?.id ?? 0
+      // Deleted records up to the floor are skipped without a word.
+      if let next = named.next[id], next + each.lost != each.first,
+        next > each.first
+          || oracle.index(of: each.first - each.lost - 1, in: id) > named.position?.floor ?? 0
+      {
+        oracle.fail(
+          "the consumer of all logs gets offset \(each.first) of log \(id) after \(each.lost) lost, not \(next)"
+        )
+      }
+      named.next[id] = each.first + UInt64(each.records.count)
+      verdict.consumed += each.records.count
+      guard let log = each.log, let record = each.records.first else { continue }
+      check(each.records, from: each.first, of: log)
+      let append = named.appends[record.value.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }]
+      let logs =
+        (oracle.parts[each.index]?.count ?? 0)
+        + (oracle.committed[Int(each.index - 1)].count > 0 ? 1 : 0)
+      if let count = append?.requests.count, count > 1, logs != count {
+        oracle.fail("entry \(each.index) has \(logs) of the \(count) logs of an atomic append")
+      }
+    }
+  }
+}
+
+extension Oracle {
+  /// The committed entry with a record of a log; 0 if there is none.
+  fileprivate func index(of offset: UInt64, in log: UInt64) -> UInt64 {
+    (log == 0
+      ? committed(holding: offset)?.index
+      : partsOfLog[log]?.last { $0.part.baseOffset <= offset }?.index) ?? 0
+  }
+}

@@ -1,0 +1,22 @@
+import TestSupport
+import Testing
+
+extension RealProcesses {
+  @Suite struct NamedLogTests {
+    @Test func `named logs work as documented, also when servers fail`() async throws {
+      let report = try await PythonScript("ProcessTests/named_logs.py").run(["--kills", "2"])
+      let faults = report.faults(expecting: [
+        "logs_are_created_changed_closed_and_deleted",
+        "atomic_appends_are_written_whole_and_once",
+        "several_logs_are_read_in_one_order_from_any_position",
+        "rules_apply_to_each_log",
+        "each_log_has_its_own_retention",
+        "records_are_found_by_time",
+        "a_backup_has_all_logs_and_the_tools_know_them",
+        "damaged_records_are_repaired_and_a_new_server_gets_all_logs",
+        "nothing_is_seen_twice_or_by_half_while_leaders_are_killed",
+      ])
+      #expect(faults == [])
+    }
+  }
+}
