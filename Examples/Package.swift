@@ -12,6 +12,9 @@ let package = Package(
     .executableTarget(
       name: "DistlogClientExample",
       dependencies: [.product(name: "DistlogClient", package: "distlog")]),
+    .executableTarget(
+      name: "OutboxExample",
+      dependencies: [.product(name: "DistlogClient", package: "distlog")]),
   ],
   swiftLanguageModes: [.v6]
 )

@@ -57,3 +57,28 @@ diff - "$folder/output" <<'OUTPUT'
 4 order 1
 5 order 2
 OUTPUT
+
+# The outbox: each service stops in between, and goes on where it was.
+shop() { "$programs/OutboxExample" "$address" certs "$@"; }
+{
+  shop orders 2
+  shop payments 1
+  shop audit "$folder/position"
+  shop shipping
+  shop payments
+  shop payments
+  shop shipping
+  shop audit "$folder/position"
+} | tee "$folder/output"
+diff - "$folder/output" <<'OUTPUT'
+shop-orders 0 order 0
+shop-to-pay 0 order 0
+shop-orders 1 order 1
+shop-to-pay 1 order 1
+shop-payments 0 paid order 0
+shop-to-ship 0 order 0
+shop-shipments 0 shipped order 0
+shop-payments 1 paid order 1
+shop-to-ship 1 order 1
+shop-shipments 1 shipped order 1
+OUTPUT
