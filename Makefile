@@ -17,7 +17,7 @@ SIMULATED_DISKS := (Backup|Damage|Fault|Inspection|Model|PowerCut|RandomRead|Seg
 ONLY_COMPUTE := ^((BootstrapTests|RaftCoreTests|LogGroupTests|SimulationTests)\.|CommitLogTests\.$(SIMULATED_DISKS)/)
 LANES := 'ClusterTests/' '(DiskFaultTests|OfflineToolTests|AttackTests|StockClientTests|CursorTests)/'
 
-.PHONY: help deps deps-run deps-test build release run up down test test-go check fix ci simulations certs protos docs bench old dist install \
+.PHONY: help deps deps-run deps-test build release run up down test test-go check fix ci simulations certs protos docs bench bench-logs old dist install \
 	uninstall test-dist test-deploy soak fuzz sim test-tsan test-asan clean
 
 # Seeds whose runs of 60 s once found a bug. Those of shorter runs are in SimulationTests.
@@ -106,6 +106,10 @@ bench: release certs ## measure three servers; PEERS=<folder>: other systems, to
 	@scripts/deps.sh bench
 	swift build -c release $(IMPORTS) --product distlog-bench
 	@$(if $(AGAINST),scripts/compare.sh '$(AGAINST)',scripts/bench.sh $(if $(PEERS),'$(PEERS)'))
+
+bench-logs: release certs ## measure three servers with 100,000 named logs
+	swift build -c release $(IMPORTS) --product distlog-bench
+	@scripts/bench-logs.sh
 
 old: deps-run ## build the release programs of an earlier VERSION (scripts/versions.txt, or a commit)
 	@scripts/old.sh '$(VERSION)'

@@ -11,11 +11,13 @@ final class ConsumeLoad: Load, ClientCallHandler {
     var maxRecords: UInt64
     /// Whether the stream ends at the end of the range. If not, it waits for more records.
     var stops = true
+    var log = ""
 
     func serialized() -> [UInt8] {
-      // Field numbers of ConsumeRequest: offset 1, max_records 10, stop 12 (STOP_OFFSET is 2), stop_offset 17.
+      // Field numbers of ConsumeRequest: offset 1, log 8, max_records 10, stop 12 (STOP_OFFSET is 2), stop_offset 17.
       var writer = WireWriter()
       writer.varint(1, offsets.lowerBound)
+      writer.string(8, log)
       writer.varint(10, maxRecords)
       if stops {
         writer.varint(12, UInt64(2))

@@ -46,7 +46,7 @@ extension Bench {
       verified: "each answer equals its request")
   }
 
-  private func run(
+  func run(
     _ load: ProduceLoad, _ bytes: RecordBytes, on target: Target, answers: AnswerKind, path: String
   ) async throws -> Outcome {
     let each = load.inFlight / load.connections

@@ -25,15 +25,17 @@ final class TailLoad {
 
   init(
     producer: RPCChannel, consumer: RPCChannel, from offset: UInt64, count: Int, pause: TimeAmount,
-    done: EventLoopPromise<Result>
+    logs: Int, done: EventLoopPromise<Result>
   ) {
     self.producer = producer
     self.count = count
     self.pause = pause
     self.done = done
-    bytes = RecordBytes(valueBytes: 128)
+    bytes = RecordBytes(valueBytes: 128, logs: logs)
     self.consumer = ConsumeLoad(
-      consumer, request: .init(offsets: offset..<UInt64.max, maxRecords: 0, stops: false),
+      consumer,
+      request: .init(
+        offsets: offset..<UInt64.max, maxRecords: 0, stops: false, log: bytes.firstLog),
       bytes: bytes)
   }
 
@@ -75,8 +77,12 @@ final class TailLoad {
 
 extension Bench {
   /// Measures the latency from producer to consumer on an otherwise idle server.
-  func tail(from offset: UInt64) async throws -> [Row] {
-    let (producer, consumer) = (channel(to: server), channel(to: server))
+  ///
+  /// - Parameters:
+  ///   - logs: 0 for the default log, 1 for a named one.
+  ///   - other: the server that the consumer reads from, if it is not the producer's.
+  func tail(from offset: UInt64, logs: Int = 0, at other: Target? = nil) async throws -> [Row] {
+    let (producer, consumer) = (channel(to: server), channel(to: other ?? server))
     try await producer.connect()
     try await consumer.connect()
     let pause = TimeAmount.milliseconds(3)
@@ -87,7 +93,7 @@ extension Bench {
     producer.eventLoop.execute {
       let load = TailLoad(
         producer: producer, consumer: consumer, from: offset, count: count, pause: pause,
-        done: promise)
+        logs: logs, done: promise)
       load.start()
       producer.eventLoop.assumeIsolated().scheduleTask(in: limit) { load.giveUp() }
     }

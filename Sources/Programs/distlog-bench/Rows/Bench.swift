@@ -142,7 +142,8 @@ struct Bench: Sendable {
       outcome.tally.failed("\(outcome.tally.pairs.count) acknowledged in \(offsets.count) offsets")
       return "failed"
     }
-    let found = try await consume(.init(offsets: offsets, maxRecords: 10_000), bytes)
+    let found = try await consume(
+      .init(offsets: offsets, maxRecords: 10_000, log: bytes.firstLog), bytes)
     outcome.tally.errors.merge(found.tally.errors, uniquingKeysWith: +)
     guard found.tally.pairs == outcome.tally.pairs else {
       outcome.tally.failed("the records in the log differ from the acknowledged ones")
