@@ -4,6 +4,7 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s5_access.py [
 """
 
 import random
+import re
 import sys
 
 import aclmodel
@@ -29,14 +30,21 @@ FINISH = "/log.v1.Cluster/FinishUpgrade"
 WHO_AM_I, CHECK_ACCESS = "/log.v1.Access/WhoAmI", "/log.v1.Access/CheckAccess"
 COMMIT, DELETE_CURSOR = "/log.v1.Cursors/CommitCursor", "/log.v1.Cursors/DeleteCursor"
 GET_CURSOR, LIST_CURSORS = "/log.v1.Cursors/GetCursor", "/log.v1.Cursors/ListCursors"
-# With the right to call them, these fail with another error: there is no such server or cursor.
-FAILING = (*CHANGES, DELETE_CURSOR, GET_CURSOR)
-# Requests without the name of a log that must exist.
-NAMELESS = (INIT, ADD, PROMOTE, REMOVE, FINISH, WHO_AM_I, CHECK_ACCESS)
+PRODUCE_ALL, CREATE = "/log.v1.Log/ProduceAll", "/log.v1.Logs/CreateLog"
+CLOSE, DELETE = "/log.v1.Logs/CloseLog", "/log.v1.Logs/DeleteLog"
+# With the right to call them, these fail with another error: there is no such server or cursor, or the default log stays.
+FAILING = (*CHANGES, DELETE_CURSOR, GET_CURSOR, CREATE, CLOSE, DELETE)
+# The right for any log is enough for these.
+FOR_ANY_LOG = (INIT, LIST)
+# These are about the cluster, and need the right for the default log.
+FOR_THE_CLUSTER = (TRANSFER, BACKUP)
+# Requests without the name of a log that must exist. All logs have the same servers.
+NAMELESS = (GET_SERVERS, WATCH, STATUS, INIT, ADD, PROMOTE, REMOVE, FINISH, WHO_AM_I, CHECK_ACCESS)
 RULES = {PRODUCE: b"produce", PRODUCE_STREAM: b"produce", CONSUME: b"consume", CONSUME_STREAM: b"consume", FIND: b"consume",
          DESCRIBE: b"describe", LIST: b"describe", BACKUP: b"backup", INIT: b"produce", GET_SERVERS: None, STATUS: b"cluster.read",
          CHECKSUM: b"consume", UPDATE: b"configure", TRUNCATE: b"truncate", WATCH: None, WHO_AM_I: None, CHECK_ACCESS: None,
          COMMIT: b"cursor", DELETE_CURSOR: b"cursor", GET_CURSOR: (b"cursor", b"describe"), LIST_CURSORS: (b"cursor", b"describe"),
+         PRODUCE_ALL: b"produce", CREATE: b"create", CLOSE: b"configure", DELETE: b"delete",
          **dict.fromkeys((*CHANGES, FINISH), b"cluster.admin")}
 ACTIONS = sorted({one for action in RULES.values() if action for one in (action if isinstance(action, tuple) else (action,))})
 ODD_NAMES = ["other", "Default", "DEFAULT", "default ", " default", "default.", ".default", "default\0", "default/", "/default",
@@ -64,6 +72,9 @@ def request(path, name=""):
             LIST: log_pb2.ListLogsRequest(prefix=name), GET_SERVERS: log_pb2.GetServersRequest(log=name),
             COMMIT: log_pb2.CommitCursorRequest(log=name, name="x"), DELETE_CURSOR: log_pb2.DeleteCursorRequest(log=name, name="x"),
             GET_CURSOR: log_pb2.GetCursorRequest(log=name, name="x"), LIST_CURSORS: log_pb2.ListCursorsRequest(log=name),
+            PRODUCE_ALL: log_pb2.ProduceAllRequest(requests=[log_pb2.ProduceRequest(log=name, record=record)]),
+            CREATE: log_pb2.CreateLogRequest(name=name, config=log_pb2.LogConfig(retention_records=-2)),
+            CLOSE: log_pb2.CloseLogRequest(name=name), DELETE: log_pb2.DeleteLogRequest(name=name),
             WATCH: log_pb2.WatchServersRequest(log=name)}[path].SerializeToString()
 
 
@@ -96,7 +107,7 @@ def connect(server, target, subject):
 
 
 def random_policy(rng):
-    subjects, actions = ("root", "nobody", "Root", "roo", "root ", "team", "all"), ("produce", "consume", "describe", "cursor", "delete")
+    subjects, actions = ("root", "nobody", "Root", "roo", "root ", "team", "all"), ("produce", "consume", "describe", "cursor", "delete", "create")
     patterns = ("*", "default", "default*", "def*", "Default", "log:default", "log:*", "log:def*", "defaults", "d", "default.x")
     lines = []
     for _ in range(rng.randint(0, 10)):
@@ -127,8 +138,12 @@ def access_decisions_agree_with_a_second_implementation(target):
             with connect(server, target, subject) as connection:
                 for path, action in RULES.items():
                     actions = action if isinstance(action, tuple) else (action,)
-                    expected = any(one is None or aclmodel.allows(policy, subject.encode(), one, b"default")
-                                   for one in actions)
+
+                    def allows(name):
+                        return any(one is None or aclmodel.allows(policy, subject.encode(), one, name.encode()) for one in actions)
+                    expected = allows("default")
+                    if path in FOR_ANY_LOG and not expected and b", " + action in policy:
+                        continue
                     kinds[expected] += 1
                     for name in ("", "default"):
                         status = answer(connection, path, name)[0]
@@ -139,7 +154,13 @@ def access_decisions_agree_with_a_second_implementation(target):
                     for name in rng.sample(ODD_NAMES, 3) if path not in NAMELESS else ():
                         status = answer(connection, path, name)[0]
                         right = {OK} if path == LIST else {NOT_FOUND, INVALID_ARGUMENT}
-                        if status not in (right if expected else {PERMISSION_DENIED}):
+                        if path in FOR_ANY_LOG + FOR_THE_CLUSTER:
+                            right = right if expected else {PERMISSION_DENIED}
+                        elif not re.fullmatch(r"[\w.-]{1,128}", name, re.ASCII) or name in (".", ".."):
+                            right.add(PERMISSION_DENIED)
+                        elif not allows(name):
+                            right = {PERMISSION_DENIED}
+                        if status not in right:
                             wrong.append(f"{subject} {path} {name[:20]!r}: {status}, under {policy!r}")
         server.kill()
     true(not wrong, f"seed {SEED}: {len(wrong)} wrong: {wrong[:5]}")

@@ -344,11 +344,11 @@ extension SimulatedDisk {
   {
     let (log, _, options) = try prepared(batches: 2, start: 0)
     var backup = try log.backup()
-    backup[8] = 3
+    backup[8] = 4
     let sum = CRC32C.checksum(Array(backup[8..<128]))
     for byte in 0..<4 { backup[4 + byte] = UInt8(truncatingIfNeeded: sum >> UInt32(8 * byte)) }
     #expect(
-      throws: CommitLogError.unsupportedFormat(file: "image", found: 3, supported: 2)
+      throws: CommitLogError.unsupportedFormat(file: "image", found: 4, supported: 3)
     ) { _ = try SimulatedDisk().restore(backup, to: "/copy", options) }
   }
 }

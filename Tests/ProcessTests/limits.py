@@ -4,6 +4,7 @@ servers. Then all servers are killed and started again.
     limits.py [name of a check...]
 """
 
+import itertools
 import pathlib
 import random
 import sys
@@ -29,6 +30,7 @@ NUMBERS = [0, 1, 255, 65_535, 65_536, *(sum for bits in (31, 32, 44, 53, 62, 63,
            MOST_MILLISECONDS, MOST_MILLISECONDS + 1]
 LENGTHS = [0, 1, 64, 65, 128, 129, 256, 257, 1 << 16, (1 << 16) + 1, 1 << 20, (1 << 20) + 1]
 COUNTS = [64, 65, 10_000, 10_001]
+NUMBER = itertools.count()
 check = checks.Checks()
 
 
@@ -50,6 +52,8 @@ def values(field):
 def set_field(message, path, value):
     """Sets the field at the end of a path. Repeated fields on the path get a new element."""
     for field in path[:-1]:
+        if field.name == "labels":
+            return message.labels.update({value: "v"} if path[-1].name == "key" else {"k": value})
         message = getattr(message, field.name).add() if field.is_repeated else getattr(message, field.name)
     field = path[-1]
     if field.is_repeated:
@@ -64,6 +68,10 @@ def valid_request(path, end):
     method = path.rpartition("/")[2]
     if method in ("Produce", "ProduceStream"):
         found.record.value = b"limits"
+    elif method == "ProduceAll":
+        found.requests.add(log="a" * 64).record.value = b"limits"
+    elif method == "CreateLog":
+        found.name = f"limits-{next(NUMBER)}"
     elif method == "ConsumeStream":
         found.start, found.stop = log_pb2.START_TAIL, log_pb2.STOP_END
     elif method == "Consume":
@@ -84,7 +92,7 @@ def requests(path, end, rng):
     fields at their limits."""
     fields = list(shapes.paths(shapes.METHODS[path].input_type))
     leaves = [each for each in fields if not each[-1].message_type]
-    if not leaves:
+    if not leaves or path.endswith("/Backup"):
         yield "no field", valid_request(path, end)
     for leaf in leaves:
         for value in values(leaf[-1]):
@@ -102,8 +110,10 @@ def requests(path, end, rng):
                 holder = request
                 for field in repeated[:-1]:
                     holder = getattr(holder, field.name).add() if field.is_repeated else getattr(holder, field.name)
-                for _ in range(count):
-                    if repeated[-1].message_type:
+                for number in range(count):
+                    if repeated[-1].name == "labels":
+                        holder.labels[f"l{number}"] = "v"
+                    elif repeated[-1].message_type:
                         element = getattr(holder, repeated[-1].name).add()
                         if repeated[-1].name == "headers":
                             element.name = "n"
@@ -164,11 +174,16 @@ def no_field_at_its_limits_crashes_a_server(cluster):
         accepted = set()
         leader = cluster.leader()
         for node in (leader, next(node for node in cluster.nodes if node is not leader)):
+            # Names that are among the values of fields.
+            for name in "a", "a" * 64:
+                cluster.client("log", "create", name, "--if-not-exists")
             cases = list(requests(path, end_of(leader), rng))
             try:
                 statuses, found = call_all(cluster, node, path, cases)
             finally:
                 check_all_running(cluster, path)
+            if path.endswith("/UpdateLog"):
+                cluster.client("log", "set", "--read-only", "off", "--retention-records", "none", "--yes")
             accepted |= found
             count += len(cases)
             print(f"  {path} at {node.id}: {statuses}", file=sys.stderr, flush=True)

@@ -182,7 +182,7 @@ def a_cluster_can_be_upgraded_and_downgraded_under_load(old, new):
             checks.true(stall < 1, f"{what}: a producer waited {stall:.2f} s")
         checks.equal(level(cluster), before, "the feature level before it is raised")
         if before < 3:
-            cluster.client("log", "create", "orders", code=10)
+            cluster.client("log", "create", "orders", code=12)
         checks.true(b"feature level %d" % before in cluster.client("cluster", "upgrade", "--dry-run"), "a dry run says how far it is")
         refused = cluster.nodes[0]
         refused.terminate()
