@@ -3044,7 +3044,7 @@ const ProtobufCMessageDescriptor log__v1__failure__descriptor =
   (ProtobufCMessageInit) log__v1__failure__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__consume_request__field_descriptors[18] =
+static const ProtobufCFieldDescriptor log__v1__consume_request__field_descriptors[19] =
 {
   {
     "offset",
@@ -3262,6 +3262,18 @@ static const ProtobufCFieldDescriptor log__v1__consume_request__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "log_id",
+    25,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ConsumeRequest, log_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__consume_request__field_indices_by_name[] = {
   7,   /* field[7] = consistency */
@@ -3269,6 +3281,7 @@ static const unsigned log__v1__consume_request__field_indices_by_name[] = {
   13,   /* field[13] = heartbeat_ms */
   15,   /* field[15] = key_filter */
   1,   /* field[1] = log */
+  18,   /* field[18] = log_id */
   16,   /* field[16] = logs */
   4,   /* field[4] = max_bytes */
   3,   /* field[3] = max_records */
@@ -3287,7 +3300,7 @@ static const ProtobufCIntRange log__v1__consume_request__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 8, 1 },
-  { 0, 18 }
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor log__v1__consume_request__descriptor =
 {
@@ -3297,14 +3310,14 @@ const ProtobufCMessageDescriptor log__v1__consume_request__descriptor =
   "Log__V1__ConsumeRequest",
   "log.v1",
   sizeof(Log__V1__ConsumeRequest),
-  18,
+  19,
   log__v1__consume_request__field_descriptors,
   log__v1__consume_request__field_indices_by_name,
   2,  log__v1__consume_request__number_ranges,
   (ProtobufCMessageInit) log__v1__consume_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__consume_response__field_descriptors[10] =
+static const ProtobufCFieldDescriptor log__v1__consume_response__field_descriptors[11] =
 {
   {
     "record",
@@ -3426,11 +3439,24 @@ static const ProtobufCFieldDescriptor log__v1__consume_response__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "log_id",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ConsumeResponse, log_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__consume_response__field_indices_by_name[] = {
   3,   /* field[3] = end_offset */
   5,   /* field[5] = heartbeat */
   7,   /* field[7] = log */
+  10,   /* field[10] = log_id */
   6,   /* field[6] = lost_records */
   2,   /* field[2] = next_offset */
   8,   /* field[8] = position */
@@ -3443,7 +3469,7 @@ static const ProtobufCIntRange log__v1__consume_response__number_ranges[2 + 1] =
 {
   { 2, 0 },
   { 8, 1 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor log__v1__consume_response__descriptor =
 {
@@ -3453,7 +3479,7 @@ const ProtobufCMessageDescriptor log__v1__consume_response__descriptor =
   "Log__V1__ConsumeResponse",
   "log.v1",
   sizeof(Log__V1__ConsumeResponse),
-  10,
+  11,
   log__v1__consume_response__field_descriptors,
   log__v1__consume_response__field_indices_by_name,
   2,  log__v1__consume_response__number_ranges,

@@ -143,9 +143,10 @@ final class Group {
 
   /// Appends a record. The returned call has its outcome when a majority has the record.
   @discardableResult
-  func propose(_ node: Int, _ value: [UInt8]) -> NotingCall {
+  func propose(_ node: Int, _ value: [UInt8], to log: String? = nil) -> NotingCall {
     let call = NotingCall()
-    let batch = AppendBatch([Record(value: value)], for: call)
+    let batch = AppendBatch { _, _ in }
+    batch.add([Record(value: value)], log: log, for: call)
     carryOut(node, self[node].append(batch, at: now))
     carryOut(node, self[node].endTurn(at: now))
     deliver()

@@ -14,6 +14,8 @@ extension RealProcesses {
         "records_are_found_by_time",
         "a_backup_has_all_logs_and_the_tools_know_them",
         "damaged_records_are_repaired_and_a_new_server_gets_all_logs",
+        "consumers_do_not_go_on_in_a_new_log_of_the_same_name",
+        "a_burst_for_many_logs_is_written_in_short_turns",
         "nothing_is_seen_twice_or_by_half_while_leaders_are_killed",
       ])
       #expect(faults == [])

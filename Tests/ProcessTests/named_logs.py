@@ -5,13 +5,17 @@
 
 import argparse
 import base64
+import collections
 import json
+import os
 import pathlib
 import queue
+import signal
 import subprocess
 import sys
 import threading
 import time
+import unittest.mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
@@ -20,6 +24,7 @@ from grpc import StatusCode as Code
 
 import checks
 import clusters
+import rawgrpc
 import servers
 import stubs
 from checks import equal, true, within
@@ -116,7 +121,8 @@ def logs_are_created_changed_closed_and_deleted(workspace, _):
     for name in "", "..", "a/b", "__own", "x" * 129, "a*":
         expect(lambda: client.create(name), Code.INVALID_ARGUMENT)
     for config in ({"retention_records": -2}, {"expires_unix_nano": int(time.time())}, {"content_type": "a/b"},
-                   {"labels": {f"l{number}": "v" for number in range(16)}}, {"labels": {"l": "v" * 1024}}):
+                   {"labels": {f"l{number}": "v" for number in range(16)}}, {"labels": {"l": "v" * 1024}},
+                   {"labels": {f"l{number}": "" for number in range(5000)}}):
         expect(lambda: client.update("orders", **config), Code.INVALID_ARGUMENT)
     for number in range(50):
         equal(client.produce("orders", b"%d" % number).offset, number)
@@ -139,15 +145,23 @@ def logs_are_created_changed_closed_and_deleted(workspace, _):
     again = client.create("orders")
     true(again.instance_id != first.instance_id and again.end_offset == 0, "a name that is used again is a new log")
     expect(lambda: client.cursors.GetCursor(pb.GetCursorRequest(log="orders", name="c"), timeout=30), Code.NOT_FOUND, "CURSOR_NOT_FOUND")
-    waiting = client.stream(log="orders", heartbeat_ms=250, consistency=pb.READ_LINEARIZABLE)
-    next(waiting)
+    streams = [client.stream(**which, heartbeat_ms=250, consistency=pb.READ_LINEARIZABLE) for which in ({"log": "orders"}, {"logs": ["orders"]})]
+    log_id, position = next(streams[0]).log_id, next(streams[1]).position
+    equal(client.read("orders", log_id=log_id), [])
     client.delete("orders")
-    expect(lambda: list(waiting), Code.NOT_FOUND, "LOG_NOT_FOUND")
+    for stream in *streams, client.stream(logs=["orders"], position=position):
+        expect(lambda: list(stream), Code.NOT_FOUND, "LOG_NOT_FOUND")
+    client.create("orders")
+    expect(lambda: client.read("orders", log_id=log_id), Code.NOT_FOUND, "LOG_NOT_FOUND")
+    client.logs.CloseLog(pb.CloseLogRequest(name="orders"), timeout=30)
+    equal(list(client.stream(logs=["orders"])), [], "a read of closed logs ends")
+    client.delete("orders")
     expect(lambda: client.delete("default"), Code.INVALID_ARGUMENT)
     client.create("brief", expires_unix_nano=time.time_ns() + 10**9)
     for name in "z", "b-2", "b-1", "e":
         client.create(name)
     within(20, lambda: client.names() == (["b-1", "b-2", "default", "e", "z"], False), "the log has expired")
+    within(10, lambda: all(text in cluster.leader().log() for text in ("a log has expired", "a log was deleted")), "the servers log it")
     equal([client.names(limit=3), client.names(after="default"), client.names(prefix="b-", after="b-1")],
           [(["b-1", "b-2", "default"], True), (["e", "z"], False), (["b-2"], False)], "pages")
 
@@ -205,6 +219,10 @@ def several_logs_are_read_in_one_order_from_any_position(workspace, _):
     expect(lambda: client.in_order("o-*", position=answers[0].position), Code.OUT_OF_RANGE, "OFFSET_TRUNCATED", {"log": "o-2", "start": 3})
     found, rest = client.in_order("o-*", "default", position=answers[0].position, on_truncated=pb.ON_TRUNCATED_EARLIEST)
     equal((found, sum(answer.lost_records for answer in rest)), (kept[1:], 3))
+    # The start of o-2 at the beginning of this read is no excuse for records that o-1 loses later.
+    position = client.in_order("o-*", max_records=1)[1][0].position
+    client.truncate("o-1", 2)
+    expect(lambda: client.in_order("o-*", position=position), Code.OUT_OF_RANGE, "OFFSET_TRUNCATED", {"log": "o-1"})
     following = client.stream(logs=["o-*"], start=pb.START_NEXT, heartbeat_ms=10_000)
     true(next(following).position, "the first message has the position")
     client.create("o-3")
@@ -219,7 +237,7 @@ def rules_apply_to_each_log(workspace, _):
     policy = workspace.path / "policy.csv"
     everything = (servers.REPOSITORY / "certs" / "policy.csv").read_text()
     rules = "".join(f"p, nobody, mine-*, {action}\n" for action in "produce consume describe create configure truncate delete cursor".split())
-    policy.write_text(everything + rules + "p, nobody, mine-secret, consume, deny\np, nobody, default, backup\n")
+    policy.write_text(everything + rules + "p, nobody, mine-secret, consume, deny\np, nobody, mine-secret, delete, deny\np, nobody, default, backup\n")
     cluster = clusters.Cluster(workspace, flags=["--acl-policy", str(policy), "--logs-auto-create", "on"]).start()
     node = follower_of(cluster)
     root, guest = Client(node), Client(node, "nobody")
@@ -248,12 +266,19 @@ def rules_apply_to_each_log(workspace, _):
     expect(lambda: list(backup(pb.BackupRequest(), timeout=30)), Code.PERMISSION_DENIED, "ACL_DENIED", {"object": "*"})
     equal({each[0] for each in guest.in_order("*")[0]}, {"mine-1", "mine-2"}, "the logs that * means")
     equal(guest.names(), (["mine-1", "mine-2", "mine-secret"], False))
+    expect(lambda: guest.update("mine-secret", expires_unix_nano=time.time_ns() + 10**9), Code.PERMISSION_DENIED, "ACL_DENIED", {"action": "delete"})
     one, all_of_them = guest.stream(log="mine-1"), guest.stream(logs=["*"], start=pb.START_NEXT, heartbeat_ms=250)
     next(one), next(all_of_them)
     new = workspace.path / "policy.new"
-    new.write_text(everything + rules + "p, nobody, mine-1, consume, deny\n")
-    new.rename(policy)
-    expect(lambda: list(one), Code.PERMISSION_DENIED, "ACL_DENIED", {"object": "mine-1"})
+    new.write_text(everything + rules + "p, nobody, mine-1, consume, deny\np, root, theirs, describe, deny\n")
+    with rawgrpc.Connection(node.address, cluster.root, timeout=30) as connection:
+        held = connection.open("/log.v1.Logs/ListLogs")
+        connection.settle()
+        new.rename(policy)
+        expect(lambda: list(one), Code.PERMISSION_DENIED, "ACL_DENIED", {"object": "mine-1"})
+        connection.data(held, rawgrpc.message(b""), end=True)
+        listed = connection.reply(held).messages[0]
+        true(b"mine-1" in listed and b"theirs" not in listed, "a call that began before follows the new rules")
     root.produce_all(request("mine-1", b"secret"), request("mine-2", b"open"))
     equal(next(answer for answer in all_of_them if answer.records).log, "mine-2", "an open stream follows the new rules")
 
@@ -263,6 +288,10 @@ def each_log_has_its_own_retention(workspace, _):
     server, client = single(workspace, *SMALL_SEGMENTS)
     client.update("", retention_bytes=MIB)
     client.produce("", b"small")
+    client.create("quiet")
+    client.produce("quiet", b"only")
+    position = client.in_order("*")[1][-1].position
+    client.truncate("quiet", 1)
     client.create("count", retention_records=5)
     client.create("size", retention_bytes=300_000)
     client.create("age", retention_ms=500)
@@ -283,6 +312,9 @@ def each_log_has_its_own_retention(workspace, _):
     equal(client.read("held"), [b"h"] * 40, "truncating the default log has removed nothing else")
     client.cursors.CommitCursor(pb.CommitCursorRequest(log="held", name="slow", next_offset=38), timeout=30)
     within(20, lambda: stored_bytes(server) < 4 * MIB and not pinning(), "dead segments are removed")
+    answers = client.in_order("age", position=position, on_truncated=pb.ON_TRUNCATED_EARLIEST)[1]
+    true(answers[0].lost_records and not answers[0].log, "a consumer is told of records in removed segments")
+    equal(client.in_order("quiet", position=position)[0], [], "a consumer that had read all has lost nothing")
     client.update("", retention_records=2)
     client.produce("", b"1", b"2", b"3")
     within(20, lambda: client.offsets("") == (2, 4), "the default log keeps two records")
@@ -326,11 +358,16 @@ def a_backup_has_all_logs_and_the_tools_know_them(workspace, _):
     equal(json.loads(cluster.client("-o", "json", "cluster", "verify"))["otherLogs"], 2)
     before, answers = client.in_order("*")
     cluster.client("backup", str(workspace.path / "backup"))
+    true(b"records in named logs" in cluster.client("backup", "inspect", str(workspace.path / "backup")), "the backup counts them")
+    equal([log["name"] for log in json.loads(cluster.client("-o", "json", "log", "list", "la*"))["logs"]], ["late"])
+    cluster.client("tail", "-n", "1", "la*", code=64)
+    with unittest.mock.patch.dict(os.environ, DISTLOG_LOG="early"):
+        true(b'log "early"' in cluster.client("log", "truncate", "--before", "2", "--yes"), "DISTLOG_LOG names the log")
     equal(server.terminate(), 0)
     dumped = [json.loads(line) for line in distlogd("dump", server.data, "--log", "early").splitlines()]
     equal([(each["offset"], base64.b64decode(each["value"])) for each in dumped], [each[1:] for each in before if each[0] == "early"])
     distlogd("dump", server.data, "--log", "gone", code=64)
-    true("records of named logs" in distlogd("verify", server.data), "verify counts them")
+    true("records in named logs" in distlogd("verify", server.data), "verify counts them")
     distlogd("restore", workspace.path / "backup", "--data-dir", workspace.path / "copy")
     copy = workspace.server(*SMALL_SEGMENTS, data="copy")
     for _ in range(2):
@@ -373,6 +410,57 @@ def damaged_records_are_repaired_and_a_new_server_gets_all_logs(workspace, _):
         except grpc.RpcError:
             return False
     within(30, lambda: has_all(node) and has_all(new), "both servers have all records")
+
+
+@check
+def consumers_do_not_go_on_in_a_new_log_of_the_same_name(workspace, _):
+    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1).start()
+    server, root = cluster.nodes[0], cluster.root
+    Client(server).create("a")
+    Client(server).produce("a", b"old")
+    settings = {"DISTLOG_SERVERS": server.address, "DISTLOG_CA": root.ca, "DISTLOG_CERT": root.certificate, "DISTLOG_KEY": root.key,
+                "DISTLOG_TIMEOUT": "60s", "PYTHONPATH": servers.REPOSITORY / "Sources" / "Client" / "Python"}
+    python = "import distlog\nfor record in distlog.Client(log='a', timeout=60).consume(): print(record.value.decode(), flush=True)"
+    consumers = [subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *command], env={**os.environ, **settings}, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+                 for command in ([servers.program("distlog-client"), "consume", "--log", "a", "--follow"], [sys.executable, "-c", python])]
+    for consumer in consumers:
+        equal(consumer.stdout.readline(), b"old\n")
+        consumer.send_signal(signal.SIGSTOP)
+    server.kill()
+    server.start()
+    client = Client(cluster.leader(60))
+    client.delete("a")
+    client.create("a")
+    client.produce("a", b"0", b"1")
+    client.logs.CloseLog(pb.CloseLogRequest(name="a"), timeout=30)
+    for consumer in consumers:
+        consumer.send_signal(signal.SIGCONT)
+        output, errors = consumer.communicate(timeout=60)
+        true(output == b"" and b"was deleted" in errors, f"{output} {errors}")
+
+
+@check
+def a_burst_for_many_logs_is_written_in_short_turns(workspace, _):
+    """A server cannot send heartbeats while it builds a write. Each write has an append time of its own."""
+    server, client = single(workspace)
+    for name in "ab":
+        client.create(name)
+    messages = [rawgrpc.message(request("ab"[number % 2], b"").SerializeToString()) for number in range(3000)]
+    connections = [rawgrpc.Connection(server.address, workspace.certificate("root"), timeout=60) for _ in range(8)]
+    streams = [connection.open("/log.v1.Log/ProduceStream") for connection in connections]
+    for connection in connections:
+        connection.settle()
+    server.process.send_signal(signal.SIGSTOP)
+    for connection, stream in zip(connections, streams):
+        connection.data(stream, b"".join(messages), end=True)
+    server.process.send_signal(signal.SIGCONT)
+    writes = collections.Counter()
+    for connection, stream in zip(connections, streams):
+        answers = [pb.ProduceResponse.FromString(message) for message in connection.reply(stream).messages]
+        offsets = [answer.offset for answer in answers[::2]]
+        true(len(answers) == 3000 and offsets == sorted(offsets), "all are appended in their order")
+        writes.update(answer.timestamp_unix_nano for answer in answers)
+    true(max(writes.values()) <= 5120, f"requests in each write: {list(writes.values())}")
 
 
 @check

@@ -4,6 +4,7 @@ extension ConsumeOptions {
   func request(heartbeat: Duration) -> ConsumeRequest {
     var request = ConsumeRequest()
     request.log = log
+    request.logID = logID
     request.logs = logs
     request.position = position
     request.maxRecords = max(2, maxRecords)
@@ -73,6 +74,7 @@ extension ConsumeOptions {
   /// at the time of the first batch.
   mutating func resume(after batch: RecordBatch) {
     guard logs.isEmpty else { return position = batch.position }
+    logID = batch.logID
     start = .offset(batch.nextOffset)
     if stop == .end { stop = .offset(batch.endOffset) }
   }

@@ -40,6 +40,9 @@ public struct ConsumeOptions: Sendable, Equatable {
 
   /// The log's name; empty for the default log.
   public var log = ""
+  /// The `RecordBatch.logID` that belongs to a saved offset; 0 for any. The read then fails if that log was deleted, also if
+  /// there is a new one of the same name.
+  public var logID: UInt64 = 0
   /// Instead of `log`: several logs, whose records come in the order of their commits. Names, or prefixes such as
   /// `orders-*` and `*`, which mean the logs that the client may consume, also future ones. `RecordBatch.log` tells a
   /// record's log. `start` can be `earliest`, `next` or `time`, which goes by the time of the append; `stop` can be `never` or

@@ -18,6 +18,8 @@ public struct RecordBatch: Sendable {
   public private(set) var log = ""
   /// In a read of several logs: the value for `ConsumeOptions.position` with which a later read goes on after this batch.
   public private(set) var position: [UInt8] = []
+  /// Differs for each log that has had this name; 0 for the default log. See `ConsumeOptions.logID`.
+  public private(set) var logID: UInt64 = 0
   /// Whether the server gets no new records at the moment.
   private(set) var isStalled = false
 
@@ -40,6 +42,7 @@ public struct RecordBatch: Sendable {
       case .length(14): log = try reader.string(field: 14)
       case .length(15): position = try reader.byteArray()
       case .varint(16): isStalled = try reader.bool()
+      case .varint(17): logID = try reader.varint()
       default: try reader.skip(tag)
       }
     }

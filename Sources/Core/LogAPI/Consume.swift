@@ -31,6 +31,8 @@ package struct ConsumeRequest: ProtobufMessage {
   package var logs: [String] = []
   /// With `logs`: the position in the response after which to go on.
   package var position: [UInt8] = []
+  /// If not 0, the call fails unless `log` is still the log with this id.
+  package var logID: UInt64 = 0
 
   package init() {}
 
@@ -54,6 +56,7 @@ package struct ConsumeRequest: ProtobufMessage {
     FieldDescription(22, "key_filter", .bytes),
     FieldDescription(23, "logs", .string, repeated: true),
     FieldDescription(24, "position", .bytes),
+    FieldDescription(25, "log_id", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -77,6 +80,7 @@ package struct ConsumeRequest: ProtobufMessage {
       case .length(22): keyFilter = try reader.byteArray()
       case .length(23): logs.append(try reader.string(field: 23))
       case .length(24): position = try reader.byteArray()
+      case .varint(25): logID = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -101,6 +105,7 @@ package struct ConsumeRequest: ProtobufMessage {
     writer.bytes(22, keyFilter)
     for log in logs { writer.string(23, log, always: true) }
     writer.bytes(24, position)
+    writer.varint(25, logID)
   }
 }
 
@@ -123,6 +128,8 @@ package struct ConsumeResponse: ProtobufMessage {
   /// If the request has `logs`: the log of the records and offsets, and where to resume.
   package var log = ""
   package var position: [UInt8] = []
+  /// Differs for each log that has had the name; 0 for the default log.
+  package var logID: UInt64 = 0
 
   package init() {}
 
@@ -138,6 +145,7 @@ package struct ConsumeResponse: ProtobufMessage {
     FieldDescription(14, "log", .string),
     FieldDescription(15, "position", .bytes),
     FieldDescription(16, "stalled", .bool),
+    FieldDescription(17, "log_id", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -153,6 +161,7 @@ package struct ConsumeResponse: ProtobufMessage {
       case .length(14): log = try reader.string(field: 14)
       case .length(15): position = try reader.byteArray()
       case .varint(16): stalled = try reader.bool()
+      case .varint(17): logID = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -169,5 +178,6 @@ package struct ConsumeResponse: ProtobufMessage {
     writer.string(14, log)
     writer.bytes(15, position)
     writer.bool(16, stalled)
+    writer.varint(17, logID)
   }
 }

@@ -80,14 +80,14 @@ package final class PartReader<D: Disk> {
   /// The first part on this disk that matches `fits`, and the index of its entry; nil if there is none. All parts after a
   /// match must match, too. May wait for the disk.
   package func first(
-    of tree: PartTree, where fits: (PartHeader) -> Bool
+    of tree: PartTree, where fits: (PartHeader, _ index: UInt64) -> Bool
   ) throws(CommitLogError) -> (header: PartHeader, index: UInt64)? {
     let view = engine.currentView
     var found: (header: PartHeader, index: UInt64)?
     var links = tree.roots[...]
     while let link = links.popFirst() {
       guard link.index >= view.firstIndex,
-        let slot = try load(link, of: tree.log, view, mayBlock: true), fits(slot.header)
+        let slot = try load(link, of: tree.log, view, mayBlock: true), fits(slot.header, link.index)
       else { continue }
       found = (slot.header, link.index)
       links = (0..<Int(slot.header.linkCount)).map { slot[link: $0] }[...]
@@ -101,7 +101,7 @@ package final class PartReader<D: Disk> {
   ) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)? {
     guard start < tree.endOffset,
       let part = try first(
-        of: tree, where: { $0.maxTimestamp >= timestamp && $0.endOffset > start })
+        of: tree, where: { part, _ in part.maxTimestamp >= timestamp && part.endOffset > start })
     else { return nil }
     var cursor = LogCursor(nextOffset: max(start, part.header.baseOffset))
     var found: Record?

@@ -306,6 +306,16 @@ extension LogEngine {
     return view.offsets.isEmpty ? 0 : view.fromStart.defaultBytes.reduce(0, +)
   }
 
+  /// Index of the last entry in the oldest segments that were last written before `time`, in nanoseconds since 1970.
+  package func lastIndex(writtenBefore time: UInt64) throws(CommitLogError) -> UInt64 {
+    try consistently { (view) throws(CommitLogError) in
+      for segment in view.segments {
+        if try segment.store.modificationTime() >= time { return segment.firstIndex - 1 }
+      }
+      return view.tail.nextIndex - 1
+    }
+  }
+
   /// Index of the last entry that is in a closed segment.
   package var lastClosedIndex: UInt64 {
     let segments = currentView.segments

@@ -33,7 +33,7 @@ extension ServerCall {
 
   /// See `CallAuthorization.permittedObjects`.
   package var permittedObjects: @Sendable (_ object: String) -> Bool {
-    guard !mayUseAllObjects, let authorization else { return { _ in true } }
+    guard let authorization else { return { _ in true } }
     return authorization.permittedObjects(of: path)
   }
 

@@ -37,6 +37,8 @@ extension GroupRunner {
       runningCommands.removeValue(forKey: id)?.resume(returning: outcome)
     case .committed(_, let end): committed(end: end)
     case .logsChanged(let logs): onLogsChange(logs)
+    case .logDeleted(let name, let offsets, let hasExpired):
+      notice(.logDeleted(name, offsets: offsets, hasExpired: hasExpired))
     case .read(let id, let end): pendingReads.removeValue(forKey: id)?.resume(returning: end)
     case .roleChanged, .withdrawn: break
     case .membershipChanged: connect()

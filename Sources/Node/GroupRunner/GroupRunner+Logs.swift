@@ -36,7 +36,7 @@ extension GroupRunner {
     let offsets = named.offsets
     guard !offsets.isEmpty, named.start.index < log.engine.firstIndex else { return offsets }
     // This server lacks the oldest records, usually because it has got a snapshot and not yet the entry that deletes them.
-    let first = try? PartReader(log.engine).first(of: named.parts) { _ in true }
+    let first = try? PartReader(log.engine).first(of: named.parts) { _, _ in true }
     return max(
       offsets.lowerBound, first?.header.baseOffset ?? offsets.upperBound)..<offsets.upperBound
   }
@@ -69,7 +69,8 @@ extension GroupRunner {
       return ServerAlarm(
         "LOG_PINS_SPACE",
         "old records of the log \"\(name)\" keep \(pinned.bytes >> 20) MiB of deleted data on disk, because all logs share "
-          + "their files; truncate or delete that log, or give it a retention by age")
+          + "their files; truncate or delete that log, or shorten its retention. Other logs may have old records there, too"
+      )
     }
   }
 }

@@ -102,6 +102,8 @@ package enum RaftEvent: Sendable {
   case repaired(String, RepairOutcome)
   /// Retention deleted the oldest segment of the log.
   case removed(RetentionStep)
+  /// A named log with these records was deleted, by a client or because it has expired.
+  case logDeleted(String, offsets: Range<UInt64>, hasExpired: Bool)
   case retentionFailed(CommitLogError)
   /// A follower needs log entries that the leader has removed, so it gets a snapshot.
   case needsSnapshot(NodeID)

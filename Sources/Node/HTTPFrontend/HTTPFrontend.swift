@@ -81,6 +81,9 @@ package final class HTTPFrontend: Sendable {
   private func serve(_ reply: Reply, _ caller: Caller) {
     let request = reply.request
     switch (request.method, request.path) {
+    case (_, "/") where request.query.contains { $0.name == "log" && $0.value != "default" }:
+      reply.fail(
+        .badRequest("the HTTP port serves only the log \"default\"; use gRPC for named logs"))
     case ("POST", "/"): append(reply, caller)
     case ("GET", "/"): read(reply, caller)
     case ("GET", "/metrics"):

@@ -9,6 +9,7 @@ struct AppendQueue {
     /// Number of requests that are to be written, without rejected ones.
     var requests = 0
     var cost = 0
+    var parts = 0
     /// Index of the last log entry of this write. When it is committed, the requests are answered.
     var last: UInt64 = 0
     var term: UInt64 = 0
@@ -21,6 +22,8 @@ struct AppendQueue {
 
   /// Size in bytes at which a write takes no more requests. A write of several seconds would look like a stalled disk.
   private static let maxWriteBytes = 16 << 20
+  /// The same for `AppendBatch.parts`. Building a write with many more would delay heartbeats.
+  private static let maxWriteParts = 4_096
 
   private var queued: [Write] = []
   private var written: [Write] = []
@@ -47,11 +50,13 @@ struct AppendQueue {
   mutating func add(_ batch: AppendBatch, at now: Instant) {
     let cost = batch.cost
     held += cost
-    if queued.last.map({ $0.cost >= Self.maxWriteBytes }) ?? true {
+    if queued.last.map({ $0.cost >= Self.maxWriteBytes || $0.parts >= Self.maxWriteParts }) ?? true
+    {
       queued.append(Write(since: now))
     }
     let last = queued.count - 1
     queued[last].cost += cost
+    queued[last].parts += batch.parts
     queued[last].requests += batch.count
     queued[last].batches.append(batch)
   }

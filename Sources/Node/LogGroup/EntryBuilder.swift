@@ -140,7 +140,10 @@ struct EntryBuilder {
   private func repeated(
     _ requests: [AppendBatch.AtomicRequest], _ targets: [Target], _ stamp: ProducerStamp
   ) -> [AppendBatch.Placement] {
-    let index = producer(stamp.id)?.appended.last { $0.sequence == stamp.sequence }?.index
+    let count = requests.reduce(0) { $0 + $1.records.count }
+    let index = producer(stamp.id)?.appended.last {
+      $0.sequence == stamp.sequence && $0.count == count
+    }?.index
     let entry = index.flatMap { index in
       entries.last { $0.header.index == index } ?? earlierEntry(index)
     }

@@ -40,10 +40,10 @@ extension Replica {
     var count = 0
     var changed: [UInt64] = []
     while count < pending.count, pending[count].header.index <= index {
+      changed += noteChangedLogs(by: pending[count])
       applied.apply(pending[count], core.mutant)
       onEntry?(pending[count], true)
       if pending[count].header.kind == .logStart { retention.due = now }
-      changed += changedLogs(by: pending[count])
       count += 1
     }
     pending.removeFirst(count)

@@ -24,6 +24,8 @@ package struct RetentionRun: Sendable {
   /// As in `Replica.Settings`.
   var retainsForCursors: Bool
   var maxBytesForCursors: UInt64
+  var ages: EntryAges
+  var began: Instant
 
   /// The first record of a named log that is kept for a cursor; nil if none is.
   func firstNeeded(of log: NamedLog) -> UInt64? {
@@ -51,6 +53,7 @@ struct RetentionSchedule {
   /// When the next retention run is due.
   private var next: Instant
   private(set) var isRunning = false
+  var ages = EntryAges()
   /// The failure of the last retention run; nil if it succeeded.
   private var failure: CommitLogError?
   /// Ids of commands that wait for the removal of old segments: `now` for the current run, `next` for the next one.
@@ -104,7 +107,7 @@ extension Replica {
       mayPropose: core.role == .leader && core.hasCommittedInTerm, isDiskFull: diskFullError != nil,
       now: time(at: now), end: committedEnd, settings: applied.settings, logs: applied.logs,
       firstNeeded: needed, retainsForCursors: settings.retainsForCursors,
-      maxBytesForCursors: settings.maxBytesForCursors)
+      maxBytesForCursors: settings.maxBytesForCursors, ages: retention.ages, began: now)
   }
 
   /// Whether retention keeps records that a cursor has not passed yet. Any thread.
@@ -115,6 +118,7 @@ extension Replica {
   func startRetention() {
     guard now >= retention.due else { return }
     retention.begin()
+    if applied.logs.wasUsed { retention.ages.note(applied: applied.position.index, at: now) }
     effects.append(.applyRetention(retentionRun(at: now)))
   }
 

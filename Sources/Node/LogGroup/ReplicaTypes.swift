@@ -154,6 +154,7 @@ package enum ReplicaEffect {
   case committed(index: UInt64, end: UInt64)
   /// The entries that were just applied have changed the named logs with these ids; nil: any may have changed.
   case logsChanged([UInt64]?)
+  case logDeleted(String, offsets: Range<UInt64>, hasExpired: Bool)
   /// Answer a linearizable read: it may return the records below the offset `end`. They include all that were
   /// acknowledged before the read was requested. nil: the read cannot be served now.
   case read(id: UInt64, end: UInt64?)

@@ -79,7 +79,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     // A client that has written through this server expects to find its records here.
     guard
       mustBeCurrent || service.runner.lacksAcknowledged && dependsOnEnd(request)
-        || service.mayBeNew(request.log)
+        || service.mayBeNew(request.log) || request.logID > service.runner.logs.named.lastID
     else {
       return plan(request)
     }
@@ -156,8 +156,13 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
 
   private func plan(_ request: ConsumeRequest) {
     do throws(Status) {
+      // Only a server that is behind the others does not know the id.
+      guard request.logID <= service.runner.logs.named.lastID else { throw Status(.noLeader) }
       // With a cursor, the log is known: its position must not be used in a new log of the same name.
       if log == nil { log = try service.log(named: request.log) } else { try refresh() }
+      guard request.logID == 0 || request.logID == log?.id else {
+        throw Status.logDeleted(request.log)
+      }
       let plan = try ConsumePlan(request, available: available)
       stopOffset = plan.stopOffset
       lost = plan.lost
@@ -177,9 +182,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   private func refresh() throws(Status) {
     guard let old = log else { return }
     guard let new = service.runner.logs.named[id: old.id] else {
-      throw Status(
-        .notFound, "the log \"\(old.name)\" was deleted", reason: "LOG_NOT_FOUND",
-        metadata: [("log", old.name)])
+      throw .logDeleted(old.name)
     }
     log = new
   }
@@ -299,7 +302,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   }
 
   private func position(end: UInt64) -> ConsumeReply.Position {
-    .init(end: end, start: available.lowerBound, lost: lost)
+    .init(end: end, start: available.lowerBound, lost: lost, logID: log?.id ?? 0)
   }
 
   private func sent() {

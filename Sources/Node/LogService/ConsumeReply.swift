@@ -15,7 +15,7 @@ struct ConsumeReply {
   let maxBytes: Int
   let filter: RecordFilter?
 
-  /// Buffer size in bytes for the fields after the records: three offsets, and the number of lost records.
+  /// Buffer size in bytes for the fields after the records: three offsets, the number of lost records, and the log's id.
   private static let numbersBytes = 64
 
   /// The tag of the field `record`.
@@ -32,11 +32,12 @@ struct ConsumeReply {
 
   var isSingle: Bool { maxRecords == 1 }
 
-  /// The log's range, for every message, and the number of lost records, for the first message only.
+  /// The log's range and id, for every message, and the number of lost records, for the first message only.
   struct Position {
     var end: UInt64
     var start: UInt64
     var lost: UInt64 = 0
+    var logID: UInt64 = 0
   }
 
   /// Sends consecutive records (a run) in one message.
@@ -76,6 +77,7 @@ struct ConsumeReply {
     response.endOffset = position.end
     response.startOffset = position.start
     response.lostRecords = position.lost
+    response.logID = position.logID
     guard isSingle else {
       response.records = records
       response.nextOffset = next
@@ -100,6 +102,7 @@ struct ConsumeReply {
     response.endOffset = position.end
     response.startOffset = position.start
     response.lostRecords = position.lost
+    response.logID = position.logID
     response.heartbeat = heartbeat
     response.stalled = isStalled
     call.send(response)
@@ -112,5 +115,6 @@ struct ConsumeReply {
     writer.varint(field: 10, position.end)
     writer.varint(field: 11, position.start)
     writer.varint(field: 13, position.lost)
+    writer.varint(field: 17, position.logID)
   }
 }

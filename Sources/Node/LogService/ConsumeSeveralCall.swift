@@ -5,6 +5,7 @@ import LogAPI
 import LogGroup
 import NIOCore
 import RPC
+import Raft
 
 /// A ConsumeStream call for several logs, whose records it sends in the order of their commits. The scan thread reads the
 /// next ones when at least half of a message is sent, so a consumer that does not read slows down no other.
@@ -12,7 +13,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   private let service: LogServiceCore
   private let loop: ServiceLoop
   private let call: ServerCall
-  private let scan: OrderScan
+  private var scan: OrderScan
   /// Nil until the start is known.
   private var position: OrderPosition?
   /// The last entry to read.
@@ -41,7 +42,8 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   private static func validate(_ request: ConsumeRequest, isStream: Bool) throws(Status) {
     guard isStream else { throw .invalid("logs", "only ConsumeStream reads several logs") }
     for (field, isInvalid) in [
-      ("log", !request.log.isEmpty), ("offset", request.offset != 0),
+      ("log", !request.log.isEmpty), ("log_id", request.logID != 0),
+      ("offset", request.offset != 0),
       ("cursor", !request.cursor.isEmpty), ("key_filter", !request.keyFilter.isEmpty),
       ("omit_values", request.omitValues),
     ] where isInvalid {
@@ -84,9 +86,13 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
 
   private func findStart() {
     do throws(Status) {
-      // A consumer that goes on may name a log that was deleted meanwhile.
-      for name in scan.selection.names.sorted() where scan.request.position.isEmpty {
-        _ = try service.log(named: name, field: "logs")
+      // A consumer that goes on, and skips what is deleted, may name a log that no longer exists.
+      let skips = !scan.request.position.isEmpty && scan.request.onTruncated != .fail
+      for name in scan.selection.names.sorted()
+      where !skips || service.runner.logs.named[name] != nil {
+        if let log = try service.log(named: name, field: "logs") {
+          scan.required.append((log.id, name))
+        }
       }
     } catch {
       return finish(error)
@@ -142,9 +148,14 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
       if blockedSince == nil { loop.blocked(self) }
       return blockedSince = blockedSince ?? .now()
     }
-    guard position.index <= service.runner.logs.index else {
+    let logs = service.runner.logs
+    guard position.neededIndex <= logs.index else {
+      guard position.index <= logs.index || !areAllClosed(in: logs.named) else {
+        last = logs.index
+        return pump()
+      }
       isWaiting = true
-      return loop.logWaiters.wait(self, for: LogWaiters.anyLog, past: position.index)
+      return loop.logWaiters.wait(self, for: LogWaiters.anyLog, past: position.neededIndex)
     }
     read = service.scans.inOrder(for: call) { [scan, permits, last] reader in
       scan.step(from: position, through: last, reader, permits)
@@ -156,6 +167,12 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
       self.read = nil
       if let failure = step.failure { self.finish(failure) } else { self.pump() }
     }
+  }
+
+  /// Whether the consumer can get no further records.
+  private func areAllClosed(in logs: LogTable) -> Bool {
+    scan.selection.prefixes.isEmpty
+      && scan.selection.names.allSatisfy { logs[$0]?.settings.isClosed == true }
   }
 
   private func sendPosition() {

@@ -32,6 +32,10 @@ extension LogConfig {
     else {
       throw .invalid("config.content_type", "must have at most 128 printable ASCII characters")
     }
+    // Enough to remove all labels and set new ones. The leader checks the result, and must not have to sort thousands.
+    guard labels.count <= 32, labels.pairs.allSatisfy({ $0.value.utf8.count <= 1_024 }) else {
+      throw Status(.log(.tooManyLabels))
+    }
     guard labels.pairs.allSatisfy({ LogName.isValid($0.key) }) else {
       throw .invalid("config.labels", "the name of a label has \(LogName.rule)")
     }

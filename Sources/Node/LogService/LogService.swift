@@ -94,11 +94,20 @@ package final class LogService: Sendable {
   private func change(_ method: LogMethod, _ call: ServerCall) -> any ServerCallHandler {
     let subject = call.subject
     let check = call.authorization?.laterCheck(of: method.path)
+    let mayDelete =
+      method == .updateLog ? call.authorization?.laterCheck(of: LogMethod.deleteLog.path) : nil
     let mayForward = call.mayForward
     return AsyncCall(
       UnknownOutcomeStatuses(
         atDeadline: .outcomeUnknownAtDeadline, whenStopping: .outcomeUnknownWhenStopping),
       serialized: { [core] request in
+        // A log that expires is deleted.
+        if let mayDelete, let update = try? UpdateLogRequest(serialized: request),
+          (1..<UInt64.max).contains(update.config?.expiresUnixNano ?? 0),
+          !LogName.isDefault(update.name), LogName.isValid(update.name), !mayDelete(update.name)
+        {
+          return .failure(.aclDenied(subject: subject, action: "delete", object: update.name))
+        }
         let rights = CallRights(subject, method, request) { check?($0) ?? true }
         return mayForward
           ? await core.changeAnywhere(method, request, by: rights)

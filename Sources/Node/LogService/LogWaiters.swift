@@ -14,6 +14,8 @@ final class LogWaiters: @unchecked Sendable {
   private let runner: GroupRunner
   /// By the id of the log. `past` is the offset of the awaited record; for `anyLog`, the index of the awaited entry.
   private var waiters: [UInt64: [ObjectIdentifier: (waiter: any TailWaiter, past: UInt64)]] = [:]
+  /// For each key of `waiters`: no `past` is lower. Saves looking at each consumer that waits for a far offset.
+  private var nearest: [UInt64: UInt64] = [:]
   private let hasWaiters = Atomic(false)
   private let waitsForAnyLog = Atomic(false)
 
@@ -25,6 +27,7 @@ final class LogWaiters: @unchecked Sendable {
   /// Calls `waiter.recordsCommitted()` once, when a log has the record at `offset`, is closed or deleted.
   func wait(_ waiter: any TailWaiter, for log: UInt64, past offset: UInt64) {
     waiters[log, default: [:]][ObjectIdentifier(waiter)] = (waiter, offset)
+    nearest[log] = min(offset, nearest[log] ?? .max)
     publish()
     // A commit just before that did not wake this event loop. Wakes later: a consumer must not continue inside this call.
     if end(of: log, in: runner.logs) > offset { eventLoop.execute { self.wake([log]) } }
@@ -32,7 +35,7 @@ final class LogWaiters: @unchecked Sendable {
 
   func stopWaiting(_ waiter: any TailWaiter, for log: UInt64) {
     guard waiters[log]?.removeValue(forKey: ObjectIdentifier(waiter)) != nil else { return }
-    if waiters[log]?.isEmpty == true { waiters[log] = nil }
+    if waiters[log]?.isEmpty == true { (waiters[log], nearest[log]) = (nil, nil) }
     publish()
   }
 
@@ -65,13 +68,17 @@ final class LogWaiters: @unchecked Sendable {
     let logs = runner.logs
     var woken: [any TailWaiter] = []
     for id in ids {
-      guard let own = waiters.removeValue(forKey: id) else { continue }
-      let end = end(of: id, in: logs)
+      guard let lowest = nearest[id], case let end = end(of: id, in: logs),
+        lowest < end || end == .max,
+        let own = waiters.removeValue(forKey: id)
+      else { continue }
+      nearest[id] = nil
       for (key, each) in own {
         if each.past < end || end == .max {
           woken.append(each.waiter)
         } else {
           waiters[id, default: [:]][key] = each
+          nearest[id] = min(each.past, nearest[id] ?? .max)
         }
       }
     }

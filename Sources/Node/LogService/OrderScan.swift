@@ -11,7 +11,7 @@ struct LogSelection: Sendable {
   private static let limit = 100
 
   private(set) var names: Set<String> = []
-  private var prefixes: [String] = []
+  private(set) var prefixes: [String] = []
 
   init(_ patterns: [String]) throws(Status) {
     guard patterns.count <= Self.limit else {
@@ -55,6 +55,8 @@ struct OrderScan: Sendable {
   let selection: LogSelection
   let subject: String
   let address: String
+  /// The named logs that the consumer has asked for by their full names.
+  var required: [(id: UInt64, name: String)] = []
 
   /// Where the consumer starts.
   func start(_ reader: OrderReader<LinuxDisk>, _ permits: @escaping (String) -> Bool) throws(Status)
@@ -102,11 +104,26 @@ struct OrderScan: Sendable {
     var step = Step(position: position)
     var position = position
     var bytes = 0
+    var responses: [(records: [UInt8], rest: ConsumeResponse)] = []
     let (logs, isWanted) = (committed().0, wanted(permits))
+    if request.onTruncated == .fail,
+      let deleted = required.first(where: { logs.named[id: $0.id] == nil })
+    {
+      step.failure = .logDeleted(deleted.name)
+      return step
+    }
     do throws(CommitLogError) {
-      if try reader.skipRemoved(&position, logs, isWanted), request.onTruncated == .fail {
-        step.failure = .positionTruncated
-        return step
+      if try reader.skipRemoved(&position, logs, isWanted) {
+        guard request.onTruncated != .fail else {
+          step.failure = .positionTruncated
+          return step
+        }
+        // The records in removed segments cannot be counted.
+        var response = ConsumeResponse()
+        response.heartbeat = true
+        response.lostRecords = 1
+        response.position = position.token(core.runner.identity)
+        responses.append(([], response))
       }
       try reader.read(&position, through: last, logs, isWanted) { found in
         guard bytes < Self.stepBytes else { return nil }
@@ -123,8 +140,8 @@ struct OrderScan: Sendable {
           rest = RecordRun(
             bytes: UnsafeRawBufferPointer(rebasing: rest.bytes[run.bytes.count...]),
             firstOffset: rest.firstOffset + UInt64(run.count), count: rest.count - run.count)
-          step.messages.append(message(run, of: found, after: taken))
-          bytes += step.messages[step.messages.count - 1].count
+          responses.append(response(run, of: found, after: taken))
+          bytes += run.bytes.count + responses[responses.count - 1].rest.position.count + 64
           taken += run.count
         } while rest.count > 0 && bytes < Self.stepBytes
         return taken
@@ -135,17 +152,23 @@ struct OrderScan: Sendable {
       step.failure = core.status(of: error)
     }
     step.position = position
+    // Past the records of other logs: their segment may be gone when the consumer comes back.
+    if !responses.isEmpty {
+      responses[responses.count - 1].rest.position = position.token(core.runner.identity)
+    }
+    step.messages = responses.map { $0.records + $0.rest.serialized() }
     return step
   }
 
   /// The response with `run`, which begins `before` records after those of `found`.
-  private func message(
+  private func response(
     _ run: RecordRun, of found: OrderReader<LinuxDisk>.Found, after before: Int
-  ) -> [UInt8] {
+  ) -> (records: [UInt8], rest: ConsumeResponse) {
     var position = found.position
     position.record += UInt32(before + run.count)
     var response = ConsumeResponse()
     response.log = found.log?.name ?? LogName.default
+    response.logID = found.log?.id ?? 0
     response.position = position.token(core.runner.identity)
     response.nextOffset = run.firstOffset + UInt64(run.count)
     response.startOffset = found.offsets.lowerBound
@@ -153,18 +176,16 @@ struct OrderScan: Sendable {
     response.lostRecords = before == 0 ? found.lost : 0
     response.heartbeat = run.count == 0
     DeliveryTracer(core.tracer, of: response.log, to: subject, at: address)?.sent(run)
-    var writer = WireWriter(capacity: run.bytes.count + 256)
-    writer.raw(run.bytes)
-    response.write(to: &writer)
-    var bytes = writer.bytes()
+    var bytes = [UInt8](run.bytes)
     if reply.isSingle, run.count == 1 { bytes[0] = ConsumeReply.recordTag }
-    return bytes
+    return (bytes, response)
   }
 }
 
-/// Positions as clients get them: a format number, the id of the log's copy, the three numbers, and a checksum.
+/// Positions as clients get them: a format number, the id of the log's copy, the numbers, and a checksum.
 extension OrderPosition {
-  private static let tokenBytes = 1 + 8 + 8 + 4 + 8 + 4
+  /// Without `starts`, which take 16 bytes each.
+  private static let tokenBytes = 1 + 8 + 8 + 4 + 8 + 8 + 4
 
   func token(_ identity: LogIdentity) -> [UInt8] {
     var writer = LittleEndianWriter()
@@ -173,7 +194,12 @@ extension OrderPosition {
     writer.add(identity.logInstanceID.high)
     writer.add(index)
     writer.add(record)
-    writer.add(floor)
+    writer.add(index > excusedThrough ? 0 : excusedThrough)
+    writer.add(deletedAsOf)
+    for start in starts {
+      writer.add(start.log)
+      writer.add(start.offset)
+    }
     writer.add(CRC32C.checksum(writer.bytes))
     return writer.bytes
   }
@@ -183,8 +209,13 @@ extension OrderPosition {
     let instance: UInt64 = reader.number()
     self.init(index: reader.number())
     record = reader.number()
-    floor = reader.number()
-    guard token.count == Self.tokenBytes, token[0] == 1, (1..<1 << 62).contains(index),
+    excusedThrough = reader.number()
+    deletedAsOf = reader.number()
+    for _ in 0..<min(Self.maxStarts, max(0, token.count - Self.tokenBytes) / 16) {
+      starts.append(Start(log: reader.number(), offset: reader.number()))
+    }
+    guard token.count == Self.tokenBytes + 16 * starts.count, token[0] == 1,
+      (1..<1 << 62).contains(neededIndex), index > 0,
       record < 1 << 30,
       reader.number() == CRC32C.checksum(Array(token.dropLast(4)))
     else { throw .invalid("position", "it is damaged, or not the `position` of a response") }

@@ -30,6 +30,8 @@ package final class ServiceLoop: @unchecked Sendable {
   /// Requests of ProduceStream calls received in this iteration of the event loop. They have a batch of their own,
   /// because their responses may have to wait for earlier ones of the same stream.
   private var streamBatch: AppendBatch?
+  /// Earlier batches of this turn, which took no more requests.
+  private var fullBatches: [AppendBatch] = []
   private var spares: [AppendBatch] = []
   private var isTurnScheduled = false
   /// Nil if tracing is off.
@@ -180,7 +182,8 @@ package final class ServiceLoop: @unchecked Sendable {
 
   @inline(__always)
   private func currentBatch(isStream: Bool) -> AppendBatch {
-    let batch = (isStream ? streamBatch : batch) ?? emptyBatch()
+    var batch = (isStream ? streamBatch : batch) ?? emptyBatch()
+    if batch.isFull { fullBatches.append(exchange(&batch, with: emptyBatch())) }
     if isStream { streamBatch = batch } else { self.batch = batch }
     return batch
   }
@@ -195,7 +198,7 @@ package final class ServiceLoop: @unchecked Sendable {
   private func endTurn() {
     isTurnScheduled = false
     let now = NIODeadline.now().uptimeNanoseconds
-    for batch in [batch.take(), streamBatch.take()] {
+    for batch in exchange(&fullBatches, with: []) + [batch.take(), streamBatch.take()] {
       batch?.receivedAt = now
       if let batch { core.runner.append(batch) }
     }

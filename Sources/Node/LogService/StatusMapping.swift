@@ -58,8 +58,14 @@ extension Status {
         field, "a log name has \(LogName.rule)")
     }
     return Status(
-      .notFound, "no log \"\(name)\": create it first",
+      .notFound, "no log \"\(name)\": check the name with `log list`, or create it",
       reason: "LOG_NOT_FOUND", metadata: [("log", name)])
+  }
+
+  static func logDeleted(_ name: String) -> Status {
+    Status(
+      .notFound, "the log \"\(name)\" was deleted", reason: "LOG_NOT_FOUND",
+      metadata: [("log", name)])
   }
 
   static func offsetOutOfRange(offset: UInt64, available: Range<UInt64>) -> Status {

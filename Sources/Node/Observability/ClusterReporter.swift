@@ -84,6 +84,10 @@ package final class ClusterReporter: Sendable {
           "start": .stringConvertible(step.removed.upperBound),
           "bytes": .stringConvertible(step.bytes),
         ])
+    case .logDeleted(let name, let offsets, let hasExpired):
+      logger.info(
+        hasExpired ? "a log has expired and was deleted" : "a log was deleted",
+        metadata: ["log": "\(name)", "records": .stringConvertible(offsets.count)])
     case .retentionFailed(.poisoned(let why)):
       readiness.fail("\(why)")
       logger.critical(

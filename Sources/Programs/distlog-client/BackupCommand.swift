@@ -148,6 +148,7 @@ extension BackupSummary {
     var object = JSONObject()
     object.set("startOffset", offsets.lowerBound)
     object.set("endOffset", offsets.upperBound)
+    object.set("namedRecords", namedRecords)
     object.set("batches", frames)
     object.set("bytes", bytes)
     object.set("clusterId", clusterID)
@@ -155,7 +156,7 @@ extension BackupSummary {
   }
 
   var line: String {
-    "\(RecordsText.format(offsets)), \(frames) batches, "
+    "\(RecordsText.format(offsets, named: namedRecords)), \(frames) batches, "
       + "\(ByteCountText.format(bytes)), from cluster \(clusterID)\n"
   }
 }

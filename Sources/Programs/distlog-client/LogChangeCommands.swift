@@ -17,8 +17,7 @@ struct LogSetCommand: Verb {
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @Argument(help: "The log's name.")
-  var log = "default"
+  @OptionGroup var target: LogArgument
 
   @OptionGroup var settings: LogSettingOptions
 
@@ -33,8 +32,9 @@ struct LogSetCommand: Verb {
 
   @MainActor
   func run(_ context: VerbContext) async throws {
+    let log = try target.name(context)
     let goesOn = try await confirmation.permits(context) {
-      try await effect(context.client(), settings.options)
+      try await effect(context.client(), settings.options, on: log)
     }
     guard goesOn else { return }
     let description = try await context.client().updateLog(log, settings.options)
@@ -44,7 +44,7 @@ struct LogSetCommand: Verb {
   /// Returns which records the new limits remove immediately. Only limits stricter than the old ones remove any.
   @MainActor
   private func effect(
-    _ client: DistlogClient, _ options: LogOptions
+    _ client: DistlogClient, _ options: LogOptions, on log: String
   ) async throws(DistlogError) -> Confirmation.Effect {
     func isStricter(_ new: Int64, than old: Int64) -> Bool { new > 0 && (old <= 0 || new < old) }
     let there = try await client.describeLog(log)
@@ -96,8 +96,7 @@ struct LogTruncateCommand: Verb {
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @Argument(help: "The log's name.")
-  var log = "default"
+  @OptionGroup var target: LogArgument
 
   @Option(help: ArgumentHelp("The first offset to keep.", valueName: "offset"))
   var before: UInt64
@@ -109,7 +108,7 @@ struct LogTruncateCommand: Verb {
     let goesOn = try await confirmation.permits(context) { try await effect(context) }
     guard goesOn else { return }
     do {
-      let description = try await context.client().truncateLog(log, before: before)
+      let description = try await context.client().truncateLog(target.name(context), before: before)
       let left = RecordsText.format(description.offsets)
       try context.show(
         json: description.json.text, table: "log \"\(description.name)\" now holds \(left)\n")
@@ -120,7 +119,7 @@ struct LogTruncateCommand: Verb {
 
   @MainActor
   private func effect(_ context: VerbContext) async throws -> Confirmation.Effect {
-    let there = try await context.client().describeLog(log)
+    let there = try await context.client().describeLog(target.name(context))
     guard before <= there.offsets.upperBound else {
       throw Self.beyondEnd(before, end: there.offsets.upperBound)
     }

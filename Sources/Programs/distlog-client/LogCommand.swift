@@ -28,21 +28,43 @@ struct LogListCommand: Verb {
 
   @MainActor
   func run(_ context: VerbContext) async throws {
-    let logs = try await context.client().logs(prefix: prefix)
+    let logs = try await context.client().logs(
+      prefix: prefix.hasSuffix("*") ? String(prefix.dropLast()) : prefix)
     var object = JSONObject()
     object.set("logs", logs.map(\.json))
     var table = Table([
       ("NAME", .left), ("START", .right), ("END", .right), ("RECORDS", .right), ("SIZE", .right),
-      ("SEGMENTS", .right),
+      ("SEGMENTS", .right), ("STATE", .left),
     ])
     for log in logs {
       table.add([
         log.name, String(log.offsets.lowerBound), String(log.offsets.upperBound),
         DecimalText.grouped(log.offsets.count), ByteCountText.format(log.bytes),
         log.segments == 0 ? "-" : String(log.segments),
+        log.isClosed ? "closed" : log.isReadOnly ? "read-only" : "open",
       ])
     }
     try context.show(json: object.text, table: table.text)
+  }
+}
+
+/// The log that a command is about.
+struct LogArgument: ParsableArguments {
+  @Argument(help: ArgumentHelp("The log's name (DISTLOG_LOG; default: default).", valueName: "log"))
+  var given: String?
+
+  @Option(help: ArgumentHelp("The same as a flag.", valueName: "name"))
+  var log: String?
+
+  func validate() throws {
+    guard given == nil || log == nil else {
+      throw ValidationError("Name the log once: as an argument or with --log.")
+    }
+  }
+
+  @MainActor
+  func name(_ context: VerbContext) throws -> String {
+    LogName.meant(by: try context.log(given ?? log))
   }
 }
 
@@ -53,12 +75,11 @@ struct LogShowCommand: Verb {
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @Argument(help: "The log's name.")
-  var log = "default"
+  @OptionGroup var target: LogArgument
 
   @MainActor
   func run(_ context: VerbContext) async throws {
-    let description = try await context.client().describeLog(log)
+    let description = try await context.client().describeLog(target.name(context))
     try context.show(json: description.json.text, table: description.table)
   }
 }
@@ -75,8 +96,7 @@ struct LogOffsetCommand: Verb {
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @Argument(help: "The log's name.")
-  var log = "default"
+  @OptionGroup var target: LogArgument
 
   @Option(
     parsing: .unconditional,  // so that -1h is a value, not a flag
@@ -86,7 +106,7 @@ struct LogOffsetCommand: Verb {
   @MainActor
   func run(_ context: VerbContext) async throws {
     let time = at.resolved(now: WallClock.now)
-    let found = try await context.client().findOffset(in: log, at: time)
+    let found = try await context.client().findOffset(in: target.name(context), at: time)
     var object = JSONObject()
     object.set("offset", found.offset)
     object.set("timestamp", time: found.timestamp)

@@ -122,6 +122,7 @@ struct LogCreateCommand: Verb {
 
   @MainActor
   func run(_ context: VerbContext) async throws {
+    context.namedLog = log
     let description = try await context.client().createLog(
       log, settings.options, contentType: contentType, ifNotExists: ifNotExists)
     try context.show(json: description.json.text, table: description.table)
@@ -146,6 +147,7 @@ struct LogCloseCommand: Verb {
 
   @MainActor
   func run(_ context: VerbContext) async throws {
+    context.namedLog = log
     let goesOn = try await confirmation.permits(context) {
       let there = try await context.client().describeLog(log)
       var effect = Confirmation.Effect()
@@ -176,6 +178,7 @@ struct LogDeleteCommand: Verb {
 
   @MainActor
   func run(_ context: VerbContext) async throws {
+    context.namedLog = log
     let goesOn = try await confirmation.permits(context) {
       let there = try await context.client().describeLog(log)
       var effect = Confirmation.Effect()

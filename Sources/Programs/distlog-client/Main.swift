@@ -56,7 +56,7 @@ struct Main {
   ) async -> ClientProgram.ExitCode {
     let asJSON = verb.connection.outputForm(environment) == .json
     do {
-      try await verb.run(VerbContext(verb.connection, environment))
+      try await VerbContext(verb.connection, environment).run(verb)
       return Interrupt.shared.isRaised ? .interrupted : .success
     } catch {
       var failure = ProgramFailure(reporting: error)

@@ -120,7 +120,7 @@ struct ReadingOptions: ParsableArguments {
     switch start {
     case .earliest, .next, .time: break
     default:
-      throw refuse("a read starts at earliest, next or a time: each log has offsets of its own")
+      throw refuse("a read starts at earliest, latest or a time: each log has offsets of its own")
     }
     guard stop == nil || stop == .end else { throw refuse("--to can only be end") }
     guard !hasCursor, keyFilter == nil else {

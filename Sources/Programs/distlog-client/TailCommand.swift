@@ -41,7 +41,11 @@ struct TailCommand: Verb {
     var reading = reading
     if !logs.isEmpty { reading.log = logs.joined(separator: ",") }
     let isSeveral = try !reading.several(context).isEmpty
-    guard from == nil, !isSeveral, let last = reading.number else {
+    guard from != nil || !isSeveral || reading.number == nil else {
+      throw ProgramFailure(
+        .usage, code: "USAGE", "several logs have no last records: leave out -n, or give --from")
+    }
+    guard from == nil, let last = reading.number else {
       return try await reading.run(from: from ?? (isSeveral ? .next : .tail(10)), to: nil, context)
     }
     if follow { reading.number = nil }

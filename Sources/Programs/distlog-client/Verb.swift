@@ -12,12 +12,14 @@ protocol Verb: ParsableCommand {
 
 /// What a running command uses: connection options, environment, output and messages.
 @MainActor
-struct VerbContext {
+final class VerbContext {
   let connection: ConnectionOptions
   let environment: ProgramEnvironment
   let output = OutputSink.standardOutput
   let notes: Notes
   let isJSON: Bool
+  /// The named log that the command is about, if there is one.
+  var namedLog: String?
 
   init(_ connection: ConnectionOptions, _ environment: ProgramEnvironment) {
     self.connection = connection
@@ -56,5 +58,20 @@ struct VerbContext {
   }
 
   /// The log's name from the flag or DISTLOG_LOG; empty for the default log.
-  func log(_ flag: String?) throws -> String { try flag ?? settings["LOG"] ?? "" }
+  func log(_ flag: String?) throws -> String {
+    let name = try flag ?? settings["LOG"] ?? ""
+    namedLog = name.isEmpty ? nil : name
+    return name
+  }
+
+  /// Runs a command. A server refuses a caller without any rule for an action before it reads the request, and names the
+  /// default log. The error then gets the right name, so that its hint grants the right that is missing.
+  func run(_ verb: some Verb) async throws {
+    do {
+      try await verb.run(self)
+    } catch var error as DistlogError where error.metadata["object"] == "default" {
+      error.metadata["object"] = namedLog ?? "default"
+      throw error
+    }
+  }
 }

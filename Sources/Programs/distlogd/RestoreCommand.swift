@@ -66,8 +66,7 @@ struct RestoreCommand: ParsableCommand {
     Progress.clear()
     LogSink.standardError.flush(seconds: 1)
     print(
-      "\(dryRun ? "verified" : "restored") \(RecordsText.format(summary.offsets)), "
-        + (summary.namedRecords > 0 ? "\(summary.namedRecords) records of named logs, " : "")
+      "\(dryRun ? "verified" : "restored") \(RecordsText.format(summary.offsets, named: summary.namedRecords)), "
         + "\(summary.frames) batches, \(summary.bytes) bytes, from cluster "
         + summary.clusterID)
   }

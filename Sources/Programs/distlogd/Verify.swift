@@ -88,8 +88,7 @@ enum InspectionText {
     }
     let count = inspection.findings.count
     let verdict = count == 0 ? "sound" : count == 1 ? "1 fault" : "\(count) faults"
-    return text + "\n\(RecordsText.format(inspection.offsets)), "
-      + (inspection.namedRecords > 0 ? "\(inspection.namedRecords) records of named logs, " : "")
+    return text + "\n\(RecordsText.format(inspection.offsets, named: inspection.namedRecords)), "
       + (inspection.wasClosed ? "closed properly" : "not closed properly") + ": \(verdict)"
   }
 

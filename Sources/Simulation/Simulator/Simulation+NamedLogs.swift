@@ -339,11 +339,7 @@ extension Simulation {
     }
     for each in found {
       let id = each.log?.id ?? 0
-      // Deleted records up to the floor are skipped without a word.
-      if let next = named.next[id], next + each.lost != each.first,
-        next > each.first
-          || oracle.index(of: each.first - each.lost - 1, in: id) > named.position?.floor ?? 0
-      {
+      if let next = named.next[id], next + each.lost != each.first {
         oracle.fail(
           "the consumer of all logs gets offset \(each.first) of log \(id) after \(each.lost) lost, not \(next)"
         )
@@ -360,14 +356,5 @@ extension Simulation {
         oracle.fail("entry \(each.index) has \(logs) of the \(count) logs of an atomic append")
       }
     }
-  }
-}
-
-extension Oracle {
-  /// The committed entry with a record of a log; 0 if there is none.
-  fileprivate func index(of offset: UInt64, in log: UInt64) -> UInt64 {
-    (log == 0
-      ? committed(holding: offset)?.index
-      : partsOfLog[log]?.last { $0.part.baseOffset <= offset }?.index) ?? 0
   }
 }

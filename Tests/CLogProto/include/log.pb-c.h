@@ -405,10 +405,14 @@ struct  Log__V1__ConsumeRequest
    * with `logs`: go on after the response that had this position; empty = as `start` says
    */
   ProtobufCBinaryData position;
+  /*
+   * to resume: that of an earlier response. LOG_NOT_FOUND if that log was deleted, also if its name is used again
+   */
+  uint64_t log_id;
 };
 #define LOG__V1__CONSUME_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__consume_request__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, LOG__V1__START_FROM__START_OFFSET, 0, 0, LOG__V1__STOP_AT__STOP_NEVER, (char *)protobuf_c_empty_string, LOG__V1__READ_CONSISTENCY__READ_LOCAL, 0, 0, 0, 0, LOG__V1__ON_TRUNCATED__ON_TRUNCATED_FAIL, 0, 0, {0,NULL}, 0,NULL, {0,NULL} }
+    , 0, (char *)protobuf_c_empty_string, LOG__V1__START_FROM__START_OFFSET, 0, 0, LOG__V1__STOP_AT__STOP_NEVER, (char *)protobuf_c_empty_string, LOG__V1__READ_CONSISTENCY__READ_LOCAL, 0, 0, 0, 0, LOG__V1__ON_TRUNCATED__ON_TRUNCATED_FAIL, 0, 0, {0,NULL}, 0,NULL, {0,NULL}, 0 }
 
 
 struct  Log__V1__ConsumeResponse
@@ -455,10 +459,14 @@ struct  Log__V1__ConsumeResponse
    * in a heartbeat: this server gets no new records (no leader, or a disk fault); try another one
    */
   protobuf_c_boolean stalled;
+  /*
+   * differs for each log that has had this name; 0 for the default log
+   */
+  uint64_t log_id;
 };
 #define LOG__V1__CONSUME_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__consume_response__descriptor) \
-    , NULL, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, {0,NULL}, 0 }
+    , NULL, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, {0,NULL}, 0, 0 }
 
 
 struct  Log__V1__GetServersRequest

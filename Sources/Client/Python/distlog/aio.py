@@ -130,7 +130,7 @@ class Client:
             try:
                 while (response := await asyncio.wait_for(call.read(), _SILENCE)) is not grpc.aio.EOF:
                     yield response
-                    request.offset = max(request.offset, response.next_offset)
+                    request.offset, request.log_id = max(request.offset, response.next_offset), response.log_id
                     heard = time.monotonic()
                     if response.stalled:
                         break

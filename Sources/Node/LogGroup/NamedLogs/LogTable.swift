@@ -14,7 +14,7 @@ package struct LogTable: Sendable, Equatable {
   private var logs = ChunkedMap<NamedLog>()
   private var names = ChunkedMap<Name>()
   /// The highest id that a log has had.
-  private(set) var lastID: UInt64 = 0
+  package private(set) var lastID: UInt64 = 0
 
   package init() {}
 

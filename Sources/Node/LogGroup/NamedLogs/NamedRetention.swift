@@ -33,15 +33,30 @@ extension ReplicaDisk {
     }
     let reader = PartReader(engine)
     var trims: [LogTrim] = []
+    var lastOld: [UInt64: UInt64] = [0: 0]
     for log in due {
+      let age = retention(log.settings).age
+      if lastOld[age] == nil { lastOld[age] = try lastIndex(olderThan: age, run) }
       var change = LogChange(of: log.id)
       change.deletes = log.hasExpired(at: run.now)
-      if !change.deletes { change.start = try start(of: log, run, reader) }
+      if !change.deletes {
+        change.start = try start(of: log, run, lastOld: lastOld[age] ?? 0, reader)
+      }
       if change.deletes || change.start != log.start {
         trims.append(LogTrim(change: change, settings: log.settings))
       }
     }
     return trims
+  }
+
+  /// The last entry that has an age not only by its stamp, which a slow clock may have made: this server has had it for
+  /// so long, or has not written to its segment since.
+  private func lastIndex(olderThan age: UInt64, _ run: RetentionRun) throws(CommitLogError)
+    -> UInt64
+  {
+    let seen = run.ages.lastIndex(olderThan: age, at: run.began)
+    guard seen == 0, let now = run.now, now > age else { return seen }
+    return try engine.lastIndex(writtenBefore: now - age)
   }
 
   /// Whether a log may exceed a limit. Reads nothing from the disk.
@@ -61,35 +76,43 @@ extension ReplicaDisk {
   }
 
   /// Where a log has to start. As with the default log, at least the bytes of the limit are kept.
+  /// - Parameter lastOld: the last entry that may expire.
   private func start(
-    of log: NamedLog, _ run: RetentionRun, _ reader: PartReader<D>
+    of log: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: PartReader<D>
   ) throws(CommitLogError) -> NamedLogStart {
     let (limits, end) = (retention(log.settings), log.offsets.upperBound)
     let oldestTime = limits.oldestTime(at: run.now)
-    func first(
-      behind: UInt64, since time: UInt64 = 0
-    ) throws(CommitLogError) -> PartHeader? {
-      try reader.first(of: log.parts) {
-        log.totalBytes - min(log.totalBytes, $0.bytesBefore + $0.bytes) < behind
-          && $0.logTime >= time
-      }?.header
+    func bytes(after part: PartHeader) -> UInt64 {
+      log.totalBytes - min(log.totalBytes, part.bytesBefore + part.bytes)
     }
-    let kept = try first(behind: limits.bytes > 0 ? limits.bytes : .max, since: oldestTime)
+    func hasExpired(_ time: UInt64, _ index: UInt64) -> Bool {
+      time < oldestTime && index <= lastOld
+    }
+    let kept = try reader.first(of: log.parts) { part, index in
+      (limits.bytes == 0 || bytes(after: part) < limits.bytes) && !hasExpired(part.logTime, index)
+    }?.header
     var offset = max(kept?.baseOffset ?? end, log.settings.firstKept(of: end))
     if let needed = run.firstNeeded(of: log), needed < offset {
       // A consumer that never comes back keeps only so much.
-      let part = try reader.first(of: log.parts) { $0.endOffset > offset }?.header
+      let part = try reader.first(of: log.parts) { part, _ in part.endOffset > offset }?.header
       let most = (log.totalBytes - (part?.bytesBefore ?? log.totalBytes)) + run.maxBytesForCursors
-      offset = min(offset, max(needed, try first(behind: most)?.baseOffset ?? end))
+      let held = try reader.first(of: log.parts) { part, _ in bytes(after: part) < most }?.header
+      offset = min(offset, max(needed, held?.baseOffset ?? end))
     }
-    // Parts that this server lacks, after a repair by a snapshot, are no reason to delete them on the others.
-    if log.start.index < engine.firstIndex,
-      offset <= (try reader.first(of: log.parts) { _ in true })?.header.baseOffset ?? end
-    {
-      return log.start
+    // That this server lacks parts, after a repair by a snapshot, is no reason to delete them on the others.
+    if log.start.index < engine.firstIndex {
+      let first = try reader.first(of: log.parts) { _, _ in true }?.header
+      let areBeyondLimits =
+        limits.bytes > 0 && log.totalBytes - (first?.bytesBefore ?? log.totalBytes) >= limits.bytes
+        || first == nil && hasExpired(log.lastTime, 0) || log.settings.firstKept(of: end) >= offset
+      let firstOffset = first?.baseOffset ?? end
+      guard offset > firstOffset || offset == firstOffset && areBeyondLimits else {
+        return log.start
+      }
     }
     offset = max(offset, log.offsets.lowerBound)
-    guard let part = try reader.first(of: log.parts, where: { $0.endOffset > offset }) else {
+    guard let part = try reader.first(of: log.parts, where: { part, _ in part.endOffset > offset })
+    else {
       // Records may have been appended since the run began.
       var start = NamedLogStart(roughly: end)
       start.index = run.applied + 1
@@ -145,7 +168,7 @@ extension Replica {
 }
 
 extension NamedLog {
-  fileprivate func hasExpired(at now: UInt64?) -> Bool {
+  func hasExpired(at now: UInt64?) -> Bool {
     settings.expires > 0 && settings.expires <= now ?? 0
   }
 }

@@ -7,9 +7,30 @@ package struct OrderPosition: Sendable, Equatable {
   package var index: UInt64
   /// Number of the entry's records, of all logs, that lie before the place.
   package var record: UInt32 = 0
-  /// The consumer has lost nothing if records up to this entry are deleted. It began with the oldest records that existed,
-  /// and those of some log began there.
-  package var floor: UInt64 = 0
+  /// Where logs started when the consumer began with their oldest records. It has not lost the records before. Has only
+  /// logs whose start it has not reached yet.
+  package var starts: [Start] = []
+  /// Stands for the starts of further logs, if there are too many: deleted records up to this entry do not count as lost.
+  package var excusedThrough: UInt64 = 0
+  /// The consumer has skipped records of a log that was deleted as of this entry. A server that has not applied the entry
+  /// would go on in that log, after a gap.
+  package var deletedAsOf: UInt64 = 0
+
+  /// The entry that a server must have applied to read from here.
+  package var neededIndex: UInt64 { max(index, deletedAsOf) }
+
+  package static let maxStarts = 32
+
+  package struct Start: Sendable, Equatable {
+    /// The log's id; 0 for the default log.
+    package let log: UInt64
+    package let offset: UInt64
+
+    package init(log: UInt64, offset: UInt64) {
+      self.log = log
+      self.offset = offset
+    }
+  }
 
   package init(index: UInt64) { self.index = index }
 }
@@ -18,7 +39,7 @@ package struct OrderPosition: Sendable, Equatable {
 package final class OrderReader<D: Disk> {
   /// The logs as of one committed entry.
   package struct Logs {
-    let named: LogTable
+    package let named: LogTable
     /// Index of that entry.
     let index: UInt64
     /// The default log's offsets.
@@ -59,26 +80,33 @@ package final class OrderReader<D: Disk> {
     _ logs: Logs, _ isWanted: (NamedLog?) -> Bool
   ) throws(CommitLogError) -> OrderPosition {
     var position = OrderPosition(index: logs.index + 1)
-    try forEachStart(logs, isWanted) { offsets, index in
+    var trimmed: [(start: OrderPosition.Start, index: UInt64)] = []
+    try forEachStart(logs, isWanted) { log, offsets, index in
       if !offsets.isEmpty { position.index = min(position.index, index) }
-      if offsets.lowerBound > 0 { position.floor = max(position.floor, index) }
+      if offsets.lowerBound > 0 {
+        trimmed.append((.init(log: log, offset: offsets.lowerBound), index))
+      }
     }
     position.index = max(position.index, engine.firstIndex)
+    trimmed = trimmed.filter { $0.index >= position.index }.sorted { $0.index > $1.index }
+    position.starts = trimmed.prefix(OrderPosition.maxStarts).map(\.start)
+    position.excusedThrough = trimmed.dropFirst(OrderPosition.maxStarts).first?.index ?? 0
     return position
   }
 
-  /// Passes the offsets of each wanted log to `body`, and an entry after which it has no deleted records.
+  /// Passes the id and the offsets of each wanted log to `body`, and an entry after which it has no deleted records.
   private func forEachStart(
-    _ logs: Logs, _ isWanted: (NamedLog?) -> Bool, _ body: (Range<UInt64>, _ index: UInt64) -> Void
+    _ logs: Logs, _ isWanted: (NamedLog?) -> Bool,
+    _ body: (_ log: UInt64, Range<UInt64>, _ index: UInt64) -> Void
   ) throws(CommitLogError) {
     if isWanted(nil) {
       // A start that retention has moved since `logs` was taken is as good.
       let start = max(logs.offsets.lowerBound, engine.firstOffset)
-      body(logs.offsets, min(logs.index, try engine.lastIndex(before: start)) + 1)
+      body(0, logs.offsets, min(logs.index, try engine.lastIndex(before: start)) + 1)
     }
     for log in logs.named.all where isWanted(log) {
       let isEmptied = log.offsets.isEmpty && !log.parts.roots.isEmpty
-      body(log.offsets, isEmptied ? log.parts.roots.last?.index ?? 0 : log.start.index)
+      body(log.id, log.offsets, isEmptied ? log.parts.roots.last?.index ?? 0 : log.start.index)
     }
   }
 
@@ -90,14 +118,17 @@ package final class OrderReader<D: Disk> {
     let first = engine.firstIndex
     guard position.index < first else { return false }
     var mayHaveLost = false
-    let (from, floor) = (position.index, position.floor)
-    try forEachStart(logs, isWanted) { offsets, index in
-      let hasDeleted = offsets.lowerBound > 0 && index >= from && min(index, first - 1) > floor
+    try forEachStart(logs, isWanted) { [position] log, offsets, index in
+      let known = position.starts.first { $0.log == log }
+      let hasDeleted =
+        offsets.lowerBound > known?.offset ?? 0 && index >= position.index
+        && (known != nil || min(index, first - 1) > position.excusedThrough)
       // The second case: this server has got a snapshot, and does not know yet that the records are deleted.
       if hasDeleted || !offsets.isEmpty && index < first { mayHaveLost = true }
     }
     position.index = first
     position.record = 0
+    position.deletedAsOf = max(position.deletedAsOf, logs.index)
     return mayHaveLost
   }
 
@@ -108,6 +139,7 @@ package final class OrderReader<D: Disk> {
     _ position: inout OrderPosition, through last: UInt64, _ logs: Logs,
     _ isWanted: (NamedLog?) -> Bool, take: (Found) -> Int?
   ) throws(CommitLogError) {
+    guard position.neededIndex <= logs.index else { return }
     let wantsDefault = isWanted(nil)
     var bytes = 0
     try entries.read(from: position.index, through: min(last, logs.index)) {
@@ -124,13 +156,19 @@ package final class OrderReader<D: Disk> {
         let skipped = max(passed, deleted)
         var place = position
         place.record = UInt32(before + skipped)
-        let lost = header.index > position.floor ? UInt64(skipped - passed) : 0
+        var lost = header.index > position.excusedThrough ? UInt64(skipped - passed) : 0
+        if let known = position.starts.firstIndex(where: { $0.log == log?.id ?? 0 }) {
+          let (start, next) = (position.starts[known].offset, whole.firstOffset + UInt64(skipped))
+          lost = min(UInt64(skipped - passed), next - min(next, start))
+          if next >= start { place.starts.remove(at: known) }
+        }
         guard skipped < whole.count || lost > 0 else { return true }
         let run = whole.dropFirst(skipped)
         guard
           let taken = take(Found(log: log, offsets: offsets, lost: lost, run: run, position: place))
         else { return false }
-        position.record = place.record + UInt32(taken)
+        position = place
+        position.record += UInt32(taken)
         return taken == run.count
       }
       if wantsDefault, header.recordCount > 0, !offer(header.records(in: body), of: nil) {
@@ -138,10 +176,10 @@ package final class OrderReader<D: Disk> {
       }
       before = Int(header.recordCount)
       for part in header.kind == .parts ? header.parts(in: body) ?? [] : [] {
-        if let log = logs.named[id: part.log], isWanted(log),
-          !offer(part.records(in: body), of: log)
-        {
-          return false
+        if let log = logs.named[id: part.log] {
+          if isWanted(log), !offer(part.records(in: body), of: log) { return false }
+        } else {
+          position.deletedAsOf = logs.index
         }
         before += Int(part.recordCount)
       }

@@ -123,9 +123,16 @@ extension Replica {
     }
   }
 
-  /// The ids of the named logs that an entry changes.
-  func changedLogs(by entry: PendingEntry) -> [UInt64] {
+  /// The ids of the named logs that an entry changes. Reports those that it deletes, so call this before it is applied.
+  func noteChangedLogs(by entry: PendingEntry) -> [UInt64] {
     guard entry.header.kind == .logs else { return entry.parts.map(\.log) }
-    return (try? LogChanges(serialized: entry.body))?.changes.map(\.log) ?? []
+    let changes = (try? LogChanges(serialized: entry.body))?.changes ?? []
+    for change in changes where change.deletes {
+      guard let log = applied.logs[id: change.log] else { continue }
+      effects.append(
+        .logDeleted(
+          log.name, offsets: log.offsets, hasExpired: log.hasExpired(at: entry.header.logTime)))
+    }
+    return changes.map(\.log)
   }
 }

@@ -146,7 +146,11 @@ package final class AppendBatch: @unchecked Sendable {
   package var count: Int { requests.count }
   package var isEmpty: Bool { requests.isEmpty }
   /// Approximate memory for the batch and its records until they are on disk, in bytes.
-  package var cost: Int { used + 32 * recordCount }
+  package var cost: Int { used + 32 * recordCount + 256 * logs.count }
+  /// How often a request has another named log than the one before it. Each takes as long as some kilobytes of records.
+  var parts: Int { logs.count }
+  /// Whether further requests should go to another batch: a batch is written in one turn, and Raft has to wait meanwhile.
+  package var isFull: Bool { parts >= 1_024 }
 
   /// Returns the batch to the event loop that filled it, which answers the requests. Any thread may call this.
   ///
