@@ -17,8 +17,8 @@ import Testing
     // The map grows to many chunks, shrinks, and grows again.
     for insertions in [90, 90, 30, 0, 0, 0, 60] {
       let (copy, copied) = (map, Array(map.all))
-      for step in 0..<1_000 {
-        let key = Int.random(in: 0..<1_200, using: &random)
+      for step in 0..<4_000 {
+        let key = Int.random(in: 0..<4_800, using: &random)
         if Int.random(in: 0..<100, using: &random) < insertions {
           map.insert(Pair(key: key, value: step))
           model[key] = model[key] ?? step

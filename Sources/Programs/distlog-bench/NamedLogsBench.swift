@@ -17,6 +17,7 @@ struct NamedLogsBench: AsyncParsableCommand {
   var data: String
   @Option(help: "Number of logs.") var logs = 100_000
   @Option(help: "Number of logs that are written in turn.") var inTurn = 10_000
+  @Option(help: "Seconds for which they are written.") var inTurnSeconds = 40.0
   @Option(help: "How often the default log and a named log are compared.") var rounds = 3
 
   func validate() throws {
@@ -45,7 +46,9 @@ struct NamedLogsBench: AsyncParsableCommand {
       print(
         "resident memory of an idle server: \(empty >> 10) KiB, then \(full >> 10) KiB: \((full - empty) / logs) bytes a log"
       )
-      add(try await bench.produceInTurn(inTurn))
+      var longer = bench
+      longer.seconds = inTurnSeconds
+      add(try await longer.produceInTurn(inTurn))
       for (name, row) in try await bench.readBack(inTurn, data: data) {
         add(row, as: "one of those logs read back, \(name)")
       }
