@@ -71,7 +71,7 @@ public struct LogDescription: Sendable, Equatable {
   public var instanceID: String
   /// Number of records that are kept; -1 for no limit, 0 if unknown.
   public var retentionRecords: Int64
-  /// Whether appends are rejected for now.
+  /// Whether appends are rejected. Unlike a closed log, a read-only one can be made writable again.
   public var isReadOnly: Bool
   /// Whether appends are rejected for good.
   public var isClosed: Bool

@@ -35,7 +35,7 @@ extension GroupRunner {
   package func available(_ named: NamedLog) -> Range<UInt64> {
     let offsets = named.offsets
     guard !offsets.isEmpty, named.start.index < log.engine.firstIndex else { return offsets }
-    // This server lacks the oldest records, usually because it has got a snapshot and not yet the entry that deletes them.
+    // This server lacks the oldest records, usually because it has installed a snapshot, but not yet the entry that deletes them.
     let first = try? PartReader(log.engine).first(of: named.parts) { _, _ in true }
     return max(
       offsets.lowerBound, first?.header.baseOffset ?? offsets.upperBound)..<offsets.upperBound

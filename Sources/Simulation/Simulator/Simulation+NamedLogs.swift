@@ -298,7 +298,7 @@ extension Simulation {
     }
   }
 
-  /// Whether a record is deleted by now. A node that has got a snapshot learns that later.
+  /// Whether a committed entry has deleted a record. A node that has installed a snapshot may not have that entry yet.
   private func isDeleted(_ offset: UInt64, of log: NamedLog) -> Bool {
     oracle.newest.logs[log.id].map { offset < $0.offsets.lowerBound } ?? true
   }

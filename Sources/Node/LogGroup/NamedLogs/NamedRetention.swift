@@ -27,7 +27,7 @@ extension ReplicaDisk {
       ofServer.bytes > 0 || ofServer.age > 0
       ? run.logs.all.filter { isDue($0, run) } : run.logs.limited.filter { isDue($0, run) }
     if due.count > Self.maxTrims {
-      // Another part in each run, so that all logs get their turn.
+      // Other logs in each run, so that all logs get their turn.
       let first = Int(run.applied % UInt64(due.count) * 7919) % due.count
       due = Array((due[first...] + due[..<first]).prefix(Self.maxTrims))
     }
@@ -49,8 +49,8 @@ extension ReplicaDisk {
     return trims
   }
 
-  /// The last entry that has an age not only by its stamp, which a slow clock may have made: this server has had it for
-  /// so long, or has not written to its segment since.
+  /// The last entry that is certainly older than `age`: this server has had it for that long, or has not written to its
+  /// segment since. An entry's own time is not enough, because a slow clock may have set it.
   private func lastIndex(olderThan age: UInt64, _ run: RetentionRun) throws(CommitLogError)
     -> UInt64
   {

@@ -123,7 +123,7 @@ package final class OrderReader<D: Disk> {
       let hasDeleted =
         offsets.lowerBound > known?.offset ?? 0 && index >= position.index
         && (known != nil || min(index, first - 1) > position.excusedThrough)
-      // The second case: this server has got a snapshot, and does not know yet that the records are deleted.
+      // The second case: this server has installed a snapshot, and does not know yet that the records are deleted.
       if hasDeleted || !offsets.isEmpty && index < first { mayHaveLost = true }
     }
     position.index = first
