@@ -11,6 +11,7 @@ stopped. Needs a user namespace; prints NOT TRIED without one.
 """
 
 import argparse
+import contextlib
 import errno
 import json
 import pathlib
@@ -30,6 +31,7 @@ import servers
 import stubs
 from checks import true, within
 from history import History, judge
+from logclient import Client
 from stubs import log_pb2, log_pb2_grpc
 
 MIB = 1 << 20
@@ -166,6 +168,41 @@ def check_report_without_majority(cluster, disks, load):
     down.start()
 
 
+def check_limits_of_named_logs(workspace):
+    """No entry fits on the disk. The server removes what the limits do not keep, and nothing else."""
+    mount = ext4.Tmpfs(workspace.path / "alone", 64)
+    mount.mount()
+    disk, server = FullDisk(mount.folder), workspace.server("--storage-segment-bytes", "1MiB", "--storage-full", "0")
+    server.data = mount.folder / "data"
+    server.start()
+    client = Client(server)
+    client.create("bulk")
+    client.create("kept", retention_bytes=-1)
+    for number in range(100):
+        client.produce("bulk", bytes(100_000))
+        if number == 50:
+            client.produce("kept", b"for ever")
+    disk.fill()
+    for size in 100_000, 1000, 1:
+        with contextlib.suppress(grpc.RpcError):
+            while True:
+                client.produce("bulk", bytes(size))
+    server.kill()
+    disk.fill()
+    server.flags += ["--logs-retention-bytes", "2MiB"]
+    server.start()
+    client = Client(server)
+
+    def accepts():
+        with contextlib.suppress(grpc.RpcError):
+            return client.produce("bulk", bytes(100_000))
+    within(20, accepts, "retention makes space")
+    checks.equal(client.read("kept"), [b"for ever"], "the log without limits")
+    true(sum(map(len, client.read("bulk"))) > 1.9 * MIB, "the limit is kept")
+    checks.equal(server.terminate(), 0, "exit code")
+    mount.unmount()
+
+
 def main():
     options = argparse.ArgumentParser()
     options.add_argument("--fills", type=int, default=3)
@@ -178,6 +215,7 @@ def main():
     checks.give_up_after(100 + 60 * options.fills)
     chance = random.Random(options.seed)
     with servers.Workspace() as workspace:
+        check_limits_of_named_logs(workspace)
         cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", "1MiB"])
         disks, mounts = {}, []
         for node in cluster.nodes:

@@ -18,7 +18,7 @@ package struct RetentionRun: Sendable {
   /// The default log's end.
   var end: UInt64
   var settings: LogSettings
-  var logs: LogTable
+  package var logs: LogTable
   /// The first record that a cursor has not passed, by the id of the log. Empty if no records are kept for cursors now.
   var firstNeeded: [UInt64: UInt64]
   /// As in `Replica.Settings`.
@@ -258,11 +258,18 @@ extension ReplicaDisk {
       let start = run.start
       let step = try engine.advanceStart(
         to: start.offset, through: start.index, cause: start.retentionCause, mayRemove)
-      // The entry that moves the log's start does not fit on a full disk, so this server applies retention without it.
-      guard step == nil, run.isDiskFull, try target(run) != nil,
-        engine.segmentEnds.first ?? 0 <= run.logs.lastUnneeded
-      else { return step }
-      return try engine.applyRetention(by: run.retention, now: run.now, mayRemove)
+      guard step == nil, run.isDiskFull else { return step }
+      // The entries that move the logs' starts do not fit on a full disk, so this server applies the limits without them.
+      let isDefaultDue = try target(run) != nil
+      guard let last = engine.segmentEnds.first, try limitsFree(through: last, run) else {
+        return nil
+      }
+      if isDefaultDue {
+        return try engine.applyRetention(by: run.retention, now: run.now, mayRemove)
+      }
+      guard run.logs.wasUsed, try last <= lastUnneededByDefault(run) else { return nil }
+      return try engine.advanceStart(
+        to: start.offset, through: last, cause: start.retentionCause, mayRemove)
     }
   }
 }

@@ -71,6 +71,16 @@ extension Oracle {
     unneeded = index
   }
 
+  /// Notes that a node with a full disk has removed the entries up to `index`. The limits that it knows must allow that.
+  mutating func noteRemovedAlone(through index: UInt64, knowing logs: LogTable) {
+    for log in logs.all {
+      guard let last = partsOfLog[log.id]?.last(where: { $0.index <= index }) else { continue }
+      if last.part.endOffset <= removedAlone[log.id] ?? 0 { continue }
+      checkTrim(of: log.id, to: last.part.endOffset, by: log.settings)
+      removedAlone[log.id] = last.part.endOffset
+    }
+  }
+
   /// Follows a newly committed entry.
   mutating func noteLogs(_ entry: PendingEntry) {
     let index = entry.header.index
@@ -89,12 +99,13 @@ extension Oracle {
   }
 
   /// Checks that a client or a limit asks for the new start of a log.
-  private mutating func checkTrim(of id: UInt64, to offset: UInt64) {
+  private mutating func checkTrim(of id: UInt64, to offset: UInt64, by settings: LogSettings? = nil)
+  {
     guard let log = newest.logs[id], offset > log.offsets.lowerBound,
       !truncations.contains(where: { $0.name == log.name && $0.offset >= offset }),
       let all = partsOfLog[id], let last = all.last(where: { $0.part.baseOffset < offset })
     else { return }
-    let settings = log.settings
+    let settings = settings ?? log.settings
     let kept = all.reduce(0) { $1.part.endOffset > offset ? $0 + $1.part.bytes : $0 }
     // The limits of a log that an append has created are those of the servers.
     guard settings.retentionBytes != 0 else { return }

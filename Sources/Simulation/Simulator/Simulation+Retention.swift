@@ -15,7 +15,11 @@ extension Simulation {
       mix(step.removed.upperBound)
       note("n\(node + 1) removes \(step.removed), all entries up to \(last)")
       verdict.segments += 1
-      oracle.checkUnneeded(through: last)
+      if run.isDiskFull {
+        oracle.noteRemovedAlone(through: last, knowing: run.logs)
+      } else {
+        oracle.checkUnneeded(through: last)
+      }
       checkStart(node)
     }
     let delay = 10_000 + diskRandom.below(1_500_000 as UInt64)
@@ -46,7 +50,13 @@ extension Simulation {
   ) {
     guard run.isDiskFull else { return }
     allowStart(node, replica)
-    if case .failure = result { nodes[node].mayCompleteRemoval = true }
+    guard case .failure = result else { return }
+    nodes[node].mayCompleteRemoval = true
+    if let last = replica.engine.segmentEnds.first,
+      (try? replica.disk.limitsFree(through: last, run)) == true
+    {
+      oracle.noteRemovedAlone(through: last, knowing: run.logs)
+    }
   }
 
   /// Accepts the log's current start even if it is after the committed log start.

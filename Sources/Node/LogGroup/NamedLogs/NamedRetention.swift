@@ -1,4 +1,4 @@
-import CommitLog
+package import CommitLog
 import Raft
 
 /// A change that retention proposes for a named log, and the settings from which it follows.
@@ -33,14 +33,12 @@ extension ReplicaDisk {
     }
     let reader = PartReader(engine)
     var trims: [LogTrim] = []
-    var lastOld: [UInt64: UInt64] = [0: 0]
+    var lastOld = LastOld()
     for log in due {
-      let age = retention(log.settings).age
-      if lastOld[age] == nil { lastOld[age] = try lastIndex(olderThan: age, run) }
       var change = LogChange(of: log.id)
       change.deletes = log.hasExpired(at: run.now)
       if !change.deletes {
-        change.start = try start(of: log, run, lastOld: lastOld[age] ?? 0, reader)
+        change.start = try start(of: log, run, lastOld: lastIndex(log, run, &lastOld), reader)
       }
       if change.deletes || change.start != log.start {
         trims.append(LogTrim(change: change, settings: log.settings))
@@ -49,14 +47,22 @@ extension ReplicaDisk {
     return trims
   }
 
-  /// The last entry that is certainly older than `age`: this server has had it for that long, or has not written to its
-  /// segment since. An entry's own time is not enough, because a slow clock may have set it.
-  private func lastIndex(olderThan age: UInt64, _ run: RetentionRun) throws(CommitLogError)
-    -> UInt64
-  {
-    let seen = run.ages.lastIndex(olderThan: age, at: run.began)
-    guard seen == 0, let now = run.now, now > age else { return seen }
-    return try engine.lastIndex(writtenBefore: now - age)
+  /// Results of `lastIndex`, by the age.
+  private typealias LastOld = [UInt64: UInt64]
+
+  /// The last entry that is certainly older than the log's limit on age: this server has had it for that long, or has not
+  /// written to its segment since. An entry's own time is not enough, because a slow clock may have set it.
+  private func lastIndex(
+    _ log: NamedLog, _ run: RetentionRun, _ known: inout LastOld
+  ) throws(CommitLogError) -> UInt64 {
+    let age = retention(log.settings).age
+    if let index = age == 0 ? 0 : known[age] { return index }
+    var index = run.ages.lastIndex(olderThan: age, at: run.began)
+    if index == 0, let now = run.now, now > age {
+      index = try engine.lastIndex(writtenBefore: now - age)
+    }
+    known[age] = index
+    return index
   }
 
   /// Whether a log may exceed a limit. Reads nothing from the disk.
@@ -75,21 +81,34 @@ extension ReplicaDisk {
       || settings.retentionRecords > 0 && log.offsets.count > settings.retentionRecords
   }
 
-  /// Where a log has to start. As with the default log, at least the bytes of the limit are kept.
+  /// Whether the limits of the named logs keep none of their records up to the entry `last`.
+  package func limitsFree(through last: UInt64, _ run: RetentionRun) throws(CommitLogError) -> Bool
+  {
+    let reader = PartReader(engine)
+    var lastOld = LastOld()
+    for log in run.logs.all where !log.offsets.isEmpty && log.start.index <= last {
+      let offset = max(
+        log.offsets.lowerBound,
+        try firstKept(of: log, run, lastOld: lastIndex(log, run, &lastOld), reader))
+      let kept = try reader.first(of: log.parts) { part, _ in part.endOffset > offset }
+      if let kept, kept.index <= last { return false }
+    }
+    return true
+  }
+
+  /// The first offset that a log's limits keep. As with the default log, at least the bytes of the limit are kept.
   /// - Parameter lastOld: the last entry that may expire.
-  private func start(
+  private func firstKept(
     of log: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: PartReader<D>
-  ) throws(CommitLogError) -> NamedLogStart {
+  ) throws(CommitLogError) -> UInt64 {
     let (limits, end) = (retention(log.settings), log.offsets.upperBound)
     let oldestTime = limits.oldestTime(at: run.now)
     func bytes(after part: PartHeader) -> UInt64 {
       log.totalBytes - min(log.totalBytes, part.bytesBefore + part.bytes)
     }
-    func hasExpired(_ time: UInt64, _ index: UInt64) -> Bool {
-      time < oldestTime && index <= lastOld
-    }
     let kept = try reader.first(of: log.parts) { part, index in
-      (limits.bytes == 0 || bytes(after: part) < limits.bytes) && !hasExpired(part.logTime, index)
+      (limits.bytes == 0 || bytes(after: part) < limits.bytes)
+        && (part.logTime >= oldestTime || index > lastOld)
     }?.header
     var offset = max(kept?.baseOffset ?? end, log.settings.firstKept(of: end))
     if let needed = run.firstNeeded(of: log), needed < offset {
@@ -99,12 +118,22 @@ extension ReplicaDisk {
       let held = try reader.first(of: log.parts) { part, _ in bytes(after: part) < most }?.header
       offset = min(offset, max(needed, held?.baseOffset ?? end))
     }
-    // That this server lacks parts, after a repair by a snapshot, is no reason to delete them on the others.
+    return offset
+  }
+
+  /// Where a log has to start.
+  private func start(
+    of log: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: PartReader<D>
+  ) throws(CommitLogError) -> NamedLogStart {
+    let (limits, end) = (retention(log.settings), log.offsets.upperBound)
+    var offset = try firstKept(of: log, run, lastOld: lastOld, reader)
+    // That this server lacks parts, after a snapshot or a full disk, is no reason to delete them on the others.
     if log.start.index < engine.firstIndex {
       let first = try reader.first(of: log.parts) { _, _ in true }?.header
       let areBeyondLimits =
         limits.bytes > 0 && log.totalBytes - (first?.bytesBefore ?? log.totalBytes) >= limits.bytes
-        || first == nil && hasExpired(log.lastTime, 0) || log.settings.firstKept(of: end) >= offset
+        || first == nil && log.lastTime < limits.oldestTime(at: run.now)
+        || log.settings.firstKept(of: end) >= offset
       let firstOffset = first?.baseOffset ?? end
       guard offset > firstOffset || offset == firstOffset && areBeyondLimits else {
         return log.start
@@ -127,7 +156,7 @@ extension ReplicaDisk {
     min(try lastUnneededByDefault(run), run.logs.lastUnneeded)
   }
 
-  private func lastUnneededByDefault(_ run: RetentionRun) throws(CommitLogError) -> UInt64 {
+  func lastUnneededByDefault(_ run: RetentionRun) throws(CommitLogError) -> UInt64 {
     let start = max(run.start.offset, engine.offsets.lowerBound)
     return start < run.end ? min(run.applied, try engine.lastIndex(before: start)) : run.applied
   }
