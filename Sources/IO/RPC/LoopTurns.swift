@@ -1,6 +1,4 @@
-import Glibc
 import NIOCore
-import NIOPosix
 
 /// Shares an event loop fairly between a server's connections. The loop must poll its sockets often, even if some
 /// connections are busy: otherwise small responses and Raft heartbeats would be late. So these things have to wait for
@@ -13,9 +11,6 @@ import NIOPosix
 ///   `inputTime` on it.
 ///
 /// Input and work are queued by caller, so that many connections of one caller get no more turns than one.
-///
-/// SwiftNIO polls its sockets only when no tasks are left. So a task cannot start the next turn. The loop instead
-/// writes a byte to itself through a pipe, which it reads after polling.
 final class LoopTurns {
   /// Number of chunks (`ServerLoop.turnBytes`) written per turn: some 500 KiB, or half a millisecond. With only one,
   /// polling the sockets in between would slow down a client that reads the whole log.
@@ -32,33 +27,16 @@ final class LoopTurns {
   /// Times from which on input and work have to wait. nil: no input, or no work, since the last poll of the sockets.
   private var inputEnd: NIODeadline?
   private var workEnd: NIODeadline?
-  private var pipe: (any Channel)?
+  private let nextTurn: AfterPoll
   private var isTurnPending = false
 
-  init(_ eventLoop: any EventLoop) { self.eventLoop = eventLoop }
-
-  deinit { pipe?.close(promise: nil) }
-
-  /// Opens the pipe. Before that, no queued connection or work gets a turn.
-  func start() throws -> EventLoopFuture<Void> {
-    var ends: [Int32] = [-1, -1]
-    guard Glibc.pipe(&ends) == 0 else { throw IOError(errnoCode: errno, reason: "pipe") }
-    let (input, output) = (ends[0], ends[1])
-    let bound = NIOLoopBound(self, eventLoop: eventLoop)
-    return NIOPipeBootstrap(group: eventLoop)
-      .channelInitializer { channel in
-        channel.eventLoop.makeCompletedFuture {
-          try channel.pipeline.syncOperations.addHandler(PipeEnd(bound.value))
-        }
-      }
-      .takingOwnershipOfDescriptors(input: input, output: output)
-      .map { bound.value.pipe = $0 }
-      .flatMapErrorThrowing { error in
-        close(input)
-        close(output)
-        throw error
-      }
+  init(_ eventLoop: any EventLoop) {
+    self.eventLoop = eventLoop
+    nextTurn = AfterPoll(eventLoop)
   }
+
+  /// Before this, no queued connection or work gets a turn.
+  func start() -> EventLoopFuture<Void> { nextTurn.start { [weak self] in self?.takeTurn() } }
 
   /// Queues a connection that has output. Its `sendChunk()` is called when its turn comes.
   func waitToSend(_ connection: ServerConnection) {
@@ -109,12 +87,10 @@ final class LoopTurns {
   private func requestTurn() {
     guard !isTurnPending, !(senders.isEmpty && receivers.isEmpty && work.isEmpty) else { return }
     isTurnPending = true
-    pipe?.writeAndFlush(Self.byte, promise: nil)
+    nextTurn.request()
   }
 
-  private static let byte = ByteBuffer(bytes: [0])
-
-  /// Runs one turn: some output, some input, some work. Called when the byte has arrived through the pipe.
+  /// Runs one turn: some output, some input, some work.
   func takeTurn() {
     for _ in 0..<Self.chunksPerTurn { senders.popFirst()?.sendChunk() }
     // Serves at least one connection, even if `inputTime` is already used up.
@@ -129,18 +105,5 @@ final class LoopTurns {
     }
     isTurnPending = false
     requestTurn()
-  }
-
-  private final class PipeEnd: ChannelInboundHandler {
-    typealias InboundIn = ByteBuffer
-
-    private weak var turns: LoopTurns?
-
-    init(_ turns: LoopTurns) { self.turns = turns }
-
-    func channelRead(context: ChannelHandlerContext, data: NIOAny) { turns?.takeTurn() }
-
-    /// Called when the event loop shuts down, which closes the pipe.
-    func channelInactive(context: ChannelHandlerContext) { turns?.pipe = nil }
   }
 }

@@ -47,7 +47,7 @@ package final class RPCServer: Sendable {
           eventLoop: eventLoop)
       }.get()
       try await eventLoop.flatSubmit {
-        eventLoop.makeCompletedFuture { try loop.value.turns.start() }.flatMap { $0 }
+        loop.value.turns.start()
       }.get()
       loops.append(loop)
     }

@@ -107,6 +107,8 @@ package final class GroupRunner: @unchecked Sendable {
   private var timerDue = Instant.never
   private var stallCheck: RepeatedTask?
   private var turnIsScheduled = false
+  private var lastTurnWasLong = false
+  private let afterPoll: AfterPoll
   var isStopping = false
   var stopped: EventLoopPromise<Void>?
 
@@ -128,6 +130,7 @@ package final class GroupRunner: @unchecked Sendable {
     certificate = Mutex(settings.tls)
     self.diskThread = diskThread
     self.eventLoop = eventLoop
+    afterPoll = AfterPoll(eventLoop)
     self.notice = notice
   }
 
@@ -165,6 +168,8 @@ package final class GroupRunner: @unchecked Sendable {
       replica.freeSpace = settings.freeSpace.level(
         DiskSpace(replica.disk.engine.folder), before: .enough)
       committed(end: replica.committedEnd)
+      // Without the pipe, turns are only less fair.
+      _ = afterPoll.start { [weak self] in self?.endTurn() }
       connect()
       publish()
       arm()
@@ -296,6 +301,7 @@ package final class GroupRunner: @unchecked Sendable {
     isStopping = true
     timer?.cancel()
     stallCheck?.cancel()
+    afterPoll.stop()
     for link in links.values { link.close() }
     links.removeAll()
     abandonRequests()
@@ -311,7 +317,6 @@ package final class GroupRunner: @unchecked Sendable {
     carryOut(body(Self.now()))
     writeTracer?.endReplications(replica.core)
     endTurnSoon()
-    arm()
   }
 
   /// Schedules `endTurn` for the time when all input that can be read now is handled. `endTurn` then writes all new
@@ -319,6 +324,8 @@ package final class GroupRunner: @unchecked Sendable {
   func endTurnSoon() {
     guard !turnIsScheduled else { return }
     turnIsScheduled = true
+    // Otherwise write could follow write while the followers' replies stay unread, and this server would step down.
+    if lastTurnWasLong, afterPoll.request() { return }
     eventLoop.assumeIsolated().execute { self.endTurn() }
   }
 
@@ -326,7 +333,9 @@ package final class GroupRunner: @unchecked Sendable {
     turnIsScheduled = false
     guard !isStopping else { return }
     beginCommands()
-    carryOut(replica.endTurn(at: Self.now()))
+    let began = Self.now()
+    carryOut(replica.endTurn(at: began))
+    lastTurnWasLong = Self.now().since(began) > 5_000_000
     settleDrain()
     publish()
     arm()

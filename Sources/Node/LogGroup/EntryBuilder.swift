@@ -31,8 +31,10 @@ struct EntryBuilder {
   private let producers: ProducerTable
   /// The producers with requests in this batch, each in its state after the latest of these requests.
   private var touched: [UInt64: ProducerTable.Producer] = [:]
-  /// The named logs, with the finished parts.
+  /// The named logs, without the parts of this batch.
   private var logs: LogTable
+  /// The logs with parts in this batch. Kept apart, because a change of `logs` would copy their neighbors.
+  private var changed: [UInt64: NamedLog] = [:]
   /// Why the default log takes no records; nil if it does.
   private let defaultRefusal: LogRefusal?
   /// The target of the last request for a named log. Saves the search when the next one has the same.
@@ -180,13 +182,15 @@ struct EntryBuilder {
     return target
   }
 
+  private func log(_ id: UInt64) -> NamedLog? { changed[id] ?? logs[id: id] }
+
   private func failure(of target: Target, expecting expected: UInt64?) -> LogFailure? {
     if let refusal = target.refusal { return .log(refusal) }
     guard let expected else { return nil }
     let next =
       target.log == 0
       ? tail.nextOffset
-      : target.log == partLog ? batch.nextOffsetInPart : logs[id: target.log]?.parts.endOffset ?? 0
+      : target.log == partLog ? batch.nextOffsetInPart : log(target.log)?.parts.endOffset ?? 0
     return expected == next ? nil : .offsetMismatch(next: next)
   }
 
@@ -261,7 +265,8 @@ struct EntryBuilder {
 
   private mutating func beginPart(of id: UInt64) {
     endPart()
-    guard let log = logs[id: id] else { preconditionFailure("the log \(id) does not exist") }
+    guard let log = log(id) else { preconditionFailure("the log \(id) does not exist") }
+    changed[id] = log
     batch.beginPart(
       after: log.parts, bytesBefore: log.totalBytes, maxTimestampSoFar: log.maxTimestamp)
     partLog = id
@@ -270,7 +275,7 @@ struct EntryBuilder {
   private mutating func endPart() {
     guard partLog.take() != nil else { return }
     let part = batch.endPart()
-    logs.add(part, in: tail.nextIndex)
+    changed[part.log]?.add(part, in: tail.nextIndex)
     parts.append(part)
   }
 

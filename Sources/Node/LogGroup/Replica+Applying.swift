@@ -39,16 +39,23 @@ extension Replica {
     let before = committedIndex
     var count = 0
     var changed: [UInt64] = []
+    // Then the named logs end up as they are in `latest`, and their parts need not be applied twice.
+    let catchesUp =
+      index + 1 >= latest.tail.nextIndex && !pending.contains { $0.header.kind == .logs }
     while count < pending.count, pending[count].header.index <= index {
       changed += noteChangedLogs(by: pending[count])
-      applied.apply(pending[count], core.mutant)
+      applied.apply(pending[count], core.mutant, skipsParts: catchesUp)
       onEntry?(pending[count], true)
       if pending[count].header.kind == .logStart { retention.due = now }
       count += 1
     }
     pending.removeFirst(count)
     // Equal tables share their memory.
-    if pending.isEmpty { latest.logs = applied.logs }
+    if catchesUp {
+      applied.logs = latest.logs
+    } else if pending.isEmpty {
+      latest.logs = applied.logs
+    }
     effects.append(.committed(index: index, end: applied.tail.nextOffset))
     if !changed.isEmpty { effects.append(.logsChanged(changed)) }
     appends.committed(after: before, through: index, at: now)

@@ -22,7 +22,8 @@ package struct ReplicatedState: Sendable {
   }
 
   /// Updates the state with the next entry. `mutant` is a deliberate bug, set only by the simulator.
-  mutating func apply(_ entry: PendingEntry, _ mutant: RaftMutant? = nil) {
+  mutating func apply(_ entry: PendingEntry, _ mutant: RaftMutant? = nil, skipsParts: Bool = false)
+  {
     let header = entry.header
     tail.nextOffset = header.nextOffset
     tail.nextIndex = header.index + 1
@@ -31,7 +32,7 @@ package struct ReplicatedState: Sendable {
     tail.maxTimestamp = header.maxTimestamp
     switch header.kind {
     case .data, .parts:
-      for part in entry.parts { logs.add(part, in: header.index) }
+      for part in entry.parts where !skipsParts { logs.add(part, in: header.index) }
       guard header.producerID != 0 else { return }
       let (log, baseOffset, count) = entry.producerRequests
       producers.note(

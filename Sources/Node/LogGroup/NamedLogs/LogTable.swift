@@ -11,8 +11,8 @@ package struct LogTable: Sendable, Equatable {
     let id: UInt64
   }
 
-  private var logs = ChunkedMap<NamedLog>()
-  private var names = ChunkedMap<Name>()
+  private var logs = SortedTree<NamedLog>()
+  private var names = SortedTree<Name>()
   /// The highest id that a log has had.
   package private(set) var lastID: UInt64 = 0
 
@@ -31,7 +31,7 @@ package struct LogTable: Sendable, Equatable {
   /// Whether a named log has ever existed. Until then, all records on disk belong to the default log.
   package var wasUsed: Bool { lastID > 0 }
   /// In the order of their creation.
-  package var all: FlattenSequence<FlattenSequence<[[[NamedLog]]]>> { logs.all }
+  package var all: FlattenSequence<[[NamedLog]]> { logs.all }
 
   package subscript(id id: UInt64) -> NamedLog? { logs[id] }
 

@@ -3,18 +3,17 @@ import Testing
 
 @testable import LogGroup
 
-@Suite struct ChunkedMapTests {
+@Suite struct SortedTreeTests {
   private struct Pair: Keyed, Equatable {
     let key: Int
     var value: Int
   }
 
   @Test(arguments: [1, 2, 3] as [UInt64])
-  func `a chunked map behaves like a sorted dictionary, and its copies do not change`(seed: UInt64)
-  {
+  func `a tree behaves like a sorted dictionary, and its copies do not change`(seed: UInt64) {
     var random = SeededRandom(seed: seed)
-    var (map, model) = (ChunkedMap<Pair>(), [Int: Int]())
-    // The map grows to many chunks, shrinks, and grows again.
+    var (map, model) = (SortedTree<Pair>(), [Int: Int]())
+    // The map grows to several levels, shrinks, and grows again.
     for insertions in [90, 90, 30, 0, 0, 0, 60] {
       let (copy, copied) = (map, Array(map.all))
       for step in 0..<4_000 {
