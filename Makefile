@@ -25,6 +25,11 @@ FAILED_SEEDS := 411165 415994 500063 600058 606374 700983 701356
 
 # Where the simulator is built.
 SIM_BUILD := .build
+# FAST=1 is for campaigns: the same runs in a third less time. CI keeps the checks for overlapping accesses.
+ifdef FAST
+SIM_BUILD := .build/campaigns
+SIM_FLAGS := --static-swift-stdlib -Xswiftc -enforce-exclusivity=unchecked -Xswiftc -Xfrontend -Xswiftc -assume-single-threaded
+endif
 
 PREFIX := /usr/local
 DESTDIR :=
@@ -97,8 +102,8 @@ docs: deps-run ## make the documentation of the two libraries; any warning is an
 	swift build $(IMPORTS) --target DistlogClient
 	@scripts/docs.sh
 
-sim: deps-run ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated seconds each or LENGTH; MUTANTS=1 breaks each rule in turn
-	swift build -c release --scratch-path $(SIM_BUILD) $(IMPORTS) --product distlog-sim
+sim: deps-run ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated seconds each or LENGTH; MUTANTS=1 breaks each rule in turn; FAST=1
+	swift build -c release --scratch-path $(SIM_BUILD) $(IMPORTS) $(SIM_FLAGS) --product distlog-sim
 	@"$$(swift build -c release --scratch-path $(SIM_BUILD) --show-bin-path)/distlog-sim" --seed $${SEED:-1} --seeds $${SEEDS:-100} \
 	  $${LENGTH:+--seconds $$LENGTH} $${PROFILE:+--profile $$PROFILE} $${NODES:+--nodes $$NODES} $${MUTANTS:+--mutants}
 

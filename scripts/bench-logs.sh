@@ -14,8 +14,7 @@ tools=${DISTLOG_BIN_DIR:-$(swift build -c release --show-bin-path)}
 clean_up_at_exit
 make_work_folder 10
 launch_cluster "$tools"
-follower=$(tr , '\n' <<<"$join" | grep -vxF "$leader" | tail -n 1)
-measure named-logs "$leader" "${cluster[*]}" --follower "$follower" \
+measure named-logs "$leader" "${cluster[*]}" \
   --data "$work/$(awk '$3 == "leader" { print $1 }' "$work/servers")" --output bench/out --name named-logs "$@"
 
 mapfile -d '' command <"/proc/${cluster[1]}/cmdline"

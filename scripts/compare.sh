@@ -10,6 +10,8 @@
 #   DISTLOG_BENCH_FOLDER    where the data goes, on the disk to measure (default: bench/data)
 #   DISTLOG_BIN_DIR         where this build's programs are (default: the release build)
 #   DISTLOG_BENCH_SCRAPE    1: the metrics of this build's servers are read once a second
+#   DISTLOG_BENCH_LOGS      this build gets so many named logs, and one of them is measured against the other build's
+#                           default log. Adds a row: the time from a producer to a consumer at a follower
 #
 # Exit code 0: not slower; 10: slower; 75: the results vary too much to decide.
 set -euo pipefail
@@ -28,6 +30,8 @@ rm -rf "$results"
 old_runs=()
 new_runs=()
 failures=0
+logs=${DISTLOG_BENCH_LOGS:-0}
+declare -A options=([old]='' [new]='')
 
 launch_in() { # <old or new> <folder of distlogd>: sets `leader` and `cluster`
   work=$made/$1
@@ -38,6 +42,11 @@ launch_in() { # <old or new> <folder of distlogd>: sets `leader` and `cluster`
   else
     launch_cluster "$2"
   fi
+  [ "$logs" -gt 0 ] || return 0
+  options[$1]="--follower $(tr , '\n' <<<"$join" | grep -vxF "$leader" | tail -n 1)"
+  [ "$1" = new ] || return 0
+  options[new]+=" --named"
+  measure named-logs "$leader" "${cluster[*]}" --logs "$logs" --in-turn "$logs" --only-fill --seconds 1 --quiet
 }
 
 scrape() { # <log of a server>...: reads their metrics once a second, in the background, until they are stopped
@@ -50,7 +59,8 @@ scrape() { # <log of a server>...: reads their metrics once a second, in the bac
 
 measure_in() { # <old or new> <pair> <address> <process ids>: in the background
   work=$made/$1
-  measure compared-rows "$3" "$4" --seconds "${DISTLOG_BENCH_SECONDS:-4}" --output "$results" --name "$1-$2" \
+  # shellcheck disable=SC2086
+  measure compared-rows "$3" "$4" ${options[$1]} --seconds "${DISTLOG_BENCH_SECONDS:-4}" --output "$results" --name "$1-$2" \
     >/dev/null 2>"$work/progress" &
   running[$!]=1
   measuring+=("$!")

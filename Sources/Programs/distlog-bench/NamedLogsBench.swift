@@ -12,13 +12,12 @@ struct NamedLogsBench: AsyncParsableCommand {
     discussion: "Creates and fills logs, so use new servers set up for this test.")
 
   @OptionGroup var measured: MeasuredServer
-  @Option(help: "Address of a follower, host:port.") var follower: String
   @Option(help: "The leader's data folder, which is dropped from the page cache for cold reads.")
   var data: String
   @Option(help: "Number of logs.") var logs = 100_000
   @Option(help: "Number of logs that are written in turn.") var inTurn = 10_000
   @Option(help: "Seconds for which they are written.") var inTurnSeconds = 40.0
-  @Option(help: "How often the default log and a named log are compared.") var rounds = 3
+  @Flag(help: "Only create the logs and write to all of them.") var onlyFill = false
 
   func validate() throws {
     guard 5 <= inTurn, inTurn <= logs, logs <= 1_000_000 else {
@@ -27,8 +26,8 @@ struct NamedLogsBench: AsyncParsableCommand {
   }
 
   func run() async throws {
-    let follower = try Target(follower, processes: [])
     try await measured.report(folder: nil) { bench, _, progress in
+      if onlyFill { return [try await bench.create(logs), try await bench.produceInTurn(logs)] }
       var rows: [Row] = []
       func add(_ row: Row, as name: String? = nil) {
         var row = row
@@ -52,23 +51,13 @@ struct NamedLogsBench: AsyncParsableCommand {
       for (name, row) in try await bench.readBack(inTurn, data: data) {
         add(row, as: "one of those logs read back, \(name)")
       }
-      for _ in 0..<rounds {
-        for (logs, log) in [(0, "the default log"), (1, "a named log")] {
-          let end = try await bench.describe(RecordBytes(valueBytes: 128, logs: logs).firstLog)
-            .endOffset
-          add(
-            try await bench.tail(from: end, logs: logs, at: follower)[1],
-            as: "sent to received at a follower, \(log)")
-          add(try await bench.produceToOne(logs: logs), as: "pipelined, \(log) beside the others")
-        }
-      }
       return rows
     }
   }
 }
 
 extension Bench {
-  fileprivate func describe(_ log: String) async throws -> LogInfo {
+  func describe(_ log: String) async throws -> LogInfo {
     var request = DescribeLogRequest()
     request.name = log
     let channel = channel(to: server)
@@ -158,13 +147,6 @@ extension Bench {
     return Row(
       "pipelined, \(logs) logs in turn", outcome.tally, outcome.usage, valueBytes: 128,
       verified: "\(acknowledged) acknowledged, \(stored) in the logs")
-  }
-
-  fileprivate func produceToOne(logs: Int) async throws -> Row {
-    let bytes = RecordBytes(valueBytes: 128, logs: logs)
-    var outcome = try await pipeline(bytes)
-    let verified = try await verify(&outcome, bytes)
-    return Row("", outcome.tally, outcome.usage, valueBytes: 128, verified: verified)
   }
 
   /// Reads five logs, each without the page cache and then again. Returns the medians.

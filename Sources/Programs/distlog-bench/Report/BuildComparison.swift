@@ -16,8 +16,11 @@ struct BuildComparison {
   let rate: PairedRuns
   /// CPU time per record in microseconds, summed over all servers.
   let cpu: PairedRuns
+  /// Median latency in microseconds, for a row whose load has a fixed rate. Then it alone decides.
+  var latency: PairedRuns?
 
   var verdict: Verdict {
+    if let latency { return Self.verdict(loss: latency.ratio - 1, error: latency.error) }
     let verdicts = [
       Self.verdict(loss: 1 - rate.ratio, error: rate.error),
       Self.verdict(loss: cpu.ratio - 1, error: cpu.error),
@@ -32,7 +35,7 @@ struct BuildComparison {
 
   var text: String {
     """
-      records/s: \(rate.text(Row.number))
+      \(latency.map { "median, us: " + $0.text(Row.number) } ?? "records/s: " + rate.text(Row.number))
       server CPU a record, us: \(cpu.text { Row.decimal($0, 3) })
       \(verdict.rawValue)
     """
@@ -44,6 +47,9 @@ extension BuildComparison {
     rate = PairedRuns(old: old.map(\.recordsPerSecond), new: new.map(\.recordsPerSecond))
     cpu = PairedRuns(
       old: old.map(\.serverMicrosecondsPerRecord), new: new.map(\.serverMicrosecondsPerRecord))
+    guard new[0].name.hasPrefix("tail") else { return }
+    let median = { (row: Row) in row.latencyMicroseconds?.p50 ?? 0 }
+    latency = PairedRuns(old: old.map(median), new: new.map(median))
   }
 }
 

@@ -22,7 +22,7 @@ extension Bench {
 
   func produce(_ load: ProduceLoad) async throws -> (row: Row, outcome: Outcome) {
     let bytes = RecordBytes(
-      valueBytes: load.valueBytes, recordsPerRequest: load.recordsPerRequest)
+      valueBytes: load.valueBytes, recordsPerRequest: load.recordsPerRequest, logs: logs)
     let before = try await size()
     var outcome = try await run(
       load, bytes, on: server, answers: .produce,

@@ -57,6 +57,8 @@ struct Bench: Sendable {
   /// Duration of each measurement, in seconds, without the warm-up.
   var seconds: Double
   var warmUp: Double
+  /// `RecordBytes.logs` for `produce` and `consumeRepeatedly`: 0 for the default log, 1 for a named one.
+  var logs = 0
 
   func channel(to target: Target) -> RPCChannel {
     let configuration = RPCChannelConfiguration(
@@ -120,8 +122,8 @@ struct Bench: Sendable {
 
   /// Reads a range of the log repeatedly for `seconds`.
   func consumeRepeatedly(_ offsets: Range<UInt64>) async throws -> Row {
-    let bytes = RecordBytes(valueBytes: 128)
-    let request = ConsumeLoad.Request(offsets: offsets, maxRecords: 10_000)
+    let bytes = RecordBytes(valueBytes: 128, logs: logs)
+    let request = ConsumeLoad.Request(offsets: offsets, maxRecords: 10_000, log: bytes.firstLog)
     var tally = Tally()
     var passes = 0
     let began = monotonicNow()
