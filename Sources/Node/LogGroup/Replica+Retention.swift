@@ -26,6 +26,8 @@ package struct RetentionRun: Sendable {
   var maxBytesForCursors: UInt64
   var ages: EntryAges
   var began: Instant
+  /// This machine's clock, which sets the modification times of files.
+  var wallClock: UInt64
 
   /// The first record of a named log that is kept for a cursor; nil if none is.
   func firstNeeded(of log: NamedLog) -> UInt64? {
@@ -53,14 +55,15 @@ struct RetentionSchedule {
   /// When the next retention run is due.
   private var next: Instant
   private(set) var isRunning = false
-  var ages = EntryAges()
+  var ages: EntryAges
   /// The failure of the last retention run; nil if it succeeded.
   private var failure: CommitLogError?
   /// Ids of commands that wait for the removal of old segments: `now` for the current run, `next` for the next one.
   private var waiting: (now: [UInt64], next: [UInt64]) = ([], [])
 
-  init(every interval: UInt64, from now: Instant) {
+  init(every interval: UInt64, from now: Instant, lastIndex: UInt64) {
     self.interval = interval
+    ages = EntryAges(lastAtStart: lastIndex)
     next = interval == 0 ? .never : now + interval
   }
 
@@ -107,7 +110,8 @@ extension Replica {
       mayPropose: core.role == .leader && core.hasCommittedInTerm, isDiskFull: diskFullError != nil,
       now: time(at: now), end: committedEnd, settings: applied.settings, logs: applied.logs,
       firstNeeded: needed, retainsForCursors: settings.retainsForCursors,
-      maxBytesForCursors: settings.maxBytesForCursors, ages: retention.ages, began: now)
+      maxBytesForCursors: settings.maxBytesForCursors, ages: retention.ages, began: now,
+      wallClock: wallClock)
   }
 
   /// Whether retention keeps records that a cursor has not passed yet. Any thread.

@@ -160,7 +160,8 @@ package final class Replica<D: Disk> {
     try engine.raiseFeatureLevel(to: latest.featureLevel)
     core = RaftCore(id, settings: settings.raft, start: opened.start, random: random, at: now)
     core.mutant = mutant
-    retention = RetentionSchedule(every: settings.retentionInterval, from: now)
+    retention = RetentionSchedule(
+      every: settings.retentionInterval, from: now, lastIndex: latest.position.index)
     self.now = now
     wasOnlyVoter = isOnlyVoter
   }

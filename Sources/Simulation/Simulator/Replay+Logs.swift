@@ -119,7 +119,8 @@ extension Oracle {
       return
     }
     fail(
-      "the log \(log.name) starts at offset \(offset) now, which neither a client nor a limit asks for"
+      "the log \(log.name) loses its records before offset \(offset) (entry \(last.index), \((age(of: last.index) ?? 0) / 1_000_000) ms old), "
+        + "which neither a client nor a limit asks for: it has \(log.offsets) and \(settings)"
     )
   }
 }

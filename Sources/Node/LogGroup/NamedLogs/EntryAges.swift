@@ -4,6 +4,10 @@ import Raft
 /// that has stamped it.
 struct EntryAges: Sendable {
   private var samples: [(at: Instant, applied: UInt64)] = []
+  /// The last entry that the server had when it started. The samples cannot tell how old it is.
+  let lastAtStart: UInt64
+
+  init(lastAtStart: UInt64 = 0) { self.lastAtStart = lastAtStart }
 
   mutating func note(applied index: UInt64, at now: Instant) {
     guard index != samples.last?.applied else { return }

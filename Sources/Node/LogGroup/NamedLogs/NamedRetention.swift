@@ -50,16 +50,17 @@ extension ReplicaDisk {
   /// Results of `lastIndex`, by the age.
   private typealias LastOld = [UInt64: UInt64]
 
-  /// The last entry that is certainly older than the log's limit on age: this server has had it for that long, or has not
-  /// written to its segment since. An entry's own time is not enough, because a slow clock may have set it.
+  /// The last entry that is certainly older than the log's limit on age: this server has had it for that long, or had it
+  /// at its start and has not written to its segment for that long. An entry's own time is not enough, because a slow clock
+  /// may have set it.
   private func lastIndex(
     _ log: NamedLog, _ run: RetentionRun, _ known: inout LastOld
   ) throws(CommitLogError) -> UInt64 {
     let age = retention(log.settings).age
     if let index = age == 0 ? 0 : known[age] { return index }
     var index = run.ages.lastIndex(olderThan: age, at: run.began)
-    if index == 0, let now = run.now, now > age {
-      index = try engine.lastIndex(writtenBefore: now - age)
+    if index == 0, let now = run.now.map({ min($0, run.wallClock) }), now > age {
+      index = min(run.ages.lastAtStart, try engine.lastIndex(writtenBefore: now - age))
     }
     known[age] = index
     return index
