@@ -46,7 +46,8 @@ launch_in() { # <old or new> <folder of distlogd>: sets `leader` and `cluster`
   options[$1]="--follower $(tr , '\n' <<<"$join" | grep -vxF "$leader" | tail -n 1)"
   [ "$1" = new ] || return 0
   options[new]+=" --named"
-  measure named-logs "$leader" "${cluster[*]}" --logs "$logs" --in-turn "$logs" --data "$work" --only-fill --seconds 1 --quiet
+  measure named-logs "$leader" "${cluster[*]}" --logs "$logs" --in-turn "$logs" --data "$work" --only-fill --quiet \
+    --warm-up 0 --seconds "$((logs + 1000))e-5"
 }
 
 scrape() { # <log of a server>...: reads their metrics once a second, in the background, until they are stopped
