@@ -11,6 +11,7 @@ extension RealProcesses {
         "several_logs_are_read_in_one_order_from_any_position",
         "rules_apply_to_each_log",
         "each_log_has_its_own_retention",
+        "records_expire_although_the_server_keeps_restarting",
         "records_are_found_by_time",
         "a_backup_has_all_logs_and_the_tools_know_them",
         "damaged_records_are_repaired_and_a_new_server_gets_all_logs",

@@ -178,6 +178,8 @@ def check_limits_of_named_logs(workspace):
     client = Client(server)
     client.create("bulk")
     client.create("kept", retention_bytes=-1)
+    client.create("short", retention_bytes=-1, expires_unix_nano=time.time_ns() + 5 * 10**9)
+    client.produce("short", b"not for long")
     for number in range(100):
         client.produce("bulk", bytes(100_000))
         if number == 50:
@@ -203,6 +205,51 @@ def check_limits_of_named_logs(workspace):
     mount.unmount()
 
 
+def check_cursor_of_named_log(cluster, disks):
+    """A follower with a full disk drops records that are kept for a cursor. When it leads, the others keep theirs."""
+    leader = cluster.leader()
+    full = next(node for node in cluster.nodes if node is not leader)
+    client = Client(leader)
+
+    def commit(offset):
+        client.cursors.CommitCursor(log_pb2.CommitCursorRequest(log="held", name="slow", next_offset=offset), timeout=30)
+    client.create("held", retention_bytes=2 * MIB, retain_for_cursors=log_pb2.TOGGLE_ON)
+    client.create("witness", retention_records=1)
+    commit(0)
+    for number in range(115):
+        if number == 100:
+            within(20, lambda: Client(full).offsets("held") == (0, 100), "the follower has all records")
+            disks[full.id].fill()
+        client.produce("held", bytes(100_000))
+    within(20, lambda: Client(full).offsets("held")[0] > 10, "the follower makes space")
+    disks[full.id].free()
+    within(20, lambda: Client(full).offsets("held")[1] == 115, "the follower catches up")
+    cluster.client("cluster", "transfer", full.id)
+    commit(10)
+    client.produce("witness", b"1", b"2")
+    within(20, lambda: client.offsets("witness") == (1, 2), "retention has run")
+    true(client.offsets("held")[0] <= 10, f"the cursor's records are kept: {client.offsets('held')}")
+    for name in "held", "witness":
+        client.delete(name)
+
+
+@contextlib.contextmanager
+def cluster_on_small_disks(workspace):
+    cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", "1MiB"])
+    disks, mounts = {}, []
+    for node in cluster.nodes:
+        mount = ext4.Tmpfs(workspace.path / f"disk{node.number}", 64)
+        mount.mount()
+        mounts.append(mount)
+        node.data = mount.folder / "data"
+        disks[node.id] = FullDisk(mount.folder)
+    yield cluster.start(), disks
+    for node in cluster.nodes:
+        checks.equal(node.terminate(), 0, "exit code")
+    for mount in mounts:
+        mount.unmount()
+
+
 def main():
     options = argparse.ArgumentParser()
     options.add_argument("--fills", type=int, default=3)
@@ -214,17 +261,10 @@ def main():
         return 0
     checks.give_up_after(100 + 60 * options.fills)
     chance = random.Random(options.seed)
-    with servers.Workspace() as workspace:
+    with servers.Workspace() as workspace, cluster_on_small_disks(workspace) as (cluster, disks):
         check_limits_of_named_logs(workspace)
-        cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", "1MiB"])
-        disks, mounts = {}, []
-        for node in cluster.nodes:
-            mount = ext4.Tmpfs(workspace.path / f"disk{node.number}", 64)
-            mount.mount()
-            mounts.append(mount)
-            node.data = mount.folder / "data"
-            disks[node.id] = FullDisk(mount.folder)
-        cluster.start()
+        check_cursor_of_named_log(cluster, disks)
+    with servers.Workspace() as workspace, cluster_on_small_disks(workspace) as (cluster, disks):
         load = Load(cluster)
         for number in range(options.fills):
             whom = ("leader", "follower", "all")[number % 3]
@@ -236,9 +276,6 @@ def main():
         true(cluster.verify()["same"], "all servers have the same records")
         for node in cluster.nodes:
             checks.equal(judge(load.history, clusters.read_all(node)), [], f"{node.id}, seed {options.seed}")
-            checks.equal(node.terminate(), 0, "exit code")
-        for mount in mounts:
-            mount.unmount()
         print(f"{load.count()} acknowledged, 0 lost, refusals {load.producer.refusals}", file=sys.stderr)
         print("ok cluster_full_disks")
     return 0

@@ -272,6 +272,23 @@ def each_log_has_its_own_retention(workspace, _):
 
 
 @check
+def records_expire_although_the_server_keeps_restarting(workspace, _):
+    server, client = single(workspace)
+    client.create("short", retention_ms=3000)
+    client.create("witness", retention_records=1)
+    client.produce("short", b"a")
+
+    def is_gone_after_a_restart():
+        server.terminate()
+        server.start()
+        client = Client(server)
+        end = client.produce("witness", b"1", b"2").offset + 2
+        within(20, lambda: client.offsets("witness") == (end - 1, end), "retention has run")
+        return client.offsets("short") == (1, 1)
+    within(20, is_gone_after_a_restart, "the record expires")
+
+
+@check
 def records_are_found_by_time(workspace, _):
     _, client = single(workspace)
     client.create("a")

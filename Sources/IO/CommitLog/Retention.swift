@@ -195,7 +195,7 @@ extension LogWriter {
 
 extension LogWriter {
   /// Starts a new segment. On a full disk the old one stays active, and older segments can still be removed.
-  private mutating func rollUnlessFull() throws(CommitLogError) {
+  fileprivate mutating func rollUnlessFull() throws(CommitLogError) {
     do throws(CommitLogError) {
       try orPoison { (writer) throws(CommitLogError) in try writer.roll() }
       box.publish(view)
@@ -269,6 +269,14 @@ extension LogEngine {
   package func rollIfOld(_ age: UInt64, now: UInt64?) throws(CommitLogError) {
     guard age > 0, now != nil else { return }
     try withWriter { (writer) throws(CommitLogError) in try writer.rollIfOld(age, now: now) }
+  }
+
+  /// Closes the active segment, unless it is empty or the disk is full.
+  package func roll() throws(CommitLogError) {
+    try withWriter { (writer) throws(CommitLogError) in
+      try writer.checkWritable()
+      if !writer.active.isEmpty { try writer.rollUnlessFull() }
+    }
   }
 
   /// Moves the log's start forward, by one segment at most: removes the oldest segment if it is entirely before the new

@@ -193,6 +193,7 @@ extension ReplicaDisk {
     try engine.saveCommitMark(run.applied)
     try checkpointClosedSegments(run)
     try engine.rollIfOld(run.retention.age, now: run.now)
+    try closeSegmentAfterStart(run)
     if let (step, last) = try removeSegment(run) { return .removed(step, through: last) }
     guard run.mayPropose, !run.isDiskFull else { return .nothing }
     let (start, trims) = (try nextStart(run), try trims(run))

@@ -49,6 +49,9 @@ struct ReplayedLogs {
     guard table.count == logs.count else {
       return "it has \(table.count) named logs, not \(logs.count)"
     }
+    guard table.bytes == table.all.reduce(0, { $0 + $1.bytes }),
+      table.limited == table.all.filter(\.isLimited)
+    else { return "its sums over the named logs are wrong" }
     for found in table.all {
       guard let log = logs[found.id], table[log.name]?.id == found.id, found.offsets == log.offsets,
         found.settings == log.settings
@@ -76,7 +79,9 @@ extension Oracle {
     for log in logs.all {
       guard let last = partsOfLog[log.id]?.last(where: { $0.index <= index }) else { continue }
       if last.part.endOffset <= removedAlone[log.id] ?? 0 { continue }
-      checkTrim(of: log.id, to: last.part.endOffset, by: log.settings)
+      if log.settings.expires == 0 {
+        checkTrim(of: log.id, to: last.part.endOffset, by: log.settings)
+      }
       removedAlone[log.id] = last.part.endOffset
     }
   }

@@ -6,10 +6,13 @@ struct EntryAges: Sendable {
   private var samples: [(at: Instant, applied: UInt64)] = []
   /// The last entry that the server had when it started. The samples cannot tell how old it is.
   let lastAtStart: UInt64
+  /// Whether the last call of `note` was the first to include that entry.
+  private(set) var hasJustCaughtUp = false
 
   init(lastAtStart: UInt64 = 0) { self.lastAtStart = lastAtStart }
 
   mutating func note(applied index: UInt64, at now: Instant) {
+    hasJustCaughtUp = index >= lastAtStart && samples.last?.applied ?? 0 < lastAtStart
     guard index != samples.last?.applied else { return }
     samples.append((now, index))
     guard samples.count > 512 else { return }

@@ -12,9 +12,17 @@ package struct LogTable: Sendable, Equatable {
   }
 
   private var logs = SortedTree<NamedLog>()
+  /// A log that gets one part after another. Replaces its element of `logs`, so that its commits copy no nodes.
+  private var busy: NamedLog?
+  /// The log of the last part.
+  private var lastAdded: UInt64 = 0
   private var names = SortedTree<Name>()
   /// The highest id that a log has had.
   package private(set) var lastID: UInt64 = 0
+  /// The sum of `NamedLog.bytes`.
+  package private(set) var bytes: UInt64 = 0
+  /// Number of logs in `limited`. Idle logs without limits cost retention no scan.
+  private var limitedCount = 0
 
   package init() {}
 
@@ -31,41 +39,33 @@ package struct LogTable: Sendable, Equatable {
   /// Whether a named log has ever existed. Until then, all records on disk belong to the default log.
   package var wasUsed: Bool { lastID > 0 }
   /// In the order of their creation.
-  package var all: FlattenSequence<[[NamedLog]]> { logs.all }
+  package var all: FlattenSequence<[[NamedLog]]> { settled.all }
 
-  package subscript(id id: UInt64) -> NamedLog? { logs[id] }
+  package subscript(id id: UInt64) -> NamedLog? { busy?.id == id ? busy : logs[id] }
 
   /// - Parameter name: a valid name of a log.
-  package subscript(name: String) -> NamedLog? { names[name].flatMap { logs[$0.id] } }
+  package subscript(name: String) -> NamedLog? { names[name].flatMap { self[id: $0.id] } }
 
   /// Passes the logs after the name `after` whose names start with `prefix` to `body`, by name, until it returns false.
   package func forEach(_ prefix: String, after: String = "", while body: (NamedLog) -> Bool) {
     names.forEach(from: max(prefix, after)) { name in
-      name.key == after || name.key.hasPrefix(prefix) && logs[name.id].map(body) == true
+      name.key == after || name.key.hasPrefix(prefix) && self[id: name.id].map(body) == true
     }
   }
 
   /// The log with the oldest record; nil if none has records.
   var oldest: NamedLog? {
     var oldest = (id: UInt64(0), index: UInt64.max)
-    logs.scan { log in
+    settled.scan { log in
       guard !log.pointee.offsets.isEmpty, log.pointee.start.index < oldest.index else { return }
       oldest = (log.pointee.id, log.pointee.start.index)
     }
-    return logs[oldest.id]
+    return self[id: oldest.id]
   }
 
-  /// The sum of `NamedLog.bytes`.
-  var bytes: UInt64 {
-    var sum: UInt64 = 0
-    logs.scan { sum += $0.pointee.bytes }
-    return sum
-  }
-
-  /// The logs that have limits of their own, or a start to look up.
-  var limited: [NamedLog] {
+  package var limited: [NamedLog] {
     var found: [NamedLog] = []
-    logs.scan { if $0.pointee.hasLimits || $0.pointee.start.isRough { found.append($0.pointee) } }
+    if limitedCount > 0 { settled.scan { if $0.pointee.isLimited { found.append($0.pointee) } } }
     return found
   }
 
@@ -76,15 +76,19 @@ package struct LogTable: Sendable, Equatable {
 
   /// Applies a change that was appended at `time`.
   mutating func apply(_ change: LogChange, at time: UInt64) {
+    settle()
     if !change.name.isEmpty {
       insert(
         NamedLog(
           id: change.log, name: change.name, settings: change.settings ?? LogSettings(), at: time))
     } else if change.deletes {
-      if let log = logs[change.log] { names.remove(log.name) }
-      logs.remove(change.log)
+      guard let log = logs[change.log] else { return }
+      names.remove(log.name)
+      logs.remove(log.id)
+      bytes -= log.bytes
+      if log.isLimited { limitedCount -= 1 }
     } else {
-      logs.change(change.log) { log in
+      update(change.log) { log in
         if let settings = change.settings { log.settings = settings }
         if let start = change.start { log.moveStart(to: start) }
       }
@@ -93,7 +97,37 @@ package struct LogTable: Sendable, Equatable {
 
   /// Applies a part of the entry `index`.
   mutating func add(_ part: PartHeader, in index: UInt64) {
-    logs.change(part.log) { $0.add(part, in: index) }
+    if part.log != lastAdded { settle() } else if busy == nil { busy = logs[part.log] }
+    lastAdded = part.log
+    update(part.log) { $0.add(part, in: index) }
+  }
+
+  /// Changes a log, if it exists, and the sums over all logs.
+  private mutating func update(_ id: UInt64, _ body: (inout NamedLog) -> Void) {
+    var (sum, count) = (bytes, limitedCount)
+    func counting(_ log: inout NamedLog) {
+      (sum, count) = (sum - log.bytes, count - (log.isLimited ? 1 : 0))
+      body(&log)
+      (sum, count) = (sum + log.bytes, count + (log.isLimited ? 1 : 0))
+    }
+    if busy?.id == id, var log = busy.take() {
+      counting(&log)
+      busy = log
+    } else {
+      logs.change(id, counting)
+    }
+    (bytes, limitedCount) = (sum, count)
+  }
+
+  /// Puts `busy` back into `logs`.
+  private mutating func settle() {
+    if let log = busy.take() { logs.change(log.id) { $0 = log } }
+  }
+
+  private var settled: SortedTree<NamedLog> {
+    var table = self
+    table.settle()
+    return table.logs
   }
 
   /// The change that creates a log.
@@ -105,6 +139,9 @@ package struct LogTable: Sendable, Equatable {
   }
 
   private mutating func insert(_ log: NamedLog) {
+    guard logs[log.id] == nil else { return }
+    bytes += log.bytes
+    if log.isLimited { limitedCount += 1 }
     logs.insert(log)
     names.insert(Name(key: log.name, id: log.id))
     lastID = max(lastID, log.id)

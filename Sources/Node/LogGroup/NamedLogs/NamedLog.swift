@@ -22,7 +22,7 @@ package struct NamedLog: Keyed, Equatable {
 
   private var facts: Facts
   /// Whether the settings limit what the log keeps. Stored here, so that a scan of all logs does not have to load `facts`.
-  private(set) var hasLimits: Bool
+  private var hasLimits: Bool
   package private(set) var parts: PartTree
   /// Without records, only its offset and bytes have a meaning.
   package private(set) var start = NamedLogStart()
@@ -47,6 +47,8 @@ package struct NamedLog: Keyed, Equatable {
   package var offsets: Range<UInt64> { start.offset..<parts.endOffset }
   /// Size of the parts with records that are not deleted.
   package var bytes: UInt64 { totalBytes - start.bytes }
+  /// Whether the log has limits of its own, or a start to look up.
+  package var isLimited: Bool { hasLimits || start.isRough }
 
   package internal(set) var settings: LogSettings {
     get { facts.settings }

@@ -47,6 +47,19 @@ extension ReplicaDisk {
     return trims
   }
 
+  /// After a start, only the time of its file tells how old an entry is. So the segment is closed if it has records that
+  /// expire: otherwise each restart would make them new again.
+  func closeSegmentAfterStart(_ run: RetentionRun) throws(CommitLogError) {
+    let closed = engine.lastClosedIndex
+    guard run.ages.hasJustCaughtUp, closed < run.ages.lastAtStart,
+      run.logs.all.contains(where: {
+        !$0.offsets.isEmpty && retention($0.settings).age > 0
+          && $0.parts.roots.last?.index ?? 0 > closed
+      })
+    else { return }
+    try engine.roll()
+  }
+
   /// Results of `lastIndex`, by the age.
   private typealias LastOld = [UInt64: UInt64]
 
@@ -88,6 +101,7 @@ extension ReplicaDisk {
     let reader = PartReader(engine)
     var lastOld = LastOld()
     for log in run.logs.all where !log.offsets.isEmpty && log.start.index <= last {
+      if log.hasExpired(at: run.now) { continue }
       let offset = max(
         log.offsets.lowerBound,
         try firstKept(of: log, run, lastOld: lastIndex(log, run, &lastOld), reader))
@@ -103,44 +117,54 @@ extension ReplicaDisk {
     of log: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: PartReader<D>
   ) throws(CommitLogError) -> UInt64 {
     let (limits, end) = (retention(log.settings), log.offsets.upperBound)
-    let oldestTime = limits.oldestTime(at: run.now)
-    func bytes(after part: PartHeader) -> UInt64 {
-      log.totalBytes - min(log.totalBytes, part.bytesBefore + part.bytes)
+    let (oldestTime, missing) = (limits.oldestTime(at: run.now), try missing(of: log, reader))
+    func first(
+      _ isKept: (_ bytesAfter: UInt64, _ time: UInt64, _ index: UInt64) -> Bool
+    ) throws(CommitLogError) -> UInt64 {
+      if let missing, isKept(missing.bytesAfter, missing.time, engine.firstIndex - 1) {
+        return log.offsets.lowerBound
+      }
+      return try reader.first(of: log.parts) { part, index in
+        isKept(
+          log.totalBytes - min(log.totalBytes, part.bytesBefore + part.bytes), part.logTime, index)
+      }?.header.baseOffset ?? end
     }
-    let kept = try reader.first(of: log.parts) { part, index in
-      (limits.bytes == 0 || bytes(after: part) < limits.bytes)
-        && (part.logTime >= oldestTime || index > lastOld)
-    }?.header
-    var offset = max(kept?.baseOffset ?? end, log.settings.firstKept(of: end))
-    if let needed = run.firstNeeded(of: log), needed < offset {
-      // A consumer that never comes back keeps only so much.
-      let part = try reader.first(of: log.parts) { part, _ in part.endOffset > offset }?.header
-      let most = (log.totalBytes - (part?.bytesBefore ?? log.totalBytes)) + run.maxBytesForCursors
-      let held = try reader.first(of: log.parts) { part, _ in bytes(after: part) < most }?.header
-      offset = min(offset, max(needed, held?.baseOffset ?? end))
+    let kept = try first { bytesAfter, time, index in
+      (limits.bytes == 0 || bytesAfter < limits.bytes) && (time >= oldestTime || index > lastOld)
     }
-    return offset
+    let offset = max(kept, log.settings.firstKept(of: end))
+    guard let needed = run.firstNeeded(of: log), needed < offset else { return offset }
+    // A consumer that never comes back keeps only so much.
+    let part = try reader.first(of: log.parts) { part, _ in part.endOffset > offset }?.header
+    let most = (log.totalBytes - (part?.bytesBefore ?? log.totalBytes)) + run.maxBytesForCursors
+    return min(offset, max(needed, try first { bytesAfter, _, _ in bytesAfter < most }))
+  }
+
+  /// The oldest parts of a log that this server lacks, after a snapshot or a full disk; nil if it lacks none. Other servers
+  /// may have them, so the limits judge them like one part, which is not newer than `time`.
+  private func missing(
+    of log: NamedLog, _ reader: PartReader<D>
+  ) throws(CommitLogError) -> (endOffset: UInt64, bytesAfter: UInt64, time: UInt64)? {
+    let firstIndex = engine.firstIndex
+    guard log.start.index < firstIndex else { return nil }
+    let first = try reader.first(of: log.parts) { _, _ in true }?.header
+    let endOffset = first?.baseOffset ?? log.offsets.upperBound
+    guard endOffset > log.offsets.lowerBound else { return nil }
+    guard let first else { return (endOffset, 0, log.lastTime) }
+    var time = first.logTime
+    try engine.headers(from: firstIndex, through: firstIndex) { time = $0.logTime }
+    return (endOffset, log.totalBytes - first.bytesBefore, time)
   }
 
   /// Where a log has to start.
   private func start(
     of log: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: PartReader<D>
   ) throws(CommitLogError) -> NamedLogStart {
-    let (limits, end) = (retention(log.settings), log.offsets.upperBound)
-    var offset = try firstKept(of: log, run, lastOld: lastOld, reader)
-    // That this server lacks parts, after a snapshot or a full disk, is no reason to delete them on the others.
-    if log.start.index < engine.firstIndex {
-      let first = try reader.first(of: log.parts) { _, _ in true }?.header
-      let areBeyondLimits =
-        limits.bytes > 0 && log.totalBytes - (first?.bytesBefore ?? log.totalBytes) >= limits.bytes
-        || first == nil && log.lastTime < limits.oldestTime(at: run.now)
-        || log.settings.firstKept(of: end) >= offset
-      let firstOffset = first?.baseOffset ?? end
-      guard offset > firstOffset || offset == firstOffset && areBeyondLimits else {
-        return log.start
-      }
-    }
-    offset = max(offset, log.offsets.lowerBound)
+    let end = log.offsets.upperBound
+    let offset = max(
+      log.offsets.lowerBound, try firstKept(of: log, run, lastOld: lastOld, reader))
+    // This server cannot tell in which entry such a start lies.
+    if let missing = try missing(of: log, reader), offset < missing.endOffset { return log.start }
     guard let part = try reader.first(of: log.parts, where: { part, _ in part.endOffset > offset })
     else {
       // Records may have been appended since the run began.
