@@ -30,6 +30,7 @@ import clusters
 import servers
 import stubs
 from history import History, judge
+from logclient import Client
 from stubs import log_pb2, log_pb2_grpc
 
 check = checks.Checks()
@@ -111,6 +112,28 @@ def a_stopped_cluster_can_be_upgraded(old, new):
 @check
 def a_killed_cluster_can_be_upgraded(old, new):
     upgrade_cluster(old, new, servers.Server.kill)
+
+
+@check
+def a_folder_with_named_logs_is_refused_and_left_alone(old, new):
+    for end in servers.Server.terminate, servers.Server.kill:
+        with servers.Workspace() as workspace:
+            server = workspace.server()
+            use_programs(new)
+            server.start()
+            client = Client(server)
+            client.create("orders")
+            client.produce("orders", b"first")
+            end(server)
+            use_programs(old)
+            try:
+                server.start()
+                raise SystemExit("the earlier version opened the folder")
+            except AssertionError as error:
+                checks.true("format" in f"{error}" or "by a later version" in f"{error}", f"{error}")
+            use_programs(new)
+            server.start()
+            checks.equal(Client(server).read("orders"), [b"first"], "the named log")
 
 
 class Load:
