@@ -3,6 +3,7 @@
     client_outages.py [name of a check...]
 """
 
+import os
 import pathlib
 import signal
 import socket
@@ -90,6 +91,8 @@ def clients_that_were_suspended_reconnect_and_continue(cluster):
     producer, follower = pair(cluster)
     for client in (producer, follower):
         client.process.send_signal(signal.SIGSTOP)
+        # A client that still runs would notice the outage, and its timeout would begin before the pause.
+        os.waitpid(client.process.pid, os.WUNTRACED)
     cluster.nodes[0].kill()
     time.sleep(TIMEOUT * 1.5)  # how long the clients are stopped, not a wait for an event
     cluster.start()
