@@ -21,7 +21,7 @@ LANES := 'ClusterTests/' '(DiskFaultTests|OfflineToolTests|AttackTests|StockClie
 	uninstall test-dist test-deploy soak fuzz sim test-tsan test-asan clean
 
 # Seeds whose runs of 60 s once found a bug. Those of shorter runs are in SimulationTests.
-FAILED_SEEDS := 411165 415994 500063 600058 606374 700983 701356 800046 800092
+FAILED_SEEDS := 411165 415994 500063 600058 606374 700983 701356 800046 800092 816318
 
 # Where the simulator is built.
 SIM_BUILD := .build

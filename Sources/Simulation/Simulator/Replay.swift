@@ -80,14 +80,17 @@ struct Replay {
   }
 
   /// The first difference between `state` and the expected state; nil if there is none.
-  func difference(from state: ReplicatedState) -> String? {
+  /// - Parameter mayStartAt: a later offset that is accepted as the log's start.
+  func difference(from state: ReplicatedState, mayStartAt: UInt64 = 0) -> String? {
     guard state.tail.nextOffset == nextOffset else {
       return "the log ends before offset \(state.tail.nextOffset), expected \(nextOffset)"
     }
     // A node that is not an initial member knows no members until it applies a membership entry.
     let isNonMember = state.members.isEmpty && !hasMembers
     guard state.members == members || isNonMember else { return "the members differ" }
-    guard state.start.offset == start.offset, state.start.index == start.index else {
+    guard (start.offset...max(start.offset, mayStartAt)).contains(state.start.offset),
+      state.start.index == start.index
+    else {
       return
         "the log starts at offset \(state.start.offset) (entry \(state.start.index)), expected \(start.offset) (entry \(start.index))"
     }

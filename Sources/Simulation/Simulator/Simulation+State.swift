@@ -17,13 +17,20 @@ extension Simulation {
     guard index <= oracle.lastCommitted else {
       return oracle.fail("n\(node + 1) applied entry \(index), which is not committed")
     }
-    if let what = oracle.state(at: index).difference(from: replica.applied) {
+    if let what = oracle.state(at: index).difference(from: replica.applied, mayStartAt: earlyStart)
+    {
       oracle.fail("the state of n\(node + 1) as of entry \(index) is wrong: \(what)")
     }
     if MembersEntry(replica.latest.members).membership != replica.core.membership {
       oracle.fail("n\(node + 1) does not use the latest membership in its log")
     }
     checkStart(node)
+  }
+
+  /// A node that has lost its checkpoints computes states from the first entry, and with its log's present start. That
+  /// start is committed, but perhaps by a later entry than the state's.
+  private var earlyStart: UInt64 {
+    hasLateSnapshots || nodes.contains(where: \.hasLostCheckpoints) ? oracle.start.offset : 0
   }
 
   /// Records which offsets the receiver of a snapshot may lack. A sender whose checkpoints are all damaged sends its
@@ -62,7 +69,9 @@ extension Simulation {
     let start = replica.applied.start
     guard start != nodes[node].start else { return }
     let expected = oracle.start(at: replica.applied.tail.nextIndex - 1)
-    if start.offset != expected.offset || start.index != expected.index {
+    if !(expected.offset...max(expected.offset, earlyStart)).contains(start.offset)
+      || start.index != expected.index
+    {
       oracle.fail(
         "the log start of n\(node + 1) is \(start.offset), not \(expected.offset) as committed")
     }
