@@ -16,8 +16,8 @@ import Testing
     // The map grows to several levels, shrinks, and grows again.
     for insertions in [90, 90, 30, 0, 0, 0, 60] {
       let (copy, copied) = (map, Array(map.all))
-      for step in 0..<4_000 {
-        let key = Int.random(in: 0..<4_800, using: &random)
+      for step in 0..<10_000 {
+        let key = Int.random(in: 0..<12_000, using: &random)
         if Int.random(in: 0..<100, using: &random) < insertions {
           map.insert(Pair(key: key, value: step))
           model[key] = model[key] ?? step

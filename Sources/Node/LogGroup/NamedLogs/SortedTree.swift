@@ -8,8 +8,8 @@ protocol Keyed: Sendable {
 struct SortedTree<Element: Keyed>: Sendable {
   /// Either has elements or children. Only the root may be empty.
   private struct Node: Sendable {
-    /// Small, because a commit for thousands of logs copies a node for each, and counts references for all that is in it.
-    static var maxSize: Int { 8 }
+    /// Smaller nodes are copied faster, but scatter the heap: with eight, a log took more than 1 KiB.
+    static var maxSize: Int { 64 }
 
     var elements: [Element] = []
     /// A child has no key below its own, unless it is the first, and all its keys are below that of the next child.
@@ -21,18 +21,24 @@ struct SortedTree<Element: Keyed>: Sendable {
     /// The child that has the key, or to which it belongs.
     func child(for key: Element.Key) -> Int {
       children.withUnsafeBufferPointer { children in
-        var place = children.count - 1
-        while place > 0, key < children[place].key { place -= 1 }
-        return place
+        var (low, high) = (0, children.count - 1)
+        while low < high {
+          let middle = (low + high + 1) / 2
+          if children[middle].key <= key { low = middle } else { high = middle - 1 }
+        }
+        return low
       }
     }
 
     /// Where the element with this key is in a leaf, or where it belongs.
     func position(of key: Element.Key) -> (place: Int, isThere: Bool) {
       elements.withUnsafeBufferPointer { elements in
-        var place = 0
-        while place < elements.count, elements[place].key < key { place += 1 }
-        return (place, place < elements.count && elements[place].key == key)
+        var (low, high) = (0, elements.count)
+        while low < high {
+          let middle = (low + high) / 2
+          if elements[middle].key < key { low = middle + 1 } else { high = middle }
+        }
+        return (low, low < elements.count && elements[low].key == key)
       }
     }
 
@@ -65,7 +71,7 @@ struct SortedTree<Element: Keyed>: Sendable {
       }
     }
 
-    /// Leaves no unused capacity. Returns the items that no longer fit.
+    /// Returns the items that no longer fit.
     private static func insert<Item>(
       _ item: Item, into items: inout [Item], at place: Int, _ isLast: Bool
     ) -> [Item]? {
@@ -73,15 +79,17 @@ struct SortedTree<Element: Keyed>: Sendable {
       if isLast, place == maxSize { return [item] }
       items.insert(item, at: place)
       let kept = items.count > maxSize ? items.count / 2 : items.count
+      guard kept < items.count else { return nil }
       defer { items = items[..<kept].map(\.self) }
-      return kept < items.count ? items[kept...].map(\.self) : nil
+      return items[kept...].map(\.self)
     }
 
     /// Removes an element that exists.
     mutating func remove(_ key: Element.Key) {
       guard !children.isEmpty else {
         elements.remove(at: position(of: key).place)
-        return elements = elements.map(\.self)
+        if elements.capacity > 4 * elements.count { elements = elements.map(\.self) }
+        return
       }
       let place = child(for: key)
       children[place].node.remove(key)
