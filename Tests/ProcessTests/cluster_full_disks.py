@@ -200,7 +200,12 @@ def check_limits_of_named_logs(workspace):
             return client.produce("bulk", bytes(100_000))
     within(20, accepts, "retention makes space")
     checks.equal(client.read("kept"), [b"for ever"], "the log without limits")
-    true(sum(map(len, client.read("bulk"))) > 1.9 * MIB, "the limit is kept")
+
+    def has_its_limit():
+        # Retention may overtake the read.
+        with contextlib.suppress(grpc.RpcError):
+            return sum(map(len, client.read("bulk"))) > 1.9 * MIB
+    within(20, has_its_limit, "the limit is kept")
     checks.equal(server.terminate(), 0, "exit code")
     mount.unmount()
 

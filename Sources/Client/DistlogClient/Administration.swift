@@ -159,7 +159,9 @@ extension DistlogClient {
 
   /// Removes a server from the cluster.
   ///
-  /// - Parameter isForced: whether to remove the server even if no majority of the remaining voters is up.
+  /// - Parameters:
+  ///   - id: the server's name.
+  ///   - isForced: whether to remove the server even if no majority of the remaining voters is up.
   @discardableResult
   public func removeServer(
     _ id: String, isForced: Bool = false
