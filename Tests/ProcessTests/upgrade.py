@@ -5,7 +5,7 @@
 FOLDER has the programs of the earlier version; `make old VERSION=0.2.0` builds them and prints the folder. One server
 writes records, and is stopped or killed. The same is done with a cluster of three, if the earlier version supports
 clusters. With this build all acknowledged records must be there at their offsets, and new ones follow them, also after
-another restart.
+another restart. The earlier version must refuse a folder with named logs.
 
 Then a cluster of the earlier version is upgraded under load, one server after another, downgraded, and upgraded again.
 Its clients never wait for a second or more. Once the feature level is raised, the earlier version is refused.
@@ -52,6 +52,15 @@ def produce(server, credentials, history):
 
 def use_programs(programs):
     os.environ["DISTLOG_BIN_DIR"] = str(programs)
+
+
+def check_refusal(server, old):
+    use_programs(old)
+    try:
+        server.start()
+        raise SystemExit("the earlier version opened the folder")
+    except AssertionError as error:
+        checks.true("has format 2" in f"{error}" or "by a later version" in f"{error}", f"{error}")
 
 
 def upgrade_server(old, new, end):
@@ -125,12 +134,7 @@ def a_folder_with_named_logs_is_refused_and_left_alone(old, new):
             client.create("orders")
             client.produce("orders", b"first")
             end(server)
-            use_programs(old)
-            try:
-                server.start()
-                raise SystemExit("the earlier version opened the folder")
-            except AssertionError as error:
-                checks.true("format" in f"{error}" or "by a later version" in f"{error}", f"{error}")
+            check_refusal(server, old)
             use_programs(new)
             server.start()
             checks.equal(Client(server).read("orders"), [b"first"], "the named log")
@@ -219,12 +223,7 @@ def a_cluster_can_be_upgraded_and_downgraded_under_load(old, new):
         checks.true(b"nothing to upgrade" in cluster.client("cluster", "upgrade", "--dry-run"), "a dry run says that it is done")
         checks.within(10, lambda: "feature level" in refused.log(), "each server logs that it cannot be downgraded any more")
         refused.terminate()
-        use_programs(old)
-        try:
-            refused.start()
-            raise SystemExit("the earlier version opened the folder")
-        except AssertionError as error:
-            checks.true("identity has format 2" in f"{error}" or "by a later version" in f"{error}", f"{error}")
+        check_refusal(refused, old)
         # It can open a copy from before. But the others ignore it, so neither its vote nor its disk counts.
         late = refused.data.with_name("late")
         refused.data.rename(late)
