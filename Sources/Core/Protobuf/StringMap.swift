@@ -20,7 +20,8 @@ package struct WireMap<Value: Sendable>: Sendable {
     }
   }
 
-  private var values: [Key: Value] = [:]
+  // An empty literal would look up the metadata of a tuple type each time.
+  private var values = [Key: Value]()
 
   package init() {}
 
@@ -50,6 +51,14 @@ extension StringProtocol {
   @inlinable
   package func isExactly(_ other: some StringProtocol) -> Bool {
     utf8.count == other.utf8.count && utf8.elementsEqual(other.utf8)
+  }
+}
+
+extension String {
+  /// Whether the string has these bytes in UTF-8.
+  package func isExactly(_ bytes: UnsafeRawBufferPointer) -> Bool {
+    var text = self
+    return text.withUTF8 { UnsafeRawBufferPointer($0).elementsEqual(bytes) }
   }
 }
 

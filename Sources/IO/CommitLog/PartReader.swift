@@ -63,8 +63,11 @@ package final class PartReader<D: Disk> {
       guard
         let start = skipped > 0 && cursor.byteInPart > 0
           ? cursor.byteInPart : RecordFormat.start(ofRecord: skipped, in: records),
-        case let run = RecordFormat.prefix(
-          records, from: start, maxRecords: most, maxBytes: maxBytes), run.count > 0
+        // If all remaining records fit, they need not be parsed: their checksum was verified.
+        case let run = offset + UInt64(most) == link.endOffset && records.count - start <= maxBytes
+          ? (end: records.count, count: most)
+          : RecordFormat.prefix(records, from: start, maxRecords: most, maxBytes: maxBytes),
+        run.count > 0
       else { throw damaged(link, view, "the records in this frame cannot be decoded") }
       try body(
         RecordRun(
@@ -198,8 +201,8 @@ extension LogEngine {
       var start = frame.position + UInt64(FrameHeader.size + frame.header.recordBytes)
       while start < frame.end {
         _ = try region.load(
-          segment.store, at: start, need: PartHeader.maxBytes, want: 16 << 10, limit: frame.end,
-          mayBlock: true)
+          segment.store, at: start, need: PartHeader.maxBytes,
+          want: parts.isEmpty ? PartHeader.maxBytes : 16 << 10, limit: frame.end, mayBlock: true)
         guard
           let part = PartHeader(
             checking: region.bytes(from: start), at: Int(start - frame.position))

@@ -13,7 +13,8 @@ package struct CommittedLogs: Sendable {
   package let defaultEnd: UInt64
   package let featureLevel: UInt32
 
-  init(_ state: ReplicatedState) {
+  @inline(__always)
+  init(_ state: borrowing ReplicatedState) {
     named = state.logs
     index = state.position.index
     defaultEnd = state.tail.nextOffset
@@ -24,6 +25,9 @@ package struct CommittedLogs: Sendable {
 extension GroupRunner {
   /// The logs as of the last applied entry. Any thread.
   package var logs: CommittedLogs { committedLogs.withLock { $0 } }
+
+  /// A named log as of the last applied entry. Any thread.
+  package func log(id: UInt64) -> NamedLog? { committedLogs.withLock { $0.named[id: id] } }
 
   /// The offsets that may be read of the default log: from its start to its last committed record. Any thread.
   package var available: Range<UInt64> {

@@ -180,8 +180,9 @@ package final class GroupRunner: @unchecked Sendable {
   }
 
   func committed(end: UInt64) {
-    // The old value is freed outside the lock.
-    _ = committedLogs.withLock { exchange(&$0, with: CommittedLogs(replica.applied)) }
+    // The new value is built, and the old one is freed, outside the lock.
+    let new = CommittedLogs(replica.applied)
+    _ = committedLogs.withLock { exchange(&$0, with: new) }
     self.end.store(end, ordering: .sequentiallyConsistent)
     onCommit()
   }

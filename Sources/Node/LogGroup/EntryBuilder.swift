@@ -37,8 +37,8 @@ struct EntryBuilder {
   private var changed: [UInt64: NamedLog] = [:]
   /// Why the default log takes no records; nil if it does.
   private let defaultRefusal: LogRefusal?
-  /// The target of the last request for a named log. Saves the search when the next one has the same.
-  private var lastTarget: (name: String, target: Target)?
+  /// The last request's `log`, and the id of that log, which takes records. Saves the search for the next request.
+  private var lastTarget: (place: Int32?, log: UInt64)?
   /// The append time of this batch's entries, in nanoseconds since 1970. Never earlier than that of previous entries.
   let logTime: UInt64
   /// The finished entries.
@@ -67,18 +67,25 @@ struct EntryBuilder {
 
   /// Appends the requests to the entries being built, or records why a request is rejected.
   mutating func place(_ batch: AppendBatch) {
+    lastTarget = nil
     batch.placeEach { request, condition, subject, records in
-      place(request, batch.log(of: request), condition, subject, records)
+      place(request, of: batch, condition, subject, records)
     } atomically: { requests, subject in
       place(requests, subject)
     }
   }
 
   private mutating func place(
-    _ request: AppendBatch.Request, _ name: String?, _ condition: AppendBatch.Condition?,
+    _ request: AppendBatch.Request, of requests: AppendBatch, _ condition: AppendBatch.Condition?,
     _ subject: String, _ records: BatchRecords
   ) -> AppendBatch.Placement {
-    var target = target(name, for: subject)
+    var target: Target
+    if let lastTarget, lastTarget.place == request.log {
+      target = Target(log: lastTarget.log)
+    } else {
+      target = self.target(requests.log(of: request), for: subject)
+      if target.refusal == nil, !target.isMissing { lastTarget = (request.log, target.log) }
+    }
     let stamp = condition?.producer
     if let stamp, let known = validate(stamp, request.count, subject, log: target.log) {
       return known
@@ -86,8 +93,8 @@ struct EntryBuilder {
     if let failure = failure(of: target, expecting: condition?.expectedOffset) {
       return .refused(failure)
     }
-    if let name, target.isMissing { target = create(name) }
-    let next = Open(isNamed: name != nil, stamp: stamp, log: stamp == nil ? 0 : target.log)
+    if target.isMissing { target = create(requests.log(of: request) ?? "") }
+    let next = Open(isNamed: target.log != 0, stamp: stamp, log: stamp == nil ? 0 : target.log)
     if open != next || batch.openBodyBytes + request.bytes > Self.maxBytes { end() }
     if open == nil { begin(next) }
     let placed = append(records, to: target.log)
@@ -169,17 +176,14 @@ struct EntryBuilder {
     var isMissing = false
   }
 
-  private mutating func target(_ name: String?, for subject: String) -> Target {
+  private func target(_ name: String?, for subject: String) -> Target {
     guard let name else { return Target(log: 0, refusal: defaultRefusal) }
-    if let lastTarget, lastTarget.name == name { return lastTarget.target }
     guard let log = logs[name] else {
       let refusal: LogRefusal? =
         !mayCreate(subject, name) ? .notFound(name) : logs.count < LogTable.limit ? nil : .tooMany
       return Target(log: logs.lastID + 1, refusal: refusal, isMissing: true)
     }
-    let target = Target(log: log.id, refusal: log.settings.appendRefusal(name))
-    lastTarget = (name, target)
-    return target
+    return Target(log: log.id, refusal: log.settings.appendRefusal(name))
   }
 
   private func log(_ id: UInt64) -> NamedLog? { changed[id] ?? logs[id: id] }

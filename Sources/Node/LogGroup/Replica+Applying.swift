@@ -43,7 +43,7 @@ extension Replica {
     let catchesUp =
       index + 1 >= latest.tail.nextIndex && !pending.contains { $0.header.kind == .logs }
     while count < pending.count, pending[count].header.index <= index {
-      changed += noteChangedLogs(by: pending[count])
+      noteChangedLogs(by: pending[count], in: &changed)
       applied.apply(pending[count], core.mutant, skipsParts: catchesUp)
       onEntry?(pending[count], true)
       if pending[count].header.kind == .logStart { retention.due = now }

@@ -25,6 +25,8 @@ package struct RetentionRun: Sendable {
   var retainsForCursors: Bool
   var maxBytesForCursors: UInt64
   var ages: EntryAges
+  /// The applied state when the previous run began; nil without named logs.
+  var earlier: ReplicatedState?
   var began: Instant
   /// This machine's clock, which sets the modification times of files.
   var wallClock: UInt64
@@ -56,6 +58,8 @@ struct RetentionSchedule {
   private var next: Instant
   private(set) var isRunning = false
   var ages: EntryAges
+  /// The applied state when the last run began, if there are named logs.
+  var lastState: ReplicatedState?
   /// The failure of the last retention run; nil if it succeeded.
   private var failure: CommitLogError?
   /// Ids of commands that wait for the removal of old segments: `now` for the current run, `next` for the next one.
@@ -110,7 +114,8 @@ extension Replica {
       mayPropose: core.role == .leader && core.hasCommittedInTerm, isDiskFull: diskFullError != nil,
       now: time(at: now), end: committedEnd, settings: applied.settings, logs: applied.logs,
       firstNeeded: needed, retainsForCursors: settings.retainsForCursors,
-      maxBytesForCursors: settings.maxBytesForCursors, ages: retention.ages, began: now,
+      maxBytesForCursors: settings.maxBytesForCursors, ages: retention.ages,
+      earlier: retention.lastState, began: now,
       wallClock: wallClock)
   }
 
@@ -124,6 +129,7 @@ extension Replica {
     retention.begin()
     if applied.logs.wasUsed { retention.ages.note(applied: applied.position.index, at: now) }
     effects.append(.applyRetention(retentionRun(at: now)))
+    if applied.logs.wasUsed { retention.lastState = applied }
   }
 
   /// Handles the result of a retention run.
@@ -249,7 +255,7 @@ extension ReplicaDisk {
 
   private func checkpointClosedSegments(_ run: RetentionRun) throws(CommitLogError) {
     do throws(CommitLogError) {
-      try checkpointClosedSegments(applied: run.applied)
+      try checkpointClosedSegments(applied: run.applied, earlier: run.earlier)
     } catch {
       // The checkpoint did not fit on the disk. Without it, the next start only has to read more entries.
       guard error.isRetryable else { throw error }

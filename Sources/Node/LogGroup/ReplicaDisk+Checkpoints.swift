@@ -8,8 +8,12 @@ extension ReplicaDisk {
 
   /// Writes missing checkpoints of closed segments: at most 16 per call, so that segments can be removed in between.
   ///
-  /// - Parameter applied: the last applied entry.
-  func checkpointClosedSegments(applied: UInt64) throws(CommitLogError) {
+  /// - Parameters:
+  ///   - applied: the last applied entry.
+  ///   - earlier: the state as of an applied entry. Saves reading and applying the entries before it a second time.
+  func checkpointClosedSegments(
+    applied: UInt64, earlier: ReplicatedState?
+  ) throws(CommitLogError) {
     guard mutant != .segmentsRemovedWithoutState else { return }
     for _ in 0..<16 {
       let isDone = try checkpointed.withLock { (known) throws(CommitLogError) in
@@ -18,6 +22,7 @@ extension ReplicaDisk {
           let end = engine.segmentEnds.first(where: { $0 > done }), end <= applied
         else { return true }
         var state = try latest(known)
+        if let earlier, (done...end).contains(earlier.position.index) { state = earlier }
         try engine.advance(&state, through: end)
         try checkpoints.write(state)
         known = state

@@ -181,7 +181,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   /// Takes the named log's newest committed state.
   private func refresh() throws(Status) {
     guard let old = log else { return }
-    guard let new = service.runner.logs.named[id: old.id] else {
+    guard let new = service.runner.log(id: old.id) else {
       throw .logDeleted(old.name)
     }
     log = new
@@ -255,7 +255,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   }
 
   private func wait(past offset: UInt64) {
-    guard isStream || waitTimeout != nil && !hasWaited, log?.settings.isClosed != true else {
+    guard isStream || waitTimeout != nil && !hasWaited, log?.isClosed != true else {
       return finishEmpty()
     }
     phase = .waiting

@@ -10,12 +10,23 @@ final class LogWaiters: @unchecked Sendable {
   /// Stands for the id of a log if a consumer waits for the next entry, whichever log that is for.
   static let anyLog = UInt64.max
 
+  /// The consumers that wait for one log.
+  private struct Waiters {
+    /// `past` is the offset of the awaited record; for `anyLog`, the index of the awaited entry.
+    var all: [ObjectIdentifier: (waiter: any TailWaiter, past: UInt64)] = [:]
+    /// No `past` is lower. Saves looking at each consumer that waits for a far offset.
+    var nearest = UInt64.max
+
+    mutating func add(_ waiter: any TailWaiter, past: UInt64) {
+      all[ObjectIdentifier(waiter)] = (waiter, past)
+      nearest = min(nearest, past)
+    }
+  }
+
   private let eventLoop: any EventLoop
   private let runner: GroupRunner
-  /// By the id of the log. `past` is the offset of the awaited record; for `anyLog`, the index of the awaited entry.
-  private var waiters: [UInt64: [ObjectIdentifier: (waiter: any TailWaiter, past: UInt64)]] = [:]
-  /// For each key of `waiters`: no `past` is lower. Saves looking at each consumer that waits for a far offset.
-  private var nearest: [UInt64: UInt64] = [:]
+  /// By the id of the log.
+  private var waiters: [UInt64: Waiters] = [:]
   private let hasWaiters = Atomic(false)
   private let waitsForAnyLog = Atomic(false)
 
@@ -26,16 +37,15 @@ final class LogWaiters: @unchecked Sendable {
 
   /// Calls `waiter.recordsCommitted()` once, when a log has the record at `offset`, is closed or deleted.
   func wait(_ waiter: any TailWaiter, for log: UInt64, past offset: UInt64) {
-    waiters[log, default: [:]][ObjectIdentifier(waiter)] = (waiter, offset)
-    nearest[log] = min(offset, nearest[log] ?? .max)
+    waiters[log, default: Waiters()].add(waiter, past: offset)
     publish()
     // A commit just before that did not wake this event loop. Wakes later: a consumer must not continue inside this call.
-    if end(of: log, in: runner.logs) > offset { eventLoop.execute { self.wake([log]) } }
+    if end(of: log) > offset { eventLoop.execute { self.wake([log]) } }
   }
 
   func stopWaiting(_ waiter: any TailWaiter, for log: UInt64) {
-    guard waiters[log]?.removeValue(forKey: ObjectIdentifier(waiter)) != nil else { return }
-    if waiters[log]?.isEmpty == true { (waiters[log], nearest[log]) = (nil, nil) }
+    guard waiters[log]?.all.removeValue(forKey: ObjectIdentifier(waiter)) != nil else { return }
+    if waiters[log]?.all.isEmpty == true { waiters[log] = nil }
     publish()
   }
 
@@ -58,31 +68,24 @@ final class LogWaiters: @unchecked Sendable {
   }
 
   /// Consumers that wait for something below the result have to go on.
-  private func end(of id: UInt64, in logs: CommittedLogs) -> UInt64 {
-    guard id != Self.anyLog else { return logs.index + 1 }
-    guard let log = logs.named[id: id], !log.settings.isClosed else { return .max }
+  private func end(of id: UInt64) -> UInt64 {
+    guard id != Self.anyLog else { return runner.logs.index + 1 }
+    guard let log = runner.log(id: id), !log.isClosed else { return .max }
     return log.offsets.upperBound
   }
 
   private func wake(_ ids: [UInt64]) {
-    let logs = runner.logs
-    var woken: [any TailWaiter] = []
     for id in ids {
-      guard let lowest = nearest[id], case let end = end(of: id, in: logs),
-        lowest < end || end == .max,
-        let own = waiters.removeValue(forKey: id)
+      guard let nearest = waiters[id]?.nearest, case let end = end(of: id),
+        nearest < end || end == .max, let own = waiters.removeValue(forKey: id)
       else { continue }
-      nearest[id] = nil
-      for (key, each) in own {
-        if each.past < end || end == .max {
-          woken.append(each.waiter)
-        } else {
-          waiters[id, default: [:]][key] = each
-          nearest[id] = min(each.past, nearest[id] ?? .max)
-        }
+      for (waiter, past) in own.all.values where past >= end && end != .max {
+        waiters[id, default: Waiters()].add(waiter, past: past)
+      }
+      for (waiter, past) in own.all.values where past < end || end == .max {
+        waiter.recordsCommitted()
       }
     }
     publish()
-    for waiter in woken { waiter.recordsCommitted() }
   }
 }

@@ -162,9 +162,7 @@ package final class ServiceLoop: @unchecked Sendable {
   }
 
   private func namedLog(_ bytes: UnsafeRawBufferPointer) throws(Status) -> String {
-    if let lastLog, lastLog.utf8.count == bytes.count, lastLog.utf8.elementsEqual(bytes) {
-      return lastLog
-    }
+    if let lastLog, lastLog.isExactly(bytes) { return lastLog }
     let name = String(decoding: bytes.prefix(129), as: UTF8.self)
     guard LogName.isValid(name) else { throw .noSuchLog(name) }
     // A leader of an earlier version would append the records of a forwarded request to the default log.

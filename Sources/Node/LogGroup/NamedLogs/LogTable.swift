@@ -44,7 +44,9 @@ package struct LogTable: Sendable, Equatable {
   package subscript(id id: UInt64) -> NamedLog? { busy?.id == id ? busy : logs[id] }
 
   /// - Parameter name: a valid name of a log.
-  package subscript(name: String) -> NamedLog? { names[name].flatMap { self[id: $0.id] } }
+  package subscript(name: String) -> NamedLog? {
+    busy?.name == name ? busy : names[name].flatMap { self[id: $0.id] }
+  }
 
   /// Passes the logs after the name `after` whose names start with `prefix` to `body`, by name, until it returns false.
   package func forEach(_ prefix: String, after: String = "", while body: (NamedLog) -> Bool) {

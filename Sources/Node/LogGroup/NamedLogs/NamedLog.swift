@@ -45,6 +45,7 @@ package struct NamedLog: Keyed, Equatable {
   /// Log time of the creation, in nanoseconds since 1970.
   package var created: UInt64 { facts.created }
   package var offsets: Range<UInt64> { start.offset..<parts.endOffset }
+  package var isClosed: Bool { facts.settings.isClosed }
   /// Size of the parts with records that are not deleted.
   package var bytes: UInt64 { totalBytes - start.bytes }
   /// Whether the log has limits of its own, or a start to look up.

@@ -123,9 +123,10 @@ extension Replica {
     }
   }
 
-  /// The ids of the named logs that an entry changes. Reports those that it deletes, so call this before it is applied.
-  func noteChangedLogs(by entry: PendingEntry) -> [UInt64] {
-    guard entry.header.kind == .logs else { return entry.parts.map(\.log) }
+  /// Adds the ids of the named logs that an entry changes. Reports those that it deletes, so call this before it is applied.
+  func noteChangedLogs(by entry: PendingEntry, in ids: inout [UInt64]) {
+    for part in entry.parts where part.log != ids.last { ids.append(part.log) }
+    guard entry.header.kind == .logs else { return }
     let changes = (try? LogChanges(serialized: entry.body))?.changes ?? []
     for change in changes where change.deletes {
       guard let log = applied.logs[id: change.log] else { continue }
@@ -133,6 +134,6 @@ extension Replica {
         .logDeleted(
           log.name, offsets: log.offsets, hasExpired: log.hasExpired(at: entry.header.logTime)))
     }
-    return changes.map(\.log)
+    ids += changes.map(\.log)
   }
 }
