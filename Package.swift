@@ -76,7 +76,8 @@ let node: [Target] = [
   layer(
     "Node", "HTTPFrontend",
     uses: "GRPCWire", "JSON", "LogAPI", "HTTP1", "LogService", "AccessGate", "Observability",
-    products: nio + logging),
+    products: nio + logging,
+    embedding: "Page/page.html", "Page/page.css", "Page/page.js", "Page/records.js"),
   layer(
     "Node", "Ports", uses: "TLS", "RPC", "HTTP1", "GroupRunner", "Settings",
     products: nio + logging),
@@ -155,7 +156,7 @@ let tests: [Target] = [
     products: nio + [
       tracing, .product(name: "InMemoryTracing", package: "swift-distributed-tracing"),
     ]),
-  test("ClientProgramTests", uses: "Metrics", "LogAPI", "DistlogClient", "ClientProgram"),
+  test("ClientProgramTests", uses: "JSON", "Metrics", "LogAPI", "DistlogClient", "ClientProgram"),
   test("TLSTests", uses: "TLS", "TestSupport"),
   test("AccessTokensTests", uses: "COpenSSL", "AccessTokens", "TestSupport"),
   test("HTTP2Tests", uses: "HTTP2"),
@@ -217,11 +218,13 @@ func settings() -> [SwiftSetting] {
 }
 
 func layer(
-  _ folder: String, _ name: String, uses: String..., products: [Target.Dependency] = []
+  _ folder: String, _ name: String, uses: String..., products: [Target.Dependency] = [],
+  embedding files: String...
 ) -> Target {
   .target(
     name: name, dependencies: uses.map { .byName(name: $0) } + products,
-    path: "Sources/\(folder)/\(name)", swiftSettings: settings())
+    path: "Sources/\(folder)/\(name)", resources: files.map { .embedInCode($0) },
+    swiftSettings: settings())
 }
 
 func program(_ name: String, uses: String..., products: [Target.Dependency] = []) -> Target {

@@ -41,6 +41,8 @@ find_missing() {
     need protobuf-compiler has protoc
     need libprotobuf-dev well_known_protos
     need curl has curl
+    need chromium has chromium
+    need procps has pgrep
     need gcc has cc
     need e2fsprogs has mkfs.ext4
     need iproute2 has ip

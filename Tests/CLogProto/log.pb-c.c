@@ -1189,6 +1189,12 @@ void   log__v1__peer_progress__free_unpacked
   assert(message->base.descriptor == &log__v1__peer_progress__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   log__v1__replica__write_durations_entry__init
+                     (Log__V1__Replica__WriteDurationsEntry         *message)
+{
+  static const Log__V1__Replica__WriteDurationsEntry init_value = LOG__V1__REPLICA__WRITE_DURATIONS_ENTRY__INIT;
+  *message = init_value;
+}
 void   log__v1__replica__init
                      (Log__V1__Replica         *message)
 {
@@ -4869,7 +4875,58 @@ const ProtobufCMessageDescriptor log__v1__peer_progress__descriptor =
   (ProtobufCMessageInit) log__v1__peer_progress__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__replica__field_descriptors[9] =
+static const ProtobufCFieldDescriptor log__v1__replica__write_durations_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Replica__WriteDurationsEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Replica__WriteDurationsEntry, value),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__replica__write_durations_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange log__v1__replica__write_durations_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__replica__write_durations_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.Replica.WriteDurationsEntry",
+  "WriteDurationsEntry",
+  "Log__V1__Replica__WriteDurationsEntry",
+  "log.v1",
+  sizeof(Log__V1__Replica__WriteDurationsEntry),
+  2,
+  log__v1__replica__write_durations_entry__field_descriptors,
+  log__v1__replica__write_durations_entry__field_indices_by_name,
+  1,  log__v1__replica__write_durations_entry__number_ranges,
+  (ProtobufCMessageInit) log__v1__replica__write_durations_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__replica__field_descriptors[14] =
 {
   {
     "server_id",
@@ -4979,8 +5036,70 @@ static const ProtobufCFieldDescriptor log__v1__replica__field_descriptors[9] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "version",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Replica, version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "certificate_not_after",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Replica, certificate_not_after),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "write_durations",
+    12,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__Replica, n_write_durations),
+    offsetof(Log__V1__Replica, write_durations),
+    &log__v1__replica__write_durations_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "term",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Replica, term),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "applied_index",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Replica, applied_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__replica__field_indices_by_name[] = {
+  13,   /* field[13] = applied_index */
+  10,   /* field[10] = certificate_not_after */
   6,   /* field[6] = disk_free_bytes */
   7,   /* field[7] = disk_used_bytes */
   2,   /* field[2] = end_offset */
@@ -4990,11 +5109,14 @@ static const unsigned log__v1__replica__field_indices_by_name[] = {
   4,   /* field[4] = last_contact_ms */
   0,   /* field[0] = server_id */
   1,   /* field[1] = start_offset */
+  12,   /* field[12] = term */
+  9,   /* field[9] = version */
+  11,   /* field[11] = write_durations */
 };
 static const ProtobufCIntRange log__v1__replica__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor log__v1__replica__descriptor =
 {
@@ -5004,7 +5126,7 @@ const ProtobufCMessageDescriptor log__v1__replica__descriptor =
   "Log__V1__Replica",
   "log.v1",
   sizeof(Log__V1__Replica),
-  9,
+  14,
   log__v1__replica__field_descriptors,
   log__v1__replica__field_indices_by_name,
   1,  log__v1__replica__number_ranges,
@@ -5527,7 +5649,7 @@ const ProtobufCMessageDescriptor log__v1__log_config__labels_entry__descriptor =
   (ProtobufCMessageInit) log__v1__log_config__labels_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[10] =
+static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[11] =
 {
   {
     "retention_bytes",
@@ -5638,6 +5760,18 @@ static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[10]
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "expire_idle_ms",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogConfig, expire_idle_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "expires_unix_nano",
     19,
     PROTOBUF_C_LABEL_NONE,
@@ -5652,7 +5786,8 @@ static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[10]
 };
 static const unsigned log__v1__log_config__field_indices_by_name[] = {
   7,   /* field[7] = content_type */
-  9,   /* field[9] = expires_unix_nano */
+  9,   /* field[9] = expire_idle_ms */
+  10,   /* field[10] = expires_unix_nano */
   8,   /* field[8] = labels */
   4,   /* field[4] = max_record_bytes */
   5,   /* field[5] = read_only */
@@ -5662,15 +5797,14 @@ static const unsigned log__v1__log_config__field_indices_by_name[] = {
   2,   /* field[2] = retention_records */
   3,   /* field[3] = segment_bytes */
 };
-static const ProtobufCIntRange log__v1__log_config__number_ranges[6 + 1] =
+static const ProtobufCIntRange log__v1__log_config__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 6, 4 },
   { 10, 5 },
   { 12, 6 },
   { 16, 7 },
-  { 19, 9 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor log__v1__log_config__descriptor =
 {
@@ -5680,10 +5814,10 @@ const ProtobufCMessageDescriptor log__v1__log_config__descriptor =
   "Log__V1__LogConfig",
   "log.v1",
   sizeof(Log__V1__LogConfig),
-  10,
+  11,
   log__v1__log_config__field_descriptors,
   log__v1__log_config__field_indices_by_name,
-  6,  log__v1__log_config__number_ranges,
+  5,  log__v1__log_config__number_ranges,
   (ProtobufCMessageInit) log__v1__log_config__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -142,6 +142,12 @@ void   raft__v1__report_request__free_unpacked
   assert(message->base.descriptor == &raft__v1__report_request__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raft__v1__server_report__write_durations_entry__init
+                     (Raft__V1__ServerReport__WriteDurationsEntry         *message)
+{
+  static const Raft__V1__ServerReport__WriteDurationsEntry init_value = RAFT__V1__SERVER_REPORT__WRITE_DURATIONS_ENTRY__INIT;
+  *message = init_value;
+}
 void   raft__v1__server_report__init
                      (Raft__V1__ServerReport         *message)
 {
@@ -590,6 +596,141 @@ void   raft__v1__forwarded_append__free_unpacked
   if(!message)
     return;
   assert(message->base.descriptor == &raft__v1__forwarded_append__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__stream_write__init
+                     (Raft__V1__StreamWrite         *message)
+{
+  static const Raft__V1__StreamWrite init_value = RAFT__V1__STREAM_WRITE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__stream_write__get_packed_size
+                     (const Raft__V1__StreamWrite *message)
+{
+  assert(message->base.descriptor == &raft__v1__stream_write__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__stream_write__pack
+                     (const Raft__V1__StreamWrite *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__stream_write__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__stream_write__pack_to_buffer
+                     (const Raft__V1__StreamWrite *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__stream_write__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__StreamWrite *
+       raft__v1__stream_write__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__StreamWrite *)
+     protobuf_c_message_unpack (&raft__v1__stream_write__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__stream_write__free_unpacked
+                     (Raft__V1__StreamWrite *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__stream_write__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__stream_producer__init
+                     (Raft__V1__StreamProducer         *message)
+{
+  static const Raft__V1__StreamProducer init_value = RAFT__V1__STREAM_PRODUCER__INIT;
+  *message = init_value;
+}
+size_t raft__v1__stream_producer__get_packed_size
+                     (const Raft__V1__StreamProducer *message)
+{
+  assert(message->base.descriptor == &raft__v1__stream_producer__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__stream_producer__pack
+                     (const Raft__V1__StreamProducer *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__stream_producer__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__stream_producer__pack_to_buffer
+                     (const Raft__V1__StreamProducer *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__stream_producer__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__StreamProducer *
+       raft__v1__stream_producer__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__StreamProducer *)
+     protobuf_c_message_unpack (&raft__v1__stream_producer__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__stream_producer__free_unpacked
+                     (Raft__V1__StreamProducer *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__stream_producer__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__stream_state__init
+                     (Raft__V1__StreamState         *message)
+{
+  static const Raft__V1__StreamState init_value = RAFT__V1__STREAM_STATE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__stream_state__get_packed_size
+                     (const Raft__V1__StreamState *message)
+{
+  assert(message->base.descriptor == &raft__v1__stream_state__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__stream_state__pack
+                     (const Raft__V1__StreamState *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__stream_state__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__stream_state__pack_to_buffer
+                     (const Raft__V1__StreamState *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__stream_state__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__StreamState *
+       raft__v1__stream_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__StreamState *)
+     protobuf_c_message_unpack (&raft__v1__stream_state__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__stream_state__free_unpacked
+                     (Raft__V1__StreamState *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__stream_state__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
 void   raft__v1__forwarded_outcomes__init
@@ -1883,7 +2024,58 @@ const ProtobufCMessageDescriptor raft__v1__report_request__descriptor =
   (ProtobufCMessageInit) raft__v1__report_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors[15] =
+static const ProtobufCFieldDescriptor raft__v1__server_report__write_durations_entry__field_descriptors[2] =
+{
+  {
+    "key",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ServerReport__WriteDurationsEntry, key),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "value",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ServerReport__WriteDurationsEntry, value),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__server_report__write_durations_entry__field_indices_by_name[] = {
+  0,   /* field[0] = key */
+  1,   /* field[1] = value */
+};
+static const ProtobufCIntRange raft__v1__server_report__write_durations_entry__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raft__v1__server_report__write_durations_entry__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.ServerReport.WriteDurationsEntry",
+  "WriteDurationsEntry",
+  "Raft__V1__ServerReport__WriteDurationsEntry",
+  "raft.v1",
+  sizeof(Raft__V1__ServerReport__WriteDurationsEntry),
+  2,
+  raft__v1__server_report__write_durations_entry__field_descriptors,
+  raft__v1__server_report__write_durations_entry__field_indices_by_name,
+  1,  raft__v1__server_report__write_durations_entry__number_ranges,
+  (ProtobufCMessageInit) raft__v1__server_report__write_durations_entry__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors[18] =
 {
   {
     "name",
@@ -2065,10 +2257,47 @@ static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "version",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ServerReport, version),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "certificate_not_after",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ServerReport, certificate_not_after),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "write_durations",
+    18,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__ServerReport, n_write_durations),
+    offsetof(Raft__V1__ServerReport, write_durations),
+    &raft__v1__server_report__write_durations_entry__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__server_report__field_indices_by_name[] = {
   11,   /* field[11] = alarms */
   5,   /* field[5] = applied_index */
+  16,   /* field[16] = certificate_not_after */
   13,   /* field[13] = cluster_id */
   4,   /* field[4] = commit_index */
   9,   /* field[9] = disk_free_bytes */
@@ -2082,11 +2311,13 @@ static const unsigned raft__v1__server_report__field_indices_by_name[] = {
   6,   /* field[6] = start_offset */
   1,   /* field[1] = state */
   2,   /* field[2] = term */
+  15,   /* field[15] = version */
+  17,   /* field[17] = write_durations */
 };
 static const ProtobufCIntRange raft__v1__server_report__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 15 }
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor raft__v1__server_report__descriptor =
 {
@@ -2096,7 +2327,7 @@ const ProtobufCMessageDescriptor raft__v1__server_report__descriptor =
   "Raft__V1__ServerReport",
   "raft.v1",
   sizeof(Raft__V1__ServerReport),
-  15,
+  18,
   raft__v1__server_report__field_descriptors,
   raft__v1__server_report__field_indices_by_name,
   1,  raft__v1__server_report__number_ranges,
@@ -2582,7 +2813,7 @@ const ProtobufCMessageDescriptor raft__v1__forwarded_appends__descriptor =
   (ProtobufCMessageInit) raft__v1__forwarded_appends__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__forwarded_append__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raft__v1__forwarded_append__field_descriptors[10] =
 {
   {
     "caller",
@@ -2692,6 +2923,18 @@ static const ProtobufCFieldDescriptor raft__v1__forwarded_append__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "stream",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ForwardedAppend, stream),
+    &raft__v1__stream_write__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__forwarded_append__field_indices_by_name[] = {
   0,   /* field[0] = caller */
@@ -2703,11 +2946,12 @@ static const unsigned raft__v1__forwarded_append__field_indices_by_name[] = {
   3,   /* field[3] = producer_id */
   1,   /* field[1] = record_count */
   5,   /* field[5] = sequence */
+  9,   /* field[9] = stream */
 };
 static const ProtobufCIntRange raft__v1__forwarded_append__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raft__v1__forwarded_append__descriptor =
 {
@@ -2717,11 +2961,268 @@ const ProtobufCMessageDescriptor raft__v1__forwarded_append__descriptor =
   "Raft__V1__ForwardedAppend",
   "raft.v1",
   sizeof(Raft__V1__ForwardedAppend),
-  9,
+  10,
   raft__v1__forwarded_append__field_descriptors,
   raft__v1__forwarded_append__field_indices_by_name,
   1,  raft__v1__forwarded_append__number_ranges,
   (ProtobufCMessageInit) raft__v1__forwarded_append__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__stream_write__field_descriptors[6] =
+{
+  {
+    "content_type",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__StreamWrite, content_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "creates",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__StreamWrite, creates),
+    &raft__v1__log_settings__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "closes",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__StreamWrite, closes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "producer",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__StreamWrite, producer),
+    &raft__v1__stream_producer__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "order",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__StreamWrite, order),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_read",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__StreamWrite, is_read),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__stream_write__field_indices_by_name[] = {
+  2,   /* field[2] = closes */
+  0,   /* field[0] = content_type */
+  1,   /* field[1] = creates */
+  5,   /* field[5] = is_read */
+  4,   /* field[4] = order */
+  3,   /* field[3] = producer */
+};
+static const ProtobufCIntRange raft__v1__stream_write__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raft__v1__stream_write__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.StreamWrite",
+  "StreamWrite",
+  "Raft__V1__StreamWrite",
+  "raft.v1",
+  sizeof(Raft__V1__StreamWrite),
+  6,
+  raft__v1__stream_write__field_descriptors,
+  raft__v1__stream_write__field_indices_by_name,
+  1,  raft__v1__stream_write__number_ranges,
+  (ProtobufCMessageInit) raft__v1__stream_write__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__stream_producer__field_descriptors[3] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__StreamProducer, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "epoch",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__StreamProducer, epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "sequence",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__StreamProducer, sequence),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__stream_producer__field_indices_by_name[] = {
+  1,   /* field[1] = epoch */
+  0,   /* field[0] = id */
+  2,   /* field[2] = sequence */
+};
+static const ProtobufCIntRange raft__v1__stream_producer__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raft__v1__stream_producer__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.StreamProducer",
+  "StreamProducer",
+  "Raft__V1__StreamProducer",
+  "raft.v1",
+  sizeof(Raft__V1__StreamProducer),
+  3,
+  raft__v1__stream_producer__field_descriptors,
+  raft__v1__stream_producer__field_indices_by_name,
+  1,  raft__v1__stream_producer__number_ranges,
+  (ProtobufCMessageInit) raft__v1__stream_producer__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__stream_state__field_descriptors[5] =
+{
+  {
+    "producers",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__StreamState, n_producers),
+    offsetof(Raft__V1__StreamState, producers),
+    &raft__v1__stream_producer__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "order",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__StreamState, order),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_closed_by_producer",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__StreamState, is_closed_by_producer),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "used_index",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__StreamState, used_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "used_time",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__StreamState, used_time),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__stream_state__field_indices_by_name[] = {
+  2,   /* field[2] = is_closed_by_producer */
+  1,   /* field[1] = order */
+  0,   /* field[0] = producers */
+  3,   /* field[3] = used_index */
+  4,   /* field[4] = used_time */
+};
+static const ProtobufCIntRange raft__v1__stream_state__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raft__v1__stream_state__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.StreamState",
+  "StreamState",
+  "Raft__V1__StreamState",
+  "raft.v1",
+  sizeof(Raft__V1__StreamState),
+  5,
+  raft__v1__stream_state__field_descriptors,
+  raft__v1__stream_state__field_indices_by_name,
+  1,  raft__v1__stream_state__number_ranges,
+  (ProtobufCMessageInit) raft__v1__stream_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raft__v1__forwarded_outcomes__field_descriptors[3] =
@@ -3738,7 +4239,7 @@ const ProtobufCMessageDescriptor raft__v1__log_settings__labels_entry__descripto
   (ProtobufCMessageInit) raft__v1__log_settings__labels_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[10] =
 {
   {
     "retention_bytes",
@@ -3848,10 +4349,23 @@ static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "idle_ms",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogSettings, idle_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_settings__field_indices_by_name[] = {
   5,   /* field[5] = content_type */
   7,   /* field[7] = expires */
+  9,   /* field[9] = idle_ms */
   8,   /* field[8] = is_closed */
   6,   /* field[6] = labels */
   4,   /* field[4] = read_only */
@@ -3863,7 +4377,7 @@ static const unsigned raft__v1__log_settings__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__log_settings__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor =
 {
@@ -3873,7 +4387,7 @@ const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor =
   "Raft__V1__LogSettings",
   "raft.v1",
   sizeof(Raft__V1__LogSettings),
-  9,
+  10,
   raft__v1__log_settings__field_descriptors,
   raft__v1__log_settings__field_indices_by_name,
   1,  raft__v1__log_settings__number_ranges,
@@ -3918,7 +4432,7 @@ const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor =
   (ProtobufCMessageInit) raft__v1__log_changes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[8] =
 {
   {
     "log",
@@ -3980,18 +4494,57 @@ static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[5]
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "producer",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogChange, producer),
+    &raft__v1__stream_producer__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "order",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogChange, order),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_read",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogChange, is_read),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_change__field_indices_by_name[] = {
   4,   /* field[4] = deletes */
+  7,   /* field[7] = is_read */
   0,   /* field[0] = log */
   1,   /* field[1] = name */
+  6,   /* field[6] = order */
+  5,   /* field[5] = producer */
   2,   /* field[2] = settings */
   3,   /* field[3] = start */
 };
 static const ProtobufCIntRange raft__v1__log_change__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_change__descriptor =
 {
@@ -4001,7 +4554,7 @@ const ProtobufCMessageDescriptor raft__v1__log_change__descriptor =
   "Raft__V1__LogChange",
   "raft.v1",
   sizeof(Raft__V1__LogChange),
-  5,
+  8,
   raft__v1__log_change__field_descriptors,
   raft__v1__log_change__field_indices_by_name,
   1,  raft__v1__log_change__number_ranges,
@@ -4111,7 +4664,7 @@ const ProtobufCMessageDescriptor raft__v1__named_log_start__descriptor =
   (ProtobufCMessageInit) raft__v1__named_log_start__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descriptors[11] =
 {
   {
     "id",
@@ -4233,6 +4786,18 @@ static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descripto
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "stream",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogState, stream),
+    &raft__v1__stream_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__named_log_state__field_indices_by_name[] = {
   5,   /* field[5] = bytes */
@@ -4245,11 +4810,12 @@ static const unsigned raft__v1__named_log_state__field_indices_by_name[] = {
   9,   /* field[9] = roots */
   2,   /* field[2] = settings */
   4,   /* field[4] = start */
+  10,   /* field[10] = stream */
 };
 static const ProtobufCIntRange raft__v1__named_log_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor =
 {
@@ -4259,7 +4825,7 @@ const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor =
   "Raft__V1__NamedLogState",
   "raft.v1",
   sizeof(Raft__V1__NamedLogState),
-  10,
+  11,
   raft__v1__named_log_state__field_descriptors,
   raft__v1__named_log_state__field_indices_by_name,
   1,  raft__v1__named_log_state__number_ranges,

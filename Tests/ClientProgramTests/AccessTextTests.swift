@@ -1,3 +1,4 @@
+import JSON
 import LogAPI
 import Testing
 

@@ -1,4 +1,5 @@
 import DistlogClient
+import JSON
 import Testing
 
 @testable import ClientProgram

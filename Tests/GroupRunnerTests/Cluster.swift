@@ -77,7 +77,7 @@ final class Node {
     identity = LogIdentity(
       clusterID: cluster.cluster, storageID: .random(), logInstanceID: cluster.log)
     endpoint = RaftEndpoint(
-      isPeer: { $0.identity?.commonName == Node.peerName }, mayAppend: { _, _ in true })
+      isPeer: { $0.identity?.commonName == Node.peerName }, permits: { _, _, _ in true })
     // The servers must know each other's ports before they start.
     port = try await Self.freePort(group)
     id = NodeID(identity.storageID)

@@ -35,7 +35,7 @@ import Testing
 
   /// Passes on the requests of `batch`, as one server does, and answers them with `place`, as the leader does.
   private func forward(
-    _ batch: AppendBatch, mayAppend: (String, String?) -> Bool = { _, _ in true },
+    _ batch: AppendBatch, permits: (String, String, String) -> Bool = { _, _, _ in true },
     maxBytes: Int = 1 << 20,
     _ place: (AppendBatch) -> Void
   ) throws {
@@ -45,7 +45,7 @@ import Testing
     let answers = Answers()
     let received = try ForwardedAppends(serialized: message.serialized())
     let leaders = try #require(
-      AppendBatch(received, mayAppend: mayAppend) { answers.outcomes = $0 })
+      AppendBatch(received, permits: permits) { answers.outcomes = $0 })
     #expect(leaders.isFromOtherServer)
     place(leaders)
     leaders.giveBack(term: 1)
@@ -118,7 +118,7 @@ import Testing
   @Test func `the leader decides again whether a client may append`() throws {
     let call = NotingCall()
     let batch = batch([(call, false)])
-    try forward(batch, mayAppend: { _, _ in false }) { #expect(place($0, from: 0) == 0) }
+    try forward(batch, permits: { _, _, _ in false }) { #expect(place($0, from: 0) == 0) }
     batch.answer(term: 1)
     let denied = CallerRefusal.denied(subject: call.subject, action: "produce", object: "default")
     #expect(call.outcomes == [.failed(.caller(denied))])
@@ -147,10 +147,10 @@ import Testing
     message.callers = ["a"]
     for size in [0, 23, 24, 31] {
       message.records = [UInt8](repeating: 0, count: size)
-      #expect((AppendBatch(message, mayAppend: { _, _ in true }) { _ in } != nil) == (size == 24))
+      #expect((AppendBatch(message, permits: { _, _, _ in true }) { _ in } != nil) == (size == 24))
     }
     message.records = [255, 255, 255, 255] + [UInt8](repeating: 0, count: 20)
-    #expect(AppendBatch(message, mayAppend: { _, _ in true }) { _ in } == nil)
+    #expect(AppendBatch(message, permits: { _, _, _ in true }) { _ in } == nil)
   }
 
   @Test func `records are read back unchanged, even after the batch's memory has grown`() {

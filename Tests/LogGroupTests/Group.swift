@@ -153,6 +153,20 @@ final class Group {
     return call
   }
 
+  /// Sends a request of the Durable Streams protocol for the log "s", and returns its outcome.
+  @discardableResult
+  func write(_ node: Int, _ write: StreamWrite, _ values: [UInt8] = []) -> AppendOutcome? {
+    let call = NotingCall()
+    let batch = AppendBatch { _, _ in }
+    batch.begin()
+    for value in values { Record(value: [value]).withFields(batch.add) }
+    batch.keep(write, bytes: 0, log: "s", for: call)
+    carryOut(node, self[node].append(batch, at: now))
+    carryOut(node, self[node].endTurn(at: now))
+    deliver()
+    return call.outcomes.first
+  }
+
   func members(voters: Int, learners: Int = 0, wantVotes: Bool = false) -> [Member] {
     (1...voters + learners).map {
       var member = Member(

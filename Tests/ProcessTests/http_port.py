@@ -158,7 +158,7 @@ def followers_serve_reads_and_pass_on_writes(workspace):
 def slow_and_idle_connections_make_room(workspace):
     """More connections than the port takes, all of them without a request."""
     import socket
-    one = server(workspace, data="places").start()
+    one = server(workspace, "--limits-http-connections", "512", data="places").start()
     port, tls = web.port(one), web.context(workspace.certificate("root"))
     idle = [socket.create_connection(("127.0.0.1", port)) for _ in range(1100)]
     for _ in range(5):

@@ -31,6 +31,7 @@ import servers
 import stubs
 from history import History, judge
 from logclient import Client
+from streams import Stream
 from stubs import log_pb2, log_pb2_grpc
 
 check = checks.Checks()
@@ -243,6 +244,26 @@ def a_cluster_can_be_upgraded_and_downgraded_under_load(old, new):
         checks.equal(cluster.client("consume", "--log", "orders"), b"first\n", "the named log")
         for node in cluster.nodes:
             checks.equal(judge(load.history, clusters.read_all(node)), [], f"faults of {node.id}")
+
+
+@check
+def streams_are_written_only_when_all_servers_know_them(old, new):
+    """An earlier leader would ignore the conditions of a write."""
+    with servers.Workspace() as workspace:
+        cluster = clusters.Cluster(workspace)
+        use_programs(old)
+        leader = cluster.start().leader()
+        use_programs(new)
+        first, second = [node for node in cluster.nodes if node is not leader]
+        for node in first, second, leader:
+            node.terminate()
+            node.flags += ["--listen-http", "127.0.0.1:0"]
+            node.start()
+            cluster.client("cluster", "health", "--wait", "--timeout", "20s")
+            checks.equal(Stream(first).put(501).reason(), "FEATURE_LEVEL")
+            Stream(first, name="default").get()
+        cluster.client("cluster", "upgrade", "--yes")
+        Stream(first).having().produce(b"x", 0, 0)
 
 
 @check

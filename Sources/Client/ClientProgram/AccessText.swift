@@ -1,4 +1,5 @@
 package import DistlogClient
+package import JSON
 
 // What `acl whoami` and `acl check` print.
 

@@ -1,4 +1,5 @@
 internal import DistlogClient
+internal import JSON
 
 /// Formats the acknowledgements that `produce --ack-output` prints.
 enum AckText {

@@ -1,4 +1,5 @@
 package import DistlogClient
+package import JSON
 import LogAPI
 
 /// The state of the cluster as reported by one server, for `cluster status` and `cluster health`.

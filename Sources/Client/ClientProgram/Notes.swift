@@ -1,3 +1,4 @@
+internal import JSON
 import LogAPI
 
 /// Writes progress, summaries and warnings to standard error.

@@ -1,5 +1,6 @@
 package import DistlogClient
 internal import Glibc
+internal import JSON
 
 /// An error that ends the program, with its message and exit code.
 package struct ProgramFailure: Error, Equatable, Sendable {

@@ -1,5 +1,5 @@
 package import DistlogClient
-internal import JSON
+package import JSON
 
 /// A parsed `--format` string: text with percent escapes that stand for parts of a record. A newline is printed after
 /// each record.

@@ -1,6 +1,6 @@
 package import DistlogClient
 internal import GRPCWire
-internal import JSON
+package import JSON
 
 /// Converts records from and to JSON, with bytes in base64. Also reads the protobuf JSON form of log.v1.Record.
 package enum RecordJSON {

@@ -1,4 +1,5 @@
 package import DistlogClient
+package import JSON
 
 /// Writes consumed records to the output, with a `--frame` or a `--format`.
 package enum RecordWriter: Sendable {

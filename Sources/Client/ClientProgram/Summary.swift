@@ -1,3 +1,4 @@
+package import JSON
 import LogAPI
 
 /// The result of a `produce` or `consume` run.

@@ -1,3 +1,4 @@
+internal import JSON
 import LogAPI
 
 /// A time on the command line: absolute, or relative to now.

@@ -77,6 +77,8 @@ public struct LogDescription: Sendable, Equatable {
   public var isClosed: Bool
   /// When the log is deleted, in nanoseconds since 1970; 0 for never.
   public var expires: UInt64
+  /// The log is deleted when nobody has read or written it for this long; nil for never.
+  public var expiresWhenIdle: Duration?
   /// What the records' values are; empty if the log's creator has not said.
   public var contentType: String
   /// Notes for people and tools.
@@ -100,6 +102,9 @@ public struct LogDescription: Sendable, Equatable {
     isReadOnly = info.config?.readOnly == .on
     isClosed = info.closed
     expires = info.config?.expiresUnixNano ?? 0
+    expiresWhenIdle = info.config.flatMap {
+      $0.expireIdleMs > 0 ? .milliseconds($0.expireIdleMs) : nil
+    }
     contentType = info.config?.contentType ?? ""
     labels = Dictionary(info.config?.labels.pairs.map { ($0, $1) } ?? []) { $1 }
   }

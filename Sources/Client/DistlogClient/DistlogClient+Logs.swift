@@ -14,7 +14,7 @@ public struct LogOptions: Sendable, Equatable {
   public var retainsForCursors: Bool?
   /// Whether appends are rejected.
   public var isReadOnly: Bool?
-  /// When the log is deleted, in nanoseconds since 1970; `.max` for never.
+  /// When the log is deleted, in nanoseconds since 1970; `.max` for never, also not when it is idle.
   public var expires: UInt64?
   /// Labels to set. An empty value removes the label. A log can have 16, with 1 KiB in all.
   public var labels: [String: String] = [:]
@@ -29,6 +29,7 @@ public struct LogOptions: Sendable, Equatable {
     config.retentionRecords = retentionRecords ?? 0
     config.readOnly = isReadOnly.map { Toggle($0) } ?? .unspecified
     config.expiresUnixNano = expires ?? 0
+    if expires == .max { config.expireIdleMs = -1 }
     config.labels = StringMap(labels.map { ($0, $1) })
     return config
   }

@@ -67,6 +67,8 @@ package struct LogConfig: TableDrivenMessage {
   package var labels = StringMap()
   /// When the log is deleted. In a request, `.max` means never.
   package var expiresUnixNano: UInt64 = 0
+  /// The log is deleted when nobody has read or written it for so long. In a request, -1 means never.
+  package var expireIdleMs: Int64 = 0
 
   package init() {}
 
@@ -92,6 +94,7 @@ package struct LogConfig: TableDrivenMessage {
     .toggle(12, "retain_for_cursors", \.retainForCursors),
     .string(16, "content_type", \.contentType),
     .map(17, "labels", of: "log.v1.LogConfig.LabelsEntry", \.labels),
+    .sint64(18, "expire_idle_ms", \.expireIdleMs),
     .fixed64(19, "expires_unix_nano", \.expiresUnixNano),
   ]
 }

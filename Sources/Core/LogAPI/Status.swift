@@ -56,14 +56,7 @@ package struct StatusResponse: TableDrivenMessage {
     .messages(14, "alarms", \.alarms),
     .fixed64(15, "started_unix_nano", \.startedUnixNano),
     .uint32(16, "feature_level", \.featureLevel),
-    .init(
-      description: FieldDescription(
-        17, "limits", .message, of: "log.v1.StatusResponse.LimitsEntry", repeated: true),
-      tag: .length(17),
-      read: { (message, reader) throws(ProtobufError) in
-        try reader.entry(into: &message.limits, field: 17)
-      },
-      write: { $1.map(17, $0.limits) }),
+    .numbers(17, "limits", of: "log.v1.StatusResponse.LimitsEntry", \.limits),
     .messages(18, "replicas", \.replicas),
   ]
 }
@@ -100,6 +93,13 @@ package struct ReplicaStatus: TableDrivenMessage {
   package var diskFreeBytes: UInt64 = 0
   package var diskUsedBytes: UInt64 = 0
   package var featureLevel: UInt32 = 0
+  package var version = ""
+  /// In seconds since 1970.
+  package var certificateNotAfter: UInt64 = 0
+  /// Number of write requests, by the upper limit of their duration in microseconds.
+  package var writeDurations = NumberMap()
+  package var term: UInt64 = 0
+  package var appliedIndex: UInt64 = 0
 
   package init() {}
 
@@ -114,5 +114,10 @@ package struct ReplicaStatus: TableDrivenMessage {
     .uint64(7, "disk_free_bytes", \.diskFreeBytes),
     .uint64(8, "disk_used_bytes", \.diskUsedBytes),
     .uint32(9, "feature_level", \.featureLevel),
+    .string(10, "version", \.version),
+    .uint64(11, "certificate_not_after", \.certificateNotAfter),
+    .numbers(12, "write_durations", of: "log.v1.Replica.WriteDurationsEntry", \.writeDurations),
+    .uint64(13, "term", \.term),
+    .uint64(14, "applied_index", \.appliedIndex),
   ]
 }

@@ -141,6 +141,18 @@ extension TableField {
       write: { $1.map(number, $0[keyPath: property]) })
   }
 
+  package static func numbers(
+    _ number: UInt32, _ name: String, of entry: String, _ property: Property<NumberMap>
+  ) -> Self {
+    Self(
+      description: FieldDescription(number, name, .message, of: entry, repeated: true),
+      tag: .length(number),
+      read: { (message, reader) throws(ProtobufError) in
+        try reader.entry(into: &message[keyPath: property], field: number)
+      },
+      write: { $1.map(number, $0[keyPath: property]) })
+  }
+
   package static func message<Value: ProtobufMessage>(
     _ number: UInt32, _ name: String, _ property: Property<Value?>
   ) -> Self {

@@ -3,5 +3,7 @@
 /// A data folder stores its level, so that an older version refuses to open it.
 package enum FeatureLevel {
   /// The level of this version. Versions before 0.5 have level 0.
-  package static let current: UInt32 = 3
+  package static let current: UInt32 = 4
+  /// The level that brings the state of the Durable Streams protocol, and entries with both records and a change of their log.
+  package static let streams: UInt32 = 4
 }

@@ -175,10 +175,16 @@ package final class FrameBatch {
       kind: kind, index: tail.nextIndex, term: term, baseOffset: tail.nextOffset,
       logTime: max(clock, tail.lastLogTime), commitMark: tail.commitMark,
       maxTimestampSoFar: tail.maxTimestamp)
-    reserve(body.count)
-    UnsafeMutableRawBufferPointer(start: memory + used, count: body.count).copyBytes(from: body)
-    used += body.count
+    append(control: body)
     end()
+  }
+
+  /// Begins the body of the open frame with bytes that are no records. Only parts can follow them.
+  package func append(control bytes: [UInt8]) {
+    precondition(openBodyBytes == 0, "the frame has a body already")
+    reserve(bytes.count)
+    UnsafeMutableRawBufferPointer(start: memory + used, count: bytes.count).copyBytes(from: bytes)
+    used += bytes.count
   }
 
   /// Appends a complete frame. Its checksums must have been verified.

@@ -15,7 +15,8 @@ package struct FrameKind: RawRepresentable, Sendable, Hashable {
   /// An entry that sets the cluster's feature level.
   package static let level = FrameKind(rawValue: 8)
   package static let cursors = FrameKind(rawValue: 9)
-  /// An entry with records of named logs (`PartHeader`), and perhaps of the default log.
+  /// An entry with records of named logs (`PartHeader`). Before them it may have records of the default log or, from
+  /// feature level 4 on, what an entry of the kind `logs` has.
   package static let parts = FrameKind(rawValue: 10)
   /// An entry that creates, changes or deletes named logs.
   package static let logs = FrameKind(rawValue: 11)
@@ -87,6 +88,8 @@ package struct FrameHeader: Sendable, Equatable {
   package var frameBytes: Int { FrameHeader.size + Int(bodyLength) }
   /// Size of the body without its parts.
   var recordBytes: Int { Int(bodyLength) - Int(partsLength) }
+  /// Size of the start of the body that is no records.
+  package var controlBytes: Int { recordCount == 0 ? recordBytes : 0 }
   package var nextOffset: UInt64 { baseOffset &+ UInt64(recordCount) }
   package var offsets: Range<UInt64> { baseOffset..<nextOffset }
   package var startsWrite: Bool { flags & FrameHeader.startsWriteFlag != 0 }

@@ -69,6 +69,12 @@ package struct StoredFrames: Sendable {
     return Array(bytes[start..<start + Int(headers[place].bodyLength)])
   }
 
+  /// The part of that body that is no records.
+  package func control(_ place: Int) -> [UInt8] {
+    let start = starts[place] + FrameHeader.size
+    return Array(bytes[start..<start + headers[place].controlBytes])
+  }
+
   /// The parts of the frame number `place`; nil if they are malformed.
   package func parts(_ place: Int) -> [PartHeader]? {
     let (start, header) = (starts[place], headers[place])

@@ -22,17 +22,21 @@ final class HTTPConnection: ChannelInboundHandler {
     case closing
   }
 
-  private let loop: HTTPLoop
+  let loop: HTTPLoop
   private let tls: TLSSession?
   private let address: String
   private(set) var phase = Phase.waiting
   private var context: ChannelHandlerContext?
+  /// Where the pieces of a response are written. The handlers for HTTP have nothing to do with them.
+  private var encoder: ChannelHandlerContext?
   /// When the client must have sent its request, or read its response.
   private(set) var deadline = NIODeadline.now() + HTTPLimits.firstRequest
   /// When the request must be complete, however steadily it arrives.
   private var requestEnd = NIODeadline.distantFuture
   /// Counts the response that the client has not read yet.
   private var unread: HTTPMemory?
+  /// Whether the kernel has taken all pieces of the response that were written.
+  private(set) var isFlushed = true
   /// The TLS configuration by which the client's certificate was last checked.
   private var checkedBy: TLSContext?
   /// Parts of the next request, which came before the client had read the last response. Nothing more is read meanwhile:
@@ -40,6 +44,14 @@ final class HTTPConnection: ChannelInboundHandler {
   private var early: [HTTPServerRequestPart] = []
   /// Whether the client has closed its sending side. It may still wait for a response.
   private var hasInputEnded = false
+  /// The same, but set at once, even if earlier input still waits.
+  private var hasClientFinished = false
+  /// Holds the input that `inputAllowance` does not let through.
+  var input: FairInput?
+  /// The part of the current request's declared length that has not arrived.
+  private var missingBytes = 0
+  /// Whether the client has got as far as the head of a request.
+  private(set) var hasAsked = false
   /// Whether the client asked for another protocol. The decoder then stops, so nothing may be read after this request.
   private var isLastRequest = false
 
@@ -52,10 +64,19 @@ final class HTTPConnection: ChannelInboundHandler {
 
   /// The client's name for limits: its certificate's subject or, without a certificate, its host. Compared by bytes.
   var caller: [UInt8] { Array(callerName.utf8) }
-  private var callerName: String {
+  var callerName: String {
     tls?.peerIdentity?.subject ?? ServerConnectionInfo.host(in: address)
   }
   var isIdle: Bool { if case .waiting = phase { early.isEmpty } else { false } }
+
+  /// How many bytes the decoder may get now: none while a request is open, and never many of the next ones.
+  var inputAllowance: Int {
+    switch phase {
+    case .waiting: early.isEmpty ? 512 : 0
+    case .receiving, .closing: max(512, missingBytes)
+    case .handling, .sending: 0
+    }
+  }
 
   // MARK: - Channel events
 
@@ -69,7 +90,7 @@ final class HTTPConnection: ChannelInboundHandler {
 
   func handlerRemoved(context: ChannelHandlerContext) {
     end()
-    self.context = nil
+    (self.context, encoder) = (nil, nil)
   }
 
   private func end() {
@@ -99,8 +120,14 @@ final class HTTPConnection: ChannelInboundHandler {
     closeIfUnneeded()
   }
 
+  func clientHasFinished() {
+    hasClientFinished = true
+    closeIfUnneeded()
+  }
+
   /// Closes the connection if the client has closed its sending side, and waits for no response.
-  private func closeIfUnneeded() {
+  func closeIfUnneeded() {
+    if hasClientFinished, isLive { return close(nil) }
     guard hasInputEnded, early.isEmpty else { return }
     switch phase {
     case .waiting, .receiving, .closing: close(nil)
@@ -124,6 +151,7 @@ final class HTTPConnection: ChannelInboundHandler {
   }
 
   private func receive(_ part: HTTPServerRequestPart) {
+    if case .body(let bytes) = part { missingBytes = max(0, missingBytes - bytes.readableBytes) }
     switch (part, phase) {
     case (.head(let head), .waiting): begin(head)
     case (.body(let part), .receiving(let head, var request, let memory)):
@@ -165,6 +193,7 @@ final class HTTPConnection: ChannelInboundHandler {
     phase = .receiving(head, request, memory: memory)
     deadline = .now() + HTTPLimits.nextPart
     let length = head.headers.first(name: "content-length").flatMap { Int($0) } ?? 0
+    (missingBytes, hasAsked) = (length, true)
     guard length > 0 || head.headers.contains(name: "transfer-encoding") else { return }
     guard length <= HTTPLimits.bodyBytes else {
       return refuse(
@@ -196,12 +225,10 @@ final class HTTPConnection: ChannelInboundHandler {
     _ head: HTTPRequestHead, _ request: HTTPRequest, _ memory: HTTPMemory, closes: Bool = false
   ) -> HTTPExchange {
     let client = HTTPClient(identity: tls?.peerIdentity, address: address, usesTLS: tls != nil)
-    return HTTPExchange(request, client, loop.eventLoop, memory) { [weak self] response in
-      self?.send(response, head, id: request.id, closes: closes)
-    }
+    return HTTPExchange(head, request, client, on: self, memory, closes: closes)
   }
 
-  private func memory() -> HTTPMemory {
+  func memory() -> HTTPMemory {
     let bound = NIOLoopBound(self, eventLoop: loop.eventLoop)
     return HTTPMemory(loop.configuration.memory, caller: callerName) {
       bound.eventLoop.execute { bound.value.close("the server's memory for clients is used up") }
@@ -215,33 +242,75 @@ final class HTTPConnection: ChannelInboundHandler {
     send(.text(status, reason + "\n"), head, id: request.id, closes: true)
   }
 
-  private func send(
-    _ response: HTTPResponse, _ head: HTTPRequestHead, id: String, closes: Bool
-  ) {
+  func send(_ response: HTTPResponse, _ head: HTTPRequestHead, id: String, closes: Bool) {
     guard let context else { return }
-    phase = .sending
-    deadline = .now() + HTTPLimits.response
-    var headers = HTTPHeaders(response.headers.map { ($0.name, $0.value) })
-    headers.add(name: "content-length", value: "\(response.body.count)")
-    headers.add(name: "cache-control", value: "no-store")
-    headers.add(name: "x-content-type-options", value: "nosniff")
-    headers.add(name: "x-request-id", value: id)
     let closes = closes || !head.isKeepAlive || loop.isDraining || isLastRequest
-    if closes { headers.add(name: "connection", value: "close") }
-    let start = HTTPResponseHead(
-      version: head.version, status: .init(statusCode: response.status), headers: headers)
-    let unread = memory()
-    unread.count(response.body.count)
-    self.unread = unread
-    context.write(wrapOutboundOut(.head(start)), promise: nil)
+    // The response to HEAD may be made without the body that GET would have.
+    let hasLength =
+      ![204, 304].contains(response.status) && (head.method != .HEAD || !response.body.isEmpty)
+    writeHead(response, head, id: id, length: hasLength ? response.body.count : nil, closes: closes)
+    count(unread: response.body.count)
     if !response.body.isEmpty, head.method != .HEAD {
       context.write(
         wrapOutboundOut(.body(.byteBuffer(ByteBuffer(bytes: response.body)))), promise: nil)
     }
+    endResponse(closes: closes)
+  }
+
+  private func writeHead(
+    _ response: HTTPResponse, _ head: HTTPRequestHead, id: String, length: Int?, closes: Bool
+  ) {
+    var headers = HTTPHeaders(response.headers.map { ($0.name, $0.value) })
+    if let length { headers.add(name: "content-length", value: "\(length)") }
+    if !response.headers.contains(where: { $0.name == "cache-control" }) {
+      headers.add(name: "cache-control", value: "no-store")
+    }
+    headers.add(name: "x-content-type-options", value: "nosniff")
+    headers.add(name: "x-request-id", value: id)
+    if closes { headers.add(name: "connection", value: "close") }
+    let start = HTTPResponseHead(
+      version: head.version, status: .init(statusCode: response.status), headers: headers)
+    context?.write(wrapOutboundOut(.head(start)), promise: nil)
+  }
+
+  private func count(unread bytes: Int) {
+    if unread == nil { unread = memory() }
+    unread?.count(bytes)
+  }
+
+  func endResponse(closes: Bool) {
+    guard let context else { return }
+    phase = .sending
+    deadline = .now() + HTTPLimits.response
     let bound = NIOLoopBound(self, eventLoop: loop.eventLoop)
     let sent = context.eventLoop.makePromise(of: Void.self)
     sent.futureResult.whenComplete { _ in bound.value.sent(closes: closes) }
     context.writeAndFlush(wrapOutboundOut(.end(nil)), promise: sent)
+  }
+
+  /// The body has no chunks, and ends with the connection: so each piece takes one TLS record and one system call.
+  func beginStream(_ response: HTTPResponse, _ head: HTTPRequestHead, id: String) {
+    writeHead(response, head, id: id, length: nil, closes: true)
+    encoder = try? context?.pipeline.syncOperations.context(handlerType: HTTPResponseEncoder.self)
+  }
+
+  func write(_ bytes: ByteBuffer) {
+    guard let context = encoder else { return }
+    let written = context.eventLoop.makePromise(of: Void.self)
+    isFlushed = false
+    written.futureResult.assumeIsolatedUnsafeUnchecked().whenSuccess { self.flushed() }
+    context.writeAndFlush(NIOAny(bytes), promise: written)
+    guard !isFlushed, case .handling = phase else { return }
+    deadline = .now() + HTTPLimits.response
+    count(unread: bytes.readableBytes)
+  }
+
+  private func flushed() {
+    isFlushed = true
+    // Without `unread`, the write has not had to wait.
+    guard case .handling(let exchange) = phase, unread.take() != nil else { return }
+    deadline = .distantFuture
+    exchange.onWritable?()
   }
 
   private func sent(closes: Bool) {
@@ -250,7 +319,7 @@ final class HTTPConnection: ChannelInboundHandler {
     guard closes || (hasInputEnded || loop.isDraining) && early.isEmpty else {
       phase = .waiting
       deadline = .now() + HTTPLimits.idle
-      if !early.isEmpty { receiveEarly() }
+      if early.isEmpty { resumeInput() } else { receiveEarly() }
       return
     }
     // Input is still read for a while: unread input would cause a TCP reset, and the client could lose the response.
@@ -263,6 +332,14 @@ final class HTTPConnection: ChannelInboundHandler {
       early = []
       read(true, context)
     }
+    resumeInput()
+  }
+
+  /// Runs later: the decoder may still have parts that come first.
+  private func resumeInput() {
+    if input?.hasWaiting == true {
+      loop.eventLoop.assumeIsolated().execute { self.input?.resume() }
+    }
   }
 
   /// Continues with the request that came too early. It runs later: many short requests would otherwise nest their calls.
@@ -273,6 +350,7 @@ final class HTTPConnection: ChannelInboundHandler {
       for part in parts { receive(part) }
       if early.isEmpty, let context { read(true, context) }
       closeIfUnneeded()
+      resumeInput()
     }
   }
 
@@ -282,7 +360,10 @@ final class HTTPConnection: ChannelInboundHandler {
     context?.close(promise: nil)
   }
 
-  /// Closes the connection if the current TLS configuration does not accept the client's certificate.
+  /// Whether a response is under way that waits for events, for any length of time.
+  var isLive: Bool { if case .handling(let exchange) = phase { exchange.isLive } else { false } }
+
+  /// Closes the connection if the client's certificate has expired, or the current TLS configuration does not accept it.
   func recheck() {
     if !hasValidCertificate() { close("its certificate is no longer valid") }
   }

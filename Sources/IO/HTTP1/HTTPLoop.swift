@@ -1,5 +1,6 @@
 import Logging
 import NIOCore
+import RPC
 import TLS
 
 /// The connections of one event loop, and what they share.
@@ -7,6 +8,7 @@ final class HTTPLoop {
   let eventLoop: any EventLoop
   let configuration: HTTPServer.Configuration
   let handlers: HTTPServer.Handlers
+  let turns: LoopTurns
   /// Space for decrypted data.
   let scratch = UnsafeMutableRawBufferPointer.allocate(
     byteCount: 2 * TLSSession.maxRecordBytes, alignment: 16)
@@ -25,6 +27,7 @@ final class HTTPLoop {
     self.configuration = configuration
     self.handlers = handlers
     tls = configuration.tls
+    turns = LoopTurns(eventLoop)
   }
 
   deinit { scratch.deallocate() }
@@ -46,9 +49,14 @@ final class HTTPLoop {
   /// The connection to close for a new one: of the caller that has the most, one without a request if possible. nil if
   /// each caller has a single connection, and none is idle.
   private func replaceable() -> HTTPConnection? {
-    let callers = Dictionary(grouping: connections.values, by: \.caller)
+    // A sample finds a caller with many connections, and keeps the cost of each new one low.
+    let sample = connections.values.prefix(512)
+    // Anybody can open connections that ask nothing, from many addresses. They must not displace a client's followers.
+    let silent = sample.filter { !$0.hasAsked }
+    let callers = Dictionary(
+      grouping: silent.count > sample.count / 8 ? silent : Array(sample), by: \.caller)
     guard let largest = callers.values.max(by: { $0.count < $1.count }) else { return nil }
-    let idle = (largest.count > 1 ? largest : Array(connections.values)).filter(\.isIdle)
+    let idle = (largest.count > 1 ? largest : callers.values.flatMap(\.self)).filter(\.isIdle)
     if idle.isEmpty, largest.count == 1 { return nil }
     return (idle.isEmpty ? largest : idle).min { $0.deadline < $1.deadline }
   }
@@ -65,8 +73,12 @@ final class HTTPLoop {
     eventLoop.assumeIsolated().scheduleTask(in: .seconds(1)) {
       self.isTicking = false
       let now = NIODeadline.now()
-      for connection in Array(self.connections.values) where connection.deadline < now {
-        connection.close(nil)
+      for connection in Array(self.connections.values) {
+        if connection.deadline < now {
+          connection.close(nil)
+        } else if connection.isLive {
+          connection.recheck()
+        }
       }
       self.tickSoon()
     }

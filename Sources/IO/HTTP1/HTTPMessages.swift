@@ -24,17 +24,18 @@ package struct HTTPRequest {
   package func parameter(_ name: String) -> String? { query.first { $0.name == name }?.value }
 }
 
-/// A response with its whole body.
+/// A response. Caches must not store it, unless it has the header `cache-control`.
 package struct HTTPResponse: Sendable {
   package var status: Int
   package var headers: [(name: String, value: String)]
   package var body: [UInt8]
 
   package init(
-    _ status: Int, type: String, headers: [(name: String, value: String)] = [], _ body: [UInt8]
+    _ status: Int, type: String? = nil, headers: [(name: String, value: String)] = [],
+    _ body: [UInt8] = []
   ) {
     self.status = status
-    self.headers = [("content-type", type)] + headers
+    self.headers = (type.map { [("content-type", $0)] } ?? []) + headers
     self.body = body
   }
 
@@ -55,48 +56,4 @@ package struct HTTPClient: Sendable {
   /// The client's `address:port`.
   package let address: String
   package let usesTLS: Bool
-}
-
-/// A request that waits for its response. Used on its connection's event loop only.
-package final class HTTPExchange {
-  package let request: HTTPRequest
-  package let client: HTTPClient
-  package let eventLoop: any EventLoop
-  /// Called if the client closes the connection before it gets the response.
-  package var onCancel: (() -> Void)?
-  private var send: ((HTTPResponse) -> Void)?
-  /// Counts the request's body until nothing refers to this object, even if the client has left.
-  private let memory: HTTPMemory
-
-  init(
-    _ request: HTTPRequest, _ client: HTTPClient, _ eventLoop: any EventLoop, _ memory: HTTPMemory,
-    send: @escaping (HTTPResponse) -> Void
-  ) {
-    self.request = request
-    self.client = client
-    self.eventLoop = eventLoop
-    self.memory = memory
-    self.send = send
-  }
-
-  /// Whether the response has not been sent, and the client still waits for it.
-  package var isOpen: Bool { send != nil }
-
-  /// Sends the response. Has no effect if there was one before, or if the client has closed the connection.
-  package func respond(_ response: HTTPResponse) {
-    let send = self.send
-    end()
-    send?(response)
-  }
-
-  func cancel() {
-    let onCancel = self.onCancel
-    end()
-    onCancel?()
-  }
-
-  private func end() {
-    send = nil
-    onCancel = nil
-  }
 }

@@ -5,7 +5,7 @@ package import NIOPosix
 package import RPC
 package import TLS
 
-/// An HTTP/1.1 server on one port, with or without TLS. It holds each request and response in memory.
+/// An HTTP/1.1 server on one port, with or without TLS. It holds each request in memory.
 package final class HTTPServer: Sendable {
   package struct Configuration: Sendable {
     let host: String
@@ -69,9 +69,10 @@ package final class HTTPServer: Sendable {
           NIOLoopBound(HTTPLoop(eventLoop, configuration, handlers), eventLoop: eventLoop)
         }.get())
     }
+    for loop in loops { try await loop.eventLoop.flatSubmit { loop.value.turns.start() }.get() }
     let all = loops
     let listener = try await ServerBootstrap(group: group)
-      .serverChannelOption(.backlog, value: 256)
+      .serverChannelOption(.backlog, value: 1024)
       .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
       .serverChannelInitializer { channel in
         channel.eventLoop.makeCompletedFuture {
@@ -94,17 +95,24 @@ package final class HTTPServer: Sendable {
     let address = ServerConnectionInfo.address(of: channel)
     let pipeline = channel.pipeline.syncOperations
     let session = try loop.tls.map { try TLSSession($0, role: .server, peer: address) }
+    let connection = HTTPConnection(loop, session, address: address)
+    if session != nil { try pipeline.addHandler(FairInput(connection, isBeforeDecoder: false)) }
     if let session {
       let onRefusal = { loop.logRefusal(address, $0) }
       try pipeline.addHandler(TLSHandler(session, scratch: loop.scratch, onRefusal: onRefusal))
     }
+    let input = FairInput(connection, isBeforeDecoder: true)
+    connection.input = input
+    try pipeline.addHandler(input)
     var limits = NIOHTTPDecoderLimitConfiguration()
     limits.maxHeaderFieldSize = 16 << 10
     limits.maxHeaderListSize = 32 << 10
     limits.maxHeaderFieldCount = 100
+    var encoding = HTTPResponseEncoder.Configuration()
+    encoding.automaticallySetFramingHeaders = false
     try pipeline.configureHTTPServerPipeline(
-      withEncoderConfiguration: .init(), withDecoderLimitConfiguration: limits)
-    try pipeline.addHandler(HTTPConnection(loop, session, address: address))
+      withEncoderConfiguration: encoding, withDecoderLimitConfiguration: limits)
+    try pipeline.addHandler(connection)
   }
 
   /// Uses `context` for new connections. Closes open connections if `context` rejects their client's certificate.

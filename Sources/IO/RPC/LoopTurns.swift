@@ -1,4 +1,4 @@
-import NIOCore
+package import NIOCore
 
 /// Shares an event loop fairly between a server's connections. The loop must poll its sockets often, even if some
 /// connections are busy: otherwise small responses and Raft heartbeats would be late. So these things have to wait for
@@ -11,7 +11,7 @@ import NIOCore
 ///   `inputTime` on it.
 ///
 /// Input and work are queued by caller, so that many connections of one caller get no more turns than one.
-final class LoopTurns {
+package final class LoopTurns {
   /// Number of chunks (`ServerLoop.turnBytes`) written per turn: some 500 KiB, or half a millisecond. With only one,
   /// polling the sockets in between would slow down a client that reads the whole log.
   static let chunksPerTurn = 10
@@ -30,13 +30,15 @@ final class LoopTurns {
   private let nextTurn: AfterPoll
   private var isTurnPending = false
 
-  init(_ eventLoop: any EventLoop) {
+  package init(_ eventLoop: any EventLoop) {
     self.eventLoop = eventLoop
     nextTurn = AfterPoll(eventLoop)
   }
 
   /// Before this, no queued connection or work gets a turn.
-  func start() -> EventLoopFuture<Void> { nextTurn.start { [weak self] in self?.takeTurn() } }
+  package func start() -> EventLoopFuture<Void> {
+    nextTurn.start { [weak self] in self?.takeTurn() }
+  }
 
   /// Queues a connection that has output. Its `sendChunk()` is called when its turn comes.
   func waitToSend(_ connection: ServerConnection) {
@@ -53,7 +55,7 @@ final class LoopTurns {
   /// Runs `body` at once or, if the event loop is busy, when the caller's turn comes.
   /// - Parameter path: the gRPC method. Each method has its own queue, so that a write does not wait for a thousand
   ///   reads by clients with the same certificate.
-  func run(for caller: String, at path: String = "", _ body: @escaping () -> Void) {
+  package func run(for caller: String, at path: String = "", _ body: @escaping () -> Void) {
     guard !work.isEmpty || isWorkOver() else { return body() }
     work.append(body, of: Array((caller + path).utf8))
     requestTurn()

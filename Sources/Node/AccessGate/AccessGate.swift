@@ -19,6 +19,9 @@ package final class AccessGate: Sendable {
   private let rules: Mutex<Authorizer>
   /// Verifies access tokens; nil if the server accepts none.
   private let tokens: Mutex<TokenVerifier?>
+  /// Tokens that were valid at `time`.
+  private let verified = Mutex(WireMap<(caller: Caller, generation: Int, time: Int64)>())
+  private static let maxVerified = 1_024
   private let replaced = Atomic<Int>(0)
 
   init(
@@ -92,13 +95,31 @@ package final class AccessGate: Sendable {
     return verify(String(decoding: header[7...], as: UTF8.self))
   }
 
+  /// Checks a token's signature only once, while it is valid and the keys stay the same: HTTP sends it with each request.
   private func verify(_ token: String) -> Result<Caller, Status> {
+    // Read before the keys: if they are replaced in between, the token is verified again.
+    let (generation, now) = (generation, Int64(time(nil)))
+    if let known = verified.withLock({ $0[token] }), known.generation == generation,
+      known.time <= now, now < known.caller.notAfter
+    {
+      return .success(known.caller)
+    }
+    let result = verify(token, at: now)
+    guard case .success(let caller) = result, token.utf8.count <= 4_096 else { return result }
+    verified.withLock { verified in
+      if verified.count >= Self.maxVerified { verified = WireMap() }
+      verified[token] = (caller, generation, now)
+    }
+    return result
+  }
+
+  private func verify(_ token: String, at now: Int64) -> Result<Caller, Status> {
     guard let tokens = tokens.withLock({ $0 }) else {
       return .failure(
         .unauthenticated("this server accepts no access tokens: auth.jwt.jwks is not set"))
     }
     do throws(TokenError) {
-      let identity = try tokens.verify(token, at: Int64(time(nil)))
+      let identity = try tokens.verify(token, at: now)
       return .success(
         Caller(
           subject: tokenPrefix + identity.subject, issuer: identity.issuer,
@@ -159,14 +180,31 @@ package final class AccessGate: Sendable {
     }
   }
 
-  /// Whether a client of another server may append records to a log.
-  @Sendable package func mayAppend(_ subject: String, to log: String) -> Bool {
-    permits(subject, Action.produce, on: log)
+  /// Whether a client of another server may perform an action on a log.
+  @Sendable package func permits(_ subject: String, action: String, on log: String) -> Bool {
+    Action(exactly: action).map { permits(subject, $0, on: log) } ?? false
   }
 
   /// Whether a client may create a log by appending to it.
   @Sendable package func mayCreate(_ subject: String, _ log: String) -> Bool {
     LogName.isValid(log) && !LogName.isReserved(log) && permits(subject, .create, on: log)
+  }
+
+  /// The status that refuses a caller one of these actions on a log; nil if it may perform all.
+  package func refusal(of actions: [String], on log: String, to caller: Caller) -> Status? {
+    actions.first { !permits(caller.subject, action: $0, on: log) }
+      .map { .aclDenied(subject: caller.subject, action: $0, object: log) }
+  }
+
+  /// Returns a function that tells why a caller may no longer read a log. It is fast while rules and keys stay the same.
+  /// For one thread.
+  package func laterRefusal(ofReading log: String, to caller: Caller) -> () -> Status? {
+    // Keys may have been replaced since the caller was identified.
+    let (rights, logs) = (
+      CallerRights(self) { recheck(caller).map { .failure($0) } ?? .success(caller) }, [log]
+    )
+    let action = RequiredAction(of: .consume)
+    return { rights.refusal(of: nil) ?? action.flatMap { rights.refusal(of: $0, on: logs) } }
   }
 
   func refusal(of action: Action, to caller: Caller) -> Status? {

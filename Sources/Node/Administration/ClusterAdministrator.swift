@@ -134,6 +134,11 @@ package struct ClusterAdministrator: ClusterOperations {
       replica.diskFreeBytes = report.diskFreeBytes
       replica.diskUsedBytes = report.diskUsedBytes
       replica.featureLevel = report.featureLevel
+      replica.version = report.version
+      replica.certificateNotAfter = report.certificateNotAfter
+      replica.writeDurations = report.writeDurations
+      replica.term = report.term
+      replica.appliedIndex = report.appliedIndex
       replica.lastContactMs = UInt64(clamping: took.inNanoseconds) / 1_000_000
       if let leader {
         replica.lagRecords = leader.endOffset - min(leader.endOffset, report.endOffset)

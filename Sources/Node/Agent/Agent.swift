@@ -11,6 +11,9 @@ import NIOCore
 import NIOPosix
 import Observability
 package import Ports
+import Protobuf
+import RPC
+import Raft
 package import Settings
 import Synchronization
 
@@ -43,7 +46,10 @@ package final class Agent: Sendable {
   /// The pages of the HTTP ports.
   private var frontend: HTTPFrontend {
     let slow = configuration.slowRequest.map { TimeAmount($0) }
-    return HTTPFrontend(gate, slot, readiness, metrics.http, RequestLog(logger, slow: slow)) {
+    return HTTPFrontend(
+      gate, slot, readiness, metrics.http, RequestLog(logger, slow: slow),
+      origins: configuration.httpOrigins
+    ) {
       [weak self] in await self?.metricsText() ?? ""
     }
   }
@@ -103,7 +109,8 @@ package final class Agent: Sendable {
     readiness = Readiness(electionTimeout: configuration.electionTimeout)
     gate = prepared.gate
     ports = Ports(configuration, prepared.certificates, on: group, logger)
-    endpoint = RaftEndpoint(isPeer: prepared.certificates.isPeer, mayAppend: gate.mayAppend)
+    endpoint = RaftEndpoint(
+      isPeer: prepared.certificates.isPeer, permits: gate.permits(_:action:on:))
   }
 
   private func start(_ prepared: Prepared) async throws {
@@ -124,6 +131,11 @@ package final class Agent: Sendable {
     settings.freeSpace = configuration.freeSpace
     settings.onAppend = metrics.appended
     settings.tls = peers
+    settings.completeReport = { [metrics, ports, version = configuration.version] report in
+      report.version = version
+      report.certificateNotAfter = UInt64(clamping: ports.rpc?.certificateEnd ?? 0)
+      report.writeDurations = .init(metrics.writeDurations)
+    }
     settings.tracer = ports.tracer
     let runner = GroupRunner(
       replica, settings: settings, diskThread: disk, eventLoop: eventLoops[0]

@@ -127,15 +127,15 @@ final class ForwardedAppendsCall: ServerCallHandler {
 
   private let runner: GroupRunner
   private let endpoint: RaftEndpoint
-  private let mayAppend: @Sendable (_ subject: String, _ log: String) -> Bool
+  private let permits: @Sendable (_ subject: String, _ action: String, _ log: String) -> Bool
 
   init(
     _ runner: GroupRunner, _ call: ServerCall, _ endpoint: RaftEndpoint,
-    _ mayAppend: @escaping @Sendable (_ subject: String, _ log: String) -> Bool
+    _ permits: @escaping @Sendable (_ subject: String, _ action: String, _ log: String) -> Bool
   ) {
     self.runner = runner
     self.endpoint = endpoint
-    self.mayAppend = mayAppend
+    self.permits = permits
     endpoint.opened(call)
     call.growWindow(to: Self.windowBytes)
   }
@@ -147,7 +147,7 @@ final class ForwardedAppendsCall: ServerCallHandler {
     case .success(let decoded): requests = decoded
     }
     let bound = NIOLoopBound(call, eventLoop: call.eventLoop)
-    let batch = AppendBatch(requests, mayAppend: mayAppend) { [number = requests.number] in
+    let batch = AppendBatch(requests, permits: permits) { [number = requests.number] in
       var outcomes = $0
       outcomes.number = number
       if bound.eventLoop.inEventLoop { return bound.value.send(outcomes) }

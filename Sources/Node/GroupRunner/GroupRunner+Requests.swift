@@ -126,6 +126,14 @@ extension GroupRunner {
     return (try? await page.get()) ?? []
   }
 
+  /// The first cursors of each of these logs. Any thread.
+  package func cursors(of logs: [UInt64], limit: Int) async -> [[CursorState]] {
+    let pages = eventLoop.submit { [self] in
+      logs.map { replica.applied.cursors.page("", after: "", of: $0, limit: limit) }
+    }
+    return (try? await pages.get()) ?? logs.map { _ in [] }
+  }
+
   /// All cursors as of the last applied log entry, by name. Any thread.
   package func cursors() async -> [CursorState] {
     let table = try? await eventLoop.submit { [self] in replica.applied.cursors }.get()

@@ -21,6 +21,8 @@ package final class GroupRunner: @unchecked Sendable {
     package var address = ""
     /// Called on the disk thread after entries were written and synced, with the time it took in nanoseconds.
     package var onAppend: @Sendable (UInt64) -> Void = { _ in }
+    /// Adds what the runner does not know to this server's report.
+    package var completeReport: @Sendable (inout ServerReport) -> Void = { _ in }
     /// Nil if tracing is off.
     package var tracer: Tracer?
 

@@ -112,6 +112,7 @@ extension GroupRunner {
     report.alarms = status.alarms
     report.featureLevel = FeatureLevel.current
     report.rulesHash = rulesHash.load(ordering: .relaxed)
+    settings.completeReport(&report)
     return report
   }
 }

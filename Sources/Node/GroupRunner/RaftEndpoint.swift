@@ -18,7 +18,7 @@ package final class RaftEndpoint: Sendable {
   /// Open streams of Raft messages from other servers.
   private let calls = Mutex<[ObjectIdentifier: UncheckedBox<ServerCall>]>([:])
   private let isPeer: @Sendable (ServerConnectionInfo) -> Bool
-  private let mayAppend: @Sendable (_ subject: String, _ log: String) -> Bool
+  private let permits: @Sendable (_ subject: String, _ action: String, _ log: String) -> Bool
   private let services = Mutex<Services?>(nil)
 
   /// What only the leader can do for other servers.
@@ -39,13 +39,13 @@ package final class RaftEndpoint: Sendable {
 
   /// - Parameters:
   ///   - isPeer: returns whether the client of a connection is a server of this cluster.
-  ///   - mayAppend: returns whether the access rules allow a client of another server to append records to a log.
+  ///   - permits: returns whether the access rules allow a client of another server an action on a log.
   package init(
     isPeer: @escaping @Sendable (ServerConnectionInfo) -> Bool,
-    mayAppend: @escaping @Sendable (_ subject: String, _ log: String) -> Bool
+    permits: @escaping @Sendable (_ subject: String, _ action: String, _ log: String) -> Bool
   ) {
     self.isPeer = isPeer
-    self.mayAppend = mayAppend
+    self.permits = permits
   }
 
   /// Sets the runner that gets all messages from now on. If it is nil, messages are refused.
@@ -91,8 +91,8 @@ package final class RaftEndpoint: Sendable {
       },
       // 4 MiB and the rest of one iteration's requests. Small records take more room here than in a client's message.
       method(.append, maxBytes: 32 << 20) { [self] call in
-        admit(call) { [mayAppend] runner, _ in
-          ForwardedAppendsCall(runner, call, self, mayAppend)
+        admit(call) { [permits] runner, _ in
+          ForwardedAppendsCall(runner, call, self, permits)
         }
       },
       method(.call, maxBytes: 128 << 10) { [self] call in

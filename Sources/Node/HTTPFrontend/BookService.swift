@@ -14,7 +14,7 @@ import NIOCore
 /// `GET /?offset=0` also reads the record at offset 0, for clients that cannot send a body with GET, such as browsers.
 extension HTTPFrontend {
   /// How long a client waits for its record to be committed. Then the response says that the outcome is unknown.
-  private static let longestWait = TimeAmount.seconds(30)
+  static let longestWait = TimeAmount.seconds(30)
 
   func append(_ reply: Reply, _ caller: Caller) {
     guard let service = ready(reply, caller, for: .produce) else { return }
@@ -80,20 +80,15 @@ extension HTTPFrontend {
       reply.fail(refusal)
       return nil
     }
-    switch slot.current {
-    case .success(let service):
-      reply.beginSpan(service)
-      return service
-    case .failure(let refusal):
-      reply.fail(refusal)
-      return nil
-    }
+    guard let service = service(reply) else { return nil }
+    reply.beginSpan(service)
+    return service
   }
 }
 
 extension Result where Failure == Status {
   /// This result, or a failure if there is a reason to refuse it.
-  fileprivate func unless(_ refusal: Status?) -> Self { refusal.map { .failure($0) } ?? self }
+  func unless(_ refusal: Status?) -> Self { refusal.map { .failure($0) } ?? self }
 }
 
 /// The caller as `GET /v1/whoami` shows it.

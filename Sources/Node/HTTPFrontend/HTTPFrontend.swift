@@ -13,14 +13,16 @@ package final class HTTPFrontend: Sendable {
   private let readiness: Readiness
   private let statistics: HTTPStatistics
   private let log: RequestLog
+  private let origins: [String]
   private let metricsText: @Sendable () async -> String
 
   /// - Parameters:
   ///   - statistics: counts the requests.
+  ///   - origins: those of other sites whose pages may make requests, in lower case.
   ///   - metricsText: returns all metrics in the text format of Prometheus.
   package init(
     _ gate: AccessGate, _ slot: LogServiceSlot, _ readiness: Readiness,
-    _ statistics: HTTPStatistics, _ log: RequestLog,
+    _ statistics: HTTPStatistics, _ log: RequestLog, origins: [String],
     metricsText: @escaping @Sendable () async -> String
   ) {
     self.gate = gate
@@ -28,6 +30,7 @@ package final class HTTPFrontend: Sendable {
     self.readiness = readiness
     self.statistics = statistics
     self.log = log
+    self.origins = origins
     self.metricsText = metricsText
   }
 
@@ -36,16 +39,14 @@ package final class HTTPFrontend: Sendable {
   /// What responds on the port for clients.
   package var forClients: HTTPServer.Handlers {
     HTTPServer.Handlers { [self] exchange in
-      let reply = Reply(exchange, statistics, log)
-      if let refusal = exchange.crossSiteRefusal { return reply.fail(refusal) }
-      guard let caller = caller(reply) else { return }
+      guard let reply = reply(to: exchange), let caller = caller(reply) else { return }
+      if reply.request.streamPath != nil { return admitToStream(reply, caller) }
       guard reply.request.path == "/" else { return reply.fail(.noBody) }
       let method: LogMethod = reply.request.method == "GET" ? .consume : .produce
       if let refusal = gate.refusal(of: method, to: caller) { reply.fail(refusal) }
     } serve: { [self] exchange in
-      let reply = Reply(exchange, statistics, log)
-      if let refusal = exchange.crossSiteRefusal { return reply.fail(refusal) }
-      if health(reply) { return }
+      guard let reply = reply(to: exchange), !health(reply) else { return }
+      if let file = StaticFile(exchange.request) { return reply.send(file.response) }
       if let caller = caller(reply) { serve(reply, caller) }
     }
   }
@@ -59,6 +60,31 @@ package final class HTTPFrontend: Sendable {
       if health(reply) { return }
       if reply.request.path == "/metrics" { return metrics(reply) }
       refuse(reply, pages: "/livez", "/readyz", "/leader", "/version", "/metrics")
+    }
+  }
+
+  /// Responds, and returns nil, if a page of another site makes the request and may not, or only asks whether it may.
+  private func reply(to exchange: HTTPExchange) -> Reply? {
+    let reply = Reply(exchange, statistics, log)
+    let origin = exchange.origin(among: origins)
+    if let origin { reply.headers = CORS.headers(for: origin) }
+    // Any site may link to the page, which has no data of its own.
+    let isAllowed = origin != nil || StaticFile(exchange.request) != nil
+    if let refusal = exchange.crossSiteRefusal(isAllowed: isAllowed) {
+      reply.fail(refusal)
+    } else if origin != nil, exchange.request.method == "OPTIONS" {
+      reply.send(CORS.preflight)
+    }
+    return exchange.isOpen ? reply : nil
+  }
+
+  /// The log service. Responds with the error, and returns nil, until the server has opened its log.
+  func service(_ reply: Reply) -> LogService? {
+    switch slot.current {
+    case .success(let service): return service
+    case .failure(let refusal):
+      reply.fail(refusal)
+      return nil
     }
   }
 
@@ -80,19 +106,23 @@ package final class HTTPFrontend: Sendable {
 
   private func serve(_ reply: Reply, _ caller: Caller) {
     let request = reply.request
+    if request.streamPath != nil { return serveStream(reply, caller) }
     switch (request.method, request.path) {
     case (_, "/") where request.query.contains { $0.name == "log" && $0.value != "default" }:
       reply.fail(
-        .badRequest("the HTTP port serves only the log \"default\"; use gRPC for named logs"))
+        .badRequest("/ serves only the log \"default\"; use /v1/stream/<log> for named logs"))
     case ("POST", "/"): append(reply, caller)
     case ("GET", "/"): read(reply, caller)
     case ("GET", "/metrics"):
       guard let refusal = gate.refusalOfMetrics(to: caller) else { return metrics(reply) }
       reply.fail(refusal)
     case ("GET", "/v1/whoami"): reply.json(CallerText(gate.describe(caller)))
+    case ("GET", "/v1/cluster"): cluster(reply, caller)
+    case ("GET", "/v1/logs"): logs(reply, caller)
     default:
       refuse(
-        reply, pages: "/", "/v1/whoami", "/livez", "/readyz", "/leader", "/version", "/metrics")
+        reply, pages: "/", "/ui", "/v1/stream/<log>", "/v1/logs", "/v1/cluster", "/v1/whoami",
+        "/livez", "/readyz", "/leader", "/version", "/metrics")
     }
   }
 
@@ -130,10 +160,6 @@ package final class HTTPFrontend: Sendable {
   }
 
   private func metrics(_ reply: Reply) {
-    let bound = NIOLoopBound(reply, eventLoop: reply.eventLoop)
-    Task { [metricsText] in
-      let text = await metricsText()
-      bound.eventLoop.execute { bound.value.metrics(text) }
-    }
+    reply.later({ [metricsText] in .success(await metricsText()) }, then: reply.metrics)
   }
 }

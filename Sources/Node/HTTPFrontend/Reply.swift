@@ -6,11 +6,15 @@ import LogService
 import NIOCore
 import Observability
 
+typealias Headers = [(name: String, value: String)]
+
 /// Responds to a request, and counts and logs it.
 final class Reply {
   /// The caller's name in the access rules; empty until it is known.
   var subject = ""
   let exchange: HTTPExchange
+  /// Headers that any response gets.
+  var headers: Headers = []
   /// Nil unless the request is traced.
   private(set) var span: HTTPSpan?
   private let statistics: HTTPStatistics
@@ -28,18 +32,52 @@ final class Reply {
 
   func beginSpan(_ service: LogService) {
     span = HTTPSpan(
-      service, method: request.method, path: request.path, usesTLS: exchange.client.usesTLS,
+      service, method: request.method, route: route, path: request.path,
+      usesTLS: exchange.client.usesTLS,
       headers: request.values, subject: subject, address: exchange.client.address,
       start: began.uptimeNanoseconds)
   }
 
-  private func send(_ response: HTTPResponse, _ failure: Status? = nil) {
-    span?.end(response.status, failure)
-    guard exchange.isOpen else { return }
-    let took = NIODeadline.now() - began
-    statistics.count(request.method, request.path, response.status, took: took)
-    log.ended(exchange, subject, response.status, failure, took: took, trace: span?.context)
-    exchange.respond(response)
+  /// The path without the name of a log.
+  private var route: String { request.streamPath == nil ? request.path : "/v1/stream/{log}" }
+
+  func send(_ response: HTTPResponse, _ failure: Status? = nil) {
+    exchange.respond(noted(response, failure))
+  }
+
+  /// Sends the head of a response whose body follows in pieces.
+  func begin(_ response: HTTPResponse) { exchange.begin(noted(response, nil)) }
+
+  /// Counts and logs a response, and adds `headers`.
+  private func noted(_ response: HTTPResponse, _ failure: Status?) -> HTTPResponse {
+    let trace = span?.context
+    span.take()?.end(response.status, failure)
+    guard exchange.isOpen else { return response }
+    // Waiting for records is not slow.
+    let took = exchange.isLive ? .zero : NIODeadline.now() - began
+    statistics.count(request.method, route, response.status, took: took)
+    log.ended(exchange, subject, response.status, failure, took: took, trace: trace)
+    var response = response
+    response.headers += headers
+    return response
+  }
+
+  /// Responds with the result of a task.
+  func later<Value: Sendable>(
+    _ body: @escaping @Sendable () async -> Result<Value, Status>,
+    then done: @escaping (Value) -> Void
+  ) {
+    let bound = NIOLoopBound((reply: self, done: done), eventLoop: eventLoop)
+    let task = Task {
+      let result = await body()
+      bound.eventLoop.execute {
+        switch result {
+        case .success(let value): bound.value.done(value)
+        case .failure(let status): bound.value.reply.fail(status)
+        }
+      }
+    }
+    exchange.onCancel = { task.cancel() }
   }
 
   /// Responds with `status` if there is no other response in time.
@@ -82,26 +120,33 @@ final class Reply {
     as convert: @escaping @Sendable (BookText.Parsed) throws(Status) -> Value,
     then done: @escaping (Result<Value, Status>) -> Void
   ) {
+    examineBody(with: service, then: done) { bytes throws(Status) in
+      try convert(Result { () throws(JSONValue.Malformed) in try JSONValue(parsing: bytes) })
+    }
+  }
+
+  /// Passes the request's body to `examine`: on another thread if it is large.
+  func examineBody<Value: Sendable>(
+    with service: LogService, then done: @escaping (Result<Value, Status>) -> Void,
+    _ examine: @escaping @Sendable (UnsafeRawBufferPointer) throws(Status) -> Value
+  ) {
     let body = exchange.request.body
     let parse = { @Sendable in
-      let parsed = body.withUnsafeReadableBytes { bytes in
-        Result { () throws(JSONValue.Malformed) in try JSONValue(parsing: bytes) }
-      }
-      return Result { () throws(Status) in try convert(parsed) }
+      body.withUnsafeReadableBytes { bytes in Result { () throws(Status) in try examine(bytes) } }
     }
     guard body.readableBytes > Self.maxOnLoop else { return done(parse()) }
     exchange.onCancel = service.work(for: subject, on: eventLoop, parse, then: done)
   }
 
   /// Responds with an error in the format of RFC 9457.
-  func fail(_ status: Status) {
-    let code = status.httpStatus
-    let problem = Problem(
-      title: HTTPResponse.title(of: code), status: code, detail: status.message,
-      reason: status.errorInfo()?.reason,
-      metadata: status.metadata().map { Dictionary($0) { $1 } },
-      requestId: request.id)
-    var headers: [(name: String, value: String)] = []
+  func fail(_ status: Status, headers: Headers = []) {
+    let code = request.streamPath == nil ? status.httpStatus : status.httpStatusOfStream
+    // An EventSource gives up for good after any error status, but connects again if the connection is closed.
+    if code == 503, request.streamPath != nil, request.parameter("live") == "sse" {
+      _ = noted(HTTPResponse(code), status)
+      return exchange.abort()
+    }
+    var headers = headers
     if code == 401 { headers.append(("www-authenticate", "Bearer")) }
     if let delay = status.retryDelay() {
       headers.append(("retry-after", "\(max(1, delay.components.seconds))"))
@@ -109,7 +154,16 @@ final class Reply {
     send(
       HTTPResponse(
         code, type: "application/problem+json", headers: headers,
-        Array((Self.text(problem) + "\n").utf8)), status)
+        Array((problem(status, code) + "\n").utf8)), status)
+  }
+
+  /// An error as JSON, on one line.
+  func problem(_ status: Status, _ code: Int) -> String {
+    Self.text(
+      Problem(
+        title: HTTPResponse.title(of: code), status: code, detail: status.message,
+        reason: status.errorInfo()?.reason,
+        metadata: status.metadata().map { Dictionary($0) { $1 } }, requestId: request.id))
   }
 }
 

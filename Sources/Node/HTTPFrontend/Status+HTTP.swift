@@ -22,6 +22,22 @@ extension Status {
     }
   }
 
+  /// The code that the Durable Streams protocol asks for.
+  var httpStatusOfStream: Int {
+    switch errorInfo()?.reason {
+    case "OFFSET_TRUNCATED": 410
+    case "OFFSET_OUT_OF_RANGE": 400
+    case "RECORD_TOO_LARGE", "TOO_MANY_RECORDS": 413
+    // The request is not wrong, and clients would take 409 for a conflict with another writer.
+    case "FEATURE_LEVEL": 501
+    default: httpStatus
+    }
+  }
+
+  static func notImplemented(_ sentence: String) -> Status {
+    Status(.unimplemented, sentence, reason: "NOT_IMPLEMENTED")
+  }
+
   static func noPage(_ path: String, _ known: String) -> Status {
     Status(.notFound, "there is no page \(path); there are \(known)", reason: "NO_PAGE")
   }

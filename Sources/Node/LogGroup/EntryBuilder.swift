@@ -28,6 +28,8 @@ struct EntryBuilder {
   private var partLog: UInt64?
   /// The finished parts of the open entry.
   private var parts: [PartHeader] = []
+  /// The change of a log with which the open entry begins; empty if there is none.
+  private var control: [UInt8] = []
   private let producers: ProducerTable
   /// The producers with requests in this batch, each in its state after the latest of these requests.
   private var touched: [UInt64: ProducerTable.Producer] = [:]
@@ -79,6 +81,9 @@ struct EntryBuilder {
     _ request: AppendBatch.Request, of requests: AppendBatch, _ condition: AppendBatch.Condition?,
     _ subject: String, _ records: BatchRecords
   ) -> AppendBatch.Placement {
+    if let stream = request.stream {
+      return place(requests.streams[Int(stream)], requests.log(of: request) ?? "", records)
+    }
     var target: Target
     if let lastTarget, lastTarget.place == request.log {
       target = Target(log: lastTarget.log)
@@ -102,6 +107,40 @@ struct EntryBuilder {
       note(stamp, request.count, at: placed.firstOffset, log: target.log)
       open?.stamp?.sequence += UInt64(request.count)
     }
+    return .placed(firstOffset: placed.firstOffset, timestamp: placed.timestamp)
+  }
+
+  /// Appends a request of the Durable Streams protocol. If it changes more than the log's end, it gets an entry of its own,
+  /// which has both the change and the records.
+  private mutating func place(
+    _ write: StreamWrite, _ name: String, _ records: BatchRecords
+  ) -> AppendBatch.Placement {
+    let offset = logs[name].map { nextOffset(of: $0.id) } ?? 0
+    let change: LogChange
+    do throws(LogRefusal) {
+      change = try write.change(of: name, endingAt: offset, in: logs, hasRecords: records.count > 0)
+    } catch {
+      // Clients do not repeat a refused request. A commit proves that this server still leads, and so knows the current state.
+      if entries.isEmpty, open == nil { append(LogChanges()) }
+      return .refused(.log(error))
+    }
+    let (next, isPlain) = (
+      Open(isNamed: true, stamp: nil, log: 0), change == LogChange(of: change.log)
+    )
+    if !isPlain || open != next || batch.openBodyBytes > Self.maxBytes { end() }
+    if !isPlain { lastTarget = nil }
+    guard records.count > 0 else {
+      if !isPlain { append(LogChanges([change])) }
+      return .placed(firstOffset: offset, timestamp: 0)
+    }
+    if open == nil { begin(next) }
+    if !isPlain {
+      control = LogChanges([change]).serialized()
+      batch.append(control: control)
+      logs.apply(change, in: tail.nextIndex, at: logTime)
+    }
+    let placed = append(records, to: change.log)
+    if !isPlain { end() }
     return .placed(firstOffset: placed.firstOffset, timestamp: placed.timestamp)
   }
 
@@ -191,11 +230,13 @@ struct EntryBuilder {
   private func failure(of target: Target, expecting expected: UInt64?) -> LogFailure? {
     if let refusal = target.refusal { return .log(refusal) }
     guard let expected else { return nil }
-    let next =
-      target.log == 0
-      ? tail.nextOffset
-      : target.log == partLog ? batch.nextOffsetInPart : log(target.log)?.parts.endOffset ?? 0
+    let next = nextOffset(of: target.log)
     return expected == next ? nil : .offsetMismatch(next: next)
+  }
+
+  private func nextOffset(of id: UInt64) -> UInt64 {
+    id == 0
+      ? tail.nextOffset : id == partLog ? batch.nextOffsetInPart : log(id)?.parts.endOffset ?? 0
   }
 
   /// Maximum uncommitted entries per producer. Less than `ProducerTable.remembered`, so that repeats are recognized.
@@ -234,15 +275,20 @@ struct EntryBuilder {
 
   /// Appends the entry that creates a log.
   private mutating func create(_ name: String) -> Target {
-    end()
     let change = logs.creation(of: name)
-    let body = LogChanges([change]).serialized()
+    append(LogChanges([change]))
+    return Target(log: change.log)
+  }
+
+  /// Appends an entry without records.
+  private mutating func append(_ changes: LogChanges) {
+    end()
+    let body = changes.serialized()
     tail.commitMark = committed
     batch.append(.logs, body, behind: tail, term: term, clock: logTime)
     entries.append(PendingEntry(header: batch.last, body: body))
+    for change in changes.changes { logs.apply(change, in: tail.nextIndex, at: logTime) }
     tail.nextIndex += 1
-    logs.apply(change, at: logTime)
-    return Target(log: change.log)
   }
 
   /// Adds records to the open entry. Returns the offset and timestamp of the first.
@@ -271,8 +317,9 @@ struct EntryBuilder {
     endPart()
     guard let log = log(id) else { preconditionFailure("the log \(id) does not exist") }
     changed[id] = log
+    let before = control.isEmpty ? 0 : UInt64(FrameHeader.size + control.count)
     batch.beginPart(
-      after: log.parts, bytesBefore: log.totalBytes, maxTimestampSoFar: log.maxTimestamp)
+      after: log.parts, bytesBefore: log.totalBytes + before, maxTimestampSoFar: log.maxTimestamp)
     partLog = id
   }
 
@@ -297,8 +344,8 @@ struct EntryBuilder {
     guard open.take() != nil else { return }
     endPart()
     guard batch.end() else { return }
-    entries.append(PendingEntry(header: batch.last, parts: parts))
-    parts = []
+    entries.append(PendingEntry(header: batch.last, body: control, parts: parts))
+    (control, parts) = ([], [])
     tail.nextIndex += 1
   }
 }

@@ -94,7 +94,8 @@ extension Replica {
       cursorQueue.add(change, id)
       return nil
     case .changeLog(let request):
-      guard supports(.logs) else { throw .featureLevel }
+      guard supports(.logs), !request.setsIdleTime || latest.featureLevel >= FeatureLevel.streams
+      else { throw .featureLevel }
       logQueue.append((id, request))
       return nil
     case .finishUpgrade:

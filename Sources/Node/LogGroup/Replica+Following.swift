@@ -86,7 +86,7 @@ extension Replica {
     for (place, header) in incoming.headers.enumerated() where header.index >= first {
       var entry = PendingEntry(header: header)
       if header.kind == .parts { entry.parts = incoming.parts(place) ?? [] }
-      if !header.kind.hasRecords { entry.body = incoming.body(place) }
+      if header.controlBytes > 0 { entry.body = incoming.control(place) }
       entries.append(entry)
     }
     extend(entries)

@@ -27,6 +27,8 @@ package struct RetentionRun: Sendable {
   var ages: EntryAges
   /// The applied state when the previous run began; nil without named logs.
   var earlier: ReplicatedState?
+  /// Whether clients have had time to report their reads to this leader. They cannot during an outage, or on a full disk.
+  var mayExpireIdleLogs: Bool
   var began: Instant
   /// This machine's clock, which sets the modification times of files.
   var wallClock: UInt64
@@ -60,6 +62,8 @@ struct RetentionSchedule {
   var ages: EntryAges
   /// The applied state when the last run began, if there are named logs.
   var lastState: ReplicatedState?
+  /// Since when this server leads and takes writes; nil if it does not.
+  var writableSince: (term: UInt64, time: Instant)?
   /// The failure of the last retention run; nil if it succeeded.
   private var failure: CommitLogError?
   /// Ids of commands that wait for the removal of old segments: `now` for the current run, `next` for the next one.
@@ -115,7 +119,10 @@ extension Replica {
       now: time(at: now), end: committedEnd, settings: applied.settings, logs: applied.logs,
       firstNeeded: needed, retainsForCursors: settings.retainsForCursors,
       maxBytesForCursors: settings.maxBytesForCursors, ages: retention.ages,
-      earlier: retention.lastState, began: now,
+      earlier: retention.lastState,
+      mayExpireIdleLogs: retention.writableSince.map { now.since($0.time) >= 5_000_000_000 }
+        ?? false,
+      began: now,
       wallClock: wallClock)
   }
 
@@ -127,6 +134,11 @@ extension Replica {
   func startRetention() {
     guard now >= retention.due else { return }
     retention.begin()
+    if !core.canPropose || isDiskFull || freeSpace == .full {
+      retention.writableSince = nil
+    } else if retention.writableSince?.term != core.hard.term {
+      retention.writableSince = (core.hard.term, now)
+    }
     if applied.logs.wasUsed { retention.ages.note(applied: applied.position.index, at: now) }
     effects.append(.applyRetention(retentionRun(at: now)))
     if applied.logs.wasUsed { retention.lastState = applied }

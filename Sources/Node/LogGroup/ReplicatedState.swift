@@ -33,7 +33,10 @@ package struct ReplicatedState: Sendable {
     tail.maxTimestamp = header.maxTimestamp
     switch header.kind {
     case .data, .parts:
-      for part in entry.parts where !skipsParts { logs.add(part, in: header.index) }
+      if !skipsParts {
+        if !entry.body.isEmpty { changeLogs(by: entry) }
+        for part in entry.parts { logs.add(part, in: header.index) }
+      }
       guard header.producerID != 0 else { return }
       let (log, baseOffset, count) = entry.producerRequests
       producers.note(
@@ -66,12 +69,15 @@ package struct ReplicatedState: Sendable {
       if let entry = try? CursorsEntry(serialized: entry.body) {
         cursors.apply(entry, at: header.logTime)
       }
-    case .logs:
-      for change in (try? LogChanges(serialized: entry.body))?.changes ?? [] {
-        logs.apply(change, at: header.logTime)
-        if change.deletes { cursors.removeAll(of: change.log) }
-      }
+    case .logs: changeLogs(by: entry)
     default: break
+    }
+  }
+
+  private mutating func changeLogs(by entry: PendingEntry) {
+    for change in (try? LogChanges(serialized: entry.body))?.changes ?? [] {
+      logs.apply(change, in: entry.header.index, at: entry.header.logTime)
+      if change.deletes { cursors.removeAll(of: change.log) }
     }
   }
 }
@@ -86,7 +92,7 @@ extension FrameHeader {
   }
 }
 
-/// A log entry that is not applied yet: its header, and if it has no client records also its body.
+/// A log entry that is not applied yet: its header, and its body without records.
 package struct PendingEntry: Sendable {
   package internal(set) var header: FrameHeader
   package internal(set) var body: [UInt8] = []

@@ -30,6 +30,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   private var phase = Phase.reading
   /// The named log, as it was at the last look; nil for the default log.
   private var log: NamedLog?
+  private var use: ReadReports.Use?
   /// Takes over if the request is for several logs.
   private var several: ConsumeSeveralCall?
   private var cursor = LogCursor(nextOffset: 0)
@@ -185,6 +186,9 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
       throw .logDeleted(old.name)
     }
     log = new
+    if use == nil, new.idleMs > 0, phase != .over {
+      use = loop.readReports.begin(new, by: call.subject)
+    }
   }
 
   private func begin(at offset: UInt64) {
@@ -339,20 +343,8 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   private func readCold(limit: UInt64, _ reply: ConsumeReply) {
     phase = .reading
     coldReads += 1
-    read = service.coldReads.run(for: call) {
-      [log = service.runner.log, parts = log?.parts, cursor] _ in
-      var cursor = cursor
-      // Errors are ignored here: the event loop reads the same records again, and reports the error.
-      let reader = LogReader(log: log)
-      var bytes = 0
-      repeat {
-        let outcome = try? reader.read(
-          &cursor, of: parts, limit: limit, maxRecords: .max, maxBytes: reply.maxBytes,
-          mayBlock: true
-        ) { bytes += $0.bytes.count }
-        guard outcome == .run else { break }
-        // The parts of a named log may be scattered: the kernel's read-ahead does not bring the next ones.
-      } while parts != nil && bytes < min(reply.maxBytes, 32 << 10)
+    read = service.coldReads.run(for: call) { [service, parts = log?.parts, cursor] _ in
+      service.warm(from: cursor, of: parts, below: limit, bytes: reply.maxBytes)
     } then: { [weak self] in
       self?.resume()
     }
@@ -415,6 +407,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   private func release() -> Bool {
     if phase == .over { return false }
     phase = .over
+    use = nil
     read?.cancel()
     waitTimeout?.cancel()
     heartbeat?.stop()

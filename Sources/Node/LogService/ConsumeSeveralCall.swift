@@ -21,6 +21,8 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   private var read: ReaderThread.Job?
   private var heartbeat: HeartbeatTimer?
   private var blockedSince: NIODeadline?
+  /// Of the logs that the request names. A reader of a prefix would keep all logs with it from expiring.
+  private var uses: [ReadReports.Use] = []
   private var isWaiting = false
   private var isOver = false
 
@@ -92,6 +94,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
       where !skips || service.runner.logs.named[name] != nil {
         if let log = try service.log(named: name, field: "logs") {
           scan.required.append((log.id, name))
+          if let use = loop.readReports.begin(log, by: call.subject) { uses.append(use) }
         }
       }
     } catch {
@@ -207,6 +210,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   func release() -> Bool {
     if isOver { return false }
     isOver = true
+    uses = []
     read?.cancel()
     heartbeat.take()?.stop()
     loop.logWaiters.stopWaiting(self, for: LogWaiters.anyLog)

@@ -11,16 +11,16 @@ package struct HTTPSpan {
   ///   - address: the client's `address:port`.
   ///   - start: when the request arrived, in nanoseconds of the monotonic clock.
   package init?(
-    _ service: LogService, method: String, path: String, usesTLS: Bool,
+    _ service: LogService, method: String, route: String, path: String, usesTLS: Bool,
     headers: (_ name: String) -> [String], subject: String, address: String, start: UInt64
   ) {
     guard let tracer = service.core.tracer,
       let parent = tracer.sample(
         TraceContext(parents: headers("traceparent"), states: headers("tracestate")), of: subject)
     else { return nil }
-    span = tracer.span("\(method) \(path)", .server, under: parent, from: start)
+    span = tracer.span("\(method) \(route)", .server, under: parent, from: start)
     span.set("http.request.method", method)
-    span.set("http.route", path)
+    span.set("http.route", route)
     span.set("url.path", path)
     span.set("url.scheme", usesTLS ? "https" : "http")
     span.set(subject: subject, address: address)

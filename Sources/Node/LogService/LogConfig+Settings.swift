@@ -10,6 +10,9 @@ extension LogConfig {
   /// Maximum retention age, 584 years. A longer time does not fit into 64 bits as nanoseconds.
   private static let maxMilliseconds = Int64(UInt64.max / 1_000_000)
 
+  /// Maximum time for which a log may be idle, 100 years.
+  package static let maxIdleMs: Int64 = 100 * 365 * 86_400_000
+
   /// The settings that a request to create or update a log asks for.
   /// - Parameter now: nanoseconds since 1970.
   func settings(isNew: Bool, now: UInt64) throws(Status) -> LogSettings {
@@ -45,6 +48,11 @@ extension LogConfig {
         "config.expires_unix_nano",
         "\(expiresUnixNano) is in the past: it is \(now) nanoseconds since 1970 now")
     }
+    guard (-1...0).contains(expireIdleMs) || (1...Self.maxIdleMs).contains(expireIdleMs) else {
+      throw .invalid(
+        "config.expire_idle_ms",
+        "\(expireIdleMs) is invalid: use -1 (never), 0 (no change) or 1 to \(Self.maxIdleMs)")
+    }
     var settings = LogSettings(
       retentionBytes: retentionBytes, retentionMs: retentionMs,
       retainForCursors: try retainForCursors.setting("config.retain_for_cursors"))
@@ -53,6 +61,7 @@ extension LogConfig {
     settings.contentType = contentType
     settings.labels = labels
     settings.expires = expiresUnixNano
+    settings.idleMs = expireIdleMs
     return settings
   }
 }

@@ -103,7 +103,8 @@ package final class LogService: Sendable {
       serialized: { [core] request in
         // A log that expires is deleted.
         if let mayDelete, let update = try? UpdateLogRequest(serialized: request),
-          (1..<UInt64.max).contains(update.config?.expiresUnixNano ?? 0),
+          let config = update.config,
+          (1..<UInt64.max).contains(config.expiresUnixNano) || config.expireIdleMs > 0,
           !LogName.isDefault(update.name), LogName.isValid(update.name), !mayDelete(update.name)
         {
           return .failure(.aclDenied(subject: subject, action: "delete", object: update.name))

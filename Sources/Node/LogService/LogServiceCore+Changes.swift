@@ -32,6 +32,7 @@ extension LogServiceCore {
       return describe(try await change(request.name, .update(settings), by: rights))
     }
     guard settings.expires == 0 else { throw Self.permanent("config.expires_unix_nano", "expire") }
+    guard settings.idleMs <= 0 else { throw Self.permanent("config.expire_idle_ms", "expire") }
     let outcome = await runner.request(.changeRetention(settings), by: rights)
     if case .refused(.featureLevel) = outcome {
       throw needsLevel(settings.needsNamedLogs ? .logs : .cursors)
@@ -67,7 +68,9 @@ extension LogServiceCore {
   ) async throws(Status) -> NamedLog? {
     guard LogName.isValid(name) else { throw .noSuchLog(name, field: "name") }
     let outcome = await runner.request(.changeLog(LogRequest(name, action)), by: rights)
-    if case .refused(.featureLevel) = outcome { throw needsLevel(.logs) }
+    if case .refused(.featureLevel) = outcome {
+      throw runner.logs.hasNamedLogs ? needsStreamLevel : needsLevel(.logs)
+    }
     if let failure = runner.failure(of: outcome) { throw Status(failure) }
     return if case .log(let log) = outcome { log } else { nil }
   }

@@ -95,7 +95,7 @@ extension LogServiceCore {
   }
 
   /// - Parameter log: the named log with this name; nil if it is the default log, or has just been deleted.
-  private func describe(_ state: CursorState, of name: String, _ log: NamedLog?) -> CursorInfo {
+  func describe(_ state: CursorState, of name: String, _ log: NamedLog?) -> CursorInfo {
     let available = state.log != 0 && log == nil ? 0..<0 : available(log)
     var cursor = CursorInfo()
     cursor.log = LogName.meant(by: name)

@@ -31,10 +31,19 @@ extension LogServiceCore {
 
   /// The status for a request that needs entries of this kind, which some members may not support yet.
   func needsLevel(_ kind: FrameKind) -> Status {
-    let (have, need) = (runner.status.featureLevel, kind.featureLevel ?? 0)
+    needsLevel(
+      kind.featureLevel ?? 0, for: kind == .cursors ? "cursors" : "named logs and their settings")
+  }
+
+  var needsStreamLevel: Status {
+    needsLevel(FeatureLevel.streams, for: "writes to streams, and logs that expire when idle,")
+  }
+
+  private func needsLevel(_ need: UInt32, for what: String) -> Status {
+    let have = runner.status.featureLevel
     return Status(
       .failedPrecondition,
-      "\(kind == .cursors ? "cursors" : "named logs and their settings") need feature level \(need), and the cluster has \(have): "
+      "\(what) need feature level \(need), and the cluster has \(have): "
         + "upgrade all servers, then run `cluster upgrade`",
       reason: "FEATURE_LEVEL", metadata: [("have", "\(have)"), ("need", "\(need)")])
   }
@@ -147,6 +156,7 @@ extension LogServiceCore {
     config.contentType = settings.contentType
     config.labels = settings.labels
     config.expiresUnixNano = settings.expires
+    config.expireIdleMs = settings.idleMs
     return config
   }
 }

@@ -74,6 +74,21 @@ package final class LogServiceCore: Sendable {
     return Status(error)
   }
 
+  /// Reads records only to bring them into the page cache. Waits for the disk.
+  /// - Parameter parts: those of a named log; nil for the default log.
+  func warm(from cursor: LogCursor, of parts: PartTree?, below limit: UInt64, bytes maxBytes: Int) {
+    var (cursor, bytes) = (cursor, 0)
+    let reader = LogReader(log: runner.log)
+    repeat {
+      // Errors are ignored here: the event loop reads the same records again, and reports the error.
+      let outcome = try? reader.read(
+        &cursor, of: parts, limit: limit, maxRecords: .max, maxBytes: maxBytes, mayBlock: true
+      ) { bytes += $0.bytes.count }
+      guard outcome == .run else { break }
+      // The parts of a named log may be scattered: the kernel's read-ahead does not bring the next ones.
+    } while parts != nil && bytes < min(maxBytes, 32 << 10)
+  }
+
   // MARK: - Descriptions
 
   /// Returns the status of all servers. Simultaneous calls share one request to the other servers.

@@ -6,6 +6,7 @@ import Protobuf
 package import NIOCore
 import GroupRunner
 import RPC
+import Raft
 import Synchronization
 
 /// The log service's state for one event loop: produce requests, the log reader, and consumers that wait for records.
@@ -22,6 +23,8 @@ package final class ServiceLoop: @unchecked Sendable {
   /// No consumer in `farWaiters` waits for an offset below this one.
   private var nearestFarOffset = UInt64.max
   let logWaiters: LogWaiters
+  private(set) lazy var readReports = ReadReports(self, core)
+  var sharedRecords: [SharedRecords] = []
   let requests: ProduceRequestReader
   /// The last valid name of a named log in a produce request.
   private var lastLog: String?
@@ -48,6 +51,9 @@ package final class ServiceLoop: @unchecked Sendable {
   /// Those of `calls` that have had to wait for their client to read.
   private var blockedCalls: [ObjectIdentifier: any OpenCall] = [:]
   private var sweep: RepeatedTask?
+  /// Whether this server got no new records at the last check of open calls, and whether at the one before, too.
+  private var wasStalled = false
+  private(set) var isStalled = false
 
   init(_ eventLoop: any EventLoop, _ core: LogServiceCore) {
     self.eventLoop = eventLoop
@@ -139,6 +145,30 @@ package final class ServiceLoop: @unchecked Sendable {
     }
     endTurnSoon()
     return isIdempotent
+  }
+
+  /// Adds a request of the Durable Streams protocol to the current batch, or returns the status that refuses it.
+  /// - Parameter log: a valid name. The default log takes only the values.
+  func append(
+    _ values: [UnsafeRawBufferPointer], _ write: StreamWrite, to log: String,
+    for caller: any AppendCaller, span: Span? = nil
+  ) -> Status? {
+    if let refusal = core.memberRefusal { return refusal }
+    let batch = currentBatch(isStream: false)
+    batch.begin()
+    let none = UnsafeRawBufferPointer(start: nil, count: 0)
+    for value in values {
+      batch.add(RecordFields(value: value, key: none, headers: none, timestamp: 0, crc32c: 0))
+    }
+    if LogName.isDefault(log) {
+      batch.keep(bytes: 0, for: caller)
+    } else {
+      batch.keep(write, bytes: 0, log: log, for: caller)
+    }
+    tracer?.added(
+      ProduceRequestView(), to: batch, by: caller.subject, call: span, mayBeginTrace: false)
+    endTurnSoon()
+    return nil
   }
 
   @inline(__always)
@@ -298,12 +328,14 @@ package final class ServiceLoop: @unchecked Sendable {
       [weak self] _ in
       guard let self else { return }
       let now = NIODeadline.now()
+      let wasStalled = exchange(&self.wasStalled, with: self.core.runner.status.isStalled)
+      self.isStalled = wasStalled && self.wasStalled
       let calls = self.core.runner.isMember ? self.blockedCalls : self.calls
       for call in calls.values { call.check(now) }
     }
   }
 
-  /// Notes that an open call waits for its client to read. Only such calls are checked, so idle ones cost nothing.
+  /// Has an open call checked every second, as when it waits for its client to read. Other calls cost nothing while idle.
   func blocked(_ call: any OpenCall) {
     blockedCalls[ObjectIdentifier(call)] = calls[ObjectIdentifier(call)]
   }

@@ -105,14 +105,20 @@ extension LogServiceCore {
   }
 }
 
-/// Waits for the outcome of appending one record, and passes it to `done`.
-private final class SingleAppend: AppendCaller {
+/// Waits for the outcome of one request, and passes its first offset to `done`.
+final class SingleAppend: AppendCaller {
   let subject: String
   var cut: LogFailure?
   var hasUnanswered: Bool { false }
   private var done: ((Result<UInt64, Status>) -> Void)?
 
-  init(_ subject: String, _ done: @escaping (Result<UInt64, Status>) -> Void) {
+  private let isIdempotent: Bool
+
+  init(
+    _ subject: String, isIdempotent: Bool = false,
+    _ done: @escaping (Result<UInt64, Status>) -> Void
+  ) {
+    self.isIdempotent = isIdempotent
     self.subject = subject
     self.done = done
   }
@@ -122,7 +128,7 @@ private final class SingleAppend: AppendCaller {
   }
 
   func failed(_ request: AppendBatch.Request, _ failure: LogFailure) {
-    finish(.failure(Status(failure)))
+    finish(.failure(Status(failure, isIdempotent: isIdempotent)))
   }
 
   func finish(_ result: Result<UInt64, Status>) {

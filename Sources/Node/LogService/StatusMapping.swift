@@ -36,7 +36,7 @@ extension Status {
       violations: [(field: field, description: description)])
   }
 
-  static func recordTooLarge(size: Int, limit: Int) -> Status {
+  package static func recordTooLarge(size: Int, limit: Int) -> Status {
     Status(
       .invalidArgument, "a record of \(size) bytes is over the log's limit of \(limit)",
       reason: "RECORD_TOO_LARGE", metadata: [("limit", "\(limit)"), ("size", "\(size)")])
@@ -193,6 +193,7 @@ extension Status {
         .failedPrecondition, "the log \"\(name)\" is closed for good: nothing was written",
         reason: "LOG_CLOSED",
         metadata: [("log", name)])
+    case .stream(let why): self.init(why)
     case .beyondEnd(let offset, let offsets):
       self = .offsetOutOfRange(offset: offset, available: offsets)
     case .tooManyLabels:
@@ -201,6 +202,51 @@ extension Status {
         "a log can have \(LogSettings.maxLabels) labels, with \(LogSettings.maxLabelBytes) bytes in all"
       )
     }
+  }
+
+  private init(_ why: StreamRefusal) {
+    let type = why.contentType.isEmpty ? MediaType.bytes : why.contentType
+    let (code, message, reason): (StatusCode, String, String) =
+      switch why.kind {
+      case .exists: (.alreadyExists, "the log exists already", "LOG_EXISTS")
+      case .differs:
+        (
+          .alreadyExists,
+          "the log exists with another content type, expiry or closed state: HEAD shows them",
+          "LOG_DIFFERS"
+        )
+      case .closed:
+        (.failedPrecondition, "the log is closed for good, and takes no more records", "LOG_CLOSED")
+      case .otherContentType:
+        (
+          .failedPrecondition, "the log has the content type \(type): send that as Content-Type",
+          "CONTENT_TYPE_MISMATCH"
+        )
+      case .repeated: (.alreadyExists, "the request is in the log already", "DUPLICATE")
+      case .fenced:
+        (
+          .permissionDenied, "a newer producer has the same id: its epoch is \(why.number)",
+          "PRODUCER_FENCED"
+        )
+      case .gap:
+        (
+          .failedPrecondition,
+          "requests of this producer are missing: sequence \(why.number) is next", "SEQUENCE_GAP"
+        )
+      case .epochStart:
+        (.invalidArgument, "a new epoch must begin with Producer-Seq 0", "INVALID_ARGUMENT")
+      case .outOfOrder:
+        (
+          .failedPrecondition, "Stream-Seq is not greater than the last one, compared byte by byte",
+          "OUT_OF_ORDER"
+        )
+      }
+    var metadata = [("next", "\(why.end)"), ("closed", "\(why.isClosed)"), ("content_type", type)]
+    let numbers: [StreamRefusal.Kind: String] = [
+      .repeated: "sequence", .fenced: "epoch", .gap: "expected",
+    ]
+    if let name = numbers[why.kind] { metadata.append((name, "\(why.number)")) }
+    self.init(code, message, reason: reason, metadata: metadata)
   }
 
   private init(_ why: CallerRefusal) {

@@ -20,9 +20,10 @@ package final class HTTPStatistics: Sendable {
   /// Paths and methods that have a name of their own in the metrics. All others are counted as "other", because clients
   /// could invent any number of them.
   private static let pages = [
-    "/", "/metrics", "/v1/whoami", "/livez", "/readyz", "/leader", "/version",
+    "/", "/metrics", "/v1/whoami", "/v1/stream/{log}", "/v1/cluster", "/v1/logs", "/ui", "/livez",
+    "/readyz", "/leader", "/version",
   ]
-  private static let methods = ["GET", "HEAD", "POST"]
+  private static let methods = ["GET", "HEAD", "POST", "PUT", "DELETE"]
 
   init() {}
 

@@ -28,6 +28,12 @@ package final class ServerMetrics: Sendable {
     commits.withLock { $0.record(nanoseconds: nanoseconds, times: UInt64(requests)) }
   }
 
+  /// Number of write requests, by the upper limit of their duration in microseconds.
+  package var writeDurations: [(String, UInt64)] {
+    let limits = DurationHistogram.limits.map { "\($0 / 1_000)" } + ["+Inf"]
+    return Array(zip(limits, commits.withLock { $0.counts }))
+  }
+
   func leaderChanged() { leaderChanges.add(1, ordering: .relaxed) }
 
   package func foundDamage() { damages.add(1, ordering: .relaxed) }

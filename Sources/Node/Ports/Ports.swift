@@ -17,8 +17,8 @@ package final class Ports: Sendable {
     var health: HTTPServer?
   }
 
-  /// Maximum number of connections to each HTTP port.
-  private static let httpConnections = 512
+  /// Maximum number of connections to the port for probes.
+  private static let probeConnections = 512
 
   private let configuration: AgentConfiguration
   private let group: MultiThreadedEventLoopGroup
@@ -42,7 +42,8 @@ package final class Ports: Sendable {
   package func openForProbes(_ handlers: HTTPServer.Handlers) async throws {
     guard let address = configuration.listenHealth else { return }
     let health = try await listen(
-      address, nil, MemoryBudget(limit: 4 << 20), flag: "--listen-health", handlers)
+      address, nil, MemoryBudget(limit: 4 << 20), connections: Self.probeConnections,
+      flag: "--listen-health", handlers)
     open.withLock { $0.health = health }
   }
 
@@ -58,10 +59,11 @@ package final class Ports: Sendable {
     var rpc = RPCServerConfiguration(
       host: configuration.listen.host, port: configuration.listen.port, tls: certificates.rpc)
     rpc.maxMessageBytes = configuration.messageBytes
+    let httpConnections = ConnectionLimits.ofHTTP(wanted: configuration.httpConnections)
     let limits = try ConnectionLimits(
       wanted: configuration.connections, segments: segments,
-      others: Self.httpConnections
-        * [configuration.listenHTTP, configuration.listenHealth].compactMap(\.self).count, logger)
+      others: (configuration.listenHTTP == nil ? 0 : httpConnections)
+        + (configuration.listenHealth == nil ? 0 : Self.probeConnections), logger)
     rpc.maxConnections = limits.connections
     rpc.spareConnections = limits.spare
     rpc.streamsPerConnection = configuration.streamsPerConnection
@@ -81,17 +83,19 @@ package final class Ports: Sendable {
     await exporter?.start()
     guard let address = configuration.listenHTTP else { return }
     let http = try await listen(
-      address, certificates.http, server.memory, flag: "--listen-http", handlers)
+      address, certificates.http, server.memory, connections: httpConnections,
+      flag: "--listen-http", handlers)
     open.withLock { $0.http = http }
   }
 
   private func listen(
-    _ address: PeerAddress, _ tls: TLSContext?, _ memory: MemoryBudget, flag: String,
+    _ address: PeerAddress, _ tls: TLSContext?, _ memory: MemoryBudget, connections: Int,
+    flag: String,
     _ handlers: HTTPServer.Handlers
   ) async throws -> HTTPServer {
     let http = HTTPServer.Configuration(
       host: address.host, port: address.port, tls: tls, memory: memory,
-      connectionsPerLoop: max(1, Self.httpConnections / Array(group.makeIterator()).count),
+      connectionsPerLoop: max(1, connections / Array(group.makeIterator()).count),
       logger: logger)
     do {
       return try await HTTPServer.start(http, group: group, handlers)

@@ -75,6 +75,9 @@ package struct AgentConfiguration: Sendable {
   /// Maximum memory for requests and responses in progress, in bytes.
   package var memoryBytes: Int
   package var connections: Int
+  package var httpConnections: Int
+  /// The origins of other sites whose pages may use the HTTP port, in lower case.
+  package var httpOrigins: [String]
   package var streamsPerConnection: Int
   package var consumerStall: Duration
   package var reflection: Bool
@@ -108,6 +111,12 @@ package struct AgentConfiguration: Sendable {
     try read.check(
       "http.tls", usesHTTPS || listenHTTP?.isLoopback != false,
       "off is possible only if listen.http is a loopback address, such as 127.0.0.1:8080")
+    httpOrigins = read.list("http.origins").map { $0.lowercased() }
+    try read.check(
+      "http.origins",
+      httpOrigins.allSatisfy { $0.wholeMatch(of: /https?:\/\/[a-z0-9.:\[\]-]+/) != nil },
+      "each must be like https://app.example.com or http://localhost:3000, without a path or *")
+    httpConnections = try read.integer("limits.httpConnections", 1...100_000)
     listenHealth = try read.optionalAddress("listen.health")
     advertise = values["advertise.rpc"].text.isEmpty ? nil : try read.address("advertise.rpc")
     seeds = try read.addresses("join.seeds")

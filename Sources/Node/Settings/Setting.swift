@@ -49,6 +49,7 @@ extension Setting {
     tls.peerNames               |                | Common names of the servers' certificates, separated by commas, such as node* (default: this server's own).
     tls.clientAuth              | require        | Certificates of clients: require, or optional if they have access tokens.
     http.tls                    | on             | TLS on listen.http, on or off; off only on a loopback address, where clients are then called anonymous.
+    http.origins                |                | Origins of the web pages that may use listen.http, such as https://app.example.com, separated by commas (default: none).
     auth.subject                | cn             | Certificate field that identifies a client: cn, san-dns, san-uri or dn.
     auth.jwt.jwks               |                | JSON file: the keys (JWK set) that verify access tokens (default: no tokens).
     auth.jwt.issuer             |                | Issuer (iss) that access tokens must have.
@@ -71,6 +72,7 @@ extension Setting {
     limits.messageBytes         | 4MiB           | Maximum size of a gRPC message from a client.
     limits.memoryBytes          |                | Memory for requests and responses in progress (default: a quarter of the machine's, 1GiB at most).
     limits.connections          | 10000          | Maximum number of client connections.
+    limits.httpConnections      | 4096           | Maximum number of connections to listen.http; at most a quarter of the limit of open files.
     limits.streamsPerConnection | 256            | Maximum open calls per connection.
     limits.consumerStall        | 10min          | Close a stream whose client reads nothing for this long.
     rpc.reflection              | on             | gRPC server reflection, on or off.

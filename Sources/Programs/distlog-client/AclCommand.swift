@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClientProgram
 import DistlogClient
+import JSON
 
 struct AclCommand: ParsableCommand {
   static let configuration = CommandConfiguration(

@@ -3,6 +3,7 @@ import ClientProgram
 import CommitLog
 import DistlogClient
 import Foundation
+import JSON
 import LogAPI
 
 struct BenchCommand: ParsableCommand {

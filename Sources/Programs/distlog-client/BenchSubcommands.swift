@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClientProgram
 import DistlogClient
+import JSON
 import Metrics
 
 struct BenchProduceCommand: Verb {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClientProgram
 import Glibc
+import JSON
 import TLS
 
 struct CertCommand: ParsableCommand {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClientProgram
 import Glibc
+import JSON
 
 /// The flags `--yes` and `--dry-run` of destructive commands, and their confirmation prompt.
 struct Confirmation: ParsableArguments {

@@ -2,6 +2,7 @@ import ArgumentParser
 import ClientProgram
 import DistlogClient
 import Foundation
+import JSON
 
 struct ContextCommand: ParsableCommand {
   static let configuration = CommandConfiguration(

@@ -2,6 +2,7 @@ import ArgumentParser
 import ClientProgram
 import DistlogClient
 import Glibc
+import JSON
 import TLS
 
 /// Tests each step of a connection in order. The first failure determines the exit code.

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClientProgram
 import DistlogClient
+import JSON
 import LogAPI
 
 struct LogSetCommand: Verb {

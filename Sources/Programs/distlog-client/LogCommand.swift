@@ -1,8 +1,8 @@
+import JSON
 import LogAPI
 import ArgumentParser
 import ClientProgram
 import DistlogClient
-import JSON
 
 struct LogCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
@@ -136,6 +136,7 @@ extension LogDescription {
     object.set("readOnly", isReadOnly)
     object.set("closed", isClosed)
     object.set("expires", time: expires)
+    if let expiresWhenIdle { object.set("expireIdleMs", expiresWhenIdle.inNanoseconds / 1_000_000) }
     object.set("contentType", contentType)
     var pairs = JSONObject()
     for (name, value) in labels.sorted(by: <) { pairs.set(name, value) }
@@ -182,6 +183,11 @@ extension LogDescription {
     if retainsForCursors { table.add(["retention", "waits for cursors"]) }
     if isClosed || isReadOnly { table.add(["state", isClosed ? "closed" : "read-only"]) }
     if expires > 0 { table.add(["expires", time(expires)]) }
+    if let expiresWhenIdle {
+      table.add([
+        "expires", "after \(expiresWhenIdle.components.seconds) s without a read or write",
+      ])
+    }
     if !contentType.isEmpty { table.add(["content type", contentType]) }
     for (name, value) in labels.sorted(by: <) {
       table.add(["label \(name)", JSONText.quoted(value)])

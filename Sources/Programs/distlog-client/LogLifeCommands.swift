@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClientProgram
 import DistlogClient
+import JSON
 import LogAPI
 
 /// The flags of `log create` and `log set`.

@@ -2,6 +2,7 @@ import AccessTokens
 import ArgumentParser
 import ClientProgram
 import Glibc
+import JSON
 
 struct TokenCommand: ParsableCommand {
   static let configuration = CommandConfiguration(

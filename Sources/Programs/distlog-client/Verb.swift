@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClientProgram
 import DistlogClient
+import JSON
 
 /// A subcommand with connection options.
 protocol Verb: ParsableCommand {

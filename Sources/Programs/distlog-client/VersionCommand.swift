@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClientProgram
 import DistlogClient
+import JSON
 
 struct VersionCommand: Verb {
   static let configuration = CommandConfiguration(

@@ -50,6 +50,10 @@ struct ServerOptions: ParsableArguments {
   var tlsClientAuth: String?
   @Option(name: .long, help: help("http.tls"))
   var httpTls: String?
+  @Option(name: .long, help: help("http.origins"))
+  var httpOrigins: String?
+  @Option(name: .long, help: help("limits.httpConnections"))
+  var limitsHttpConnections: String?
   @Option(name: .long, help: help("auth.subject"))
   var authSubject: String?
   @Option(name: .long, help: help("auth.jwt.jwks"))
@@ -140,7 +144,9 @@ struct ServerOptions: ParsableArguments {
       "limits.consumerStall": limitsConsumerStall, "rpc.reflection": rpcReflection,
       "log.level": logLevel,
       "listen.http": listenHttp, "listen.health": listenHealth, "tls.clientAuth": tlsClientAuth,
-      "http.tls": httpTls, "auth.jwt.jwks": authJwtJwks, "auth.jwt.issuer": authJwtIssuer,
+      "http.tls": httpTls, "http.origins": httpOrigins,
+      "limits.httpConnections": limitsHttpConnections, "auth.jwt.jwks": authJwtJwks,
+      "auth.jwt.issuer": authJwtIssuer,
       "auth.jwt.audience": authJwtAudience, "auth.jwt.subjectPrefix": authJwtSubjectPrefix,
       "log.slowRequest": logSlowRequest, "log.format": logFormat, "shutdown.drain": shutdownDrain,
       "join.voters": joinVoters, "join.promoteAfter": joinPromoteAfter,

@@ -2,6 +2,7 @@ import ArgumentParser
 import ClientProgram
 import CommitLog
 import Foundation
+import JSON
 
 /// Checks every byte of a data folder whose server is stopped, and repairs the folder if asked to.
 struct Verify: ParsableCommand {

@@ -9,6 +9,9 @@ struct ReplayedLogs {
     var name: String
     var settings: LogSettings
     var offsets: Range<UInt64> = 0..<0
+    /// The last request of the log's only named producer.
+    var producer: StreamProducer?
+    var order = ""
   }
 
   /// By id.
@@ -24,6 +27,8 @@ struct ReplayedLogs {
       logs[change.log] = Log(name: change.name, settings: LogSettings())
     }
     if change.deletes { logs[change.log] = nil }
+    if let producer = change.producer { logs[change.log]?.producer = producer }
+    if !change.order.isEmpty { logs[change.log]?.order = change.order }
     if let settings = change.settings { logs[change.log]?.settings = settings }
     if let start = change.start?.offset, let old = logs[change.log]?.offsets, start > old.lowerBound
     {
@@ -31,7 +36,19 @@ struct ReplayedLogs {
     }
   }
 
-  mutating func apply(_ part: PartHeader) {
+  /// Applies an entry with records. A change in it that closes a log takes effect after them.
+  mutating func apply(_ changes: [LogChange], _ parts: [PartHeader]) {
+    for change in changes {
+      apply(change)
+      if change.settings?.isClosed == true { logs[change.log]?.settings.isClosed = false }
+    }
+    for part in parts { apply(part) }
+    for change in changes where change.settings?.isClosed == true {
+      logs[change.log]?.settings.isClosed = true
+    }
+  }
+
+  private mutating func apply(_ part: PartHeader) {
     guard let log = logs[part.log], log.offsets.upperBound == part.baseOffset,
       !log.settings.isClosed,
       log.settings.readOnly <= 0
@@ -54,7 +71,8 @@ struct ReplayedLogs {
     else { return "its sums over the named logs are wrong" }
     for found in table.all {
       guard let log = logs[found.id], table[log.name]?.id == found.id, found.offsets == log.offsets,
-        found.settings == log.settings
+        found.settings == log.settings, found.stream.producers.last == log.producer,
+        found.stream.order == log.order
       else { return "the log \(found.name) differs" }
     }
     return fault
@@ -90,15 +108,14 @@ extension Oracle {
   mutating func noteLogs(_ entry: PendingEntry) {
     let index = entry.header.index
     if !entry.parts.isEmpty { parts[index] = entry.parts }
-    for part in entry.parts {
-      newest.apply(part)
-      partsOfLog[part.log, default: []].append((index, part))
-    }
-    for change in LogChanges(of: entry.header.kind, entry.body).changes {
+    for part in entry.parts { partsOfLog[part.log, default: []].append((index, part)) }
+    let changes = LogChanges(of: entry.header.kind, entry.body).changes
+    if !entry.parts.isEmpty { newest.apply(changes, entry.parts) }
+    for change in changes {
       if let start = change.start { checkTrim(of: change.log, to: start.offset) }
       if !change.name.isEmpty { created.append((change.log, change.name)) }
       if change.deletes, deleted[change.log] == nil { deleted[change.log] = now }
-      newest.apply(change)
+      if entry.parts.isEmpty { newest.apply(change) }
     }
     if let fault = newest.fault { fail("entry \(index): \(fault)") }
   }
@@ -131,8 +148,9 @@ extension Oracle {
 }
 
 extension LogChanges {
-  /// The changes in an entry; none unless it is of their kind.
+  /// The changes in an entry; none unless its kind can have some.
   init(of kind: FrameKind, _ body: [UInt8]) {
-    self = (kind == .logs ? try? LogChanges(serialized: body) : nil) ?? LogChanges()
+    self =
+      (kind == .logs || kind == .parts ? try? LogChanges(serialized: body) : nil) ?? LogChanges()
   }
 }

@@ -34,7 +34,7 @@ struct Replay {
     nextOffset = entry.baseOffset + UInt64(entry.count)
     switch FrameKind(rawValue: entry.kind) {
     case .data, .parts:
-      for part in parts { logs.apply(part) }
+      if !parts.isEmpty { logs.apply(LogChanges(of: .parts, body).changes, parts) }
       if entry.producer != 0 { note(entry, parts) }
     case .logs: for change in LogChanges(of: .logs, body).changes { logs.apply(change) }
     case .producers:

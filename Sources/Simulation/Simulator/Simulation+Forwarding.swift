@@ -50,7 +50,7 @@ extension Simulation {
     }
     if postpone(.forwarded(forward), node) { return }
     let inbox = UncheckedBox(forwardInbox)
-    let batch = AppendBatch(forward.message, mayAppend: { _, _ in true }) {
+    let batch = AppendBatch(forward.message, permits: { _, _, _ in true }) {
       inbox.value.answers.append((forward, $0))
     }
     guard let batch else { return oracle.fail("n\(forward.from + 1) passes on invalid requests") }

@@ -11,6 +11,7 @@ struct NamedClients {
     /// The values for each log; nil stands for the default log.
     var requests: [(log: String?, values: [UInt64], expected: UInt64?)] = []
     var stamp: ProducerStamp?
+    var stream: StreamWrite?
     /// Simulated time of the first attempt.
     var began: UInt64 = 0
     /// The offsets of the first acknowledgement.
@@ -50,6 +51,7 @@ struct NamedClients {
   var stamp: ProducerStamp?
   /// Its request that is not acknowledged yet, or else its last one.
   var current: Append?
+  var streamWriter = StreamWriter()
   /// The consumer of all logs: its position, the node that it reads from, and the next offset of each log.
   var position: OrderPosition?
   var node = 0
@@ -68,7 +70,8 @@ extension Simulation {
       replica.applied.featureLevel >= FrameKind.logs.featureLevel ?? 0
     else { return }
     clock.set(now)
-    switch named.random.below(20) {
+    switch named.random.below(hasStreams ? 24 : 20) {
+    case 20...: writeStream(node, replica)
     case 0..<3: changeLog(node, replica)
     case 3..<6: repeatOrAppend(node, replica)
     case 6..<16: send((0...named.random.below(3)).map { _ in newAppend(replica) }, node, replica)
@@ -149,12 +152,20 @@ extension Simulation {
     send([new], node, replica)
   }
 
-  private mutating func send(
+  mutating func send(
     _ appends: [NamedClients.Append], _ node: Int, _ replica: Replica<SimulatedDisk>
   ) {
     let batch = AppendBatch()
     for append in appends {
       for (place, request) in append.requests.enumerated() {
+        if let stream = append.stream, let log = request.log {
+          batch.begin()
+          for value in request.values {
+            Record(value: withUnsafeBytes(of: value) { Array($0) }).withFields(batch.add)
+          }
+          batch.keep(stream, bytes: 0, log: log, for: append)
+          continue
+        }
         batch.add(
           request.values.map { value in Record(value: withUnsafeBytes(of: value) { Array($0) }) },
           log: request.log, isAtomic: append.requests.count > 1,
@@ -179,7 +190,9 @@ extension Simulation {
       else {
         return oracle.fail("n\(node + 1) answers an atomic append by half: \(attempt.answers)")
       }
-      if case .failure(let failure) = attempt.answers[0] {
+      if append.stream != nil {
+        streamAnswered(append, attempt.answers[0], by: node)
+      } else if case .failure(let failure) = attempt.answers[0] {
         refused(append, failure)
       } else {
         acknowledged(append, at: offsets, by: node)
@@ -202,7 +215,7 @@ extension Simulation {
     }
   }
 
-  private mutating func acknowledged(
+  mutating func acknowledged(
     _ append: NamedClients.Append, at offsets: [UInt64], by node: Int
   ) {
     guard append.offsets ?? offsets == offsets else {
@@ -247,7 +260,10 @@ extension Simulation {
     if named.values.updateValue(value, forKey: place) ?? value != value {
       oracle.fail("offset \(place.offset) of log \(place.log) has had two values")
     }
-    if named.places.updateValue(place, forKey: value) ?? place != place {
+    let before = named.places.updateValue(place, forKey: value) ?? place
+    // A request to create a stream that arrives after its deletion creates it again, with the same first records.
+    let mayBeAgain = named.appends[value]?.stream?.creates != nil && before.offset == place.offset
+    if before != place, !mayBeAgain {
       oracle.fail("the value \(value) is at two places")
     }
     if workload.refused.contains(value) {

@@ -44,6 +44,7 @@ typedef struct Log__V1__StatusResponse__LimitsEntry Log__V1__StatusResponse__Lim
 typedef struct Log__V1__Alarm Log__V1__Alarm;
 typedef struct Log__V1__PeerProgress Log__V1__PeerProgress;
 typedef struct Log__V1__Replica Log__V1__Replica;
+typedef struct Log__V1__Replica__WriteDurationsEntry Log__V1__Replica__WriteDurationsEntry;
 typedef struct Log__V1__FinishUpgradeRequest Log__V1__FinishUpgradeRequest;
 typedef struct Log__V1__AddServerRequest Log__V1__AddServerRequest;
 typedef struct Log__V1__PromoteServerRequest Log__V1__PromoteServerRequest;
@@ -794,6 +795,17 @@ struct  Log__V1__PeerProgress
     , (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
+struct  Log__V1__Replica__WriteDurationsEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  uint64_t value;
+};
+#define LOG__V1__REPLICA__WRITE_DURATIONS_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__replica__write_durations_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
 struct  Log__V1__Replica
 {
   ProtobufCMessage base;
@@ -818,10 +830,25 @@ struct  Log__V1__Replica
    * highest level that the server's version supports
    */
   uint32_t feature_level;
+  /*
+   * empty before 0.12, which has added this and the following
+   */
+  char *version;
+  /*
+   * when the server's certificate expires, in seconds since 1970
+   */
+  uint64_t certificate_not_after;
+  /*
+   * write requests since the server's start, by the upper limit of their duration in microseconds, or "+Inf"
+   */
+  size_t n_write_durations;
+  Log__V1__Replica__WriteDurationsEntry **write_durations;
+  uint64_t term;
+  uint64_t applied_index;
 };
 #define LOG__V1__REPLICA__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__replica__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0 }
 
 
 struct  Log__V1__FinishUpgradeRequest
@@ -971,13 +998,17 @@ struct  Log__V1__LogConfig
   size_t n_labels;
   Log__V1__LogConfig__LabelsEntry **labels;
   /*
+   * the log is deleted when nobody has read or written it for so long; -1 = never
+   */
+  int64_t expire_idle_ms;
+  /*
    * the log is deleted at this time; in a request, 2^64 - 1 = never
    */
   uint64_t expires_unix_nano;
 };
 #define LOG__V1__LOG_CONFIG__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__log_config__descriptor) \
-    , 0, 0, 0, 0, 0, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0,NULL, 0 }
+    , 0, 0, 0, 0, 0, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0,NULL, 0, 0 }
 
 
 struct  Log__V1__LogInfo
@@ -1703,6 +1734,9 @@ Log__V1__PeerProgress *
 void   log__v1__peer_progress__free_unpacked
                      (Log__V1__PeerProgress *message,
                       ProtobufCAllocator *allocator);
+/* Log__V1__Replica__WriteDurationsEntry methods */
+void   log__v1__replica__write_durations_entry__init
+                     (Log__V1__Replica__WriteDurationsEntry         *message);
 /* Log__V1__Replica methods */
 void   log__v1__replica__init
                      (Log__V1__Replica         *message);
@@ -2305,6 +2339,9 @@ typedef void (*Log__V1__Alarm_Closure)
 typedef void (*Log__V1__PeerProgress_Closure)
                  (const Log__V1__PeerProgress *message,
                   void *closure_data);
+typedef void (*Log__V1__Replica__WriteDurationsEntry_Closure)
+                 (const Log__V1__Replica__WriteDurationsEntry *message,
+                  void *closure_data);
 typedef void (*Log__V1__Replica_Closure)
                  (const Log__V1__Replica *message,
                   void *closure_data);
@@ -2773,6 +2810,7 @@ extern const ProtobufCMessageDescriptor log__v1__status_response__limits_entry__
 extern const ProtobufCMessageDescriptor log__v1__alarm__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__peer_progress__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__replica__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__replica__write_durations_entry__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__finish_upgrade_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__add_server_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__promote_server_request__descriptor;

@@ -19,6 +19,7 @@ typedef struct Raft__V1__DeliverResponse Raft__V1__DeliverResponse;
 typedef struct Raft__V1__PeerMessage Raft__V1__PeerMessage;
 typedef struct Raft__V1__ReportRequest Raft__V1__ReportRequest;
 typedef struct Raft__V1__ServerReport Raft__V1__ServerReport;
+typedef struct Raft__V1__ServerReport__WriteDurationsEntry Raft__V1__ServerReport__WriteDurationsEntry;
 typedef struct Raft__V1__ServerAlarm Raft__V1__ServerAlarm;
 typedef struct Raft__V1__FetchRequest Raft__V1__FetchRequest;
 typedef struct Raft__V1__FetchResponse Raft__V1__FetchResponse;
@@ -28,6 +29,9 @@ typedef struct Raft__V1__JoinRequest Raft__V1__JoinRequest;
 typedef struct Raft__V1__JoinResponse Raft__V1__JoinResponse;
 typedef struct Raft__V1__ForwardedAppends Raft__V1__ForwardedAppends;
 typedef struct Raft__V1__ForwardedAppend Raft__V1__ForwardedAppend;
+typedef struct Raft__V1__StreamWrite Raft__V1__StreamWrite;
+typedef struct Raft__V1__StreamProducer Raft__V1__StreamProducer;
+typedef struct Raft__V1__StreamState Raft__V1__StreamState;
 typedef struct Raft__V1__ForwardedOutcomes Raft__V1__ForwardedOutcomes;
 typedef struct Raft__V1__ForwardedOutcome Raft__V1__ForwardedOutcome;
 typedef struct Raft__V1__ForwardedFailure Raft__V1__ForwardedFailure;
@@ -191,6 +195,17 @@ struct  Raft__V1__ReportRequest
      }
 
 
+struct  Raft__V1__ServerReport__WriteDurationsEntry
+{
+  ProtobufCMessage base;
+  char *key;
+  uint64_t value;
+};
+#define RAFT__V1__SERVER_REPORT__WRITE_DURATIONS_ENTRY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__server_report__write_durations_entry__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
 struct  Raft__V1__ServerReport
 {
   ProtobufCMessage base;
@@ -222,10 +237,17 @@ struct  Raft__V1__ServerReport
    * hash of the access rules; 0 before version 0.7
    */
   uint64_t rules_hash;
+  /*
+   * this and the following as in log.v1.Replica; not before version 0.12
+   */
+  char *version;
+  uint64_t certificate_not_after;
+  size_t n_write_durations;
+  Raft__V1__ServerReport__WriteDurationsEntry **write_durations;
 };
 #define RAFT__V1__SERVER_REPORT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__server_report__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0,NULL }
 
 
 struct  Raft__V1__ServerAlarm
@@ -406,6 +428,10 @@ struct  Raft__V1__ForwardedAppend
    * all requests of this caller are appended together, or none
    */
   protobuf_c_boolean is_atomic;
+  /*
+   * needs feature level 4; the request may then have no records
+   */
+  Raft__V1__StreamWrite *stream;
   Raft__V1__ForwardedAppend__ExpectCase expect_case;
   union {
     uint64_t expected_offset;
@@ -413,7 +439,85 @@ struct  Raft__V1__ForwardedAppend
 };
 #define RAFT__V1__FORWARDED_APPEND__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__forwarded_append__descriptor) \
-    , 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, RAFT__V1__FORWARDED_APPEND__EXPECT__NOT_SET, {0} }
+    , 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, NULL, RAFT__V1__FORWARDED_APPEND__EXPECT__NOT_SET, {0} }
+
+
+/*
+ * The conditions and effects of a request of the Durable Streams protocol.
+ */
+struct  Raft__V1__StreamWrite
+{
+  ProtobufCMessage base;
+  /*
+   * the media type that the log must have if the request has records
+   */
+  char *content_type;
+  /*
+   * creates the log
+   */
+  Raft__V1__LogSettings *creates;
+  protobuf_c_boolean closes;
+  Raft__V1__StreamProducer *producer;
+  /*
+   * Stream-Seq
+   */
+  char *order;
+  /*
+   * only reports that a client reads the log
+   */
+  protobuf_c_boolean is_read;
+};
+#define RAFT__V1__STREAM_WRITE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__stream_write__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0 }
+
+
+/*
+ * A producer that its client has named, and its last request.
+ */
+struct  Raft__V1__StreamProducer
+{
+  ProtobufCMessage base;
+  char *id;
+  uint64_t epoch;
+  uint64_t sequence;
+};
+#define RAFT__V1__STREAM_PRODUCER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__stream_producer__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0 }
+
+
+/*
+ * What a named log remembers for the Durable Streams protocol.
+ */
+struct  Raft__V1__StreamState
+{
+  ProtobufCMessage base;
+  /*
+   * the one that wrote last is the last
+   */
+  size_t n_producers;
+  Raft__V1__StreamProducer **producers;
+  /*
+   * the last Stream-Seq
+   */
+  char *order;
+  /*
+   * by the last request of the last producer
+   */
+  protobuf_c_boolean is_closed_by_producer;
+  /*
+   * the last entry that reported a read, or set LogSettings.idle_ms
+   */
+  uint64_t used_index;
+  /*
+   * its log time
+   */
+  uint64_t used_time;
+};
+#define RAFT__V1__STREAM_STATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__stream_state__descriptor) \
+    , 0,NULL, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Raft__V1__ForwardedOutcomes
@@ -715,10 +819,14 @@ struct  Raft__V1__LogSettings
    */
   uint64_t expires;
   protobuf_c_boolean is_closed;
+  /*
+   * the log is deleted when it is neither read nor written for so long; needs feature level 4
+   */
+  int64_t idle_ms;
 };
 #define RAFT__V1__LOG_SETTINGS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_settings__descriptor) \
-    , 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0 }
+    , 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0 }
 
 
 /*
@@ -755,10 +863,16 @@ struct  Raft__V1__LogChange
    */
   Raft__V1__NamedLogStart *start;
   protobuf_c_boolean deletes;
+  /*
+   * this and the following as in StreamWrite; they need feature level 4
+   */
+  Raft__V1__StreamProducer *producer;
+  char *order;
+  protobuf_c_boolean is_read;
 };
 #define RAFT__V1__LOG_CHANGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_change__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, NULL, NULL, 0 }
+    , 0, (char *)protobuf_c_empty_string, NULL, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -826,10 +940,11 @@ struct  Raft__V1__NamedLogState
    */
   size_t n_roots;
   uint64_t *roots;
+  Raft__V1__StreamState *stream;
 };
 #define RAFT__V1__NAMED_LOG_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__named_log_state__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, NULL, 0, NULL, 0, 0, 0, 0, 0,NULL }
+    , 0, (char *)protobuf_c_empty_string, NULL, 0, NULL, 0, 0, 0, 0, 0,NULL, NULL }
 
 
 /*
@@ -986,6 +1101,9 @@ Raft__V1__ReportRequest *
 void   raft__v1__report_request__free_unpacked
                      (Raft__V1__ReportRequest *message,
                       ProtobufCAllocator *allocator);
+/* Raft__V1__ServerReport__WriteDurationsEntry methods */
+void   raft__v1__server_report__write_durations_entry__init
+                     (Raft__V1__ServerReport__WriteDurationsEntry         *message);
 /* Raft__V1__ServerReport methods */
 void   raft__v1__server_report__init
                      (Raft__V1__ServerReport         *message);
@@ -1175,6 +1293,63 @@ Raft__V1__ForwardedAppend *
                       const uint8_t       *data);
 void   raft__v1__forwarded_append__free_unpacked
                      (Raft__V1__ForwardedAppend *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__StreamWrite methods */
+void   raft__v1__stream_write__init
+                     (Raft__V1__StreamWrite         *message);
+size_t raft__v1__stream_write__get_packed_size
+                     (const Raft__V1__StreamWrite   *message);
+size_t raft__v1__stream_write__pack
+                     (const Raft__V1__StreamWrite   *message,
+                      uint8_t             *out);
+size_t raft__v1__stream_write__pack_to_buffer
+                     (const Raft__V1__StreamWrite   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__StreamWrite *
+       raft__v1__stream_write__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__stream_write__free_unpacked
+                     (Raft__V1__StreamWrite *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__StreamProducer methods */
+void   raft__v1__stream_producer__init
+                     (Raft__V1__StreamProducer         *message);
+size_t raft__v1__stream_producer__get_packed_size
+                     (const Raft__V1__StreamProducer   *message);
+size_t raft__v1__stream_producer__pack
+                     (const Raft__V1__StreamProducer   *message,
+                      uint8_t             *out);
+size_t raft__v1__stream_producer__pack_to_buffer
+                     (const Raft__V1__StreamProducer   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__StreamProducer *
+       raft__v1__stream_producer__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__stream_producer__free_unpacked
+                     (Raft__V1__StreamProducer *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__StreamState methods */
+void   raft__v1__stream_state__init
+                     (Raft__V1__StreamState         *message);
+size_t raft__v1__stream_state__get_packed_size
+                     (const Raft__V1__StreamState   *message);
+size_t raft__v1__stream_state__pack
+                     (const Raft__V1__StreamState   *message,
+                      uint8_t             *out);
+size_t raft__v1__stream_state__pack_to_buffer
+                     (const Raft__V1__StreamState   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__StreamState *
+       raft__v1__stream_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__stream_state__free_unpacked
+                     (Raft__V1__StreamState *message,
                       ProtobufCAllocator *allocator);
 /* Raft__V1__ForwardedOutcomes methods */
 void   raft__v1__forwarded_outcomes__init
@@ -1608,6 +1783,9 @@ typedef void (*Raft__V1__PeerMessage_Closure)
 typedef void (*Raft__V1__ReportRequest_Closure)
                  (const Raft__V1__ReportRequest *message,
                   void *closure_data);
+typedef void (*Raft__V1__ServerReport__WriteDurationsEntry_Closure)
+                 (const Raft__V1__ServerReport__WriteDurationsEntry *message,
+                  void *closure_data);
 typedef void (*Raft__V1__ServerReport_Closure)
                  (const Raft__V1__ServerReport *message,
                   void *closure_data);
@@ -1637,6 +1815,15 @@ typedef void (*Raft__V1__ForwardedAppends_Closure)
                   void *closure_data);
 typedef void (*Raft__V1__ForwardedAppend_Closure)
                  (const Raft__V1__ForwardedAppend *message,
+                  void *closure_data);
+typedef void (*Raft__V1__StreamWrite_Closure)
+                 (const Raft__V1__StreamWrite *message,
+                  void *closure_data);
+typedef void (*Raft__V1__StreamProducer_Closure)
+                 (const Raft__V1__StreamProducer *message,
+                  void *closure_data);
+typedef void (*Raft__V1__StreamState_Closure)
+                 (const Raft__V1__StreamState *message,
                   void *closure_data);
 typedef void (*Raft__V1__ForwardedOutcomes_Closure)
                  (const Raft__V1__ForwardedOutcomes *message,
@@ -1803,6 +1990,7 @@ extern const ProtobufCMessageDescriptor raft__v1__deliver_response__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__peer_message__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__report_request__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__server_report__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__server_report__write_durations_entry__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__server_alarm__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__fetch_request__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__fetch_response__descriptor;
@@ -1812,6 +2000,9 @@ extern const ProtobufCMessageDescriptor raft__v1__join_request__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__join_response__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__forwarded_appends__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__forwarded_append__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__stream_write__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__stream_producer__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__stream_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__forwarded_outcomes__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__forwarded_outcome__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__forwarded_failure__descriptor;

@@ -1,5 +1,6 @@
 package import DistlogClient
 internal import Glibc
+package import JSON
 import LogAPI
 package import Metrics
 

@@ -1,3 +1,4 @@
+internal import JSON
 import LogAPI
 package import Metrics
 

@@ -59,6 +59,7 @@ package struct ForwardedAppend: ProtobufMessage {
   package var log = ""
   /// Whether all requests of the same caller are appended together, or none.
   package var isAtomic = false
+  package var stream: StreamWrite?
 
   package init() {}
 
@@ -69,6 +70,7 @@ package struct ForwardedAppend: ProtobufMessage {
     FieldDescription(5, "producer_epoch", .uint32), FieldDescription(6, "sequence", .uint64),
     FieldDescription(7, "expected_offset", .uint64), FieldDescription(8, "log", .string),
     FieldDescription(9, "is_atomic", .bool),
+    FieldDescription(10, "stream", .message, of: "raft.v1.StreamWrite"),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -83,6 +85,7 @@ package struct ForwardedAppend: ProtobufMessage {
       case .varint(7): expectedOffset = try reader.varint()
       case .length(8): log = try reader.string(field: 8)
       case .varint(9): isAtomic = try reader.bool()
+      case .length(10): try reader.message(into: &stream)
       default: try reader.skip(tag)
       }
     }
@@ -98,6 +101,7 @@ package struct ForwardedAppend: ProtobufMessage {
     if let expectedOffset { writer.varint(7, expectedOffset, always: true) }
     writer.string(8, log)
     writer.bool(9, isAtomic)
+    writer.message(10, stream)
   }
 }
 

@@ -90,6 +90,8 @@ package struct LogSettings: ProtobufMessage, Equatable {
   package var expires: UInt64 = 0
   /// Whether appends are rejected for good.
   package var isClosed = false
+  /// The log is deleted when it is neither read nor written for so many milliseconds; 0 = never. Needs feature level 4.
+  package var idleMs: Int64 = 0
 
   package init() {}
 
@@ -107,6 +109,7 @@ package struct LogSettings: ProtobufMessage, Equatable {
     FieldDescription(5, "read_only", .sint64), FieldDescription(6, "content_type", .string),
     FieldDescription(7, "labels", .message, of: "raft.v1.LogSettings.LabelsEntry", repeated: true),
     FieldDescription(8, "expires", .fixed64), FieldDescription(9, "is_closed", .bool),
+    FieldDescription(10, "idle_ms", .sint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -121,6 +124,7 @@ package struct LogSettings: ProtobufMessage, Equatable {
       case .length(7): try reader.entry(into: &labels, field: 7)
       case .fixed64(8): expires = try reader.fixed64()
       case .varint(9): isClosed = try reader.bool()
+      case .varint(10): idleMs = try reader.sint64()
       default: try reader.skip(tag)
       }
     }
@@ -136,5 +140,6 @@ package struct LogSettings: ProtobufMessage, Equatable {
     writer.map(7, labels)
     writer.fixed64(8, expires)
     writer.bool(9, isClosed)
+    writer.zigZag(10, idleMs)
   }
 }

@@ -38,6 +38,10 @@ package struct LogChange: ProtobufMessage, Equatable {
   /// Moves the start forward.
   package var start: NamedLogStart?
   package var deletes = false
+  /// This and the following are those of a `StreamWrite`.
+  package var producer: StreamProducer?
+  package var order = ""
+  package var isRead = false
 
   package init() {}
 
@@ -50,6 +54,9 @@ package struct LogChange: ProtobufMessage, Equatable {
     FieldDescription(3, "settings", .message, of: "raft.v1.LogSettings"),
     FieldDescription(4, "start", .message, of: "raft.v1.NamedLogStart"),
     FieldDescription(5, "deletes", .bool),
+    FieldDescription(6, "producer", .message, of: "raft.v1.StreamProducer"),
+    FieldDescription(7, "order", .string),
+    FieldDescription(8, "is_read", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -60,6 +67,9 @@ package struct LogChange: ProtobufMessage, Equatable {
       case .length(3): try reader.message(into: &settings)
       case .length(4): try reader.message(into: &start)
       case .varint(5): deletes = try reader.bool()
+      case .length(6): try reader.message(into: &producer)
+      case .length(7): order = try reader.string(field: 7)
+      case .varint(8): isRead = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -71,6 +81,9 @@ package struct LogChange: ProtobufMessage, Equatable {
     writer.message(3, settings)
     writer.message(4, start)
     writer.bool(5, deletes)
+    writer.message(6, producer)
+    writer.string(7, order)
+    writer.bool(8, isRead)
   }
 }
 
@@ -139,6 +152,7 @@ package struct NamedLogState: ProtobufMessage, Equatable {
   package var maxTimestamp: UInt64 = 0
   /// Index, end offset, position and length of each part to which no other one links.
   package var roots: [UInt64] = []
+  package var stream: StreamState?
 
   package init() {}
 
@@ -154,6 +168,7 @@ package struct NamedLogState: ProtobufMessage, Equatable {
     FieldDescription(8, "last_time", .fixed64),
     FieldDescription(9, "max_timestamp", .fixed64),
     FieldDescription(10, "roots", .uint64, repeated: true),
+    FieldDescription(11, "stream", .message, of: "raft.v1.StreamState"),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -168,6 +183,7 @@ package struct NamedLogState: ProtobufMessage, Equatable {
       case .varint(7): parts = try reader.varint()
       case .fixed64(8): lastTime = try reader.fixed64()
       case .fixed64(9): maxTimestamp = try reader.fixed64()
+      case .length(11): try reader.message(into: &stream)
       case .varint(10): roots.append(try reader.varint())
       case .length(10):
         try reader.packed { number throws(ProtobufError) in roots.append(try number.varint()) }
@@ -187,5 +203,6 @@ package struct NamedLogState: ProtobufMessage, Equatable {
     writer.fixed64(8, lastTime)
     writer.fixed64(9, maxTimestamp)
     writer.packed(10, roots) { $0.rawVarint($1) }
+    writer.message(11, stream)
   }
 }

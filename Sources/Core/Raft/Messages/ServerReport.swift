@@ -33,6 +33,11 @@ package struct ServerReport: ProtobufMessage {
   package var clusterID = ""
   /// Hash of the server's access rules; 0 if unknown.
   package var rulesHash: UInt64 = 0
+  package var version = ""
+  /// When the server's certificate expires, in seconds since 1970; 0 if unknown.
+  package var certificateNotAfter: UInt64 = 0
+  /// Number of write requests, by the upper limit of their duration in microseconds.
+  package var writeDurations = NumberMap()
 
   package init() {}
 
@@ -51,7 +56,11 @@ package struct ServerReport: ProtobufMessage {
     FieldDescription(11, "disk_used_bytes", .uint64),
     FieldDescription(12, "alarms", .message, of: "raft.v1.ServerAlarm", repeated: true),
     FieldDescription(13, "feature_level", .uint32), FieldDescription(14, "cluster_id", .string),
-    FieldDescription(15, "rules_hash", .fixed64),
+    FieldDescription(15, "rules_hash", .fixed64), FieldDescription(16, "version", .string),
+    FieldDescription(17, "certificate_not_after", .uint64),
+    FieldDescription(
+      18, "write_durations", .message, of: "raft.v1.ServerReport.WriteDurationsEntry",
+      repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -72,6 +81,9 @@ package struct ServerReport: ProtobufMessage {
       case .varint(13): featureLevel = try reader.uint32()
       case .length(14): clusterID = try reader.string(field: 14)
       case .fixed64(15): rulesHash = try reader.fixed64()
+      case .length(16): version = try reader.string(field: 16)
+      case .varint(17): certificateNotAfter = try reader.varint()
+      case .length(18): try reader.entry(into: &writeDurations, field: 18)
       default: try reader.skip(tag)
       }
     }
@@ -93,5 +105,8 @@ package struct ServerReport: ProtobufMessage {
     writer.varint(13, featureLevel)
     writer.string(14, clusterID)
     writer.fixed64(15, rulesHash)
+    writer.string(16, version)
+    writer.varint(17, certificateNotAfter)
+    writer.map(18, writeDurations)
   }
 }

@@ -37,7 +37,7 @@ extension LogTable {
     } _: { header, body in
       var entry = PendingEntry(header: header)
       if header.kind == .parts { entry.parts = header.parts(in: body) ?? [] }
-      if header.kind == .logs { entry.body = Array(body) }
+      if header.controlBytes > 0 { entry.body = Array(body[..<header.controlBytes]) }
       state.apply(entry)
       return true
     } skipped: {

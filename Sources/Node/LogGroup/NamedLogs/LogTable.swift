@@ -23,6 +23,8 @@ package struct LogTable: Sendable, Equatable {
   package private(set) var bytes: UInt64 = 0
   /// Number of logs in `limited`. Idle logs without limits cost retention no scan.
   private var limitedCount = 0
+  /// The sum of `NamedLog.producerCount`.
+  private var producerCount = 0
 
   package init() {}
 
@@ -76,23 +78,27 @@ package struct LogTable: Sendable, Equatable {
 
   // MARK: Applying entries
 
-  /// Applies a change that was appended at `time`.
-  mutating func apply(_ change: LogChange, at time: UInt64) {
-    settle()
+  /// Applies a change in the entry `index`, which was appended at `time`.
+  mutating func apply(_ change: LogChange, in index: UInt64, at time: UInt64) {
     if !change.name.isEmpty {
-      insert(
-        NamedLog(
-          id: change.log, name: change.name, settings: change.settings ?? LogSettings(), at: time))
+      var log = NamedLog(
+        id: change.log, name: change.name, settings: change.settings ?? LogSettings(), at: time)
+      log.noteStream(change, in: index, at: time, room: 1)
+      insert(log)
     } else if change.deletes {
+      settle()
       guard let log = logs[change.log] else { return }
+      producerCount -= log.producerCount
       names.remove(log.name)
       logs.remove(log.id)
       bytes -= log.bytes
       if log.isLimited { limitedCount -= 1 }
     } else {
+      let room = StreamState.room(ifAllLogsHave: producerCount, logs: count)
       update(change.log) { log in
         if let settings = change.settings { log.settings = settings }
         if let start = change.start { log.moveStart(to: start) }
+        log.noteStream(change, in: index, at: time, room: room)
       }
     }
   }
@@ -106,8 +112,10 @@ package struct LogTable: Sendable, Equatable {
 
   /// Changes a log, if it exists, and the sums over all logs.
   private mutating func update(_ id: UInt64, _ body: (inout NamedLog) -> Void) {
-    var (sum, count) = (bytes, limitedCount)
+    var (sum, count, producers) = (bytes, limitedCount, producerCount)
     func counting(_ log: inout NamedLog) {
+      producers -= log.producerCount
+      defer { producers += log.producerCount }
       (sum, count) = (sum - log.bytes, count - (log.isLimited ? 1 : 0))
       body(&log)
       (sum, count) = (sum + log.bytes, count + (log.isLimited ? 1 : 0))
@@ -118,7 +126,7 @@ package struct LogTable: Sendable, Equatable {
     } else {
       logs.change(id, counting)
     }
-    (bytes, limitedCount) = (sum, count)
+    (bytes, limitedCount, producerCount) = (sum, count, producers)
   }
 
   /// Puts `busy` back into `logs`.
@@ -143,6 +151,7 @@ package struct LogTable: Sendable, Equatable {
   private mutating func insert(_ log: NamedLog) {
     guard logs[log.id] == nil else { return }
     bytes += log.bytes
+    producerCount += log.producerCount
     if log.isLimited { limitedCount += 1 }
     logs.insert(log)
     names.insert(Name(key: log.name, id: log.id))

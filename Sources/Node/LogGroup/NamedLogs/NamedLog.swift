@@ -20,7 +20,17 @@ package struct NamedLog: Keyed, Equatable {
     }
   }
 
+  /// Keeps logs without this state small.
+  private final class StreamBox: Sendable, Equatable {
+    let state: StreamState
+
+    init(_ state: StreamState) { self.state = state }
+
+    static func == (left: StreamBox, right: StreamBox) -> Bool { left.state == right.state }
+  }
+
   private var facts: Facts
+  private var streamBox: StreamBox?
   /// Whether the settings limit what the log keeps. Stored here, so that a scan of all logs does not have to load `facts`.
   private var hasLimits: Bool
   package private(set) var parts: PartTree
@@ -46,6 +56,8 @@ package struct NamedLog: Keyed, Equatable {
   package var created: UInt64 { facts.created }
   package var offsets: Range<UInt64> { start.offset..<parts.endOffset }
   package var isClosed: Bool { facts.settings.isClosed }
+  /// As in `settings`, which are slow to copy.
+  package var idleMs: Int64 { facts.settings.idleMs }
   /// Size of the parts with records that are not deleted.
   package var bytes: UInt64 { totalBytes - start.bytes }
   /// Whether the log has limits of its own, or a start to look up.
@@ -59,11 +71,30 @@ package struct NamedLog: Keyed, Equatable {
     }
   }
 
+  package var stream: StreamState { streamBox?.state ?? StreamState() }
+  var producerCount: Int { streamBox?.state.producers.count ?? 0 }
+
+  /// Applies what a change in the entry `index` means for `stream`.
+  /// - Parameter room: how many producers the log may have.
+  mutating func noteStream(_ change: LogChange, in index: UInt64, at time: UInt64, room: Int) {
+    let isUse = change.isRead || change.settings?.idleMs ?? 0 > 0
+    guard isUse || change.producer != nil || !change.order.isEmpty else { return }
+    var state = stream
+    if isUse { (state.usedIndex, state.usedTime) = (index, time) }
+    if !change.order.isEmpty { state.order = change.order }
+    if let producer = change.producer {
+      state.note(producer, room: room)
+      state.isClosedByProducer = isClosed
+    }
+    streamBox = StreamBox(state)
+  }
+
   /// Adds the log's next part, which is in the entry `index`.
   mutating func add(_ part: PartHeader, in index: UInt64) {
     if offsets.isEmpty { start = NamedLogStart(part.baseOffset, in: part, of: index) }
     parts.add(part, in: index)
-    totalBytes += part.bytes
+    // `bytesBefore` also counts a change that precedes the part in its entry.
+    totalBytes = max(totalBytes, part.bytesBefore) + part.bytes
     lastTime = part.logTime
     maxTimestamp = part.maxTimestamp
   }
@@ -82,7 +113,7 @@ package struct NamedLog: Keyed, Equatable {
 
 extension LogSettings {
   fileprivate var hasLimits: Bool {
-    retentionBytes > 0 || retentionMs > 0 || retentionRecords > 0 || expires > 0
+    retentionBytes > 0 || retentionMs > 0 || retentionRecords > 0 || expires > 0 || idleMs > 0
   }
 }
 
@@ -126,6 +157,7 @@ extension NamedLog {
     start.bytes = min(start.bytes, totalBytes)
     lastTime = state.lastTime
     maxTimestamp = state.maxTimestamp
+    streamBox = state.stream.map(StreamBox.init)
   }
 
   var state: NamedLogState {
@@ -139,6 +171,7 @@ extension NamedLog {
     state.parts = parts.count
     state.lastTime = lastTime
     state.maxTimestamp = maxTimestamp
+    state.stream = streamBox?.state
     state.roots.reserveCapacity(4 * parts.roots.count)
     for root in parts.roots {
       state.roots.append(root.index)

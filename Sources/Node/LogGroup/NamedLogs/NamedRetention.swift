@@ -5,6 +5,8 @@ import Raft
 package struct LogTrim: Sendable {
   let change: LogChange
   let settings: LogSettings
+  /// If the log is deleted because it is idle: the last entry that has used it.
+  let lastUse: UInt64?
 }
 
 /// The log whose old records keep segments on disk that are mostly dead otherwise.
@@ -36,12 +38,17 @@ extension ReplicaDisk {
     var lastOld = LastOld()
     for log in due {
       var change = LogChange(of: log.id)
-      change.deletes = log.hasExpired(at: run.now)
-      if !change.deletes {
-        change.start = try start(of: log, run, lastOld: lastIndex(log, run, &lastOld), reader)
+      var isIdle = run.mayExpireIdleLogs && log.isIdle(at: run.now)
+      if isIdle { isIdle = try log.lastUse.index <= lastIndex(log.idleTime, run, &lastOld) }
+      change.deletes = isIdle || log.hasExpired(at: run.now)
+      if !change.deletes, !log.offsets.isEmpty {
+        let old = try lastIndex(retention(log.settings).age, run, &lastOld)
+        change.start = try start(of: log, run, lastOld: old, reader)
       }
-      if change.deletes || change.start != log.start {
-        trims.append(LogTrim(change: change, settings: log.settings))
+      if change.deletes || change.start ?? log.start != log.start {
+        trims.append(
+          LogTrim(change: change, settings: log.settings, lastUse: isIdle ? log.lastUse.index : nil)
+        )
       }
     }
     return trims
@@ -54,7 +61,7 @@ extension ReplicaDisk {
     guard run.ages.hasJustCaughtUp, closed < run.ages.lastAtStart,
       run.logs.all.contains(where: {
         !$0.offsets.isEmpty && retention($0.settings).age > 0
-          && $0.parts.roots.last?.index ?? 0 > closed
+          && $0.parts.roots.last?.index ?? 0 > closed || $0.idleMs > 0 && $0.lastUse.index > closed
       })
     else { return }
     try engine.roll()
@@ -63,13 +70,12 @@ extension ReplicaDisk {
   /// Results of `lastIndex`, by the age.
   private typealias LastOld = [UInt64: UInt64]
 
-  /// The last entry that is certainly older than the log's limit on age: this server has had it for that long, or had it
+  /// The last entry that is certainly older than `age` nanoseconds: this server has had it for that long, or had it
   /// at its start and has not written to its segment for that long. An entry's own time is not enough, because a slow clock
   /// may have set it.
   private func lastIndex(
-    _ log: NamedLog, _ run: RetentionRun, _ known: inout LastOld
+    _ age: UInt64, _ run: RetentionRun, _ known: inout LastOld
   ) throws(CommitLogError) -> UInt64 {
-    let age = retention(log.settings).age
     if let index = age == 0 ? 0 : known[age] { return index }
     var index = run.ages.lastIndex(olderThan: age, at: run.began)
     if index == 0, let now = run.now.map({ min($0, run.wallClock) }), now > age {
@@ -81,7 +87,7 @@ extension ReplicaDisk {
 
   /// Whether a log may exceed a limit. Reads nothing from the disk.
   private func isDue(_ log: NamedLog, _ run: RetentionRun) -> Bool {
-    if log.hasExpired(at: run.now) { return true }
+    if log.hasExpired(at: run.now) || log.isIdle(at: run.now) { return true }
     guard !log.offsets.isEmpty else { return false }
     if log.start.isRough { return true }
     if let needed = run.firstNeeded(of: log), needed <= log.start.offset,
@@ -102,9 +108,8 @@ extension ReplicaDisk {
     var lastOld = LastOld()
     for log in run.logs.all where !log.offsets.isEmpty && log.start.index <= last {
       if log.hasExpired(at: run.now) { continue }
-      let offset = max(
-        log.offsets.lowerBound,
-        try firstKept(of: log, run, lastOld: lastIndex(log, run, &lastOld), reader))
+      let old = try lastIndex(retention(log.settings).age, run, &lastOld)
+      let offset = max(log.offsets.lowerBound, try firstKept(of: log, run, lastOld: old, reader))
       let kept = try reader.first(of: log.parts) { part, _ in part.endOffset > offset }
       if let kept, kept.index <= last { return false }
     }
@@ -202,9 +207,12 @@ extension ReplicaDisk {
 }
 
 extension Replica {
-  /// Appends the changes that retention has found, except for logs whose settings have changed since.
+  /// Appends the changes that retention has found, except for logs whose settings have changed or that were used since.
   func propose(_ trims: [LogTrim]) {
-    let changes = trims.filter { latest.logs[id: $0.change.log]?.settings == $0.settings }
+    let changes = trims.filter { trim in
+      guard let log = latest.logs[id: trim.change.log] else { return false }
+      return log.settings == trim.settings && trim.lastUse ?? log.lastUse.index == log.lastUse.index
+    }
     if !changes.isEmpty { propose(.logs, LogChanges(changes.map(\.change))) }
   }
 

@@ -21,6 +21,14 @@ package struct LogRequest: Sendable {
     self.action = action
   }
 
+  /// Whether the request needs the feature level `FeatureLevel.streams`.
+  var setsIdleTime: Bool {
+    switch action {
+    case .create(let settings, _), .update(let settings): settings.idleMs > 0
+    case .close, .truncate, .delete: false
+    }
+  }
+
   /// The change that carries out the request. It is empty if there is nothing to do.
   func change(of logs: LogTable) throws(LogRefusal) -> LogChange {
     guard let log = logs[name] else {
@@ -58,6 +66,7 @@ package enum LogRefusal: Error, Hashable, Sendable {
   case closed(String)
   case beyondEnd(offset: UInt64, offsets: Range<UInt64>)
   case tooManyLabels
+  case stream(StreamRefusal)
 }
 
 extension LogSettings {
@@ -73,6 +82,7 @@ extension LogSettings {
     if change.retainForCursors != 0 { retainForCursors = change.retainForCursors }
     if change.readOnly != 0 { readOnly = change.readOnly }
     if change.expires != 0 { expires = change.expires == .max ? 0 : change.expires }
+    if change.idleMs != 0 { idleMs = max(0, change.idleMs) }
     for (name, value) in change.labels.pairs { labels[name] = value.isEmpty ? nil : value }
     let bytes = labels.pairs.reduce(0) { $0 + $1.key.utf8.count + $1.value.utf8.count }
     guard labels.count <= Self.maxLabels, bytes <= Self.maxLabelBytes else { throw .tooManyLabels }
@@ -109,7 +119,7 @@ extension Replica {
     for (id, request) in requests {
       do throws(LogRefusal) {
         let change = try request.change(of: logs)
-        logs.apply(change, at: time)
+        logs.apply(change, in: latest.tail.nextIndex, at: time)
         entry.changes.append(change)
         outcomes.append((id, logs[id: change.log].map { .log($0) } ?? .done))
       } catch {
@@ -132,7 +142,9 @@ extension Replica {
       guard let log = applied.logs[id: change.log] else { continue }
       effects.append(
         .logDeleted(
-          log.name, offsets: log.offsets, hasExpired: log.hasExpired(at: entry.header.logTime)))
+          log.name, offsets: log.offsets,
+          hasExpired: log.hasExpired(at: entry.header.logTime)
+            || log.isIdle(at: entry.header.logTime)))
     }
     ids += changes.map(\.log)
   }

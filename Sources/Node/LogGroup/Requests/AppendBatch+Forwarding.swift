@@ -65,6 +65,7 @@ extension AppendBatch {
     forwarded.inlineFailures = request.wantsInlineFailure
     forwarded.log = log(of: request) ?? ""
     forwarded.isAtomic = request.isAtomic
+    if let stream = request.stream { forwarded.stream = streams[Int(stream)] }
     guard let condition = request.condition.map({ conditions[$0] }) else { return forwarded }
     forwarded.producerID = condition.producer?.id ?? 0
     forwarded.producerEpoch = condition.producer?.epoch ?? 0
@@ -90,10 +91,11 @@ extension AppendBatch {
   /// The requests in a message from another server; nil if the message is invalid.
   ///
   /// - Parameters:
-  ///   - mayAppend: returns whether a client, given by its name in the access rules, may append records to a log.
+  ///   - permits: returns whether the access rules allow a client, given by its name in them, an action on a log.
   ///   - done: gets the outcomes of the requests.
   package convenience init?(
-    _ message: ForwardedAppends, mayAppend: (_ subject: String, _ log: String) -> Bool,
+    _ message: ForwardedAppends,
+    permits: (_ subject: String, _ action: String, _ log: String) -> Bool,
     then done: @escaping @Sendable (ForwardedOutcomes) -> Void
   ) {
     let answers = ForwardedAnswers()
@@ -106,7 +108,16 @@ extension AppendBatch {
     traces = message.traces.prefix(Self.maxForwardedTraces).compactMap(TraceContext.init(text:))
     let callers = message.callers.map { ForwardedCaller($0, answers) }
     for request in message.requests where request.caller < callers.count {
-      callers[Int(request.caller)].check(request.log.isEmpty ? "default" : request.log, mayAppend)
+      let (caller, log) = (
+        callers[Int(request.caller)], request.log.isEmpty ? "default" : request.log
+      )
+      if let stream = request.stream {
+        for action in stream.actions(hasRecords: request.recordCount > 0) {
+          caller.check(action, log, permits)
+        }
+      } else {
+        caller.check("produce", log, permits)
+      }
     }
     let isValid = message.records.withUnsafeBytes { records in
       var rest = records
@@ -128,12 +139,18 @@ extension AppendBatch {
     _ request: ForwardedAppend, _ records: inout UnsafeRawBufferPointer,
     _ callers: [ForwardedCaller]
   ) -> Bool {
-    guard request.caller < callers.count, request.recordCount > 0 else { return false }
+    guard request.caller < callers.count,
+      request.stream == nil ? request.recordCount > 0 : !request.log.isEmpty
+    else { return false }
     let size = records.count
     begin()
     for _ in 0..<request.recordCount {
       guard let record = BatchRecords.read(from: &records) else { return false }
       add(record)
+    }
+    if let stream = request.stream {
+      keep(stream, bytes: size - records.count, log: request.log, for: callers[Int(request.caller)])
+      return !stream.isRead || request.recordCount == 0 && stream.creates == nil
     }
     var condition = Condition(expectedOffset: request.expectedOffset)
     if request.producerID != 0 {
@@ -161,20 +178,20 @@ private final class ForwardedCaller: AppendCaller {
   var hasUnanswered: Bool { false }
   private let answers: ForwardedAnswers
 
-  /// The log for which the client's rights were checked last.
-  private var checked: String?
+  /// The client's right that was checked last.
+  private var checked = (action: "", log: "")
 
   init(_ subject: String, _ answers: ForwardedAnswers) {
     self.subject = subject
     self.answers = answers
   }
 
-  /// Rejects all requests of the client in this message, unless it may append to `log`.
-  func check(_ log: String, _ mayAppend: (_ subject: String, _ log: String) -> Bool) {
-    guard cut == nil, checked != log else { return }
-    checked = log
-    if !mayAppend(subject, log) {
-      cut = .caller(.denied(subject: subject, action: "produce", object: log))
+  /// Rejects all requests of the client in this message, unless it may perform `action` on `log`.
+  func check(_ action: String, _ log: String, _ permits: (String, String, String) -> Bool) {
+    guard cut == nil, checked != (action, log) else { return }
+    checked = (action, log)
+    if !permits(subject, action, log) {
+      cut = .caller(.denied(subject: subject, action: action, object: log))
     }
   }
 

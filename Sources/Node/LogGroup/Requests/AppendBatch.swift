@@ -1,5 +1,6 @@
 package import CommitLog
 package import GRPCWire
+package import Raft
 
 /// Append requests that an event loop has received in one turn, validated and copied once.
 ///
@@ -10,7 +11,7 @@ package final class AppendBatch: @unchecked Sendable {
   package struct Request {
     /// Position of the first record in the batch's memory.
     let start: Int
-    /// Number of records; at least one.
+    /// Number of records; at least one, unless the request has a `stream`.
     package let count: Int
     /// Size of the request message, as counted by the call's flow control.
     package let bytes: Int
@@ -20,6 +21,8 @@ package final class AppendBatch: @unchecked Sendable {
     let condition: Int?
     /// Index in `logs`; nil for the default log.
     let log: Int32?
+    /// Index in `streams`; nil unless it is a request of the Durable Streams protocol.
+    fileprivate(set) var stream: Int32?
     /// Whether all requests of the call are appended together, or none. They are for different logs.
     let isAtomic: Bool
     /// Whether an idempotent producer has sent the request, so that it may be repeated if its outcome is unknown.
@@ -94,6 +97,7 @@ package final class AppendBatch: @unchecked Sendable {
   var conditions: [Condition] = []
   /// The names of the requests' logs. Consecutive requests for the same log share one.
   private var logs: [String] = []
+  private(set) var streams: [StreamWrite] = []
   var runs: [Run] = []
   /// The requests that were rejected although others of their run were appended. `request` is an index in `requests`.
   private(set) var refusals: [(request: Int, failure: LogFailure)] = []
@@ -146,9 +150,9 @@ package final class AppendBatch: @unchecked Sendable {
   package var count: Int { requests.count }
   package var isEmpty: Bool { requests.isEmpty }
   /// Approximate memory for the batch and its records until they are on disk, in bytes.
-  package var cost: Int { used + 32 * recordCount + 256 * logs.count }
+  package var cost: Int { used + 32 * recordCount + 256 * (logs.count + 2 * streams.count) }
   /// How often a request has another named log than the one before it. Each takes as long as some kilobytes of records.
-  var parts: Int { logs.count }
+  var parts: Int { logs.count + streams.count }
   /// Whether further requests should go to another batch: a batch is written in one turn, and Raft has to wait meanwhile.
   package var isFull: Bool { parts >= 1_024 }
 
@@ -192,8 +196,24 @@ package final class AppendBatch: @unchecked Sendable {
     condition: Condition = Condition(),
     for caller: any AppendCaller
   ) {
+    precondition(open?.count != 0, "a request without records must be refused, not submitted")
+    complete(bytes, log, isAtomic, wantsInlineFailure, condition, caller)
+  }
+
+  /// Completes the current request as one of the Durable Streams protocol, which may have no records. The cluster must
+  /// have the feature level `FeatureLevel.streams`.
+  package func keep(_ stream: StreamWrite, bytes: Int, log: String, for caller: any AppendCaller) {
+    complete(bytes, log, false, false, Condition(), caller)
+    requests[requests.count - 1].stream = Int32(streams.count)
+    streams.append(stream)
+  }
+
+  @inline(__always)
+  private func complete(
+    _ bytes: Int, _ log: String?, _ isAtomic: Bool, _ wantsInlineFailure: Bool,
+    _ condition: Condition, _ caller: any AppendCaller
+  ) {
     guard let (start, count) = open else { preconditionFailure("no request was begun") }
-    precondition(count > 0, "a request without records must be refused, not submitted")
     open = nil
     recordCount += count
     if let log, log != logs.last { logs.append(log) }
@@ -244,6 +264,7 @@ package final class AppendBatch: @unchecked Sendable {
     runs.removeAll(keepingCapacity: runs.capacity <= 64 << 10)
     conditions.removeAll(keepingCapacity: conditions.capacity <= 64 << 10)
     logs.removeAll(keepingCapacity: logs.capacity <= 64 << 10)
+    streams.removeAll()
     refusals.removeAll()
     lastCaller = nil
     used = 0

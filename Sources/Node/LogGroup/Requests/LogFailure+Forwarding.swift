@@ -28,6 +28,8 @@ extension LogFailure {
     case .log(.tooMany): .init(19)
     case .log(.readOnly(let name)): .init(20, [], [name])
     case .log(.closed(let name)): .init(21, [], [name])
+    case .log(.stream(let why)):
+      .init(22, [why.kind.rawValue, why.number, why.end, why.isClosed ? 1 : 0], [why.contentType])
     case .log(.exists), .log(.beyondEnd), .log(.tooManyLabels):
       preconditionFailure("an append cannot fail with \(self)")
     }
@@ -61,6 +63,13 @@ extension LogFailure {
     case 20: self = .log(.readOnly(text(0)))
     case 21: self = .log(.closed(text(0)))
     default:
+      if failure.kind == 22, let kind = StreamRefusal.Kind(rawValue: number(0)) {
+        let why = StreamRefusal(
+          kind: kind, number: number(1), end: number(2), isClosed: number(3) != 0,
+          contentType: text(0))
+        self = .log(.stream(why))
+        return
+      }
       self = .outcomeUnknown(
         reason: "the leader has a later version, and its answer is unknown here")
     }

@@ -14,7 +14,7 @@ struct Dev: AsyncParsableCommand {
       certificates and access.
 
       Each server has three ports: for gRPC, for HTTP (100 higher), and for health and metrics (200 higher). The servers also \
-      accept the tokens of `distlog-client token mint --dev`.
+      accept the tokens of `distlog-client token mint --dev`. A link opens the page /ui with a token that can read everything.
 
       When all servers are ready, prints `ready nodes=... rpc=... http=... health=...` as the last line. Exits 0 after Ctrl-C, \
       74 if the folder cannot be used, or with the exit code of a server that does not start.
@@ -41,7 +41,7 @@ struct Dev: AsyncParsableCommand {
     let cluster = Exit.orLeave { () throws(any Error) in
       let folder = try DevFolder(data, nodes: nodes)
       try folder.provide()
-      return DevCluster(folder, port: port)
+      return DevCluster(folder, port: port, viewerToken: try folder.viewerToken())
     }
     let status = await cluster.run(signals)
     guard status == 0 else { throw ExitCode(status) }

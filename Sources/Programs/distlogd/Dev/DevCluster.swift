@@ -6,6 +6,7 @@ final class DevCluster {
   private let folder: DevFolder
   private let servers: [DevServer]
   private let program: String
+  private let viewerToken: String
   private let events: AsyncStream<DevServer.Event>
   private let eventSink: AsyncStream<DevServer.Event>.Continuation
   /// The exit code of `distlogd dev`.
@@ -15,7 +16,8 @@ final class DevCluster {
 
   private static let restartSeconds = 5.0
 
-  init(_ folder: DevFolder, port: Int) {
+  init(_ folder: DevFolder, port: Int, viewerToken: String) {
+    self.viewerToken = viewerToken
     self.folder = folder
     let ports = folder.nodes.indices.map { port + $0 }
     let seeds = ports.map(DevServer.address)
@@ -153,6 +155,10 @@ final class DevCluster {
         kill -9 \(servers[0].id)      # meanwhile; the server restarts after 5 s
         distlog-client cluster verify
         \(curl)
+
+      Watch it in a browser, which first warns that it does not know this cluster's CA:
+
+        https://\(servers[servers.count - 1].http)/ui#token=\(viewerToken)
 
       ready nodes=\(list(\.name)) rpc=\(list(\.rpc)) http=\(list(\.http)) health=\(list(\.health))
 

@@ -132,6 +132,20 @@ final class DevFolder {
     if text(keySetFile) != keySet { try replace(keySetFile, with: keySet, mode: 0o644) }
   }
 
+  /// Returns a token for the page /ui. Adds rules that let it read everything, unless the rules mention it already.
+  func viewerToken() throws -> String {
+    let (subject, now) = ("dev-viewer", Int64(Date().timeIntervalSince1970))
+    let policy = try String(contentsOfFile: file("policy.csv"), encoding: .utf8)
+    if !policy.contains("token:\(subject)") {
+      let rules = ["consume", "describe", "cluster.read"].map { "p, token:\(subject), *, \($0)\n" }
+      let comment = "\n# The link to the page /ui that `distlogd dev` prints:\n"
+      try replace(file("policy.csv"), with: policy + comment + rules.joined(), mode: 0o644)
+    }
+    return try TokenSigner(privateKey: String(contentsOfFile: key("tokens"), encoding: .utf8)).sign(
+      subject: subject, issuer: Self.tokenIssuer, audience: Self.tokenAudience, from: now,
+      until: now + 30 * 24 * 3600)
+  }
+
   private func authority() throws -> CertificateMaker {
     if isLasting("ca") {
       return CertificateMaker(

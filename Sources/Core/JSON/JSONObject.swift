@@ -1,5 +1,3 @@
-internal import JSON
-
 /// Builds the text of one JSON object (RFC 8259). Members appear in the order of the calls.
 package struct JSONObject {
   private var members: [String] = []

@@ -7,7 +7,7 @@ package enum CalendarTime {
   }
 
   /// Like `parse`, but accepts the years 0 to 9999. The result is negative for times before 1970.
-  static func nanoseconds(_ text: String) -> Int128? {
+  package static func nanoseconds(_ text: String) -> Int128? {
     var fields = Fields(text)
     guard let year = fields.number(4), fields.take("-"), let month = fields.number(2),
       fields.take("-"), let day = fields.number(2),
@@ -36,15 +36,26 @@ package enum CalendarTime {
     let seconds = Int64(nanoseconds / 1_000_000_000)
     let (year, month, day) = date(daysSince1970: seconds / 86_400)
     let time = seconds % 86_400
-    let date = "\(padded(year, 4))-\(padded(month, 2))-\(padded(day, 2))"
-    let clock =
-      "\(padded(time / 3600, 2)):\(padded(time / 60 % 60, 2)):\(padded(time % 60, 2))"
-    return "\(date)T\(clock).\(padded(Int64(nanoseconds % 1_000_000_000), 9))Z"
-  }
-
-  private static func padded(_ value: Int64, _ width: Int) -> String {
-    let digits = String(value)
-    return String(repeating: "0", count: max(0, width - digits.count)) + digits
+    return String(unsafeUninitializedCapacity: 30) { text in
+      var end = 0
+      func put(_ value: Int64, digits: Int, then separator: Unicode.Scalar) {
+        var rest = value
+        for place in (end..<end + digits).reversed() {
+          text[place] = UInt8(ascii: "0") + UInt8(rest % 10)
+          rest /= 10
+        }
+        text[end + digits] = UInt8(ascii: separator)
+        end += digits + 1
+      }
+      put(year, digits: 4, then: "-")
+      put(month, digits: 2, then: "-")
+      put(day, digits: 2, then: "T")
+      put(time / 3600, digits: 2, then: ":")
+      put(time / 60 % 60, digits: 2, then: ":")
+      put(time % 60, digits: 2, then: ".")
+      put(Int64(nanoseconds % 1_000_000_000), digits: 9, then: "Z")
+      return end
+    }
   }
 
   private static func daysIn(_ month: Int64, of year: Int64) -> Int64 {

@@ -1,0 +1,80 @@
+package import NIOCore
+import NIOHTTP1
+import RPC
+
+/// A request that waits for its response, or for the rest of it. Used on its connection's event loop only.
+package final class HTTPExchange {
+  package let request: HTTPRequest
+  package let client: HTTPClient
+  package let eventLoop: any EventLoop
+  /// Called if the connection is closed before the response is complete.
+  package var onCancel: (() -> Void)?
+  /// Called when `isWritable` becomes true again.
+  package var onWritable: (() -> Void)?
+  /// Whether the response waits for events. A client that closes its sending side is then taken to have left.
+  package var isLive = false {
+    didSet { connection?.closeIfUnneeded() }
+  }
+  let head: HTTPRequestHead
+  /// Whether the connection is closed after the response.
+  let closes: Bool
+  private weak var connection: HTTPConnection?
+  /// Counts the request's body until nothing refers to this object, even if the client has left.
+  private let memory: HTTPMemory
+
+  init(
+    _ head: HTTPRequestHead, _ request: HTTPRequest, _ client: HTTPClient,
+    on connection: HTTPConnection, _ memory: HTTPMemory, closes: Bool
+  ) {
+    self.head = head
+    self.request = request
+    self.client = client
+    self.connection = connection
+    self.memory = memory
+    self.closes = closes
+    eventLoop = connection.loop.eventLoop
+  }
+
+  /// Whether the response is not complete, and the client still waits for it.
+  package var isOpen: Bool { connection != nil }
+
+  /// Sends the response. Has no effect if there was one before, or if the client has closed the connection.
+  package func respond(_ response: HTTPResponse) {
+    finish()?.send(response, head, id: request.id, closes: closes)
+  }
+
+  /// Closes the connection without a response, or without the rest of it.
+  package func abort() { finish()?.close(nil) }
+
+  /// Runs `body` at once or, if the event loop is busy, when the turn of this subject comes.
+  package func runFairly(for subject: String, _ body: @escaping () -> Void) {
+    connection?.loop.turns.run(for: subject, at: "/", body)
+  }
+
+  // MARK: A response in pieces
+
+  /// Sends the head of a response whose body follows with `write`, and ends with the connection.
+  package func begin(_ response: HTTPResponse) {
+    connection?.beginStream(response, head, id: request.id)
+  }
+
+  /// Whether the kernel has taken all that was written. Writing only then bounds the memory for a slow client.
+  package var isWritable: Bool { connection?.isFlushed ?? false }
+
+  package func write(_ bytes: ByteBuffer) { connection?.write(bytes) }
+
+  package func end() { finish()?.endResponse(closes: true) }
+
+  // MARK: Ending
+
+  func cancel() {
+    let onCancel = self.onCancel
+    _ = finish()
+    onCancel?()
+  }
+
+  private func finish() -> HTTPConnection? {
+    defer { (connection, onCancel, onWritable) = (nil, nil, nil) }
+    return connection
+  }
+}

@@ -1,0 +1,126 @@
+import GRPCWire
+import HTTP1
+import JSON
+import LogAPI
+import LogService
+
+/// The requests of the Durable Streams protocol (docs/http.md). Section numbers are those of its PROTOCOL.md.
+extension HTTPRequest {
+  private static let streams = "/v1/stream/"
+  /// Maximum length of Producer-Id and Stream-Seq, which all servers keep in memory.
+  private static let maxNameBytes = 128
+
+  /// What follows /v1/stream/ in the path; nil for other pages.
+  var streamPath: String? {
+    path.utf8.starts(with: Self.streams.utf8) ? String(path.dropFirst(Self.streams.count)) : nil
+  }
+
+  /// The name of the stream's log.
+  func streamName() throws(Status) -> String {
+    let name = streamPath ?? ""
+    guard name != "__ds", !name.hasPrefix("__ds/") else {
+      throw .notImplemented(
+        "distlog has no subscriptions: follow a stream with live=long-poll or live=sse")
+    }
+    guard !headers.contains(where: { $0.name.hasPrefix("stream-fork") }) else {
+      throw .notImplemented("distlog cannot fork a stream: create a new one, and copy the records")
+    }
+    guard LogName.isValid(name) else {
+      throw .badRequest("the name of a stream is that of its log, which has \(LogName.rule)")
+    }
+    return name
+  }
+
+  /// The write that a PUT or POST asks for, as far as its headers tell.
+  func streamWrite(to name: String) throws(Status) -> StreamRequest {
+    var write = StreamRequest(log: name)
+    write.contentType = try header("content-type") ?? ""
+    // Any other value counts as no header (4.1).
+    write.closes = values("stream-closed").first?.lowercased() == "true"
+    if method == "PUT" {
+      guard !LogName.isReserved(name) else {
+        throw .badRequest("names that begin with __ are reserved")
+      }
+      write.creates = try config(write.contentType)
+    } else {
+      write.producer = try producer()
+      write.order = try self.name(in: "Stream-Seq") ?? ""
+    }
+    return write
+  }
+
+  private func config(_ contentType: String) throws(Status) -> LogConfig {
+    var config = LogConfig()
+    config.contentType = contentType.isEmpty ? MediaType.bytes : contentType
+    if let seconds = try number(in: "Stream-TTL", upTo: UInt64(LogConfig.maxIdleMs / 1_000)) {
+      config.expireIdleMs = max(1, Int64(seconds) * 1_000)
+    }
+    guard let text = try header("stream-expires-at") else { return config }
+    guard config.expireIdleMs == 0 else {
+      throw .badRequest("use Stream-TTL or Stream-Expires-At, not both")
+    }
+    guard text.count > 10, let time = CalendarTime.parse(text), (1..<UInt64.max).contains(time)
+    else {
+      throw .badRequest("Stream-Expires-At must be a time like 2030-01-31T12:00:00Z")
+    }
+    config.expiresUnixNano = time
+    return config
+  }
+
+  private func producer() throws(Status) -> (id: String, epoch: UInt64, sequence: UInt64)? {
+    let most: UInt64 = 1 << 53 - 1
+    switch (
+      try name(in: "Producer-Id"), try number(in: "Producer-Epoch", upTo: most),
+      try number(in: "Producer-Seq", upTo: most)
+    ) {
+    case (nil, nil, nil): return nil
+    case (let id?, let epoch?, let sequence?): return (id, epoch, sequence)
+    default: throw .badRequest("send all of Producer-Id, Producer-Epoch and Producer-Seq, or none")
+    }
+  }
+
+  /// The value of a header that a request may have once.
+  func header(_ name: String) throws(Status) -> String? {
+    let all = values(name.lowercased())
+    guard all.count <= 1 else {
+      throw .badRequest("the request has the header \(name) more than once")
+    }
+    return all.first
+  }
+
+  private func name(in field: String) throws(Status) -> String? {
+    guard let text = try header(field) else { return nil }
+    guard (1...Self.maxNameBytes).contains(text.utf8.count) else {
+      throw .badRequest("\(field) must have 1 to \(Self.maxNameBytes) characters")
+    }
+    return text
+  }
+
+  private func number(in field: String, upTo most: UInt64) throws(Status) -> UInt64? {
+    guard let text = try header(field) else { return nil }
+    guard let number = UInt64(text), number <= most, "\(number)" == text else {
+      throw .badRequest(
+        "\(field) must be a number\(field == "Stream-TTL" ? " of seconds" : "") from 0 to \(most), without a sign or leading zeros"
+      )
+    }
+    return number
+  }
+}
+
+enum StreamOffset {
+  /// 20 digits, so that offsets sort as text (8).
+  static func text(_ offset: UInt64) -> String {
+    let digits = String(offset)
+    return String(repeating: "0", count: 20 - digits.utf8.count) + digits
+  }
+
+  /// Also accepts fewer digits.
+  static func parse(_ text: String) -> UInt64? {
+    text.utf8.allSatisfy { (0x30...0x39).contains($0) } ? UInt64(text) : nil
+  }
+
+  /// The headers that tell where a stream ends, or where to go on.
+  static func headers(_ next: UInt64, isClosed: Bool) -> Headers {
+    [("stream-next-offset", text(next))] + (isClosed ? [("stream-closed", "true")] : [])
+  }
+}

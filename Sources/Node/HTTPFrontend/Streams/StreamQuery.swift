@@ -1,0 +1,99 @@
+import GRPCWire
+import HTTP1
+import JSON
+import LogService
+
+/// What a GET of a stream asks for (sections 5.6 to 5.8).
+struct StreamQuery {
+  enum Mode: String {
+    case catchUp = "catch-up"
+    case longPoll = "long-poll"
+    case sse
+  }
+
+  /// distlog's own formats, with the offset, time, key and headers of each record.
+  enum View: String, CaseIterable {
+    case records
+    case ndjson
+
+    var contentType: String {
+      "application/vnd.distlog.records+" + (self == .records ? "json" : "ndjson")
+    }
+  }
+
+  /// The id of the event that reports the deletion of the log.
+  static let deletedID = "deleted"
+
+  let mode: Mode
+  let view: View?
+  let start: LogFollower.Start
+  /// Whether an EventSource connects again.
+  let isResumed: Bool
+  /// The encoding of values in a view; nil: the best for each.
+  let encoding: RecordText.Encoding?
+  /// Maximum number of records in a response or event.
+  let limit: Int
+  /// How long a long poll waits, in seconds.
+  let timeout: Int64
+  let cursor: UInt64?
+
+  init(_ request: HTTPRequest) throws(Status) {
+    mode =
+      try request.choice("live", "long-poll or sse") { $0 == "catch-up" ? nil : Mode(rawValue: $0) }
+      ?? .catchUp
+    let accepted = request.values("accept").joined().lowercased()
+    view =
+      try request.choice("view", "records or ndjson", View.init)
+      ?? View.allCases.first { accepted.contains($0.contentType) }
+    encoding =
+      view == nil
+      ? nil : try request.choice("encoding", "text, json or base64", RecordText.Encoding.init)
+    limit = try request.number("limit", 1...10_000).map(Int.init) ?? 10_000
+    timeout = try request.number("timeout", 1...300).map(Int64.init) ?? 20
+    cursor = try request.number("cursor", 0...1 << 62)
+    let offset = try request.choice("offset", "-1, now, or a Stream-Next-Offset") {
+      text -> LogFollower.Start? in
+      text == "-1" ? .earliest : text == "now" ? .end : StreamOffset.parse(text).map { .offset($0) }
+    }
+    let time = try request.choice("time", "a time like 2030-01-31T12:00:00Z", CalendarTime.parse)
+    guard offset == nil || time == nil else { throw .badRequest("use offset or time, not both") }
+    let resumed = mode == .sse && view != nil ? try Self.resumption(request) : nil
+    isResumed = resumed != nil
+    let start = resumed ?? offset ?? time.map { .time($0) }
+    guard start != nil || mode == .catchUp || view != nil else {
+      throw .badRequest("live=\(mode.rawValue) needs an offset: -1, now, or a Stream-Next-Offset")
+    }
+    self.start = start ?? .earliest
+  }
+
+  /// The id of an event is the offset of its record. The first event has that of the record before the start.
+  private static func resumption(_ request: HTTPRequest) throws(Status) -> LogFollower.Start? {
+    guard let text = try request.header("Last-Event-ID") else { return nil }
+    if text == "-1" { return .offset(0) }
+    if text == deletedID { throw Status(.notFound, "the log was deleted", reason: "LOG_NOT_FOUND") }
+    guard let last = StreamOffset.parse(text), last < .max else {
+      throw .badRequest("Last-Event-ID must be the offset of the last record that was received")
+    }
+    return .offset(last + 1)
+  }
+}
+
+extension HTTPRequest {
+  /// The value of a query parameter that a request may have once.
+  /// - Parameter expected: describes the valid values.
+  func choice<Value>(_ name: String, _ expected: String, _ parse: (String) -> Value?) throws(Status)
+    -> Value?
+  {
+    let all = query.filter { $0.name == name }
+    guard let text = all.first?.value else { return nil }
+    guard all.count == 1 else { throw .badRequest("the query has \(name) more than once") }
+    guard let value = parse(text) else { throw .badRequest("\(name) must be \(expected)") }
+    return value
+  }
+
+  func number(_ name: String, _ range: ClosedRange<UInt64>) throws(Status) -> UInt64? {
+    try choice(name, "a number from \(range.lowerBound) to \(range.upperBound)") {
+      StreamOffset.parse($0).flatMap { range.contains($0) ? $0 : nil }
+    }
+  }
+}

@@ -1,0 +1,249 @@
+import AccessGate
+import GRPCWire
+import HTTP1
+import JSON
+import LogAPI
+import LogService
+import NIOCore
+
+/// The Durable Streams protocol on /v1/stream/<log> (docs/http.md).
+extension HTTPFrontend {
+  /// A stream's content is a client's. If a browser shows it, it must not run with the rights of this origin.
+  private static let containment: Headers = [
+    ("content-security-policy", "sandbox; default-src 'none'; frame-ancestors 'none'"),
+    ("cross-origin-resource-policy", "same-origin"),
+  ]
+
+  /// Refuses a request before its body is read, if the body could not change that.
+  func admitToStream(_ reply: Reply, _ caller: Caller) {
+    do throws(Status) {
+      let name = try reply.request.streamName()
+      guard ["PUT", "POST"].contains(reply.request.method) else { throw .noBody }
+      // Only a chunked body can still turn out to be empty.
+      let actions = try reply.request.streamWrite(to: name).actions(hasRecords: true)
+      if let refusal = gate.refusal(of: actions, on: name, to: caller) { throw refusal }
+    } catch {
+      reply.fail(error)
+    }
+  }
+
+  func serveStream(_ reply: Reply, _ caller: Caller) {
+    reply.headers += Self.containment
+    do throws(Status) {
+      let name = try reply.request.streamName()
+      switch reply.request.method {
+      case "GET": try read(name, reply, caller)
+      case "HEAD": try describe(name, reply, caller)
+      case "PUT", "POST": try write(try reply.request.streamWrite(to: name), reply, caller)
+      case "DELETE": try delete(name, reply, caller)
+      default:
+        reply.headers.append(("allow", "GET, HEAD, POST, PUT, DELETE"))
+        throw Status(
+          .unimplemented, "a stream does not support \(reply.request.method)",
+          reason: "WRONG_METHOD")
+      }
+    } catch {
+      reply.fail(error)
+    }
+  }
+
+  /// Returns the service if the caller may perform these actions, and the server has opened its log.
+  private func service(
+    _ reply: Reply, _ caller: Caller, for actions: [String], on log: String
+  ) throws(Status) -> LogService {
+    if let refusal = gate.refusal(of: actions, on: log, to: caller) { throw refusal }
+    let service = try slot.current.get()
+    reply.beginSpan(service)
+    return service
+  }
+
+  // MARK: Reading
+
+  private func read(_ name: String, _ reply: Reply, _ caller: Caller) throws(Status) {
+    let query = try StreamQuery(reply.request)
+    let follower = follower(name, try service(reply, caller, for: ["consume"], on: name), reply)
+    StreamRead(query, follower, reply, refusal: gate.laterRefusal(ofReading: name, to: caller))
+      .begin()
+  }
+
+  private func follower(_ name: String, _ service: LogService, _ reply: Reply) -> LogFollower {
+    LogFollower(
+      name, of: service, for: (reply.subject, reply.exchange.client.address), on: reply.eventLoop)
+  }
+
+  /// Section 5.5. A reader learns no more from it than from reading.
+  private func describe(_ name: String, _ reply: Reply, _ caller: Caller) throws(Status) {
+    let action = gate.permits(caller.subject, action: "consume", on: name) ? "consume" : "describe"
+    look(at: name, try service(reply, caller, for: [action], on: name), reply)
+  }
+
+  /// Responds with the state of a log.
+  private func look(at name: String, _ service: LogService, _ reply: Reply) {
+    let log = follower(name, service, reply)
+    log.open(at: nil) { event in
+      log.close()
+      if case .failed(let status) = event { return reply.fail(status) }
+      let settings = log.settings
+      var headers = StreamOffset.headers(log.offsets.upperBound, isClosed: log.isClosed)
+      headers.append(("distlog-start-offset", StreamOffset.text(log.offsets.lowerBound)))
+      if settings.idleMs > 0 { headers.append(("stream-ttl", "\(settings.idleMs / 1_000)")) }
+      if settings.expires > 0 {
+        let time = CalendarTime.format(settings.expires)
+        headers.append(("stream-expires-at", time.replacing(".000000000", with: "")))
+      }
+      reply.send(HTTPResponse(200, type: settings.contentType, headers: headers))
+    }
+  }
+
+  // MARK: Writing
+
+  /// Sections 5.1 to 5.3.
+  private func write(_ request: StreamRequest, _ reply: Reply, _ caller: Caller) throws(Status) {
+    let size = reply.request.body.readableBytes
+    let actions = request.actions(hasRecords: size > 0)
+    let service = try service(
+      reply, caller, for: actions.isEmpty ? ["produce"] : actions, on: request.log)
+    if request.creates == nil {
+      guard size > 0 || request.closes else {
+        throw .badRequest("the body is empty: send a record, or Stream-Closed: true")
+      }
+      guard size == 0 || !request.contentType.isEmpty else {
+        throw .badRequest("the request needs the stream's content type as Content-Type")
+      }
+    }
+    if let time = request.creates?.expiresUnixNano, time > 0, time <= service.now {
+      throw .badRequest(
+        "Stream-Expires-At is in the past: it is \(CalendarTime.format(service.now)) now")
+    }
+    let type = MediaType.essence(of: request.contentType)
+    if LogName.isDefault(request.log) {
+      try checkDefault(request, type)
+      if request.creates != nil { return look(at: request.log, service, reply) }
+    }
+    guard type == "application/json", size > 0 else {
+      return try write(request, size == 0 ? [] : [0..<size], service, reply)
+    }
+    let limit = service.limits.batchRecords
+    reply.examineBody(with: service) { [self] (values: Result<[Range<Int>], Status>) in
+      do throws(Status) {
+        // The rules may have changed while the body was parsed.
+        let values = try values.unless(gate.refusal(of: actions, on: request.log, to: caller)).get()
+        guard !values.isEmpty || request.creates != nil else {
+          throw .badRequest("the array is empty: send at least one element")
+        }
+        try write(request, values, service, reply)
+      } catch {
+        reply.fail(error)
+      }
+    } _: { bytes throws(Status) in
+      do throws(JSONValue.Malformed) {
+        return try JSONSyntax.elements(of: bytes, limit: limit)
+      } catch {
+        throw .badRequest("the body is not JSON: byte \(error.position): \(error.reason)")
+      }
+    }
+  }
+
+  /// The default log is a stream of bytes that always exists, and has none of the state that the protocol adds.
+  private func checkDefault(_ request: StreamRequest, _ type: String) throws(Status) {
+    if let config = request.creates,
+      request.closes || config.expireIdleMs > 0 || config.expiresUnixNano > 0
+    {
+      throw Status(
+        .alreadyExists, "the log \"default\" exists, is open and never expires",
+        reason: "LOG_DIFFERS")
+    }
+    guard !request.closes, request.producer == nil, request.order.isEmpty else {
+      throw .notImplemented(
+        "the log \"default\" cannot be closed, and knows neither Producer-Id nor Stream-Seq: use a named log"
+      )
+    }
+    guard type == MediaType.bytes else {
+      throw Status(
+        .failedPrecondition,
+        "the log has the content type \(MediaType.bytes): send that as Content-Type",
+        reason: "CONTENT_TYPE_MISMATCH")
+    }
+  }
+
+  private func write(
+    _ request: StreamRequest, _ values: [Range<Int>], _ service: LogService, _ reply: Reply
+  ) throws(Status) {
+    let limits = service.limits
+    guard values.count <= limits.batchRecords else {
+      throw Status(
+        .invalidArgument,
+        "the array has more than \(limits.batchRecords) elements: send several requests",
+        reason: "TOO_MANY_RECORDS")
+    }
+    if let large = values.first(where: { $0.count > limits.recordBytes }) {
+      throw .recordTooLarge(size: large.count, limit: limits.recordBytes)
+    }
+    let timer = reply.failLater(.outcomeUnknown(after: Self.longestWait), after: Self.longestWait)
+    service.write(
+      request, values, of: reply.request.body, by: reply.subject, in: reply.span,
+      on: reply.eventLoop
+    ) { result in
+      timer.cancel()
+      switch result {
+      case .success(let next): reply.send(Self.response(to: request, !values.isEmpty, next: next))
+      case .failure(let status): Self.respond(to: request, !values.isEmpty, refusal: status, reply)
+      }
+    }
+  }
+
+  private static func response(to request: StreamRequest, _ hasRecords: Bool, next: UInt64)
+    -> HTTPResponse
+  {
+    var headers = StreamOffset.headers(next, isClosed: request.closes)
+    if let config = request.creates {
+      headers.append(("location", "/v1/stream/" + request.log))
+      return HTTPResponse(201, type: config.contentType, headers: headers)
+    }
+    guard let producer = request.producer else { return HTTPResponse(204, headers: headers) }
+    headers += [("producer-epoch", "\(producer.epoch)"), ("producer-seq", "\(producer.sequence)")]
+    return HTTPResponse(hasRecords ? 200 : 204, headers: headers)
+  }
+
+  /// Responds to a write that has had no effect. That is a success if an earlier request has had it.
+  private static func respond(
+    to request: StreamRequest, _ hasRecords: Bool, refusal: Status, _ reply: Reply
+  ) {
+    let facts = Dictionary(refusal.metadata() ?? []) { $1 }
+    guard let next = facts["next"].flatMap({ UInt64($0) }) else { return reply.fail(refusal) }
+    var headers = StreamOffset.headers(next, isClosed: facts["closed"] == "true")
+    switch (refusal.errorInfo()?.reason, request.producer) {
+    case ("LOG_EXISTS", _):
+      return reply.send(HTTPResponse(200, type: facts["content_type"], headers: headers))
+    case ("LOG_CLOSED", _) where !hasRecords: return reply.send(HTTPResponse(204, headers: headers))
+    case ("DUPLICATE", let producer?):
+      headers += [
+        ("producer-epoch", "\(producer.epoch)"), ("producer-seq", facts["sequence"] ?? ""),
+      ]
+      return reply.send(HTTPResponse(204, headers: headers))
+    case ("PRODUCER_FENCED", _): headers.append(("producer-epoch", facts["epoch"] ?? ""))
+    case ("SEQUENCE_GAP", let producer?):
+      headers += [
+        ("producer-expected-seq", facts["expected"] ?? ""),
+        ("producer-received-seq", "\(producer.sequence)"),
+      ]
+    default: break
+    }
+    reply.fail(refusal, headers: headers)
+  }
+
+  /// Section 5.4.
+  private func delete(_ name: String, _ reply: Reply, _ caller: Caller) throws(Status) {
+    let service = try service(reply, caller, for: ["delete"], on: name)
+    guard !LogName.isDefault(name) else {
+      throw .notImplemented("the log \"default\" cannot be deleted: truncate it")
+    }
+    reply.later { [gate] in
+      await service.delete(name, by: caller.subject) {
+        gate.recheck(caller) == nil && gate.permits(caller.subject, action: "delete", on: name)
+      }.map { .failure($0) } ?? .success(())
+    } then: {
+      reply.send(HTTPResponse(204))
+    }
+  }
+}

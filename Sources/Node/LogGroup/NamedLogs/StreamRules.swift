@@ -1,0 +1,155 @@
+import CommitLog
+import GRPCWire
+import Protobuf
+package import Raft
+
+/// Why a `StreamWrite` has no effect. That need not be an error: see `exists` and `repeated`.
+package struct StreamRefusal: Hashable, Sendable {
+  /// The numbers are sent to other servers, and must not change.
+  package enum Kind: UInt64, Sendable {
+    /// The log exists as the request would create it.
+    case exists = 1
+    /// The log exists with other settings.
+    case differs
+    case closed
+    case otherContentType
+    /// The request is in the log already. `number` is the producer's last sequence number.
+    case repeated
+    /// The producer has the higher epoch `number`.
+    case fenced
+    /// The producer's next sequence number is `number`.
+    case gap
+    /// A new epoch does not begin with the sequence number 0.
+    case epochStart
+    case outOfOrder
+  }
+
+  package let kind: Kind
+  package let number: UInt64
+  /// This and the following describe the log.
+  package let end: UInt64
+  package let isClosed: Bool
+  package let contentType: String
+}
+
+/// The rules of the Durable Streams protocol for writes (its sections 5.1 to 5.3).
+extension StreamWrite {
+  /// The actions in the access rules that the request needs.
+  package func actions(hasRecords: Bool) -> [String] {
+    if isRead { return ["consume"] }
+    return (creates != nil ? ["create"] : closes ? ["configure"] : [])
+      + (hasRecords || producer != nil || !order.isEmpty ? ["produce"] : [])
+  }
+
+  /// The change that has to be appended with the request's records. It is empty if they change nothing else.
+  /// - Parameter end: the offset after the log's last record.
+  func change(
+    of name: String, endingAt end: UInt64, in logs: LogTable, hasRecords: Bool
+  ) throws(LogRefusal) -> LogChange {
+    guard let log = logs[name] else {
+      guard var settings = creates else { throw .notFound(name) }
+      guard logs.count < LogTable.limit else { throw .tooMany }
+      settings.isClosed = closes
+      return logs.creation(of: name, settings)
+    }
+    var (change, settings) = (LogChange(of: log.id), log.settings)
+    if isRead {
+      change.isRead = settings.idleMs > 0
+      return change
+    }
+    if let (kind, number) = refusal(settings, log.stream, hasRecords: hasRecords) {
+      throw .stream(
+        StreamRefusal(
+          kind: kind, number: number, end: end, isClosed: settings.isClosed,
+          contentType: settings.contentType))
+    }
+    if hasRecords, settings.readOnly > 0 { throw .readOnly(name) }
+    settings.isClosed = closes
+    if closes { change.settings = settings }
+    change.producer = producer
+    change.order = order
+    return change
+  }
+
+  private func refusal(
+    _ settings: LogSettings, _ state: StreamState, hasRecords: Bool
+  ) -> (StreamRefusal.Kind, UInt64)? {
+    let type = MediaType.essence(of: settings.contentType)
+    if let creates {
+      let isSame =
+        MediaType.essence(of: creates.contentType) == type && closes == settings.isClosed
+        && (creates.idleMs, creates.expires) == (settings.idleMs, settings.expires)
+      return (isSame ? .exists : .differs, 0)
+    }
+    if settings.isClosed {
+      guard let producer, state.isClosedByProducer, producer == state.producers.last else {
+        return (.closed, 0)
+      }
+      return (.repeated, producer.sequence)
+    }
+    if hasRecords, contentType != type { return (.otherContentType, 0) }
+    // Before the order: a repeated request has an old one.
+    if let refusal = producer.flatMap(state.refusal) { return refusal }
+    return order.isEmpty || state.order.utf8.lexicographicallyPrecedes(order.utf8)
+      ? nil : (.outOfOrder, 0)
+  }
+}
+
+extension StreamState {
+  /// A log remembers so many producers. Another one replaces the one that has been idle for longest.
+  package static let maxProducers = 256
+  private static let maxProducersOfAllLogs = 100_000
+
+  /// How many producers a log may have. When all logs together have too many, it is an equal share, so that the producers of
+  /// a few logs cannot take the room of all others.
+  static func room(ifAllLogsHave producers: Int, logs: Int) -> Int {
+    producers < maxProducersOfAllLogs
+      ? maxProducers : min(maxProducers, max(2, maxProducersOfAllLogs / logs))
+  }
+
+  fileprivate func refusal(of request: StreamProducer) -> (StreamRefusal.Kind, UInt64)? {
+    guard let last = producers.last(where: { $0.id == request.id }) else {
+      return request.sequence == 0 ? nil : (.gap, 0)
+    }
+    if request.epoch < last.epoch { return (.fenced, last.epoch) }
+    if request.epoch > last.epoch { return request.sequence == 0 ? nil : (.epochStart, 0) }
+    if request.sequence <= last.sequence { return (.repeated, last.sequence) }
+    return request.sequence - 1 == last.sequence ? nil : (.gap, last.sequence + 1)
+  }
+
+  /// Records a producer's request.
+  mutating func note(_ request: StreamProducer, room: Int) {
+    if let place = producers.lastIndex(where: { $0.id == request.id }) {
+      producers.remove(at: place)
+    } else if producers.count >= room {
+      producers.removeFirst()
+    }
+    producers.append(request)
+  }
+}
+
+/// Logs that expire when they are idle. Reads are reported to the leader only now and then, so they live a little longer.
+extension NamedLog {
+  /// A read within this time after `lastUse` is not reported, in nanoseconds.
+  private var unreported: UInt64 { UInt64(clamping: min(idleMs, 1 << 42)) * 125_000 }
+
+  /// How long the log stays after `lastUse`, in nanoseconds.
+  var idleTime: UInt64 { 9 * unreported }
+
+  /// The last entry that has written to the log or reported a read, and its log time.
+  var lastUse: (index: UInt64, time: UInt64) {
+    let stream = stream
+    return (max(stream.usedIndex, parts.roots.last?.index ?? 0), max(stream.usedTime, lastTime))
+  }
+
+  /// Whether the leader has to be told of a read at this time, in nanoseconds since 1970.
+  package func needsReport(ofReadAt now: UInt64) -> Bool {
+    // A clock that differs from the cluster's must cause more reports, not fewer.
+    idleMs > 0 && max(now, lastUse.time) - min(now, lastUse.time) >= unreported
+  }
+
+  func isIdle(at now: UInt64?) -> Bool {
+    guard idleMs > 0, let now, now > lastUse.time else { return false }
+    return now - lastUse.time >= idleTime
+  }
+}

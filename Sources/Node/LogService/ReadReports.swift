@@ -1,0 +1,93 @@
+import CommitLog
+import GroupRunner
+import LogGroup
+import NIOCore
+import Raft
+
+/// Tells the leader that clients read logs which expire when they are idle. Confined to one event loop.
+final class ReadReports {
+  /// One reader's use of a log. It ends when the reader drops this object.
+  final class Use {
+    private let reports: ReadReports
+    private let log: UInt64
+
+    fileprivate init(_ reports: ReadReports, _ log: UInt64) {
+      self.reports = reports
+      self.log = log
+    }
+
+    deinit { reports.logs[log]?.readers[ObjectIdentifier(self)] = nil }
+  }
+
+  /// A log that is read, or whose last read is not reported yet.
+  private final class ReadLog: AppendCaller {
+    /// The reader in whose name the last report was made.
+    var subject = ""
+    var cut: LogFailure?
+    var hasUnanswered: Bool { false }
+    /// The subject of each current `Use`.
+    var readers: [ObjectIdentifier: String] = [:]
+    /// When the last read that may need a report has begun or gone on, in nanoseconds since 1970.
+    var lastRead: UInt64?
+    var isReporting = false
+
+    func committed(_ requests: UnsafeBufferPointer<AppendBatch.Request>, term: UInt64) {
+      (isReporting, lastRead) = (false, nil)
+    }
+
+    func failed(_ request: AppendBatch.Request, _ failure: LogFailure) {
+      (isReporting, cut) = (false, nil)
+      if case .caller = failure { lastRead = nil }
+    }
+  }
+
+  private unowned let loop: ServiceLoop
+  private let core: LogServiceCore
+  /// By id.
+  private var logs: [UInt64: ReadLog] = [:]
+  private var isScheduled = false
+
+  init(_ loop: ServiceLoop, _ core: LogServiceCore) {
+    self.loop = loop
+    self.core = core
+  }
+
+  /// Keeps a log from expiring while the result is kept. Returns nil if it does not expire that way.
+  func begin(_ log: NamedLog?, by subject: String) -> Use? {
+    guard let log, log.idleMs > 0 else { return nil }
+    let read = logs[log.id] ?? ReadLog()
+    logs[log.id] = read
+    let use = Use(self, log.id)
+    read.readers[ObjectIdentifier(use)] = subject
+    if !read.isReporting { read.subject = subject }
+    report(read, of: log)
+    checkSoon()
+    return use
+  }
+
+  private func report(_ read: ReadLog, of log: NamedLog) {
+    if !read.readers.isEmpty { read.lastRead = core.validator.clock() }
+    guard let time = read.lastRead, !read.isReporting else { return }
+    guard log.needsReport(ofReadAt: time) else { return read.lastRead = nil }
+    // The leader checks the subject's right to read. One that has lost it must not decide for the others.
+    read.subject = read.readers.values.randomElement() ?? read.subject
+    var write = StreamWrite()
+    write.isRead = true
+    read.isReporting = loop.append([], write, to: log.name, for: read) == nil
+  }
+
+  /// Repeats reports for readers that stay, and those that have failed.
+  private func checkSoon() {
+    guard !isScheduled, !logs.isEmpty, !loop.isDraining else { return }
+    isScheduled = true
+    loop.eventLoop.assumeIsolated().scheduleTask(in: .milliseconds(250)) { [self, loop] in
+      withExtendedLifetime(loop) { isScheduled = false }
+      for (id, read) in logs {
+        let log = core.runner.log(id: id)
+        if let log { report(read, of: log) }
+        if read.readers.isEmpty, read.lastRead == nil || log == nil { logs[id] = nil }
+      }
+      checkSoon()
+    }
+  }
+}
