@@ -22,6 +22,8 @@ LANES := 'ClusterTests/' '(DiskFaultTests|OfflineToolTests|AttackTests|StockClie
 
 # Seeds whose runs of 60 s once found a bug. Those of shorter runs are in SimulationTests.
 FAILED_SEEDS := 411165 415994 500063 600058 606374 700983 701356 800046 800092 816318
+# The same for runs of 20 s.
+FAILED_SHORT_SEEDS := 900016 900150 900325 900372
 
 # Where the simulator is built.
 SIM_BUILD := .build
@@ -90,6 +92,7 @@ simulations: # what the simulator does in CI
 	@$(MAKE) sim SEEDS=500 LENGTH=20
 	@$(MAKE) sim SEEDS=100 LENGTH=20 MUTANTS=1
 	@for seed in $(FAILED_SEEDS); do $(SIM_BUILD)/release/distlog-sim --seed $$seed; done
+	@for seed in $(FAILED_SHORT_SEEDS); do $(SIM_BUILD)/release/distlog-sim --seed $$seed --seconds 20; done
 
 certs: deps-run ## make development certificates, unless there are good ones
 	@scripts/certs.sh

@@ -123,7 +123,9 @@ def one_command_starts_a_cluster(work):
         dev.paste("seq 1001 2000 | distlog-client produce")
         within(READY_WITHIN, lambda: dev.err.read_text().count("node1 is ready") == 2, "node1 is started again")
         dev.paste("distlog-client cluster health --wait && distlog-client cluster verify")
-        equal((folder / "policy.csv").read_text(), (REPOSITORY / "certs/policy.csv").read_text(), "access rules")
+        usual, _, viewer = (folder / "policy.csv").read_text().partition("\n# The link to the page")
+        equal(usual, (REPOSITORY / "certs/policy.csv").read_text(), "access rules")
+        equal(viewer.splitlines()[1:], [f"p, token:dev-viewer, *, {action}" for action in ["consume", "describe", "cluster.read"]])
         for key in [*folder.glob("certs/*-key.pem"), folder / "curl.conf"]:
             equal(key.stat().st_mode & 0o777, 0o600, f"mode of {key.name}")
         equal(dev.curl(), {"offset": 2000})

@@ -60,6 +60,8 @@ def distlogd(*words, code=0):
 def logs_are_created_changed_closed_and_deleted(workspace, _):
     cluster = clusters.Cluster(workspace).start()
     client = Client(follower_of(cluster))
+    status = rpc.ClusterStub(client.channel).GetStatus  # A new follower refuses named logs until it has applied the feature level.
+    within(10, lambda: status(pb.GetStatusRequest(), timeout=30).feature_level, "the follower knows the feature level")
     expect(lambda: client.produce("orders", b"a"), Code.NOT_FOUND, "LOG_NOT_FOUND", {"log": "orders"})
     first = client.create("orders", content_type="text/plain", labels={"team": "shop"})
     for name in "orders", "default":
