@@ -229,6 +229,9 @@ def check_cursor_of_named_log(cluster, disks):
     within(20, lambda: Client(full).offsets("held")[0] > 10, "the follower makes space")
     disks[full.id].free()
     within(20, lambda: Client(full).offsets("held")[1] == 115, "the follower catches up")
+    # A server looks at its free space once a second.
+    within(20, lambda: not any(alarm.kind == "DISK_FULL" for alarm in log_pb2_grpc.ClusterStub(client.channel).GetStatus(
+        log_pb2.GetStatusRequest(), timeout=30).alarms), "the follower has noticed the free space")
     cluster.client("cluster", "transfer", full.id)
     commit(10)
     client.produce("witness", b"1", b"2")

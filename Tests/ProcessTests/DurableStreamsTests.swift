@@ -2,7 +2,7 @@ import TestSupport
 import Testing
 
 extension RealProcesses {
-  @Suite struct StreamTests {
+  @Suite struct DurableStreamsTests {
     @Test func `writes follow the Durable Streams protocol`() async throws {
       let report = try await PythonScript("ProcessTests/stream_writes.py").run()
       #expect(
