@@ -81,9 +81,7 @@ struct EntryBuilder {
     _ request: AppendBatch.Request, of requests: AppendBatch, _ condition: AppendBatch.Condition?,
     _ subject: String, _ records: BatchRecords
   ) -> AppendBatch.Placement {
-    if let stream = request.stream {
-      return place(requests.streams[Int(stream)], requests.log(of: request) ?? "", records)
-    }
+    if let stream = request.stream { return place(stream: stream, request, of: requests, records) }
     var target: Target
     if let lastTarget, lastTarget.place == request.log {
       target = Target(log: lastTarget.log)
@@ -112,9 +110,11 @@ struct EntryBuilder {
 
   /// Appends a request of the Durable Streams protocol. If it changes more than the log's end, it gets an entry of its own,
   /// which has both the change and the records.
+  @inline(never)
   private mutating func place(
-    _ write: StreamWrite, _ name: String, _ records: BatchRecords
+    stream: Int32, _ request: AppendBatch.Request, of requests: AppendBatch, _ records: BatchRecords
   ) -> AppendBatch.Placement {
+    let (write, name) = (requests.streams[Int(stream)], requests.log(of: request) ?? "")
     let offset = logs[name].map { nextOffset(of: $0.id) } ?? 0
     let change: LogChange
     do throws(LogRefusal) {

@@ -15,14 +15,14 @@ package final class AppendBatch: @unchecked Sendable {
     package let count: Int
     /// Size of the request message, as counted by the call's flow control.
     package let bytes: Int
-    /// Whether a failure is reported as a message in the stream, which then stays open.
-    package let wantsInlineFailure: Bool
     /// Index in `conditions`; nil for an unconditional request.
     let condition: Int?
     /// Index in `logs`; nil for the default log.
     let log: Int32?
     /// Index in `streams`; nil unless it is a request of the Durable Streams protocol.
     fileprivate(set) var stream: Int32?
+    /// Whether a failure is reported as a message in the stream, which then stays open.
+    package let wantsInlineFailure: Bool
     /// Whether all requests of the call are appended together, or none. They are for different logs.
     let isAtomic: Bool
     /// Whether an idempotent producer has sent the request, so that it may be repeated if its outcome is unknown.
@@ -219,9 +219,10 @@ package final class AppendBatch: @unchecked Sendable {
     if let log, log != logs.last { logs.append(log) }
     requests.append(
       Request(
-        start: start, count: count, bytes: bytes, wantsInlineFailure: wantsInlineFailure,
+        start: start, count: count, bytes: bytes,
         condition: condition.isNone ? nil : conditions.count,
-        log: log == nil ? nil : Int32(logs.count - 1), isAtomic: isAtomic,
+        log: log == nil ? nil : Int32(logs.count - 1), wantsInlineFailure: wantsInlineFailure,
+        isAtomic: isAtomic,
         isIdempotent: condition.producer != nil))
     if !condition.isNone { conditions.append(condition) }
     let isSameCaller = lastCaller == ObjectIdentifier(caller)
