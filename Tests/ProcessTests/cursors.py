@@ -152,10 +152,18 @@ def of_two_consumers_with_one_cursor_one_ends(workspace, options):
     cluster = clusters.Cluster(workspace).start()
     cluster.leader(60)
     equal(client(cluster, "produce", *map(str, range(100))).returncode, 0, "exit code")
+
+    def have_begun(consumers):
+        # If both create the cursor at the same time, one ends before it reads.
+        if all(consumer.printed or consumer.process.poll() for consumer in consumers):
+            return True
+        # A consumer that starts late finds the cursor at the end of the log, and prints only new records.
+        client(cluster, "produce", "more")
+        return False
+
     for language, command in COMMANDS.items():
         both = [Consumer(cluster, command(f"race-{language}")) for _ in range(2)]
-        # If both create the cursor at the same time, one ends before it reads.
-        within(30, lambda: all(consumer.printed or consumer.process.poll() for consumer in both), "both begin")
+        within(30, lambda: have_begun(both), "both begin")
         # Each new record makes both commit.
         for number in range(60):
             if any(consumer.process.poll() for consumer in both):
