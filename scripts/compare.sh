@@ -31,17 +31,21 @@ old_runs=()
 new_runs=()
 failures=0
 logs=${DISTLOG_BENCH_LOGS:-0}
-declare -A options=([old]='' [new]='')
+declare -A options=([old]='' [new]='') leaders=() clusters=()
 
-launch_in() { # <old or new> <folder of distlogd>: sets `leader` and `cluster`
+launch_in() { # <old or new> <folder of distlogd>: sets its `leaders` and `clusters`
   work=$made/$1
   mkdir -p "$work"
+  # A copy for each pair. Where a program lies in memory changes its speed, and that would be the same in all pairs.
+  cp --remove-destination "$2/distlogd" "$work"
   if [ "$1" = new ] && [ "${DISTLOG_BENCH_SCRAPE:-}" = 1 ]; then
-    launch_cluster "$2" --listen-health "$host:0"
+    launch_cluster "$work" --listen-health "$host:0"
     scrape "$work"/node?.log
   else
-    launch_cluster "$2"
+    launch_cluster "$work"
   fi
+  leaders[$1]=$leader
+  clusters[$1]=${cluster[*]}
   [ "$logs" -gt 0 ] || return 0
   options[$1]="--follower $(tr , '\n' <<<"$join" | grep -vxF "$leader" | tail -n 1)"
   [ "$1" = new ] || return 0
@@ -58,10 +62,10 @@ scrape() { # <log of a server>...: reads their metrics once a second, in the bac
     --output /dev/null "${pages[2]}"; do sleep 1; done &
 }
 
-measure_in() { # <old or new> <pair> <address> <process ids>: in the background
+measure_in() { # <old or new> <pair>: in the background
   work=$made/$1
   # shellcheck disable=SC2086
-  measure compared-rows "$3" "$4" ${options[$1]} --seconds "${DISTLOG_BENCH_SECONDS:-4}" --output "$results" --name "$1-$2" \
+  measure compared-rows "${leaders[$1]}" "${clusters[$1]}" ${options[$1]} --seconds "${DISTLOG_BENCH_SECONDS:-4}" --output "$results" --name "$1-$2" \
     >/dev/null 2>"$work/progress" &
   running[$!]=1
   measuring+=("$!")
@@ -74,17 +78,22 @@ for pair in $(seq "$pairs"); do
     echo "compare: stopping after $((pair - 1)) of $pairs pairs: more would take over $most_seconds s" >&2
     break
   }
-  launch_in old "$old"
-  old_leader=$leader old_cluster="${cluster[*]}"
-  launch_in new "$tools"
+  # The order of the starts matters a little, too.
+  if [ $((pair / 2 % 2)) = 0 ]; then
+    launch_in old "$old"
+    launch_in new "$tools"
+  else
+    launch_in new "$tools"
+    launch_in old "$old"
+  fi
   measuring=()
   # Who begins has a small advantage.
   if [ $((pair % 2)) = 0 ]; then
-    measure_in old "$pair" "$old_leader" "$old_cluster"
-    measure_in new "$pair" "$leader" "${cluster[*]}"
+    measure_in old "$pair"
+    measure_in new "$pair"
   else
-    measure_in new "$pair" "$leader" "${cluster[*]}"
-    measure_in old "$pair" "$old_leader" "$old_cluster"
+    measure_in new "$pair"
+    measure_in old "$pair"
   fi
   failed=0
   for process in "${measuring[@]}"; do
@@ -92,7 +101,7 @@ for pair in $(seq "$pairs"); do
     unset "running[$process]"
   done
   # shellcheck disable=SC2086
-  stop $old_cluster "${cluster[@]}"
+  stop ${clusters[old]} ${clusters[new]}
   if [ "$failed" = 1 ]; then
     # A server that the machine did not let run for a while has lost its leadership.
     failures=$((failures + 1))
