@@ -58,7 +58,13 @@ extension String {
   /// Whether the string has these bytes in UTF-8.
   package func isExactly(_ bytes: UnsafeRawBufferPointer) -> Bool {
     var text = self
-    return text.withUTF8 { UnsafeRawBufferPointer($0).elementsEqual(bytes) }
+    return text.withUTF8 { own in
+      guard own.count == bytes.count else { return false }
+      // Without an early end, the compiler compares many bytes at once.
+      var difference: UInt8 = 0
+      for place in 0..<own.count { difference |= own[place] ^ bytes[place] }
+      return difference == 0
+    }
   }
 }
 

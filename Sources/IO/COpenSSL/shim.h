@@ -29,6 +29,9 @@ static inline void cossl_set_modes(SSL_CTX *context) {
   SSL_CTX_clear_mode(context, SSL_MODE_AUTO_RETRY);
 }
 
+/// Lets one connection keep its buffers while it is idle.
+static inline void cossl_keep_buffers(SSL *ssl) { SSL_clear_mode(ssl, SSL_MODE_RELEASE_BUFFERS); }
+
 /// Disables renegotiation, compression and session resumption: a peer presents its certificate in every handshake.
 static inline void cossl_set_options(SSL_CTX *context) {
   SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_NO_TICKET |

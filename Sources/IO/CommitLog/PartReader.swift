@@ -75,6 +75,8 @@ package final class PartReader<D: Disk> {
           count: run.count))
       cursor.move(to: offset + UInt64(run.count), nil)
       cursor.byteInPart = run.end
+      // The next part goes to the same memory, which is in the processor's cache. Eight large parts would not fit there.
+      if link.length > 64 << 10, cursor.nextOffset == link.endOffset { slot.lastUse = 0 }
       return .run
     }
     preconditionFailure("the last root ends after the offset \(offset)")

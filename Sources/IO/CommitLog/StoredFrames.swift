@@ -85,9 +85,9 @@ package struct StoredFrames: Sendable {
     }
   }
 
-  /// A batch with the frames from the entry `first` on, ready to be written.
-  package func batch(from first: UInt64) -> FrameBatch {
-    let batch = FrameBatch(capacity: bytes.count)
+  /// A batch with the frames from the entry `first` on, ready to be written. Uses the empty batch `spare`, if there is one.
+  package func batch(from first: UInt64, into spare: FrameBatch? = nil) -> FrameBatch {
+    let batch = spare ?? FrameBatch(capacity: bytes.count)
     bytes.withUnsafeBytes { all in
       for (header, start) in zip(headers, starts) where header.index >= first {
         batch.appendStored(

@@ -32,7 +32,8 @@ package final class ServerCall {
   package internal(set) var span: Span?
 
   private(set) var route: ServiceRouter.Route
-  var state: ServerCallState
+  // Not checked for overlapping accesses, which would cost each message: a change of the state calls nothing.
+  @exclusivity(unchecked) var state: ServerCallState
   var deframer = MessageDeframer()
   var handler: (any ServerCallHandler)?
   /// The call's HTTP/2 stream and its connection. Both are nil once the stream is closed.

@@ -1,4 +1,5 @@
 internal import COpenSSL
+internal import Synchronization
 
 /// One TLS connection without a socket: encrypts and decrypts data in memory.
 ///
@@ -32,6 +33,10 @@ package final class TLSSession {
   /// Limit on pending responses to records without data, in bytes. A peer that does not read them is disconnected.
   private static let maxUnreadAnswers = 64 << 10
 
+  /// How many more sessions of this process may keep their two buffers of 16 KiB. The others allocate and free one for each
+  /// read and write, which is slow in a large heap. The connections between servers are among the first.
+  private static let mayKeepBuffers = Atomic(32)
+
   package let context: TLSContext
   /// Address of the peer for messages, as `host:port`.
   package let peer: String
@@ -47,6 +52,7 @@ package final class TLSSession {
   /// Data received since the last record without data, in bytes.
   private var bytesSinceEmptyRecord = 0
   private var isFlooded = false
+  private var keepsBuffers = false
   private var helloLimit = ClientHelloLimit()
 
   package init(_ context: TLSContext, role: Role, peer: String) throws(TLSError) {
@@ -72,10 +78,20 @@ package final class TLSSession {
   }
 
   deinit {
+    if keepsBuffers { Self.mayKeepBuffers.add(1, ordering: .relaxed) }
     SSL_free(ssl)
     wire.pointee.releaseSpill()
     wire.deinitialize(count: 1)
     wire.deallocate()
+  }
+
+  private func keepBuffersIfAllowed() {
+    keepsBuffers = Self.mayKeepBuffers.subtract(1, ordering: .relaxed).newValue >= 0
+    if keepsBuffers {
+      cossl_keep_buffers(ssl)
+    } else {
+      Self.mayKeepBuffers.add(1, ordering: .relaxed)
+    }
   }
 
   /// TLS version and cipher for logs, such as `TLSv1.3 TLS_AES_128_GCM_SHA256`.
@@ -268,6 +284,7 @@ extension TLSSession {
       X509_free(certificate)
     }
     state = .established
+    keepBuffersIfAllowed()
   }
 
   func recordNoCommonProtocol() {

@@ -5,8 +5,14 @@ import LogGroup
 extension GroupRunner {
   /// The current alarms of this server. Call on the event loop.
   func alarms() -> [ServerAlarm] {
-    var found = [diskAlarm(), diskSpaceAlarm(), lossAlarm(), clockAlarm(), pinnedSpaceAlarm]
-      .compactMap { $0 }
+    // This runs after each turn, so it allocates nothing unless there is an alarm.
+    var found: [ServerAlarm] = []
+    func add(_ alarm: ServerAlarm?) { if let alarm { found.append(alarm) } }
+    add(diskAlarm())
+    add(diskSpaceAlarm())
+    add(lossAlarm())
+    add(clockAlarm())
+    add(pinnedSpaceAlarm)
     if replica.isDiskStalled {
       found.append(ServerAlarm("SLOW_DISK", "the disk hangs: check it; this server cannot lead"))
     }

@@ -9,7 +9,10 @@ import Synchronization
 extension GroupRunner {
   func carryOut(_ effects: [ReplicaEffect]) {
     guard !effects.isEmpty else { return }
-    for link in links.values { link.set(groupLevel: replica.latest.featureLevel) }
+    if case let level = replica.latest.featureLevel, level != announcedLevel {
+      announcedLevel = level
+      for link in links.values { link.set(groupLevel: level) }
+    }
     // Followers learn of a commit before clients do. But a forwarded answer has one more hop to go, so it leaves first.
     let delaysNotices = effects.contains(where: \.isForwardedAnswer)
     for effect in effects where !(delaysNotices && effect.isCommitNotice) { carryOut(effect) }
@@ -98,6 +101,7 @@ extension GroupRunner {
     guard links[node]?.address != address else { return }
     links[node]?.close()
     links[node] = link(to: node, address)
+    announcedLevel = nil
   }
 
   private func link(to node: NodeID, _ address: PeerAddress) -> PeerLink {

@@ -60,6 +60,8 @@ package final class GroupRunner: @unchecked Sendable {
   /// This server's current certificate for connections to other servers.
   var tlsInUse: TLSContext? { certificate.withLock { $0 } }
   var links: [NodeID: PeerLink] = [:]
+  /// The feature level that was last set on all links.
+  var announcedLevel: UInt32?
   /// Servers to which this one has a connection, or had one since the last check, which is every 250 ms. Without that,
   /// a bad connection could change the list of servers, which clients are sent, many times a second.
   var reachable: Set<NodeID> = []
@@ -363,24 +365,24 @@ package final class GroupRunner: @unchecked Sendable {
   }
 
   func publish() {
-    let core = replica.core
+
     var now = RaftStatus()
-    now.role = core.role
-    now.term = core.hard.term
-    now.leader = core.leader
+    now.role = replica.core.role
+    now.term = replica.core.hard.term
+    now.leader = replica.core.leader
     now.members = replica.latest.members
     now.start = replica.applied.start
     now.settings = replica.applied.settings
     now.featureLevel = replica.applied.featureLevel
-    now.lastIndex = core.log.lastIndex
-    now.commitIndex = core.commit
+    now.lastIndex = replica.core.log.lastIndex
+    now.commitIndex = replica.core.commit
     now.appliedIndex = replica.applied.tail.nextIndex - 1
     now.committedEnd = replica.committedEnd
     now.diskFullError = replica.diskFullError
     now.diskFailure = replica.diskFailure
     now.isDiskStalled = replica.isDiskStalled
-    now.isReady = core.role == .leader && core.hasCommittedInTerm
-    now.membershipIndex = core.membershipIndex
+    now.isReady = replica.core.role == .leader && replica.core.hasCommittedInTerm
+    now.membershipIndex = replica.core.membershipIndex
     for (node, link) in links where link.isConnected && !reachable.contains(node) {
       reachable.insert(node)
     }

@@ -44,10 +44,11 @@ final class PeerLink {
     var message = PeerMessage(packet.message, frames: packet.frames, clock: packet.clock)
     message.featureLevel = packet.featureLevel
     message.traces = traces
-    let bytes = message.serialized()
+    var writer = WireWriter(capacity: packet.frames.count + 256)
+    message.write(to: &writer)
     switch packet.message {
-    case .append, .snapshot: bulk.send(bytes)
-    default: urgent.send(bytes)
+    case .append, .snapshot: writer.withUnsafeBytes(bulk.send)
+    default: writer.withUnsafeBytes(urgent.send)
     }
   }
 

@@ -35,11 +35,11 @@ final class PeerStream: ClientCallHandler {
     self.onEnd = onEnd
   }
 
-  func send(_ message: [UInt8]) {
+  func send(_ message: UnsafeRawBufferPointer) {
     guard !isClosed, let call = self.call ?? open(), call.bufferedBytes < maxBuffered else {
       return
     }
-    message.withUnsafeBytes { call.send($0) }
+    call.send(message)
   }
 
   /// Sets the feature level to announce. The next message opens a new stream, which a server that does not support the

@@ -219,10 +219,10 @@ extension ReplicatedState {
     checkpoint.featureLevel = featureLevel
     checkpoint.cursors = cursors.sorted
     checkpoint.lastLog = logs.lastID
-    var writer = WireWriter()
+    var writer = WireWriter(capacity: 1024 + 128 * logs.count)
     checkpoint.write(to: &writer)
     producers.forEachState { Checkpoint.write($0, to: &writer) }
-    for log in logs.all { Checkpoint.write(log.state, to: &writer) }
+    logs.scan { log in writer.nested(Checkpoint.logsField) { log.pointee.write(to: &$0) } }
     return writer.bytes()
   }
 }

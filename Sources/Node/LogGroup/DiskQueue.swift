@@ -43,13 +43,15 @@ struct DiskQueue {
   }
 
   /// An empty batch. Reuses the memory of a written one if nothing else refers to it.
-  mutating func emptyBatch() -> FrameBatch {
+  mutating func emptyBatch() -> FrameBatch { spareBatch() ?? FrameBatch() }
+
+  mutating func spareBatch() -> FrameBatch? {
     for place in spares.indices where isKnownUniquelyReferenced(&spares[place]) {
       let batch = spares.remove(at: place)
       batch.reset()
       return batch
     }
-    return FrameBatch()
+    return nil
   }
 }
 

@@ -90,8 +90,9 @@ extension Replica {
       entries.append(entry)
     }
     extend(entries)
+    let batch = incoming.batch(from: first, into: diskQueue.spareBatch())
     diskQueue.jobs.append(
-      .write(incoming.batch(from: first), ticket: ticket, committed: committedIndex))
+      .write(batch, ticket: ticket, committed: committedIndex))
   }
 
   var committedIndex: UInt64 { applied.tail.nextIndex - 1 }

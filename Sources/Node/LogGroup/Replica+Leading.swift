@@ -94,7 +94,10 @@ extension Replica {
     guard plan.last >= plan.first else { return ([], plan.previous.index) }
     if let outgoing, let first = outgoing.firstIndex, plan.first >= first {
       let last = outgoing.lastIndex(from: plan.first, maxBytes: settings.appendBytes)
-      return (outgoing.copy(from: plan.first, through: last), last)
+      let indexes = plan.first...last
+      let bytes = outgoingCopies[indexes] ?? outgoing.copy(from: plan.first, through: last)
+      outgoingCopies[indexes] = bytes
+      return (bytes, last)
     }
     let end = min(plan.last, core.durable)
     // Entries that are not durable yet cannot be read. They are sent after the write.

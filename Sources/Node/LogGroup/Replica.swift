@@ -97,7 +97,9 @@ package final class Replica<D: Disk> {
   var toPump: [NodeID] = []
   var diskReads = 0
   var incoming = StoredFrames()
-  var outgoing: FrameBatch?
+  var outgoing: FrameBatch? { didSet { outgoingCopies.removeAll(keepingCapacity: true) } }
+  /// Entries of `outgoing` that one follower was sent. The others usually get the same.
+  var outgoingCopies: [ClosedRange<UInt64>: [UInt8]] = [:]
   var receivedChunk: [UInt8] = []
 
   /// Snapshots that are being sent, by follower.

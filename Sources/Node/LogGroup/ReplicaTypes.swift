@@ -67,7 +67,7 @@ package enum DiskResult {
   case full
   case confirmed
   case raised
-  case installed(ReplicatedState)
+  indirect case installed(ReplicatedState)
   /// The disk is full or the snapshot is invalid. The log is unchanged.
   case notInstalled
   case failed(CommitLogError)
@@ -129,6 +129,7 @@ package enum CallerRefusal: Error, Hashable, Sendable {
 }
 
 /// An action that the owner of a replica (`GroupRunner` or the simulator) must carry out, in the order of the effects.
+/// Large cases are indirect, because each event allocates a list of effects.
 package enum ReplicaEffect {
   case send(Packet, to: NodeID)
   /// Pass these jobs to the disk thread, which is idle. `Replica.done` takes the results.
@@ -136,7 +137,7 @@ package enum ReplicaEffect {
   /// Read a snapshot for a follower with `ReplicaDisk.readSnapshot`, in parallel to the disk thread.
   case readSnapshot(for: NodeID, session: UInt64)
   /// Run `ReplicaDisk.applyRetention` in parallel to the disk thread. `Replica.retentionDone` takes the result.
-  case applyRetention(RetentionRun)
+  indirect case applyRetention(RetentionRun)
   /// Retention removed the oldest segment.
   case removed(RetentionStep)
   /// Retention failed with this error and removed nothing.
@@ -146,8 +147,8 @@ package enum ReplicaEffect {
   /// Answer these append requests. Those that were not rejected are committed in `term`.
   case answer(AppendBatch, term: UInt64)
   /// Pass on these append requests to the leader. `Replica.forwarded` takes the result.
-  case forward(ForwardedAppends, number: UInt64, to: NodeID)
-  case resolved(id: UInt64, CommandOutcome)
+  indirect case forward(ForwardedAppends, number: UInt64, to: NodeID)
+  indirect case resolved(id: UInt64, CommandOutcome)
   /// All streams of this server have ended, and it was the leader. Try to connect to it; if its port refuses, `note` that.
   case probe(NodeID)
   /// Entries up to `index` are applied. Records below the offset `end` may be served.

@@ -72,14 +72,12 @@ package struct Checkpoint: ProtobufMessage {
     writer.message(9, settings)
     writer.varint(10, featureLevel)
     writer.messages(11, cursors)
-    for log in logs { Self.write(log, to: &writer) }
+    writer.messages(Self.logsField, logs)
     writer.varint(13, lastLog)
   }
 
-  /// Writes one element of `logs`.
-  package static func write(_ log: NamedLogState, to writer: inout WireWriter) {
-    writer.message(12, log)
-  }
+  /// Field number of `logs`.
+  package static let logsField: UInt32 = 12
 
   /// Writes one element of `producers`. So the caller needs no array of all producers: there can be 100,000.
   package static func write(_ producer: ProducerState, to writer: inout WireWriter) {

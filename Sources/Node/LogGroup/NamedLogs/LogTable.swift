@@ -57,6 +57,9 @@ package struct LogTable: Sendable, Equatable {
     }
   }
 
+  /// Passes all logs to `body` without copying them, in the order of their creation.
+  func scan(_ body: (UnsafePointer<NamedLog>) -> Void) { settled.scan(body) }
+
   /// The log with the oldest record; nil if none has records.
   var oldest: NamedLog? {
     var oldest = (id: UInt64(0), index: UInt64.max)

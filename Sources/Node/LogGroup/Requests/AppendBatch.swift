@@ -93,12 +93,13 @@ package final class AppendBatch: @unchecked Sendable {
     case refused(LogFailure)
   }
 
-  package private(set) var requests: [Request] = []
+  // No check for overlapping accesses where each request would pay for one: no code runs while these arrays are changed.
+  @exclusivity(unchecked) package private(set) var requests: [Request] = []
   var conditions: [Condition] = []
   /// The names of the requests' logs. Consecutive requests for the same log share one.
-  private var logs: [String] = []
-  private(set) var streams: [StreamWrite] = []
-  var runs: [Run] = []
+  @exclusivity(unchecked) private var logs: [String] = []
+  @exclusivity(unchecked) private(set) var streams: [StreamWrite] = []
+  @exclusivity(unchecked) var runs: [Run] = []
   /// The requests that were rejected although others of their run were appended. `request` is an index in `requests`.
   private(set) var refusals: [(request: Int, failure: LogFailure)] = []
   private var lastCaller: ObjectIdentifier?
@@ -216,7 +217,7 @@ package final class AppendBatch: @unchecked Sendable {
     guard let (start, count) = open else { preconditionFailure("no request was begun") }
     open = nil
     recordCount += count
-    if let log, log != logs.last { logs.append(log) }
+    if let log, logs.isEmpty || log != logs[logs.count - 1] { logs.append(log) }
     requests.append(
       Request(
         start: start, count: count, bytes: bytes,
