@@ -1747,7 +1747,7 @@ const ProtobufCMessageDescriptor raft__v1__deliver_response__descriptor =
   (ProtobufCMessageInit) raft__v1__deliver_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[18] =
+static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[19] =
 {
   {
     "kind",
@@ -1965,6 +1965,18 @@ static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_incomplete",
+    19,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__PeerMessage, is_incomplete),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__peer_message__field_indices_by_name[] = {
   9,   /* field[9] = asked */
@@ -1976,6 +1988,7 @@ static const unsigned raft__v1__peer_message__field_indices_by_name[] = {
   13,   /* field[13] = incarnation */
   2,   /* field[2] = index */
   3,   /* field[3] = index_term */
+  18,   /* field[18] = is_incomplete */
   7,   /* field[7] = is_positive */
   12,   /* field[12] = is_surveyed */
   11,   /* field[11] = is_transfer */
@@ -1989,7 +2002,7 @@ static const unsigned raft__v1__peer_message__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__peer_message__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 18 }
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor raft__v1__peer_message__descriptor =
 {
@@ -1999,7 +2012,7 @@ const ProtobufCMessageDescriptor raft__v1__peer_message__descriptor =
   "Raft__V1__PeerMessage",
   "raft.v1",
   sizeof(Raft__V1__PeerMessage),
-  18,
+  19,
   raft__v1__peer_message__field_descriptors,
   raft__v1__peer_message__field_indices_by_name,
   1,  raft__v1__peer_message__number_ranges,
@@ -2398,7 +2411,7 @@ const ProtobufCMessageDescriptor raft__v1__server_alarm__descriptor =
   (ProtobufCMessageInit) raft__v1__server_alarm__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__fetch_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raft__v1__fetch_request__field_descriptors[5] =
 {
   {
     "cluster_id",
@@ -2448,17 +2461,30 @@ static const ProtobufCFieldDescriptor raft__v1__fetch_request__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "only_live",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__FetchRequest, only_live),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__fetch_request__field_indices_by_name[] = {
   0,   /* field[0] = cluster_id */
   3,   /* field[3] = end_index */
   2,   /* field[2] = index */
   1,   /* field[1] = log_id */
+  4,   /* field[4] = only_live */
 };
 static const ProtobufCIntRange raft__v1__fetch_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raft__v1__fetch_request__descriptor =
 {
@@ -2468,14 +2494,14 @@ const ProtobufCMessageDescriptor raft__v1__fetch_request__descriptor =
   "Raft__V1__FetchRequest",
   "raft.v1",
   sizeof(Raft__V1__FetchRequest),
-  4,
+  5,
   raft__v1__fetch_request__field_descriptors,
   raft__v1__fetch_request__field_indices_by_name,
   1,  raft__v1__fetch_request__number_ranges,
   (ProtobufCMessageInit) raft__v1__fetch_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__fetch_response__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raft__v1__fetch_response__field_descriptors[5] =
 {
   {
     "frames",
@@ -2501,15 +2527,54 @@ static const ProtobufCFieldDescriptor raft__v1__fetch_response__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "packed_index",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__FetchResponse, packed_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_index",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__FetchResponse, last_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "as_of_index",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__FetchResponse, as_of_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__fetch_response__field_indices_by_name[] = {
+  4,   /* field[4] = as_of_index */
   0,   /* field[0] = frames */
+  3,   /* field[3] = last_index */
+  2,   /* field[2] = packed_index */
   1,   /* field[1] = start_index */
 };
 static const ProtobufCIntRange raft__v1__fetch_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raft__v1__fetch_response__descriptor =
 {
@@ -2519,7 +2584,7 @@ const ProtobufCMessageDescriptor raft__v1__fetch_response__descriptor =
   "Raft__V1__FetchResponse",
   "raft.v1",
   sizeof(Raft__V1__FetchResponse),
-  2,
+  5,
   raft__v1__fetch_response__field_descriptors,
   raft__v1__fetch_response__field_indices_by_name,
   1,  raft__v1__fetch_response__number_ranges,
@@ -3892,7 +3957,7 @@ const ProtobufCMessageDescriptor raft__v1__members__descriptor =
   (ProtobufCMessageInit) raft__v1__members__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[13] =
+static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[14] =
 {
   {
     "index",
@@ -4050,11 +4115,24 @@ static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[13
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_packed",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__Checkpoint, is_packed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   10,   /* field[10] = cursors */
   9,   /* field[9] = feature_level */
   0,   /* field[0] = index */
+  13,   /* field[13] = is_packed */
   12,   /* field[12] = last_log */
   3,   /* field[3] = log_time */
   11,   /* field[11] = logs */
@@ -4069,7 +4147,7 @@ static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 13 }
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
 {
@@ -4079,7 +4157,7 @@ const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
   "Raft__V1__Checkpoint",
   "raft.v1",
   sizeof(Raft__V1__Checkpoint),
-  13,
+  14,
   raft__v1__checkpoint__field_descriptors,
   raft__v1__checkpoint__field_indices_by_name,
   1,  raft__v1__checkpoint__number_ranges,

@@ -49,6 +49,11 @@ final class Group {
   var snapshotTime: UInt64 = 0
   private(set) var snapshotsRead = 0
   private var reading: [(number: Int, reader: NodeID, session: UInt64, due: Instant)] = []
+  /// The packing run and the request for packed records that each server waits for.
+  private var packing: [Int: PackingRun] = [:]
+  private var fetching: [Int: (indexes: ClosedRange<UInt64>, from: Int)] = [:]
+  /// Whether requests for packed records stay unanswered.
+  var holdsFetches = false
   private var letters: [Letter] = []
   private var last: UInt64 = 0
   private var outcomes: [UInt64: CommandOutcome] = [:]
@@ -108,6 +113,7 @@ final class Group {
       initialMembers: number <= initialMembers ? members(voters: initialMembers) : [], isNew: isNew,
       random: random.fork(), at: now)
     jobs[number - 1] = []
+    (packing[number], fetching[number]) = (nil, nil)
     held.remove(number)
     for other in nodes.indices where other + 1 != number {
       guard let node = nodes[other] else { continue }
@@ -224,6 +230,16 @@ final class Group {
       for number in 1...nodes.count {
         guard let node = nodes[number - 1] else { continue }
         if now >= node.deadline { carryOut(number, node.tick(at: now)) }
+        if let run = packing.removeValue(forKey: number) {
+          carryOut(number, node.packed(node.disk.pack(run), at: now))
+        }
+        if !holdsFetches, let (indexes, other) = fetching.removeValue(forKey: number) {
+          let donor = cutOff.isDisjoint(with: [number, other]) ? nodes[other - 1] : nil
+          let pieces = donor.flatMap {
+            try? $0.disk.pieces(indexes, $0.liveness(at: now), maxBytes: 256)
+          }
+          carryOut(number, node.fetched(pieces, at: now))
+        }
         carryOut(number, node.endTurn(at: now))
       }
       deliver(until: isDone)
@@ -268,6 +284,8 @@ final class Group {
         reading.append((number, reader, session, due))
       case .send(let packet, let target):
         letters.append(Letter(from: number, to: Int(target.low), packet: packet))
+      case .pack(let run): packing[number] = run
+      case .fetch(let indexes, let other): fetching[number] = (indexes, Int(other.low))
       case .answer(let batch, let term): batch.answer(term: term)
       case .resolved(let id, let outcome): outcomes[id] = outcome
       case .askForLeader(let others):
@@ -301,6 +319,7 @@ final class Group {
       case .removed: continue
       case .moveStarts(let start, let trims):
         guard !trims.isEmpty || start?.isBeyond(node.applied.start) == true else { return }
+        carryOut(number, node.endTurn(at: now))
         deliver()
       }
     }

@@ -21,5 +21,15 @@ extension RealProcesses {
       ])
       #expect(faults == [])
     }
+
+    @Test func `a quiet log does not keep the dead records of a busy one on disk`() async throws {
+      let report = try await PythonScript("ProcessTests/packing.py").run([])
+      let faults = report.faults(expecting: [
+        "space_is_given_back_while_readers_and_backups_go_on",
+        "a_server_that_was_away_fetches_what_is_live_and_counts_as_down_until_then",
+        "damaged_and_missing_packs_are_fetched_again",
+      ])
+      #expect(faults == [])
+    }
   }
 }

@@ -234,7 +234,7 @@ def rules_apply_to_each_log(workspace, _):
 
 @check
 def each_log_has_its_own_retention(workspace, _):
-    server, client = single(workspace, *SMALL_SEGMENTS)
+    server, client = single(workspace, *SMALL_SEGMENTS, "--storage-pack", "off")
     client.update("", retention_bytes=MIB)
     client.produce("", b"small")
     client.create("quiet")

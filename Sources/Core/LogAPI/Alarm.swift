@@ -4,7 +4,7 @@ import Protobuf
 package struct Alarm: TableDrivenMessage, Equatable {
   package var serverID = ""
   /// Kind of alarm: DISK_LOW, DISK_FULL, SLOW_DISK, STORAGE_FAILED, OLD_VERSION, COMMIT_STALLED, CORRUPTION,
-  /// LOSS_IN_DOUBT, CLOCK, CERTIFICATE_EXPIRES, RULES_DIFFER, NEW_DATA_FOLDER, OTHER_CLUSTER or LOG_PINS_SPACE.
+  /// LOSS_IN_DOUBT, CLOCK, CERTIFICATE_EXPIRES, RULES_DIFFER, NEW_DATA_FOLDER, OTHER_CLUSTER, LOG_PINS_SPACE or INCOMPLETE.
   package var kind = ""
   package var message = ""
   /// Time at which the condition started, in nanoseconds since 1970.

@@ -14,7 +14,7 @@ package enum LogName {
 
   /// Whether `name`, in UTF-8, means the default log: it is empty or "default".
   package static func isDefault(_ name: UnsafeRawBufferPointer) -> Bool {
-    name.isEmpty || name.elementsEqual(Self.default.utf8)
+    name.isEmpty || name.count == Self.default.utf8.count && name.elementsEqual(Self.default.utf8)
   }
 
   /// The name of the log that a request's field means.

@@ -7,7 +7,7 @@
 ///     byte  size  field
 ///        0     4  magic "DLIM"
 ///        4     4  CRC-32C over bytes 8 to 127
-///        8     2  format, 3; 2 without a state, 1 if the feature level is 0
+///        8     2  format, 4; 3 without packs, 2 also without a state, 1 if the feature level is 0
 ///       10     4  feature level of the folder
 ///       14     2  reserved, 0
 ///       16    16  cluster id
@@ -36,7 +36,7 @@
 /// cluster with named logs has a state: the replicated state before the first frame, without which they cannot be read.
 struct BackupHeader: Equatable, Sendable {
   static let size = 128
-  static let format: UInt16 = 3
+  static let format: UInt16 = 4
   private static let magic: UInt32 = 0x4D49_4C44
   static let chunkHeaderBytes = 16
   static let trailerBytes = 16
@@ -56,10 +56,12 @@ struct BackupHeader: Equatable, Sendable {
   var maxTimestamp: UInt64
   var featureLevel: UInt32
   var stateBytes: UInt64 = 0
+  /// Whether the pieces (`Piece`) of the earlier entries stand between the state and the frames.
+  var hasPacks = false
 
   var encoded: [UInt8] {
     var covered = LittleEndianWriter()
-    covered.add(stateBytes > 0 ? BackupHeader.format : featureLevel == 0 ? 1 : 2)
+    covered.add(hasPacks ? BackupHeader.format : stateBytes > 0 ? 3 : featureLevel == 0 ? 1 : 2)
     covered.add(featureLevel)
     covered.add(UInt16(0))
     covered.add(clusterID)
@@ -95,6 +97,7 @@ struct BackupHeader: Equatable, Sendable {
       throw .unsupportedFormat(
         file: file, found: Int(format), supported: Int(BackupHeader.format))
     }
+    hasPacks = format == 4
     featureLevel = reader.number()
     _ = reader.number(UInt16.self)
     clusterID = reader.id()
@@ -110,7 +113,7 @@ struct BackupHeader: Equatable, Sendable {
     maxTimestamp = reader.number()
     stateBytes = reader.number()
     guard stateBytes <= 1 << 30, firstIndex >= 1, firstIndex <= nextIndex,
-      baseOffset <= startOffset,
+      baseOffset <= startOffset || hasPacks && firstIndex > 1,
       startOffset <= nextOffset,
       max(max(nextIndex, nextOffset), max(termBefore, lastTerm)) < CountLimit.end
     else { throw damaged("the offsets, indexes or terms in the header are inconsistent") }

@@ -14,6 +14,8 @@ struct BackupReader {
   /// The replicated state in the backup, as far as it was read; empty if there is none.
   private(set) var state: [UInt8] = []
   private var namedRecords: UInt64 = 0
+  /// Where the last piece was in the log.
+  private var lastPiece: (index: UInt64, position: UInt32) = (0, 0)
   private var sequence: UInt64 = 0
   private var payloadBytes: UInt64 = 0
   private var pending: [UInt8] = []
@@ -32,10 +34,14 @@ struct BackupReader {
   }
 
   /// Reads the rest of the backup and calls `frame` for each frame. Returns after verifying the trailer.
+  /// - Parameter packed: called for each piece of the entries before the first frame.
   mutating func run(
-    _ source: Source, _ frame: (FrameHeader, UnsafeRawBufferPointer) throws -> Void
+    _ source: Source, packed: (Piece, UnsafeRawBufferPointer) throws -> Void = { _, _ in },
+    frame: (FrameHeader, UnsafeRawBufferPointer) throws -> Void
   ) throws -> BackupSummary {
-    while try readChunk(source) { try takeFrames(frame) }
+    while try readChunk(source) {
+      if try takePieces(packed) { try takeFrames(frame) }
+    }
     guard try BackupReader.bytes(1, source).isEmpty else {
       throw damaged("there are extra bytes after the end of the backup")
     }
@@ -99,6 +105,34 @@ struct BackupReader {
     state += payload[..<ofState]
     pending += payload[ofState...]
     return true
+  }
+
+  /// Returns whether frames may come next.
+  private mutating func takePieces(_ body: (Piece, UnsafeRawBufferPointer) throws -> Void) throws
+    -> Bool
+  {
+    guard header.hasPacks, frames == 0 else { return true }
+    let all = pending
+    return try all.withUnsafeBytes { bytes in
+      var rest = bytes
+      defer { if rest.count < bytes.count { pending = Array(rest) } }
+      while Piece.begins(rest) {
+        guard let piece = Piece(checking: rest) else {
+          if rest.count < Piece.maxHeaderBytes { return false }
+          throw damaged("the header of packed records is damaged")
+        }
+        guard piece.bytes <= rest.count else { return false }
+        guard lastPiece < (piece.index, piece.part.position),
+          (1..<header.firstIndex).contains(piece.index),
+          piece.isWhole(in: rest), RecordFormat.flaw(of: piece.records(in: rest)) == nil
+        else { throw damaged("the packed records of entry \(piece.index) are invalid") }
+        try body(piece, UnsafeRawBufferPointer(rebasing: rest[..<piece.bytes]))
+        lastPiece = (piece.index, piece.part.position)
+        if piece.part.log != 0 { namedRecords += UInt64(piece.part.recordCount) }
+        rest = UnsafeRawBufferPointer(rebasing: rest[piece.bytes...])
+      }
+      return true
+    }
   }
 
   private mutating func takeFrames(

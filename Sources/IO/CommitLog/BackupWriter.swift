@@ -17,6 +17,8 @@ struct BackupWriter<D: Disk> {
   private var phase = Phase.header
   /// What is not sent yet of the state.
   private var state: ArraySlice<UInt8>
+  /// The next entry whose packed records are to be sent.
+  private var packed: UInt64 = 1
   private var segment: Int
   private var position: UInt64
   private var sequence: UInt64 = 0
@@ -37,7 +39,9 @@ struct BackupWriter<D: Disk> {
       var header = BackupHeader(
         engine.identity, tail: tail, startOffset: min(view.startOffset, tail.nextOffset),
         featureLevel: engine.featureLevel)
-      guard state.isEmpty else {
+      try view.checkReadable(view.packsBelowFloor)
+      header.hasPacks = !view.packsBelowFloor.isEmpty
+      guard state.isEmpty, !header.hasPacks else {
         let first = view.segments[0].header
         header.stateBytes = UInt64(state.count)
         header.baseOffset = first.baseOffset
@@ -73,6 +77,7 @@ struct BackupWriter<D: Disk> {
       next.withUnsafeBytes { addChunk($0, to: &piece) }
       return piece
     case .frames:
+      if let piece = try nextPacked() { return piece }
       if let piece = try nextFrame() { return piece }
       guard header.firstIndex + frames == header.nextIndex else { throw .changedDuringBackup }
       phase = .over
@@ -83,7 +88,9 @@ struct BackupWriter<D: Disk> {
 
   /// Estimated total size of the backup's frames in bytes.
   var frameBytes: UInt64 {
-    let bytes = view.segments[firstSegment...].reduce(0) { $0 + $1.end }
+    let bytes =
+      view.segments[firstSegment...].reduce(0) { $0 + $1.end }
+      + view.packsBelowFloor.reduce(0) { $0 + $1.header.end }
     // Avoid a negative size: the log may have been truncated to before `firstPosition` since the backup began.
     return max(bytes, firstPosition) - firstPosition
   }
@@ -95,6 +102,21 @@ struct BackupWriter<D: Disk> {
     return BackupSummary(
       offsets: header.startOffset..<header.nextOffset, frames: frames, bytes: bytes,
       clusterID: "\(header.clusterID)")
+  }
+
+  /// The next packed records, verified and encoded as chunks; nil after the last ones.
+  private mutating func nextPacked() throws(CommitLogError) -> [UInt8]? {
+    var chunks: [UInt8] = []
+    while header.hasPacks, packed < header.firstIndex, chunks.isEmpty {
+      let pieces = try PieceReader<D>(view).read(packed...header.firstIndex - 1) { _ in true }
+      packed = pieces.indexes.upperBound + 1
+      pieces.bytes.withUnsafeBytes { bytes in
+        for start in stride(from: 0, to: bytes.count, by: BackupHeader.maxChunkBytes) {
+          addChunk(.init(rebasing: bytes[start...].prefix(BackupHeader.maxChunkBytes)), to: &chunks)
+        }
+      }
+    }
+    return chunks.isEmpty ? nil : chunks
   }
 
   /// The next frames, verified and encoded as chunks, about 1 MiB in total; nil after the last one.

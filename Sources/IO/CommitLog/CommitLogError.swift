@@ -28,6 +28,8 @@ public enum CommitLogError: Error, Equatable, Sendable {
   /// A later version of distlog wrote the file or folder `what`, which needs feature level `level`. This version does
   /// not support that level.
   case laterVersion(what: String, level: UInt32)
+  /// This server of a cluster cannot serve the records of these old entries yet. Other servers can.
+  case incomplete(entries: ClosedRange<UInt64>)
   /// The log is closed.
   case closed
   /// The log's end was truncated while a backup was reading it. Start the backup again.
@@ -47,6 +49,12 @@ extension CommitLogError {
     case .diskFull, .outOfFiles: true
     default: false
     }
+  }
+
+  /// The store file that this error reports as damaged; nil for all other errors.
+  package var damagedSegment: String? {
+    guard case .corrupt(let file, _, _, _) = self, file.hasSuffix(".store") else { return nil }
+    return file
   }
 
   /// Whether the data can be read only by a later version of distlog.
@@ -109,6 +117,9 @@ extension CommitLogError: CustomStringConvertible {
     case .laterVersion(let what, let level):
       "\(what) was written by a later version of distlog, at feature level \(level); this program knows levels up to "
         + "\(FeatureLevel.current): use that version"
+    case .incomplete(let entries):
+      "this server cannot serve the records of the entries \(entries.lowerBound) to \(entries.upperBound) until it has "
+        + "caught up with another server; without one, restore a backup"
     case .closed: "the log is closed"
     case .changedDuringBackup:
       "the log's end was truncated during the backup; start the backup again"

@@ -19,6 +19,21 @@ extension CommitLog {
     // The offset where the log must end; known only if the log was closed cleanly.
     let end = meta.flatMap { $0.current.isClean ? $0.current.nextOffset : nil }
     var expected = from
+    var failure: (any Error)?
+    let goesOn = try dumpPacked(folder: path, log: 0, skipped: skipped) { run in
+      guard run.firstOffset + UInt64(run.count) > from else { return true }
+      expected = run.firstOffset + UInt64(run.count)
+      do {
+        return try run.decoded.allSatisfy { try $0.offset < from || record($0) }
+      } catch {
+        failure = error
+        return false
+      }
+    }
+    if let failure { throw failure }
+    guard goesOn else { return }
+    // A running server may have packed some of these segments since they were opened.
+    let unpacked = expected
     for (number, store) in stores.enumerated() {
       let next = number + 1 < stores.count ? stores[number + 1].header.baseOffset : nil
       if store.header.baseOffset > expected {
@@ -26,8 +41,44 @@ extension CommitLog {
       }
       expected = max(expected, next ?? 0)
       if let next, next <= from { continue }
-      guard try dump(store, end: next ?? end, from: from, record, skipped: skipped) else { return }
+      guard try dump(store, end: next ?? end, from: unpacked, record, skipped: skipped) else {
+        return
+      }
     }
+  }
+
+  /// Passes the packed records of the log with this id to `body`, until it returns false; then the result is false, too.
+  /// Otherwise like `dump`.
+  package static func dumpPacked(
+    folder path: String, log: UInt64, skipped: (String) -> Void, _ body: (RecordRun) -> Bool
+  ) throws -> Bool {
+    let disk = LinuxDisk(readOnly: true)
+    let (identity, logFolder) = try ids(DataFolder(path: path), disk) { _ in }
+    let meta = try? MetaFile(
+      reading: try disk.open(DataFolder.metaFile(in: logFolder)),
+      logInstanceID: identity.logInstanceID, note: { _ in }
+    ).current
+    guard meta?.hasPacks != false else { return true }
+    let floor = meta?.firstIndex ?? 1
+    var goesOn = true
+    let packs = try Pack.all(disk, in: logFolder, of: identity.logInstanceID, floor: floor) {
+      skipped("\($0)")
+    }
+    for pack in packs where goesOn {
+      if pack.file == nil {
+        skipped(
+          "\(logFolder): the packed records of the entries \(pack.header.indexes) are missing")
+      }
+      try pack.check { piece, bytes in
+        if piece.part.log == log, piece.index < meta?.firstIndex ?? .max {
+          goesOn = body(piece.records(in: bytes))
+        }
+        return goesOn
+      } failed: {
+        skipped("\($0); skipping these records")
+      }
+    }
+    return goesOn
   }
 
   /// Passes the entries of the data folder `path` to `entry`, until it returns false. Otherwise like `dump`.

@@ -87,6 +87,7 @@ package final class EngineReader<D: Disk> {
   var maps = FrameMaps()
   /// Buffer for the blocks that `readPart` reads; freed if it grew large.
   var part = ReadRegion(capacity: 0)
+  private lazy var packed = PartReader(engine)
   private var epoch: UInt64 = 0
   private var uses = 0
 
@@ -115,6 +116,16 @@ package final class EngineReader<D: Disk> {
       }
       let limit = min(limit, view.tail.nextOffset)
       guard cursor.nextOffset < limit else { return .atEnd }
+      if !view.packs.isEmpty, cursor.nextOffset < view.floorOffset {
+        if cursor.upcoming.last?.endOffset ?? 0 <= cursor.nextOffset {
+          guard let piece = try view.defaultPiece(holding: cursor.nextOffset, mayBlock: mayBlock)
+          else { return .wouldBlock }
+          (cursor.upcoming, cursor.byteInPart) = ([piece.link], 0)
+        }
+        return try packed.read(
+          &cursor, of: PartTree(log: 0, roots: cursor.upcoming), limit: limit,
+          maxRecords: maxRecords, maxBytes: maxBytes, mayBlock: mayBlock, body)
+      }
       do throws(CommitLogError) {
         if let outcome = try readPart(
           &cursor, view, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes,

@@ -3,7 +3,9 @@
 /// A data folder stores its level, so that an older version refuses to open it.
 package enum FeatureLevel {
   /// The level of this version. Versions before 0.5 have level 0.
-  package static let current: UInt32 = 4
+  package static let current: UInt32 = 5
   /// The level that brings the state of the Durable Streams protocol, and entries with both records and a change of their log.
   package static let streams: UInt32 = 4
+  /// The level from which servers pack old segments, and fetch packed records from each other.
+  package static let packs: UInt32 = 5
 }

@@ -79,6 +79,8 @@ struct Inspector<D: Disk> {
 
   private var meta: LogMeta?
   private var stores: [Store] = []
+  /// The default log's first offset in a pack.
+  private var firstPacked = UInt64.max
   private var bytesDone: UInt64 = 0
   private var bytesInAll: UInt64 = 0
 
@@ -100,8 +102,50 @@ struct Inspector<D: Disk> {
     let logFolder = folder.logFolder(identity.logInstanceID)
     try readMeta(logFolder, identity)
     try findStores(logFolder, identity)
+    try scanPacks(logFolder, identity)
     try scanAll(logFolder)
     return result
+  }
+
+  private mutating func scanPacks(_ logFolder: String, _ identity: LogIdentity)
+    throws(CommitLogError)
+  {
+    guard meta?.hasPacks == true, let floor = stores.first?.header else { return }
+    var faults: [CommitLogError] = []
+    let packs = try Pack.all(
+      disk, in: logFolder, of: identity.logInstanceID, floor: floor.firstIndex
+    ) {
+      faults.append($0)
+    }
+    for error in faults { note(logFolder, 0, 0, "\(error)", .leave) }
+    bytesInAll += packs.reduce(0) { $0 + $1.header.fileBytes }
+    for pack in packs {
+      let header = pack.header
+      guard pack.file != nil else {
+        let what =
+          "the packed records of the entries \(header.firstIndex) to \(header.lastIndex) are missing"
+        note(logFolder, 0, 0, what, .leave)
+        continue
+      }
+      var (named, fault) = (UInt64(0), CommitLogError?.none)
+      try pack.check { piece, _ in
+        if piece.part.log != 0, piece.index < floor.firstIndex {
+          named += UInt64(piece.part.recordCount)
+        }
+        return true
+      } failed: {
+        fault = fault ?? $0
+      }
+      if let fault { try note(fault, .leave) }
+      result.namedRecords += named
+      if header.defaultCount > 0 { firstPacked = min(firstPacked, header.defaultStart) }
+      result.segments.append(
+        SegmentReport(
+          name: header.name, offsets: header.defaultStart..<header.defaultEnd,
+          frames: Int(header.count), bytes: header.fileBytes))
+      bytesDone += header.fileBytes
+      progress(bytesDone, bytesInAll)
+    }
   }
 
   private mutating func note(
@@ -270,7 +314,7 @@ struct Inspector<D: Disk> {
   }
 
   private mutating func finish(_ last: Scanned) {
-    let start = max(meta?.startOffset ?? 0, stores[0].header.baseOffset)
+    let start = max(meta?.startOffset ?? 0, min(firstPacked, stores[0].header.baseOffset))
     result.offsets = start..<max(start, last.nextOffset)
     guard let meta, last.isWhole, meta.commitMark >= last.nextIndex else { return }
     note(

@@ -1,23 +1,41 @@
+/// Where a log goes on after a snapshot.
+package struct LogRestart: Sendable {
+  let tail: LogTail
+  let packedStart: UInt64?
+
+  /// - Parameter packedStart: the default log's start, if packs have the live records of the earlier entries.
+  package init(behind tail: LogTail, packedStart: UInt64? = nil) {
+    self.tail = tail
+    self.packedStart = packedStart
+  }
+}
+
 /// Restarting the log after an installed snapshot, which replaces all earlier entries.
 
 extension LogEngine {
-  /// Removes all entries and starts an empty log after `tail`, with its term, offset and times. Durable on return. The
+  /// Removes all entries and starts an empty log after the tail, with its term, offset and times. Durable on return. The
   /// caller must first record the restart durably. If a crash interrupts it, old and new files may be mixed; the next
   /// opening then finishes the restart (`init(restart:)`).
-  package func restart(behind tail: LogTail) throws(CommitLogError) {
-    try withWriter { (writer) throws(CommitLogError) in try writer.restart(behind: tail) }
+  package func restart(_ restart: LogRestart) throws(CommitLogError) {
+    try withWriter { (writer) throws(CommitLogError) in try writer.restart(restart) }
   }
 }
 
 extension LogWriter {
-  mutating func restart(behind tail: LogTail) throws(CommitLogError) {
+  mutating func restart(_ restart: LogRestart) throws(CommitLogError) {
+    let tail = restart.tail
     try checkWritable()
     try orPoison(always: true) { (writer) throws(CommitLogError) in
       let (segment, meta) = try LogWriter.createEmptyLog(
-        writer.identity, behind: tail, tailDoubt: writer.tailDoubt, writer.disk,
+        writer.identity, restart, tailDoubt: writer.tailDoubt, writer.disk,
         writer.folder, writer.options)
       writer.meta = meta
       var view = LogView(segments: [segment], startOffset: tail.nextOffset, tail: tail)
+      if let start = restart.packedStart {
+        view.packs = writer.view.packs
+        view.packs.extend(to: tail.nextIndex - 1)
+        view.startOffset = max(start, view.firstOffset)
+      }
       view.tail.commitMark = tail.nextIndex - 1
       view.epoch = writer.view.epoch + 1
       writer.view = view
@@ -31,9 +49,11 @@ extension LogWriter {
   /// Replaces the segments and the meta file in `folder` by an empty log that continues after `tail`. Keeps the old
   /// log's `tailDoubt`: that log may have lost acknowledged entries even beyond `tail`.
   static func createEmptyLog(
-    _ identity: LogIdentity, behind tail: LogTail, tailDoubt: TailDoubt, _ disk: D,
+    _ identity: LogIdentity, _ restart: LogRestart, tailDoubt: TailDoubt, _ disk: D,
     _ folder: String, _ options: CommitLog.Options
   ) throws(CommitLogError) -> (Segment<D.File>, MetaFile<D.File>) {
+    let tail = restart.tail
+    if restart.packedStart == nil { try disk.removePacks(in: folder) }
     for name in try disk.names(in: folder)
     where [".store", ".index", ".store.new"].contains(where: { name.hasSuffix($0) }) {
       try disk.remove(folder + "/" + name)
@@ -45,7 +65,8 @@ extension LogWriter {
       baseOffset: header.baseOffset, firstIndex: header.firstIndex, sharesBase: false)
     let segment = try makeSegment(header, name: name, disk, folder, options)
     var meta = LogMeta()
-    meta.startOffset = tail.nextOffset
+    meta.startOffset = restart.packedStart ?? tail.nextOffset
+    meta.hasPacks = restart.packedStart != nil
     meta.firstIndex = tail.nextIndex
     meta.commitMark = tail.nextIndex - 1
     meta.nextOffset = tail.nextOffset
@@ -67,8 +88,8 @@ extension LogWriter {
 
 extension LogEngine {
   /// Finishes a `restart` that a crash interrupted.
-  static func finishRestart(
-    behind tail: LogTail, _ identity: LogIdentity, _ disk: D, _ folder: String,
+  static func finish(
+    _ restart: LogRestart, _ identity: LogIdentity, _ disk: D, _ folder: String,
     _ options: CommitLog.Options
   ) throws(CommitLogError) {
     try disk.keepFolderOpen(folder)
@@ -81,6 +102,6 @@ extension LogEngine {
       doubt = meta.current.tailDoubt
     }
     _ = try LogWriter<D>.createEmptyLog(
-      identity, behind: tail, tailDoubt: doubt, disk, folder, options)
+      identity, restart, tailDoubt: doubt, disk, folder, options)
   }
 }

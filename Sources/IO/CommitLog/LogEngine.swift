@@ -22,10 +22,10 @@ package final class LogEngine<D: Disk>: Sendable {
   /// Opens the data folder at `path`, and creates it if it does not exist.
   ///
   /// - Parameter restart: called with the log's own folder before its files are read. If a crash interrupted
-  ///   `restart(behind:)`, returns the `tail` of that call, else nil.
+  ///   `restart`, returns the argument of that call, else nil.
   package convenience init(
     _ path: String, disk: D, options: CommitLog.Options,
-    restart: (_ folder: String) throws(CommitLogError) -> LogTail?
+    restart: (_ folder: String) throws(CommitLogError) -> LogRestart?
   ) throws(CommitLogError) {
     try self.init(path, disk: disk, options: options, origin: nil, restart: restart)
   }
@@ -33,7 +33,7 @@ package final class LogEngine<D: Disk>: Sendable {
   /// - Parameter origin: where a new log starts. If it is given, `path` must not contain a log.
   init(
     _ path: String, disk: D, options: CommitLog.Options, origin: LogOrigin?,
-    restart: (_ folder: String) throws(CommitLogError) -> LogTail? = { _ in nil }
+    restart: (_ folder: String) throws(CommitLogError) -> LogRestart? = { _ in nil }
   ) throws(CommitLogError) {
     let options = options.checked()
     let folder = DataFolder(path: path)
@@ -45,8 +45,8 @@ package final class LogEngine<D: Disk>: Sendable {
     let identity =
       if let found { found } else { try LogEngine.create(folder, disk, options, origin) }
     let logFolder = folder.logFolder(identity.logInstanceID)
-    if let tail = try restart(logFolder) {
-      try LogEngine.finishRestart(behind: tail, identity, disk, logFolder, options)
+    if let restart = try restart(logFolder) {
+      try LogEngine.finish(restart, identity, disk, logFolder, options)
     }
     var recovery = try Recovery(
       disk, folder: logFolder, identity: identity, options: options)
@@ -117,7 +117,7 @@ package final class LogEngine<D: Disk>: Sendable {
   package var tail: LogTail { box.current.tail }
   package var offsets: Range<UInt64> { box.current.offsets }
   package var segmentCount: Int { box.current.segments.count }
-  package var sizeBytes: UInt64 { box.current.segments.reduce(0) { $0 + $1.end } }
+  package var sizeBytes: UInt64 { packs.reduce(segmentBytes.all) { $0 + $1.bytes } }
 
   /// Append time of the oldest entry in the log, ns since 1970; nil if the log is empty.
   package func firstLogTime() throws(CommitLogError) -> UInt64? {
@@ -224,6 +224,7 @@ package final class LogEngine<D: Disk>: Sendable {
   package func lastLogTime(below end: UInt64) throws(CommitLogError) -> UInt64? {
     try consistently { (view) throws(CommitLogError) in
       guard view.startOffset < end else { return nil }
+      if end <= view.floorOffset { return try view.defaultPiece(holding: end - 1)?.part.logTime }
       return try view.firstFrame(where: { $0.nextOffset >= end })?.header.logTime
     }
   }
@@ -235,19 +236,14 @@ package final class LogEngine<D: Disk>: Sendable {
     at timestamp: UInt64, below end: UInt64
   ) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)? {
     try consistently { (view) throws(CommitLogError) in
-      guard view.tail.maxTimestamp >= timestamp, view.startOffset < min(end, view.tail.nextOffset),
-        var frame = try view.firstFrame(where: { $0.maxTimestamp >= timestamp }),
-        frame.header.baseOffset < end
-      else { return nil }
       let start = view.startOffset
-      if frame.header.nextOffset <= start {
-        // This frame is still on disk, but before the log's start. Search the first readable frame instead.
-        frame = try view.segments[view.segment(ofOffset: start)].frame(holding: start)
-      }
+      guard view.tail.maxTimestamp >= timestamp, start < min(end, view.tail.nextOffset),
+        let batch = try view.firstBatch(reaching: timestamp), batch.lowerBound < end
+      else { return nil }
       let reader = EngineReader(self)
       var found: (offset: UInt64, timestamp: UInt64)?
       try reader.records(
-        from: max(frame.header.baseOffset, start), to: frame.header.nextOffset
+        from: max(batch.lowerBound, start), to: batch.upperBound
       ) { (record) in
         guard found == nil, record.timestamp >= timestamp else { return }
         found = (record.offset, record.timestamp)
@@ -262,6 +258,18 @@ package final class LogEngine<D: Disk>: Sendable {
 }
 
 extension LogView {
+  /// The offsets of the first readable batch up to which there is a record with this timestamp or a later one.
+  fileprivate func firstBatch(reaching timestamp: UInt64) throws(CommitLogError) -> Range<UInt64>? {
+    let packed = try firstPiece(ofDefault: true) {
+      $0.part.maxTimestamp >= timestamp && $0.part.endOffset > startOffset
+    }
+    if let part = packed?.part { return part.baseOffset..<part.endOffset }
+    guard let frame = try firstFrame(where: { $0.maxTimestamp >= timestamp }) else { return nil }
+    guard frame.header.nextOffset <= startOffset else { return frame.header.offsets }
+    // This frame is still on disk, but before the log's start.
+    return try segments[segment(ofOffset: startOffset)].frame(holding: startOffset).header.offsets
+  }
+
   /// Binary search for the first frame that matches `fits`. All frames after a match must match, too.
   func firstFrame(
     where fits: (FrameHeader) -> Bool

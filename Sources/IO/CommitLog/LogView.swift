@@ -31,6 +31,8 @@ package struct LogTail: Sendable, Equatable {
 struct LogView<File: DiskFile>: Sendable {
   /// The log's segments in order, never empty. The last one is the active segment, which receives the writes.
   var segments: [Segment<File>]
+  /// What is kept of earlier entries: nothing, or packs and gaps from the entry 1 to at least the one before the segments.
+  var packs: [Pack<File>] = []
   /// The lowest readable offset.
   var startOffset: UInt64
   var tail: LogTail

@@ -153,14 +153,16 @@ extension LogWriter {
   }
 
   /// Makes `startOffset` the log's start, durably, and then removes all segments before `first`.
+  /// - Parameter keepsPacks: false if nothing before `first` is needed. Then the packs go with the segments.
   mutating func dropSegments(
-    before first: Segment<D.File>, startOffset: UInt64
+    before first: Segment<D.File>, startOffset: UInt64, keepsPacks: Bool = false
   ) throws(CommitLogError) {
     try orPoison { (writer) throws(CommitLogError) in
       let before = writer.view
       var dropped: [Segment<D.File>] = []
       writer.view.startOffset = startOffset
       while writer.view.segments[0] !== first { dropped.append(writer.view.segments.removeFirst()) }
+      if !dropped.isEmpty, !keepsPacks { writer.view.packs = [] }
       do throws(CommitLogError) {
         try writer.meta.writeDurably(writer.currentMeta)
       } catch {
@@ -170,6 +172,9 @@ extension LogWriter {
       writer.box.publish(writer.view)
       for segment in dropped { try writer.removeSegment(segment) }
       if !dropped.isEmpty { try writer.disk.syncFolder(writer.folder) }
+      if writer.view.packs.count < before.packs.count {
+        try writer.disk.removePacks(in: writer.folder)
+      }
     }
   }
 }

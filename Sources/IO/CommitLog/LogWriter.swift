@@ -45,7 +45,7 @@ struct LogWriter<D: Disk>: Sendable {
       nextOffset: view.tail.nextOffset, nextIndex: view.tail.nextIndex,
       lastTerm: view.tail.lastTerm, lastLogTime: view.tail.lastLogTime,
       maxTimestamp: view.tail.maxTimestamp, lastSegment: active.firstIndex,
-      storeEnd: active.end, tailDoubt: tailDoubt)
+      storeEnd: active.end, tailDoubt: tailDoubt, hasPacks: !view.packs.isEmpty)
   }
 
   /// Raises the commit mark, the highest index known to be committed. Damage up to it is never treated as a torn write.

@@ -26,6 +26,8 @@ struct LogMeta: Equatable, Sendable {
   /// End of the last frame in the last segment's store file, in bytes.
   var storeEnd: UInt64 = 0
   var tailDoubt = TailDoubt()
+  /// Whether packs have the live records of all entries before `firstIndex`. Then a missing pack is damage.
+  var hasPacks = false
 
   /// Marks the log's end as in doubt: acknowledged entries may be lost. Make this durable before removing any entry.
   mutating func noteTailLoss() {
@@ -40,7 +42,7 @@ struct LogMeta: Equatable, Sendable {
 ///     byte  size  field
 ///        0     4  magic "DLMT"
 ///        8     2  format, 1
-///       10     2  flags: bit 0 = closed cleanly, bit 1 = the log's end is in doubt
+///       10     2  flags: bit 0 = closed cleanly, bit 1 = the log's end is in doubt, bit 2 = has packs
 ///       12     4  number of torn writes removed
 ///       24    16  log instance id
 ///       40    80  the numbers of `LogMeta`, 8 bytes each, in order of declaration
@@ -105,7 +107,9 @@ struct MetaFile<File: DiskFile>: Sendable {
   }
 
   private var encoded: SlotContent {
-    let flags = (current.isClean ? 1 : 0) | (current.tailDoubt.isOpen ? 2 : 0) as UInt16
+    let flags =
+      (current.isClean ? 1 : 0) | (current.tailDoubt.isOpen ? 2 : 0) | (current.hasPacks ? 4 : 0)
+      as UInt16
     let numbers = [
       // Most significant byte first, as in the text of a UUID.
       logInstanceID.high.byteSwapped, logInstanceID.low.byteSwapped, current.startOffset,
@@ -129,7 +133,8 @@ struct MetaFile<File: DiskFile>: Sendable {
       commitMark: numbers[4], nextOffset: numbers[5], nextIndex: numbers[6], lastTerm: numbers[7],
       lastLogTime: numbers[8], maxTimestamp: numbers[9], lastSegment: numbers[10],
       storeEnd: numbers[11],
-      tailDoubt: TailDoubt(isOpen: content.flags & 2 != 0, cuts: content.count))
+      tailDoubt: TailDoubt(isOpen: content.flags & 2 != 0, cuts: content.count),
+      hasPacks: content.flags & 4 != 0)
     let counts = [
       meta.startOffset, meta.firstIndex, meta.commitMark, meta.nextOffset, meta.nextIndex,
       meta.lastTerm, meta.lastSegment, meta.storeEnd,

@@ -39,10 +39,7 @@ package final class PartReader<D: Disk> {
       cursor.upcoming += tree.roots.reversed().prefix { $0.endOffset > offset }
     }
     while let link = cursor.upcoming.last {
-      guard link.index >= view.firstIndex else {
-        throw .offsetTruncated(offset: offset, start: link.endOffset)
-      }
-      guard let slot = try load(link, of: tree.log, view, mayBlock: mayBlock) else {
+      guard let slot = try load(link, of: tree.log, for: offset, view, mayBlock: mayBlock) else {
         return .wouldBlock
       }
       guard offset >= slot.header.baseOffset else {
@@ -84,20 +81,35 @@ package final class PartReader<D: Disk> {
 
   /// The first part on this disk that matches `fits`, and the index of its entry; nil if there is none. All parts after a
   /// match must match, too. May wait for the disk.
+  /// - Parameter start: the log's first offset. Parts before it are not read.
   package func first(
-    of tree: PartTree, where fits: (PartHeader, _ index: UInt64) -> Bool
+    of tree: PartTree, from start: UInt64, where fits: (PartHeader, _ index: UInt64) -> Bool
   ) throws(CommitLogError) -> (header: PartHeader, index: UInt64)? {
     let view = engine.currentView
     var found: (header: PartHeader, index: UInt64)?
     var links = tree.roots[...]
     while let link = links.popFirst() {
-      guard link.index >= view.firstIndex,
-        let slot = try load(link, of: tree.log, view, mayBlock: true), fits(slot.header, link.index)
+      guard link.endOffset > start, let slot = try loadIfKept(link, of: tree.log, view),
+        fits(slot.header, link.index)
       else { continue }
       found = (slot.header, link.index)
       links = (0..<Int(slot.header.linkCount)).map { slot[link: $0] }[...]
     }
     return found
+  }
+
+  /// The index of the entry with the record before `start`, the first offset of a named log. That record is deleted, but
+  /// later parts link to it. If those are missing too, the result is a later entry. May wait for the disk.
+  package func index(before start: UInt64, of tree: PartTree) throws(CommitLogError) -> UInt64 {
+    let view = engine.currentView
+    var links = tree.roots
+    while let link = links.first(where: { $0.endOffset >= start }) {
+      guard link.endOffset > start, let slot = try loadIfKept(link, of: tree.log, view),
+        slot.header.baseOffset >= start
+      else { return link.index }
+      links = (0..<Int(slot.header.linkCount)).map { slot[link: $0] }
+    }
+    return 0
   }
 
   /// Like `LogEngine.offset(at:below:)`, for the records of a named log from the offset `start` on.
@@ -106,7 +118,7 @@ package final class PartReader<D: Disk> {
   ) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)? {
     guard start < tree.endOffset,
       let part = try first(
-        of: tree, where: { part, _ in part.maxTimestamp >= timestamp && part.endOffset > start })
+        of: tree, from: start, where: { part, _ in part.maxTimestamp >= timestamp })
     else { return nil }
     var cursor = LogCursor(nextOffset: max(start, part.header.baseOffset))
     var found: Record?
@@ -122,11 +134,53 @@ package final class PartReader<D: Disk> {
 
   // MARK: Parts in memory
 
-  /// The slot with a part's header and links; nil if reading would block.
+  /// The slot with a part's header and links; nil if the part is not on this disk.
+  private func loadIfKept(
+    _ link: PartLink, of log: UInt64, _ view: LogView<D.File>
+  ) throws(CommitLogError) -> Slot? {
+    do throws(CommitLogError) {
+      return try load(link, of: log, for: 0, view, mayBlock: true)
+    } catch {
+      guard case .offsetTruncated = error else { throw error }
+      return nil
+    }
+  }
+
+  /// Reads the first `size` bytes of a part before the log's first entry. Returns false if reading would block.
+  private func loadPacked(
+    _ link: PartLink, size: Int, for offset: UInt64, into slot: Slot, _ view: LogView<D.File>,
+    mayBlock: Bool
+  ) throws(CommitLogError) -> Bool {
+    let gone = CommitLogError.offsetTruncated(offset: offset, start: link.endOffset)
+    guard let pack = try view.pack(ofIndex: link.index) else { throw gone }
+    let wanted = (link.index, link.position)
+    guard
+      let row = try pack.firstRow(
+        of: pack.header.rows, mayBlock: mayBlock, where: { ($0.key, $0.position) >= wanted })
+    else { return false }
+    guard (row.key, row.position) == wanted else { throw gone }
+    slot.link = nil
+    slot.region.forget()
+    let place = row.place + UInt64(Piece.size)
+    guard let bytes = try pack.load(size, at: place, into: slot.region, mayBlock: mayBlock) else {
+      return false
+    }
+    guard bytes.count >= size, let header = PartHeader(checking: bytes, at: Int(link.position)),
+      header.endOffset == link.endOffset, header.length == link.length
+    else { throw pack.damaged(at: row.place, "the header of packed records is damaged") }
+    (slot.link, slot.header, slot.isWhole, slot.lastUse) = (link, header, false, uses)
+    return true
+  }
+
+  /// The slot with a part's header and links; nil if reading would block. Throws that `offset` is truncated if the part is
+  /// not on this disk.
   private func load(
-    _ link: PartLink, of log: UInt64, _ view: LogView<D.File>, mayBlock: Bool
+    _ link: PartLink, of log: UInt64, for offset: UInt64, _ view: LogView<D.File>, mayBlock: Bool
   ) throws(CommitLogError) -> Slot? {
     if view.isClosed { throw .closed }
+    if view.packs.isEmpty, link.index < view.firstIndex {
+      throw .offsetTruncated(offset: offset, start: link.endOffset)
+    }
     uses += 1
     var oldest = slots[0]
     for slot in slots {
@@ -138,9 +192,13 @@ package final class PartReader<D: Disk> {
     }
     oldest.link = nil
     if oldest.region.memory.count > 512 << 10 { oldest.region = ReadRegion(capacity: 0) }
+    let size = min(Int(link.length), Self.firstReadBytes)
+    guard link.index >= view.firstIndex else {
+      return try loadPacked(link, size: size, for: offset, into: oldest, view, mayBlock: mayBlock)
+        ? oldest : nil
+    }
     let segment = view.segments[view.segment(ofIndex: link.index)]
     let ordinal = Int(link.index - segment.firstIndex)
-    let size = min(Int(link.length), Self.firstReadBytes)
     // The index file is only a cache. If it does not lead to the part, the frame's header is verified first.
     for isTrusted in [true, false] {
       let frame =
@@ -169,10 +227,19 @@ package final class PartReader<D: Disk> {
     _ slot: Slot, _ link: PartLink, _ view: LogView<D.File>, mayBlock: Bool
   ) throws(CommitLogError) -> Bool {
     if slot.isWhole { return true }
-    let (store, size) = (view.segments[view.segment(ofIndex: link.index)].store, Int(link.length))
-    guard
-      try slot.region.load(store, at: slot.region.start, need: size, want: size, mayBlock: mayBlock)
-    else { return false }
+    let size = Int(link.length)
+    if slot.bytes.count < size {
+      let store = view.segments[view.segment(ofIndex: link.index)].store
+      let isLoaded =
+        if link.index < view.firstIndex {
+          try loadPacked(
+            link, size: size, for: slot.header.baseOffset, into: slot, view, mayBlock: mayBlock)
+        } else {
+          try slot.region.load(
+            store, at: slot.region.start, need: size, want: size, mayBlock: mayBlock)
+        }
+      guard isLoaded else { return false }
+    }
     let records = UnsafeRawBufferPointer(rebasing: slot.bytes[slot.header.recordsStart...])
     guard CRC32C.checksum(records) == slot.header.recordsChecksum else {
       slot.link = nil
@@ -184,6 +251,9 @@ package final class PartReader<D: Disk> {
 
   private func damaged(_ link: PartLink, _ view: LogView<D.File>, _ what: String) -> CommitLogError
   {
+    if link.index < view.firstIndex {
+      return view.packs[view.packs.place(ofIndex: link.index)].damaged(at: 0, what)
+    }
     let segment = view.segments[view.segment(ofIndex: link.index)]
     return .corrupt(
       file: segment.store.path,

@@ -245,7 +245,7 @@ extension RecordFormat {
       .first
   }
 
-  private static func flaw(of run: RecordRun) -> String? {
+  static func flaw(of run: RecordRun) -> String? {
     let body = run.bytes
     var place = 0
     for offset in run.firstOffset..<run.firstOffset + UInt64(run.count) {

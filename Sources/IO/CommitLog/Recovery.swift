@@ -53,19 +53,41 @@ struct Recovery<D: Disk> {
     segments.append(try openLast(last, &tail))
     tail.commitMark = min(tail.commitMark, tail.nextIndex - 1)
     if options.acknowledgesOnWrite { tail.commitMark = tail.nextIndex - 1 }
-    let start = max(meta.current.startOffset, segments[0].baseOffset)
+    var view = LogView(segments: segments, startOffset: 0, tail: tail)
+    view.packs = try openPacks(floor: view.firstIndex)
+    let start = max(meta.current.startOffset, view.firstOffset)
     guard start <= tail.nextOffset else {
       throw damage(
         last, segments[segments.count - 1].end, tail.nextOffset,
         "the log's start, offset \(start), is missing")
     }
-    let view = LogView(segments: segments, startOffset: start, tail: tail)
+    view.startOffset = start
     var writer = LogWriter(
       disk: disk, folder: folder, identity: identity, options: options, box: LogViewBox(view),
       view: view, meta: meta, metaTime: options.clock(), poison: nil, lock: lock,
       tailDoubt: meta.current.tailDoubt)
     try writer.meta.writeDurably(writer.currentMeta)
     return writer
+  }
+
+  /// Opens the packs, and removes those that a crash has left. One that cannot be read becomes a gap.
+  private func openPacks(floor: UInt64) throws(CommitLogError) -> [Pack<D.File>] {
+    guard meta.current.hasPacks else {
+      try disk.removePacks(in: folder)
+      return []
+    }
+    // An earlier process may have renamed a pack without a sync. The files that it replaces must not go before it is durable.
+    try disk.syncFolder(folder)
+    let packs = try Pack.all(disk, in: folder, of: identity.logInstanceID, floor: floor) {
+      options.note("\($0)")
+    }
+    try disk.removePacks(in: folder) { indexes in
+      let place = packs.place(ofIndex: indexes.lowerBound)
+      return place < packs.count && packs[place].file != nil
+        && packs[place].header.indexes != indexes
+        && packs[place].header.lastIndex >= indexes.upperBound
+    }
+    return packs
   }
 
   /// Sets `tail` to the log's start, before the first entry of the first segment.
@@ -124,7 +146,7 @@ struct Recovery<D: Disk> {
   ) throws(CommitLogError) {
     var removed = false
     for name in names {
-      let isDraft = name.hasSuffix(".store.new")
+      let isDraft = name.hasSuffix(".store.new") || name.hasSuffix(".pack.new")
       let isLoneIndex = name.hasSuffix(".index") && !stores.contains(String(name.dropLast(6)))
       guard isDraft || isLoneIndex else { continue }
       try disk.remove(folder + "/" + name)

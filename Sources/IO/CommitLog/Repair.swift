@@ -45,7 +45,12 @@ struct Repair<D: Disk> {
     var options = options
     options.acknowledgesOnWrite = !folder.isReplicated(disk, logFolder: logFolder)
     // Opening the log removes torn writes and rebuilds indexes. Closing it updates the meta file.
-    try LogEngine(folder.path, disk: disk, options: options).close()
+    let engine = try LogEngine(folder.path, disk: disk, options: options)
+    let hasCut = inspection.findings.contains {
+      if case .cutLog = $0.remedy { true } else { false }
+    }
+    if hasCut { try engine.acceptPacks() }
+    try engine.close()
     return done
   }
 
@@ -154,9 +159,14 @@ struct Repair<D: Disk> {
       meta.noteTailLoss()
     }
     meta.isClean = false
+    if old == nil {
+      meta.hasPacks = try disk.names(in: logFolder).contains {
+        PackHeader.indexes(named: $0) != nil
+      }
+    }
     if let first = stores.first {
       meta.firstIndex = first.header.firstIndex
-      meta.startOffset = max(meta.startOffset, first.header.baseOffset)
+      if !meta.hasPacks { meta.startOffset = max(meta.startOffset, first.header.baseOffset) }
     }
     if let end {
       meta.commitMark = min(meta.commitMark, end.index - 1)

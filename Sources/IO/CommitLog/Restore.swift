@@ -75,17 +75,21 @@ struct Restore<D: Disk> {
     let engine = try LogEngine(
       draft, disk: disk, options: options, origin: LogOrigin(identity: identity, header))
     let batch = FrameBatch(capacity: Self.groupBytes)
-    let summary = try reader.run(source) { header, bytes in
+    var packs = RestoredPacks(engine, header)
+    let summary = try reader.run(source) { piece, bytes in
+      try packs.add(piece, bytes)
+    } frame: { header, bytes in
       batch.appendStored(header, bytes)
       if batch.bytes >= Self.groupBytes { try Restore.put(batch, to: engine) }
     }
     if !batch.isEmpty { try Restore.put(batch, to: engine) }
+    if header.hasPacks { try packs.finish() }
     if !reader.state.isEmpty {
       // No segment may be removed: named logs can have records before the default log's start.
       _ = try engine.advanceStart(to: header.startOffset, through: 0, cause: .request) { _ in false
       }
       try engine.saveRestoredState(reader.state)
-    } else if header.startOffset > header.baseOffset {
+    } else if header.startOffset > header.baseOffset, !header.hasPacks {
       try engine.truncatePrefix(before: header.startOffset)
     }
     try engine.close()
@@ -111,6 +115,51 @@ struct Restore<D: Disk> {
     }
     for name in try disk.names(in: draft) { try disk.remove(draft + "/" + name) }
     try disk.removeFolder(draft)
+  }
+}
+
+/// Makes packs of the pieces in a backup.
+private struct RestoredPacks<D: Disk> {
+  private let engine: LogEngine<D>
+  private let header: BackupHeader
+  private var writer: PackWriter<D>?
+  /// The pieces that are not written yet, and the entry of the last one.
+  private var bytes: [UInt8] = []
+  private var index: UInt64 = 0
+
+  init(_ engine: LogEngine<D>, _ header: BackupHeader) {
+    self.engine = engine
+    self.header = header
+  }
+
+  mutating func add(_ piece: Piece, _ new: UnsafeRawBufferPointer) throws(CommitLogError) {
+    if piece.index > index, bytes.count >= 1 << 20 { try write(through: index) }
+    bytes += new
+    index = piece.index
+  }
+
+  mutating func finish() throws(CommitLogError) {
+    try write(through: header.firstIndex - 1)
+    try engine.withWriter { [start = header.startOffset] (writer) throws(CommitLogError) in
+      writer.view.startOffset = max(start, writer.view.firstOffset)
+    }
+  }
+
+  private mutating func write(through last: UInt64) throws(CommitLogError) {
+    let next = engine.packs.first(where: \.isGap)?.indexes.lowerBound ?? 1
+    let open =
+      if let writer { writer } else { try PackWriter(engine, from: next, name: "restored") }
+    // The backup has all entries that have deleted what its packs lack.
+    guard try open.add(Pieces(open.nextIndex...last, asOfIndex: header.nextIndex - 1, bytes: bytes))
+    else {
+      throw .corrupt(file: "the backup", position: 0, offset: 0, what: "packed records overlap")
+    }
+    (writer, bytes) = (open, [])
+    guard open.isFull || last == header.firstIndex - 1 else { return }
+    try open.finish()
+    let isInstalled = try engine.install(open)
+    precondition(isInstalled, "the packs of a log that is being restored have changed")
+    writer = nil
   }
 }
 
@@ -172,7 +221,7 @@ extension CommitLog {
     _ backup: String, _ source: (_ buffer: UnsafeMutableRawBufferPointer) throws -> Int
   ) throws -> BackupSummary {
     var reader = try BackupReader(backup, source)
-    return try reader.run(source) { _, _ in }
+    return try reader.run(source, frame: { _, _ in })
   }
 }
 

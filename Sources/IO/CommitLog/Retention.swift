@@ -233,34 +233,31 @@ extension LogEngine {
   ) throws(CommitLogError) -> (offset: UInt64, index: UInt64, cause: RetentionStep.Cause)? {
     guard !retention.keepsEverything else { return nil }
     try rollIfOld(retention.age, now: now)
-    let view = isShared ? currentView.fromStart : currentView
+    let whole = currentView
+    let view = isShared ? whole.fromStart : whole
     let sizes = isShared ? view.defaultBytes : view.segments.map(\.end)
-    var rest = view
-    var kept = sizes.dropFirst().reduce(0, +)
-    var causes: [RetentionStep.Cause] = []
+    var expired = try whole.expiredInPacks(retention, now: now, laterBytes: sizes.reduce(0, +))
+    var (rest, kept, count) = (view, sizes.dropFirst().reduce(0, +), 0)
     while let cause = try rest.expiry(retention, now: now, keptBytes: kept) {
-      causes.append(cause)
-      kept -= sizes[causes.count]
       rest.segments.removeFirst()
+      expired.append((rest.floorOffset, sizes[count], rest.firstIndex - 1, cause))
+      count += 1
+      kept -= sizes[count]
     }
-    var count = causes.count
-    if let hold {
-      count = hold.removable(
-        (0..<count).map { (view.segments[$0 + 1].baseOffset, sizes[$0]) })
-    }
-    guard count > 0 else { return nil }
-    let first = view.segments[count]
-    return (max(view.startOffset, first.baseOffset), first.firstIndex - 1, causes[count - 1])
+    count = hold?.removable(expired.map { ($0.end, $0.bytes) }) ?? expired.count
+    guard let last = expired.prefix(count).last else { return nil }
+    return (max(view.startOffset, last.end), last.index, last.cause)
   }
 
   /// Where the log starts if the records before `offset` have expired, and `hold` keeps some of them.
   package func firstOffset(keeping hold: RetentionHold, before offset: UInt64) -> UInt64 {
     let view = currentView
     let sizes = view.defaultBytes
-    let expired = (0..<view.segment(ofOffset: offset)).map {
-      (view.segments[$0 + 1].baseOffset, sizes[$0])
-    }
-    return max(hold.offset, view.segments[hold.removable(expired)].baseOffset)
+    let expired =
+      view.defaultPacks.map { ($0.header.defaultEnd, $0.header.defaultBytes) }
+      .filter { $0.0 <= min(offset, view.floorOffset) }
+      + (0..<view.segment(ofOffset: offset)).map { (view.segments[$0 + 1].baseOffset, sizes[$0]) }
+    return max(hold.offset, expired.prefix(hold.removable(expired)).last?.0 ?? view.firstOffset)
   }
 
   /// Closes the active segment if it contains entries older than `age`, in nanoseconds; 0 = never.
@@ -299,8 +296,11 @@ extension LogEngine {
   /// `offsetTruncated` if the record was removed.
   package func lastIndex(before offset: UInt64) throws(CommitLogError) -> UInt64 {
     try consistently { (view) throws(CommitLogError) in
-      guard offset >= view.segments[0].baseOffset else {
-        throw .offsetTruncated(offset: offset, start: view.startOffset)
+      guard offset >= view.floorOffset else {
+        guard !view.packs.isEmpty, let piece = try view.defaultPiece(holding: offset) else {
+          throw .offsetTruncated(offset: offset, start: view.startOffset)
+        }
+        return piece.index - 1
       }
       guard offset < view.tail.nextOffset else { return view.tail.nextIndex - 1 }
       let segment = view.segments[view.segment(ofOffset: offset)]
@@ -311,14 +311,20 @@ extension LogEngine {
   /// Size of the default log's records in a log that it shares with named logs, by whole segments.
   package var defaultBytes: UInt64 {
     let view = currentView
-    return view.offsets.isEmpty ? 0 : view.fromStart.defaultBytes.reduce(0, +)
+    guard !view.offsets.isEmpty else { return 0 }
+    return (view.defaultPacks.map(\.header.defaultBytes) + view.fromStart.defaultBytes).reduce(0, +)
   }
 
   /// Index of the last entry in the oldest segments that were last written before `time`, in nanoseconds since 1970.
   package func lastIndex(writtenBefore time: UInt64) throws(CommitLogError) -> UInt64 {
     try consistently { (view) throws(CommitLogError) in
       for segment in view.segments {
-        if try segment.store.modificationTime() >= time { return segment.firstIndex - 1 }
+        guard try segment.store.modificationTime() >= time else { continue }
+        guard segment === view.segments[0], !view.packs.isEmpty else {
+          return segment.firstIndex - 1
+        }
+        guard view.packsBelowFloor.allSatisfy(view.mayRead) else { return 0 }
+        return try view.lastPiece(ofDefault: false, storedBefore: time)?.index ?? 0
       }
       return view.tail.nextIndex - 1
     }
@@ -336,7 +342,7 @@ extension LogEngine {
   /// Term of the entry before the log's first one; 0 if there was none.
   package var termBefore: UInt64 { currentView.segments[0].header.termBefore }
   /// Offset of the first record on disk. The log may start at a higher offset.
-  package var firstOffset: UInt64 { currentView.segments[0].baseOffset }
+  package var firstOffset: UInt64 { currentView.firstOffset }
 }
 
 extension CommitLog {

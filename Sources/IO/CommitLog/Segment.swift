@@ -14,6 +14,8 @@ final class Segment<File: DiskFile>: Sendable {
   private let reservedEnd: Atomic<UInt64>
   /// The last result of `defaultBytes`, and the segment's end then.
   private let counted = Mutex<(bytes: UInt64, end: UInt64)>((0, 0))
+  /// In a closed segment, how much of that belongs to named logs; nil until `LogEngine.measureSharedBytes` has read it.
+  let sharedBytes = Mutex<UInt64?>(nil)
 
   init(
     header: SegmentHeader, store: File, index: SegmentIndex<File>, name: String, end: UInt64,

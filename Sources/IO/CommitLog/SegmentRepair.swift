@@ -128,6 +128,16 @@ extension LogEngine {
     return faults
   }
 
+  /// Reads the pack in `file`, if that is one; throws `corrupt` if it is damaged. It is then no longer sound.
+  package func checkPack(_ file: String) throws(CommitLogError) {
+    guard let pack = currentView.packs.first(where: { $0.file?.path == file }), let open = pack.file
+    else { return }
+    guard (try? PackHeader(of: open, log: identity.logInstanceID)) == pack.header else {
+      throw pack.damaged(at: 0, "the header of the pack is damaged")
+    }
+    try pack.check()
+  }
+
   /// Replaces an unreadable index. Without an index, each lookup in the segment reads the store from its start.
   private func rebuildIndex(
     of segment: Segment<D.File>, _ entries: [IndexEntry]
@@ -195,13 +205,17 @@ extension LogEngine {
 }
 
 extension CommitLog {
-  /// The log's store files, oldest first: path, and end of the last frame in bytes.
-  package var segmentFiles: [(path: String, bytes: UInt64)] {
-    engine.currentView.segments.map { ($0.store.path, $0.end) }
+  /// The log's packs and store files, oldest first: path, size of the contents, and index of the first entry.
+  package var segmentFiles: [(path: String, bytes: UInt64, index: UInt64)] {
+    let view = engine.currentView
+    return view.packsBelowFloor.compactMap { pack in
+      pack.file.map { ($0.path, pack.header.fileBytes, pack.header.firstIndex) }
+    } + view.segments.map { ($0.store.path, $0.end, $0.firstIndex) }
   }
 
   /// Reads the segment in `file` up to the last committed entry; throws `corrupt` if an entry is unreadable.
   package func check(_ file: String) throws(CommitLogError) {
+    try engine.checkPack(file)
     guard let fault = try engine.faults(inFile: file).first else { return }
     throw .corrupt(
       file: file, position: fault.position, offset: fault.offset,
@@ -284,6 +298,7 @@ package final class FolderRepairer<D: Disk>: Sendable {
     guard first.firstIndex - 1 <= meta.commitMark else { return false }
     meta.firstIndex = first.firstIndex
     meta.startOffset = max(meta.startOffset, first.baseOffset)
+    meta.hasPacks = false
     try file.writeDurably(meta)
     return true
   }
@@ -301,15 +316,22 @@ package final class FolderRepairer<D: Disk>: Sendable {
   /// Makes the log start after the committed entry `index`, whose term is `term`. If that is inside a segment, copies
   /// the later entries to a new segment. Durable on return; the next opening removes the older files.
   ///
+  /// - Parameter isPacked: whether earlier entries may have live records. The log then has a gap in its packs.
   /// - Parameter prepare: called before anything is changed.
   /// - Returns: false if this log has no entries that follow the entry `index`.
   package func begin(
-    behind index: UInt64, term: UInt64, _ prepare: () throws(CommitLogError) -> Void
+    behind index: UInt64, term: UInt64, isPacked: Bool = false,
+    _ prepare: () throws(CommitLogError) -> Void
   ) throws(CommitLogError) -> Bool {
     var file = try metaFile()
     var meta = file.current
     guard let repairer = try repairers().last(where: { $0.header.firstIndex <= index + 1 }) else {
       return false
+    }
+    if isPacked, identity.featureLevel < FeatureLevel.packs {
+      var raised = identity
+      raised.featureLevel = FeatureLevel.packs
+      try folder.writeIdentity(raised, disk)
     }
     var first = repairer.header
     if first.firstIndex == index + 1 {
@@ -336,7 +358,8 @@ package final class FolderRepairer<D: Disk>: Sendable {
       try copy(repairer.file, next.position..<end, behind: first)
     }
     meta.firstIndex = first.firstIndex
-    meta.startOffset = max(meta.startOffset, first.baseOffset)
+    meta.hasPacks = isPacked
+    if !isPacked { meta.startOffset = max(meta.startOffset, first.baseOffset) }
     meta.commitMark = max(meta.commitMark, index)
     meta.isClean = false
     try file.writeDurably(meta)

@@ -30,7 +30,7 @@ final class DeliverCall: ServerCallHandler {
       let received = try PeerMessage(reading: message)
       packet = Packet(
         try received.message(), frames: received.frames, clock: received.clock,
-        featureLevel: received.featureLevel)
+        featureLevel: received.featureLevel, isIncomplete: received.isIncomplete)
       traces = received.traces
     } catch let error as PeerMessage.Fault {
       return call.fail(Status(.invalidArgument, "\(error.text), from \(hello.from)"))

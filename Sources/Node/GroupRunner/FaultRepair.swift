@@ -32,7 +32,8 @@ struct FaultRepair: Sendable {
   ///   - faults: returns the damaged places that are left.
   ///   - peers: returns the addresses of the servers to ask, in this order.
   ///   - repair: writes copies over damaged entries; returns how many it has replaced.
-  ///   - skip: called if the cluster has removed all damaged entries, up to `index`. Also gets the last damaged place.
+  ///   - skip: called if the cluster has removed or packed all damaged entries. Those up to `index` have no live records.
+  ///     Also gets the last damaged place.
   ///   - waiting: called after each round in which no server had the missing entries.
   func run(
     faults: () async throws -> [SegmentFault], peers: () -> [PeerAddress],
@@ -56,9 +57,9 @@ struct FaultRepair: Sendable {
         tried = fault
         count += written
         continue
-      case .removed(let index):
+      case .removed(let index, let dead):
         removed = index
-        switch try await skip(index, last) {
+        switch try await skip(dead, last) {
         case .checkAgain: continue
         case .repaired: return .removed(through: index)
         case .unavailable: waiting(last)
@@ -73,14 +74,15 @@ struct FaultRepair: Sendable {
   private enum Answer {
     /// Copies of the damaged entries at this place, or of the first of them.
     case frames(StoredFrames, SegmentFault)
-    /// The cluster has removed all entries up to this index from its log, including all damaged ones.
-    case removed(through: UInt64)
+    /// The cluster has removed all entries up to this index from its log, including all damaged ones. It has
+    /// packed those after `dead`.
+    case removed(through: UInt64, dead: UInt64)
     /// The cluster still needs the entries at this place, but no server that responded has them.
     case unavailable(SegmentFault)
   }
 
   private func ask(for faults: [SegmentFault], from peers: [PeerAddress]) async -> Answer {
-    var removed: UInt64 = 0
+    var (removed, dead): (UInt64, UInt64) = (0, 0)
     for fault in faults {
       for peer in peers {
         guard let response = await fetch(fault, from: peer) else { continue }
@@ -89,11 +91,12 @@ struct FaultRepair: Sendable {
         {
           return .frames(frames, fault)
         }
-        removed = max(removed, response.startIndex)
+        dead = max(dead, response.startIndex)
+        removed = max(removed, dead, response.packedIndex)
       }
     }
     if let missing = faults.first(where: { $0.index > removed }) { return .unavailable(missing) }
-    return .removed(through: removed)
+    return .removed(through: removed, dead: dead)
   }
 
   private func fetch(_ fault: SegmentFault, from peer: PeerAddress) async -> FetchResponse? {
@@ -145,7 +148,7 @@ extension FolderRepairer<LinuxDisk> {
 extension GroupRunner {
   /// Repairs damage that a read has found. Without other members, raises the alarm CORRUPTION instead. Any thread.
   package func noteDamage(_ error: CommitLogError) {
-    guard case .corrupt(let file, _, _, _) = error, file.hasSuffix(".store") else { return }
+    guard let file = error.damagedSegment else { return }
     eventLoop.execute { [self] in
       guard !isStopping, repairing[file] == nil else { return }
       guard replica.latest.members.count > 1 else {
@@ -180,7 +183,15 @@ extension GroupRunner {
           try disk.engine.repair(fault, frames)
         }.get()
       },
-      skip: { _, last in try await storeState(after: last) ? .repaired : .unavailable })
+      skip: { dead, last in
+        guard try await storeState(after: last) else { return .unavailable }
+        guard last.index > dead else { return .repaired }
+        eventLoop.execute { [self] in
+          replica.replaceByPack(last.index)
+          endTurnSoon()
+        }
+        return .repaired
+      })
   }
 
   /// Addresses of the other members, the leader first.
@@ -233,6 +244,10 @@ extension GroupRunner {
     do throws(CommitLogError) {
       var response = FetchResponse()
       response.startIndex = status.start.index
+      // The other server may give up its own copy of these entries.
+      if log.engine.packs.allSatisfy(\.isSound) {
+        response.packedIndex = min(log.engine.lastPacked, log.engine.firstIndex - 1)
+      }
       if isHere {
         response.frames = try await attempt(on: diskThread) { (disk) throws(CommitLogError) in
           try disk.engine.frames(
@@ -240,7 +255,10 @@ extension GroupRunner {
           ).bytes
         }.get()
       }
-      guard !response.frames.isEmpty || isHere && request.index <= response.startIndex else {
+      guard
+        !response.frames.isEmpty
+          || isHere && request.index <= max(response.startIndex, response.packedIndex)
+      else {
         return .failure(
           Status(
             .notFound, "this server has no committed entry \(request.index) of the requested log"))

@@ -13,6 +13,7 @@ extension GroupRunner {
     add(lossAlarm())
     add(clockAlarm())
     add(pinnedSpaceAlarm)
+    add(incompleteAlarm)
     if replica.isDiskStalled {
       found.append(ServerAlarm("SLOW_DISK", "the disk hangs: check it; this server cannot lead"))
     }

@@ -9,7 +9,8 @@ package struct CommittedLogs: Sendable {
   package let named: LogTable
   /// Index of that entry.
   package let index: UInt64
-  /// The default log's end.
+  /// The default log's start and end. This server may serve earlier records for a moment, or lack later ones.
+  package let defaultStart: UInt64
   package let defaultEnd: UInt64
   package let featureLevel: UInt32
 
@@ -17,6 +18,7 @@ package struct CommittedLogs: Sendable {
   init(_ state: borrowing ReplicatedState) {
     named = state.logs
     index = state.position.index
+    defaultStart = state.start.offset
     defaultEnd = state.tail.nextOffset
     featureLevel = state.featureLevel
   }
@@ -38,11 +40,18 @@ extension GroupRunner {
   /// The offsets that may be read of a named log. Any thread.
   package func available(_ named: NamedLog) -> Range<UInt64> {
     let offsets = named.offsets
-    guard !offsets.isEmpty, named.start.index < log.engine.firstIndex else { return offsets }
+    guard !offsets.isEmpty, named.start.index < log.engine.firstKept else { return offsets }
     // This server lacks the oldest records, usually because it has installed a snapshot, but not yet the entry that deletes them.
-    let first = try? PartReader(log.engine).first(of: named.parts) { _, _ in true }
-    return max(
-      offsets.lowerBound, first?.header.baseOffset ?? offsets.upperBound)..<offsets.upperBound
+    do throws(CommitLogError) {
+      let first = try PartReader(log.engine).first(of: named.parts, from: offsets.lowerBound) {
+        _, _ in true
+      }
+      return max(
+        offsets.lowerBound, first?.header.baseOffset ?? offsets.upperBound)..<offsets.upperBound
+    } catch {
+      // A read of these records reports the error.
+      return offsets
+    }
   }
 
   /// Size of the default log on this server's disk, in bytes. Any thread.
@@ -57,7 +66,9 @@ extension GroupRunner {
   /// - Returns: the backup, and whether it has named logs.
   package func backupStream() throws(CommitLogError) -> (stream: BackupStream, hasNamedLogs: Bool) {
     replica.engine.noteCommitted(logs.index)
-    let plain = logs.named.wasUsed ? nil : try log.backupStream(committedEnd: committedEnd)
+    let plain =
+      logs.named.wasUsed || log.engine.lastPacked > 0
+      ? nil : try log.backupStream(committedEnd: committedEnd)
     // Asks again, because the first log may have been created meanwhile.
     if let plain, !logs.named.wasUsed { return (plain, false) }
     let whole = try replica.disk.withFirstState { (state) throws(CommitLogError) in
@@ -73,7 +84,8 @@ extension GroupRunner {
       return ServerAlarm(
         "LOG_PINS_SPACE",
         "old records of the log \"\(name)\" keep \(pinned.bytes >> 20) MiB of deleted data on disk, because all logs share "
-          + "their files; truncate or delete that log, or shorten its retention. Other logs may have old records there, too"
+          + "their files and this server does not pack them: turn on storage.pack, finish the upgrade, or look for errors in the "
+          + "server's log. Or else shorten the retention of that log; others may have old records there, too"
       )
     }
   }

@@ -43,6 +43,7 @@ final class PeerLink {
   func send(_ packet: Packet, traces: [String]) {
     var message = PeerMessage(packet.message, frames: packet.frames, clock: packet.clock)
     message.featureLevel = packet.featureLevel
+    message.isIncomplete = packet.isIncomplete
     message.traces = traces
     var writer = WireWriter(capacity: packet.frames.count + 256)
     message.write(to: &writer)

@@ -134,7 +134,9 @@ package final class RaftEndpoint: Sendable {
       },
       method(.fetch) { [self] _ in
         runner.withLock { $0 }.map { runner in
-          AsyncCall { request in await runner.frames(request) }
+          AsyncCall { (request: FetchRequest) in
+            await request.onlyLive ? runner.livePieces(request) : runner.frames(request)
+          }
         }
       },
       method(.state) { [self] _ in runner.withLock { $0 }.map { StateCall($0) } },

@@ -87,6 +87,7 @@ package struct ReplicaOpener: Sendable {
     settings.raft.electionTimeout = timeout...(timeout + timeout / 2)
     settings.slowDisk = configuration.slowDisk.nanoseconds
     settings.maxVoters = configuration.maxVoters
+    settings.packs = configuration.packs
     settings.retainsForCursors = configuration.retainsForCursors
     settings.maxBytesForCursors = UInt64(configuration.maxBytesForCursors)
     settings.mayCreate = configuration.createsLogs ? mayCreate : nil

@@ -203,6 +203,7 @@ extension ReplicatedState {
     featureLevel = checkpoint.featureLevel
     cursors = CursorTable(checkpoint.cursors)
     logs = LogTable(checkpoint.logs, lastID: checkpoint.lastLog)
+    isPacked = checkpoint.isPacked
   }
 
   /// The state as a serialized `raft.v1.Checkpoint`.
@@ -219,6 +220,7 @@ extension ReplicatedState {
     checkpoint.featureLevel = featureLevel
     checkpoint.cursors = cursors.sorted
     checkpoint.lastLog = logs.lastID
+    checkpoint.isPacked = isPacked
     var writer = WireWriter(capacity: 1024 + 128 * logs.count)
     checkpoint.write(to: &writer)
     producers.forEachState { Checkpoint.write($0, to: &writer) }

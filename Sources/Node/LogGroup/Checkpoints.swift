@@ -153,7 +153,7 @@ extension LogEngine {
         // The old log is removed next, so the name of the snapshot file must be durable now.
         try disk.syncFolder(folder)
         reserve = ReplicaDisk<D>.reserve(in: folder)
-        return state.tail
+        return state.restart
       }
     }
     let engine: LogEngine<D>
@@ -166,6 +166,7 @@ extension LogEngine {
       engine = try open()
     }
     if let state = try engine.checkpoints.snapshot.read() {
+      if state.isPacked { try engine.raiseFeatureLevel(to: FeatureLevel.packs) }
       try engine.checkpoints.adoptSnapshot(state)
     }
     return engine

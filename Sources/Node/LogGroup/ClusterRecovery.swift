@@ -76,6 +76,7 @@ package final class ClusterRecovery<D: Disk> {
 
   /// Lets the server vote again although its log may lack acknowledged records (rule 32); durable on return.
   package func acceptLoss() throws(CommitLogError) {
+    try replica.engine.acceptPacks()
     try replica.engine.checkpoints.remove(from: replica.engine.tail.nextIndex)
     if case .failed(let error) = replica.disk.perform(.confirmTail) { throw error }
   }

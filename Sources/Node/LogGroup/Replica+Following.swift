@@ -15,7 +15,14 @@ extension Replica {
       }
       if case .snapshot = message { receivedChunk = packet.frames }
       noteClock(packet, from: node)
-      if message.isHeartbeatResponse { upgrade.levels[node] = packet.featureLevel }
+      if message.isHeartbeatResponse {
+        upgrade.levels[node] = packet.featureLevel
+        if packet.isIncomplete {
+          packing.incomplete.insert(node)
+        } else {
+          packing.incomplete.remove(node)
+        }
+      }
       perform(core.handle(.received(message, from: node), at: now))
       if case .heartbeat = message, core.leader == node, packet.clock > 0 {
         clusterTime.follow(packet.clock, at: now)

@@ -100,7 +100,9 @@ extension Replica {
       let voters = members.filter { !$0.isLearner }
       guard !voters.isEmpty else { throw .lastVoter }
       if !member.isLearner, let responding {
-        let down = voters.filter { $0.id != id && !responding.contains($0.id) }
+        let down = voters.filter {
+          $0.id != id && !responding.contains($0.id) || isIncomplete($0.id)
+        }
         guard voters.count - down.count > voters.count / 2 else {
           throw .majorityAtRisk(
             up: voters.count - down.count, voters: voters.count, down: down.map(\.name))
@@ -139,7 +141,8 @@ extension Replica {
   /// Whether a follower lags so little that commits would not have to wait for it as a voter.
   func hasCaughtUp(_ node: NodeID, at now: Instant) -> Bool {
     guard let follower = core.followers.first(where: { $0.node == node }) else { return false }
-    return follower.state == "replicate" && follower.match + Self.smallLag >= core.log.lastIndex
+    return !isIncomplete(node) && follower.state == "replicate"
+      && follower.match + Self.smallLag >= core.log.lastIndex
       && now.since(follower.lastHeard) < settings.raft.electionTimeout.lowerBound
   }
 

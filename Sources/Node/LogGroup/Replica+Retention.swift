@@ -29,6 +29,8 @@ package struct RetentionRun: Sendable {
   var earlier: ReplicatedState?
   /// Whether clients have had time to report their reads to this leader. They cannot during an outage, or on a full disk.
   var mayExpireIdleLogs: Bool
+  /// Whether old segments are packed, and the last attempt has not failed.
+  var packs: Bool
   var began: Instant
   /// This machine's clock, which sets the modification times of files.
   var wallClock: UInt64
@@ -122,7 +124,7 @@ extension Replica {
       earlier: retention.lastState,
       mayExpireIdleLogs: retention.writableSince.map { now.since($0.time) >= 5_000_000_000 }
         ?? false,
-      began: now,
+      packs: mayPack && packing.failure == nil, began: now,
       wallClock: wallClock)
   }
 
@@ -163,7 +165,9 @@ extension Replica {
         if let start, start.isBeyond(latest.start) { proposeStart(start) }
         propose(trims)
       case .failure(let error):
-        if case .corrupt(let file, _, _, _) = error, file.hasSuffix(".store") {
+        // Retention goes on when the missing packs are here.
+        if case .incomplete = error { break }
+        if error.damagedSegment != nil {
           // This effect starts a repair of the damaged entries. Retention continues with a later run.
           effects.append(.damaged(error))
           break
@@ -175,6 +179,7 @@ extension Replica {
         // If this error made the log refuse all writes, the next run reports that, so run again at once.
         runsAgain = true
       }
+      packSoon()
       if case .success = result { _ = retention.isNew(nil) }
       for id in retention.end(at: self.now, runsAgain: runsAgain) {
         effects.append(.resolved(id: id, outcome))
@@ -283,11 +288,11 @@ extension ReplicaDisk {
         to: start.offset, through: start.index, cause: start.retentionCause, mayRemove)
       guard step == nil, run.isDiskFull else { return step }
       // The entries that move the logs' starts do not fit on a full disk, so this server applies the limits without them.
-      let isDefaultDue = try target(run) != nil
+      let due = try target(run)
       guard let last = engine.segmentEnds.first, try limitsFree(through: last, run) else {
         return nil
       }
-      if isDefaultDue {
+      if let due, due.index >= last {
         return try engine.applyRetention(by: run.retention, now: run.now, mayRemove)
       }
       guard run.logs.wasUsed, try last <= lastUnneededByDefault(run) else { return nil }

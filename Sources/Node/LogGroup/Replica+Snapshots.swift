@@ -76,12 +76,18 @@ extension Replica {
         core.handle(.snapshotChunkStored(session: chunk.session, received: received), at: now))
     }
     guard let snapshot = incomingSnapshot.take() else { return }
+    install(snapshot)
+  }
+
+  func install(_ snapshot: StateSnapshot) {
     perform(core.handle(.installing, at: now))
     diskQueue.jobs.append(.install(snapshot))
   }
 
   func installed(_ state: ReplicatedState) {
     pending.removeAll()
+    packing.snapshot = nil
+    packSoon()
     applied = state
     latest = state
     let position = state.position
@@ -91,6 +97,6 @@ extension Replica {
     effects.append(.committed(index: position.index, end: state.tail.nextOffset))
     effects.append(.logsChanged(nil))
     answerReads()
-    effects.append(.snapshotInstalled(index: position.index, start: state.tail.nextOffset))
+    effects.append(.snapshotInstalled(index: position.index, start: engine.offsets.lowerBound))
   }
 }

@@ -36,6 +36,8 @@ package final class Replica<D: Disk> {
     package var retainsForCursors = false
     /// How much is kept for that reason alone, in bytes.
     package var maxBytesForCursors: UInt64 = 1 << 30
+    /// Whether old segments are packed when most of their records are dead.
+    package var packs = true
     /// Whether a client, given by its subject, creates a log by appending to it; nil: none does.
     package var mayCreate: (@Sendable (_ subject: String, _ log: String) -> Bool)?
     /// The wall clock that this server reports to the other voters, in nanoseconds since 1970; nil: `log.clock`. A
@@ -79,6 +81,7 @@ package final class Replica<D: Disk> {
   var commitWait: (index: UInt64, since: Instant)?
   package internal(set) var leaderAbsence: LeaderAbsence?
   var retention: RetentionSchedule
+  var packing = PackingSchedule()
   /// Called for each entry when it is added to the log, and again when it is applied.
   package var onEntry: ((_ entry: PendingEntry, _ isApplied: Bool) -> Void)?
 
@@ -166,6 +169,8 @@ package final class Replica<D: Disk> {
       every: settings.retentionInterval, from: now, lastIndex: latest.position.index)
     self.now = now
     wasOnlyVoter = isOnlyVoter
+    packing.hasFaults = engine.packs.contains { !$0.isSound }
+    packSoon()
   }
 
   package var engine: LogEngine<D> { disk.engine }
@@ -176,7 +181,7 @@ package final class Replica<D: Disk> {
     min(
       min(core.deadline, appendsDue, diskDeadline, reads.first?.deadline ?? .never),
       min(
-        leaderQueryDue,
+        leaderQueryDue, packing.due,
         cursorQueue.isEmpty && logQueue.isEmpty || diskQueue.isBusy ? retention.due : now))
   }
   /// The error of the last write that found the disk full; nil once a write has succeeded.
@@ -235,6 +240,7 @@ package final class Replica<D: Disk> {
       checkCommits()
       checkLeader()
       startRetention()
+      startPacking()
     }
   }
 
@@ -259,8 +265,10 @@ package final class Replica<D: Disk> {
     switch action {
     case .send(let message, let node):
       let level = message.isHeartbeatResponse ? settings.featureLevel : 0
-      effects.append(
-        .send(Packet(message, clock: clock(for: message), featureLevel: level), to: node))
+      let packet = Packet(
+        message, clock: clock(for: message), featureLevel: level,
+        isIncomplete: message.isHeartbeatResponse && isIncomplete)
+      effects.append(.send(packet, to: node))
     case .saveHardState(let state): diskQueue.jobs.append(.save(state))
     case .truncate(let index): truncate(from: index)
     case .write(let first, _, let ticket): write(from: first, ticket)
@@ -273,6 +281,7 @@ package final class Replica<D: Disk> {
     case .commit(let index): apply(through: index)
     case .roleChanged:
       upgrade = Upgrade()
+      packing.incomplete = []
       caughtUpSince = [:]
       if core.role != .leader {
         // The outcome of uncommitted commands is unknown: the next leader may or may not have their entries (rule 23).
@@ -300,6 +309,9 @@ package final class Replica<D: Disk> {
     case .truncated, .confirmed, .raised: break
     case .installed(let state): installed(state)
     case .notInstalled: perform(core.handle(.snapshotFailed, at: now))
+    case .needsPacks(let snapshot):
+      perform(core.handle(.snapshotFailed, at: now))
+      postpone(snapshot)
     case .written(let ticket, _):
       isDiskFull = false
       perform(core.handle(.written(ticket: ticket), at: now))

@@ -191,7 +191,7 @@ extension ReplicaDisk {
     else { return nil }
     return try checkpointed.withLock { (known) throws(CommitLogError) in
       let index = max(engine.firstIndex - 1, min(request.lastIndex, applied))
-      return try state(through: index, known)
+      return forOtherServer(try state(through: index, known))
     }
   }
 

@@ -6,7 +6,7 @@ import Synchronization
 /// A replica's files. One thread performs jobs, one at a time. Another thread may save checkpoints and remove segments
 /// in parallel, which can take seconds.
 package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
-  // Safe: `engine` is Sendable, and only the disk thread uses `hardState`, `lastError` and `failure`.
+  // Safe: `engine` is Sendable, and only the disk thread uses `hardState`, `lastError` and `failure`. Only the thread that packs uses `packing`.
   package let engine: LogEngine<D>
   private var hardState: HardStateFile<D.File>
   let initialMembers: [Member]
@@ -15,6 +15,7 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   /// While its lock is held, no other thread changes checkpoint files or removes entries from the log's start. Take
   /// this lock before that of the log's writer.
   let checkpointed: Mutex<ReplicatedState>
+  var packing = PackingProgress<D>()
   /// Highest feature level that this server supports.
   private let featureLevel: UInt32
   /// A deliberate bug, set only by the simulator.
@@ -89,7 +90,7 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   package func readSnapshot(session: UInt64) -> Result<StateSnapshot, CommitLogError> {
     Result { () throws(CommitLogError) in
       var state = try checkpointed.withLock { (known) throws(CommitLogError) in
-        try self.state(through: engine.firstIndex - 1, known)
+        forOtherServer(try self.state(through: engine.firstIndex - 1, known))
       }
       if mutant == .snapshotWithoutProducers { state.producers = ProducerTable() }
       return StateSnapshot(session: session, position: state.position, bytes: state.serialized())
@@ -106,22 +107,26 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
     guard state.featureLevel <= featureLevel else {
       throw .laterVersion(what: "the leader's snapshot", level: state.featureLevel)
     }
-    if mutant == .snapshotInstalledBeforeDurable { try engine.restart(behind: state.tail) }
-    do throws(CommitLogError) {
-      try usingReserve { () throws(CommitLogError) in
-        try engine.raiseFeatureLevel(to: state.featureLevel)
+    return try checkpointed.withLock { (known) throws(CommitLogError) in
+      // The old log may have one of only two copies of a record. It stays until there is another one on this disk (rule 48).
+      guard
+        !state.isPacked || hasPacks(through: state.position.index) || mutant == .snapshotBeforeFetch
+      else { return .needsPacks(snapshot) }
+      if mutant == .snapshotInstalledBeforeDurable { try engine.restart(state.restart) }
+      do throws(CommitLogError) {
+        try usingReserve { () throws(CommitLogError) in
+          try engine.raiseFeatureLevel(to: state.featureLevel)
+        }
+        try engine.checkpoints.snapshot.write(serialized: snapshot.bytes)
+      } catch {
+        guard error.isRetryable else { throw error }
+        return .notInstalled
       }
-      try engine.checkpoints.snapshot.write(serialized: snapshot.bytes)
-    } catch {
-      guard error.isRetryable else { throw error }
-      return .notInstalled
-    }
-    try checkpointed.withLock { (known) throws(CommitLogError) in
-      try engine.restart(behind: state.tail)
+      try engine.restart(state.restart)
       try engine.checkpoints.adoptSnapshot(state)
       known = state
+      return .installed(state)
     }
-    return .installed(state)
   }
 
   func perform(_ job: DiskJob) -> DiskResult {

@@ -10,14 +10,18 @@ package struct Packet: Sendable, Equatable {
   package var clock: UInt64
   /// In heartbeat replies, the highest feature level that the sender supports.
   package var featureLevel: UInt32
+  /// In heartbeat replies, `Replica.isIncomplete` of the sender.
+  package var isIncomplete: Bool
 
   package init(
-    _ message: Message, frames: [UInt8] = [], clock: UInt64 = 0, featureLevel: UInt32 = 0
+    _ message: Message, frames: [UInt8] = [], clock: UInt64 = 0, featureLevel: UInt32 = 0,
+    isIncomplete: Bool = false
   ) {
     self.message = message
     self.frames = frames
     self.clock = clock
     self.featureLevel = featureLevel
+    self.isIncomplete = isIncomplete
   }
 }
 
@@ -70,6 +74,8 @@ package enum DiskResult {
   indirect case installed(ReplicatedState)
   /// The disk is full or the snapshot is invalid. The log is unchanged.
   case notInstalled
+  /// The snapshot can be installed when packs reach its last entry. The log is unchanged.
+  case needsPacks(StateSnapshot)
   case failed(CommitLogError)
 
   package var isWritten: Bool {
@@ -142,6 +148,15 @@ package enum ReplicaEffect {
   case removed(RetentionStep)
   /// Retention failed with this error and removed nothing.
   case retentionFailed(CommitLogError)
+  /// Run `ReplicaDisk.pack` on the thread that applies retention. `Replica.packed` takes the result.
+  indirect case pack(PackingRun)
+  case packingFailed(CommitLogError)
+  /// Packs have replaced the oldest segment, which ended with this entry and had this size.
+  case packed(through: UInt64, bytes: UInt64)
+  /// The pack of these entries is missing or damaged; nil: none is any more.
+  case packFaults(ClosedRange<UInt64>?)
+  /// Ask this server for `ReplicaDisk.pieces` of these entries. `Replica.fetched` takes the answer.
+  case fetch(ClosedRange<UInt64>, from: NodeID)
   /// These append requests, some of which are traced, are in entries up to `lastIndex`, which are sent and written next.
   case proposed(AppendBatch, lastIndex: UInt64)
   /// Answer these append requests. Those that were not rejected are committed in `term`.

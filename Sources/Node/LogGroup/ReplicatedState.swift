@@ -16,6 +16,13 @@ package struct ReplicatedState: Sendable {
   /// The group's members, according to the last configuration entry.
   package internal(set) var members: [Member]
 
+  /// Whether the entries that the state includes may have live records, which have to be fetched. Has a meaning only in a
+  /// state from another server, which sets it with `ReplicaDisk.forOtherServer`.
+  var isPacked = false
+
+  /// How a log goes on that this state from another server replaces.
+  var restart: LogRestart { LogRestart(behind: tail, packedStart: isPacked ? start.offset : nil) }
+
   /// Index and term of the last entry that the state includes.
   package var position: LogPosition {
     LogPosition(term: tail.lastTerm, index: tail.nextIndex - 1)

@@ -50,7 +50,8 @@ extension FolderRepairer {
     guard !state.members.isEmpty else { return .refused }
     let checkpoints = Checkpoints(folder: logFolder, disk: disk)
     let (index, term) = (state.position.index, state.position.term)
-    let isBegun = try begin(behind: index, term: term) { () throws(CommitLogError) in
+    let isBegun = try begin(behind: index, term: term, isPacked: state.isPacked) {
+      () throws(CommitLogError) in
       try checkpoints.write(state)
     }
     if isBegun { return .begunBehind }

@@ -80,7 +80,8 @@ struct OrderScan: Sendable {
   }
 
   private func committed() -> (OrderReader<LinuxDisk>.Logs, index: UInt64) {
-    let (logs, start) = (core.runner.logs, core.runner.log.offsets.lowerBound)
+    let logs = core.runner.logs
+    let start = max(logs.defaultStart, core.runner.log.offsets.lowerBound)
     return (
       .init(logs.named, index: logs.index, default: start..<max(start, logs.defaultEnd)), logs.index
     )

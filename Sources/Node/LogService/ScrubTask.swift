@@ -15,21 +15,23 @@ package final class ScrubTask: Sendable {
     found: @escaping @Sendable (CommitLogError) -> Void
   ) {
     task = Task {
-      /// Path of the segment that was read last; nil at the start of a pass.
-      var last: String?
+      /// First entry of the file that was read last; 0 at the start of a pass.
+      var last: UInt64 = 0
+      /// When the pass began, and the first entry of the last file then.
+      var pass = (began: ContinuousClock.now, end: UInt64(0))
       var pause = Duration.seconds(1)
+      let day = Duration.seconds(24 * 60 * 60)
       while (try? await Task.sleep(for: pause)) != nil {
         let files = log.segmentFiles
-        let place = files.firstIndex { $0.path == last }
-        // If retention has removed the file `last`, continues with the oldest segment.
-        let next = place.map { $0 + 1 } ?? 0
-        guard next < files.count else {
-          last = nil
-          pause = .seconds(24 * 60 * 60)
+        // If the log grows faster than it is read, old packs must get their turn again nevertheless.
+        if last >= pass.end, pass.began.duration(to: .now) > day { last = 0 }
+        if last == 0 { pass = (.now, files.last?.index ?? 0) }
+        guard let file = files.first(where: { $0.index > last }) else {
+          last = 0
+          pause = day
           continue
         }
-        let file = files[next]
-        last = file.path
+        last = file.index
         await withCheckedContinuation { done in
           thread.run {
             do throws(CommitLogError) {

@@ -296,6 +296,8 @@ extension Status {
         .dataLoss, "the record is damaged on disk: \(error)", reason: "RECORD_CORRUPT",
         metadata: [("offset", "\(offset)"), ("segment", file)])
     case .closed: self = .stopping
+    case .incomplete:
+      self.init(.unavailable, "\(error)", reason: "NOT_READY", retryAfter: .milliseconds(200))
     default:
       self.init(.unavailable, "the log cannot be read: \(error)", reason: "STORAGE_FAILED")
     }

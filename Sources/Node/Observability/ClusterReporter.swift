@@ -84,6 +84,17 @@ package final class ClusterReporter: Sendable {
           "start": .stringConvertible(step.removed.upperBound),
           "bytes": .stringConvertible(step.bytes),
         ])
+    case .packed(let last, let bytes):
+      logger.info(
+        "packed the oldest segment of the log",
+        metadata: ["lastEntry": .stringConvertible(last), "bytes": .stringConvertible(bytes)])
+    case .packFaults(let entries?):
+      logger.critical(
+        "packed records are missing or damaged: requesting them from the other servers",
+        metadata: ["entries": "\(entries.lowerBound)-\(entries.upperBound)"])
+    case .packingFailed(let error):
+      logger.error("packing failed: retrying every second", metadata: ["error": "\(error)"])
+    case .packFaults(nil): logger.notice("the packed records were restored from other servers")
     case .logDeleted(let name, let offsets, let hasExpired):
       logger.info(
         hasExpired ? "a log has expired and was deleted" : "a log was deleted",

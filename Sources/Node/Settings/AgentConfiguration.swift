@@ -63,6 +63,8 @@ package struct AgentConfiguration: Sendable {
   package var freeSpace = FreeSpace()
   /// Maximum rate at which the log is read in search of damage, in bytes per second; 0 turns this off.
   package var scrubRate: Int
+  /// Whether old segments are packed when most of their records are dead.
+  package var packs: Bool
   package var retention: Retention
   /// Whether retention keeps records that a cursor has not passed yet.
   package var retainsForCursors: Bool
@@ -165,6 +167,7 @@ package struct AgentConfiguration: Sendable {
     freeSpace.low = try read.mark("storage.low", freeSpace.low)
     freeSpace.full = try read.mark("storage.full", freeSpace.full)
     scrubRate = try read.size("storage.scrubRate", 0...(1 << 40))
+    packs = try read.choice("storage.pack", Switch.self) == .on
     retention = Retention(
       bytes: UInt64(try read.size("logs.retentionBytes", 0...(1 << 60))),
       age: try read.duration("logs.retentionAge", .zero).nanoseconds)

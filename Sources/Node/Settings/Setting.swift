@@ -60,6 +60,7 @@ extension Setting {
     storage.low                 |                | Warn when less disk space than this is free: a size, or a percentage (default: 10%, 10GiB at most).
     storage.full                |                | Refuse records while less disk space than this is free (default: 3%, 2GiB at most); 0 = never.
     storage.scrubRate           | 16MiB          | Bytes per second of the daily check for damage; 0 = never.
+    storage.pack                | on             | Copy the live records out of old segments that are mostly dead, and remove those: on or off.
     logs.retentionBytes         | 0              | Delete the oldest segments if the rest of the log has at least this size; 0 = keep all.
     logs.retentionAge           | 0s             | Delete segments whose records are all older than this; 0s = keep all.
     logs.retainForCursors       | off            | Keep records that a cursor has not passed yet although they exceed these limits: on or off.

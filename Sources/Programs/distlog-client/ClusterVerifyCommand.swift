@@ -97,6 +97,7 @@ struct ClusterVerifyCommand: Verb {
         hint: "a server that was just started may still be catching up: see `cluster status`")
     }
     var (start, end) = (common.offsets.lowerBound, common.offsets.upperBound)
+    var firstOnAll = start
     var parts: [String: [LogChecksum]] = [:]
     while parts.count < servers.count {
       let (id, client) = servers[parts.count]
@@ -105,6 +106,7 @@ struct ClusterVerifyCommand: Verb {
       } catch let moved as StartMoved {
         // Retention removed records during the comparison. Start again further on: skip the removed records and as many
         // more, so that retention does not catch up with the second attempt.
+        firstOnAll = moved.offset
         start = min(end, moved.offset + (moved.offset - start))
         parts = [:]
         guard start < end else {
@@ -115,10 +117,37 @@ struct ClusterVerifyCommand: Verb {
         }
       }
     }
+    if log != LogName.default { try await checkDeleted(before: firstOnAll, of: log, held, clients) }
     // Every server splits the range at the same record boundaries, so equal logs give equal lists of checksums.
     let isSame =
       Set(parts.values.map { $0.map { [$0.offsets.lowerBound, UInt64($0.crc32c)] } }).count <= 1
     return (parts, start..<end, isSame)
+  }
+
+  /// Throws unless the records before `offset`, which a server lacks, are deleted on the others within three seconds.
+  private func checkDeleted(
+    before offset: UInt64, of log: String, _ held: [String: Range<UInt64>],
+    _ clients: [String: DistlogClient]
+  ) async throws {
+    let (end, deadline) = (
+      held.values.map(\.upperBound).max() ?? 0, ContinuousClock.now + .seconds(3)
+    )
+    for (id, client) in clients where held[id]?.lowerBound ?? 0 < offset {
+      // A server that lags may not know of the deletion yet.
+      while case let own = try await client.describeLog(log).offsets, own.lowerBound < offset,
+        own.upperBound >= end
+      {
+        guard ContinuousClock.now < deadline else {
+          throw ProgramFailure(
+            .unhealthy, code: "DIVERGED",
+            "a server lacks records of the log \"\(log)\" before offset \(offset), but on \(id) the log starts at \(own.lowerBound)",
+            hint:
+              "find that server with `consume --servers`, and replace it; remove no other server before"
+          )
+        }
+        try await Task.sleep(for: .milliseconds(100))
+      }
+    }
   }
 
   /// Retention moved the log's start to `offset`.

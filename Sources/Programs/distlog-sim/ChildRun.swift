@@ -74,5 +74,7 @@ struct RunReport: Codable {
   var changes = 0
   var trims = 0
   var snapshots = 0
+  var packed = 0
+  var fetches = 0
   var cpuSeconds = 0.0
 }

@@ -124,7 +124,8 @@ import Simulator
       seed: options.seed, text: verdict.description, breach: verdict.breach, kind: verdict.kind,
       traceHash: verdict.traceHash, events: verdict.events, faults: verdict.faults,
       proposed: verdict.proposed, acknowledged: verdict.acknowledged, changes: verdict.changes,
-      trims: verdict.trims, snapshots: verdict.snapshots,
+      trims: verdict.trims, snapshots: verdict.snapshots, packed: verdict.packed,
+      fetches: verdict.fetches,
       cpuSeconds: Double(clock() - before) / Double(CLOCKS_PER_SEC))
   }
 

@@ -14,6 +14,8 @@ struct Total {
   var changes = 0
   var trims = 0
   var snapshots = 0
+  var packed = 0
+  var fetches = 0
   var faults = 0
   var cpuSeconds = 0.0
 
@@ -25,6 +27,8 @@ struct Total {
     changes += report.changes
     trims += report.trims
     snapshots += report.snapshots
+    packed += report.packed
+    fetches += report.fetches
     faults += report.faults
     cpuSeconds += report.cpuSeconds
     if report.breach != nil {
@@ -42,7 +46,7 @@ struct Total {
     let rate = cpuSeconds > 0 ? Double(events) / cpuSeconds : 0
     return
       "\(runs) runs, \(breaches) with a breach, \(uncounted) with too few requests or faults; \(acknowledged) of \(proposed) requests acknowledged, "
-      + "\(faults) faults, \(changes) membership changes, \(trims) log start moves, \(snapshots) snapshots, \(events) events, \(Int(rate)) per CPU second; "
+      + "\(faults) faults, \(changes) membership changes, \(trims) log start moves, \(snapshots) snapshots, \(packed) segments packed, \(fetches) fetches, \(events) events, \(Int(rate)) per CPU second; "
       + "\(rounded(hours)) cluster-hours in \(Int(wall.rounded())) s, "
       + "\(rounded(cpuSeconds / Double(max(1, runs)))) s of CPU time per run"
   }

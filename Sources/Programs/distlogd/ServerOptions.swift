@@ -74,6 +74,8 @@ struct ServerOptions: ParsableArguments {
   var storageFull: String?
   @Option(name: .long, help: help("storage.scrubRate"))
   var storageScrubRate: String?
+  @Option(name: .long, help: help("storage.pack"))
+  var storagePack: String?
   @Option(name: .long, help: help("logs.autoCreate"))
   var logsAutoCreate: String?
   @Option(name: .long, help: help("logs.retentionBytes"))
@@ -134,6 +136,7 @@ struct ServerOptions: ParsableArguments {
       "tls.minVersion": tlsMinVersion, "auth.subject": authSubject,
       "acl.policy": aclPolicy, "storage.segmentBytes": storageSegmentBytes,
       "storage.low": storageLow, "storage.full": storageFull, "storage.scrubRate": storageScrubRate,
+      "storage.pack": storagePack,
       "logs.autoCreate": logsAutoCreate, "logs.retentionBytes": logsRetentionBytes,
       "logs.retentionAge": logsRetentionAge,
       "logs.retainForCursors": logsRetainForCursors,

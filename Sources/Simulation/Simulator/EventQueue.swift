@@ -36,6 +36,9 @@ struct EventQueue {
     case nemesisRestart(node: Int, incarnation: Int)
     /// A retention run finished on the disk thread, and the node handles its result.
     indirect case retention(node: Int, incarnation: Int, Result<RetentionResult, CommitLogError>)
+    /// The same for a packing run.
+    indirect case packed(node: Int, incarnation: Int, PackingResult)
+    indirect case fetch(Fetch)
     /// A leader gets append requests from another node.
     indirect case forwarded(Forward)
     /// A node gets the leader's answer to such requests.

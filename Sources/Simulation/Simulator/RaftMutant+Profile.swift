@@ -15,14 +15,15 @@ extension RaftMutant {
     case .changeBeforeNoOperation, .ignoresElectedNonMember, .leaderCountsItselfEarly: .members
     case .snapshotOverNewerLog, .snapshotInstalledBeforeDurable, .snapshotWithoutProducers,
       .snapshotWithoutMembers, .entriesInsteadOfSnapshot, .segmentsRemovedWithoutState,
-      .logStartBeforeCommit, .logStartMovesBack, .removesWhatOtherLogsNeed:
+      .logStartBeforeCommit, .logStartMovesBack, .removesWhatOtherLogsNeed, .fetchedCountsAsCurrent,
+      .snapshotBeforeFetch, .packsBeyondApplied, .incompleteCountsAsUp:
       .trims
     case .leadsWithFailedDisk, .answersOutOfOrder: .disk
     case .doubtWaitsForAll: .gone
     case .resendsWholeLog: .net
     case .stampsByOwnClock: .clocks
     case .stateFallsBackToInitialMembers: .rot
-    case .commitsToLogEnd: .leader
+    case .commitsToLogEnd, .packsByUncommitted: .leader
     case .levelWithoutAll, .cursorsJudgedByApplied, .atomicAppendInPieces: .calm
     case .electsWithoutProof: .links
     case .forwardsAgain: .net

@@ -140,8 +140,16 @@ extension Simulation {
         oracle.fail("n\(node + 1) is still in doubt about its log at the end of the run")
       }
       checkState(node)
-      checkRecords("n\(node + 1)", other.engine, end: other.committedEnd)
-      readLogs(node)
+      // A node that was removed while it caught up may never become complete. One whose packs were just repaired may not know yet
+      // all entries that the other node has judged by.
+      let mustBeComplete = isMember && !mayRot(node)
+      if isMember, other.engine.packs.contains(where: { !$0.isSound }) {
+        oracle.fail("n\(node + 1) lacks packed records at the end of the run")
+      }
+      if mustBeComplete || (try? other.engine.checkPacksReadable()) != nil {
+        checkRecords("n\(node + 1)", other.engine, end: other.committedEnd)
+      }
+      readLogs(node, mustBeComplete: mustBeComplete)
       if isMember { checkLogStart(node, other) }
     }
     checkAnswers(since: options.duration - Simulation.quietEnd)

@@ -11,11 +11,13 @@ enum DiskWork {
   case snapshot(for: NodeID, session: UInt64)
   /// A retention run, which a node requests periodically.
   case retention(RetentionRun)
+  case pack(PackingRun)
   /// Replaces unreadable entries by those of other nodes.
   case repair(file: String)
 
   /// Estimated number of disk calls that this work takes. A crash interrupts the work at one of them.
   var maxCalls: Int {
+    if case .pack = self { return 64 }
     guard case .jobs(let jobs) = self else { return 32 }
     // Consecutive writes are merged into one.
     var calls = jobs.contains(where: \.isWrite) ? 6 : 0
@@ -56,6 +58,7 @@ extension Simulation {
       carryOut(node, replica.read(found, for: other, at: instant))
       endTurn(node)
     case .retention(let run): applyRetention(node, replica, run)
+    case .pack(let run): pack(node, replica, run)
     case .repair(let file): repair(node, replica, file: file)
     }
   }

@@ -69,6 +69,8 @@ extension Simulation {
           "a backup of n\(node + 1) ends at \(engine.tail.nextOffset), committed end is \(end)")
       }
       checkRecords("a backup of n\(node + 1)", engine, end: engine.tail.nextOffset)
+    } catch CommitLogError.incomplete where !isHealed || mayRot(node) {
+      // The node is catching up.
     } catch {
       if mayRot(node), let error = error as? CommitLogError, case .corrupt = error {
         return foundDamage(node, error)

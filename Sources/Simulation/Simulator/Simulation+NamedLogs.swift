@@ -89,7 +89,12 @@ extension Simulation {
     let name = anyName()
     let action: LogRequest.Action
     var settings = LogSettings()
+    // The last log is kept long, so that it pins segments.
+    let isKept = options.packs && name == NamedClients.names.last
+    if isKept, replica.latest.logs[name] != nil, !named.random.oneIn(30) { return }
     switch (replica.latest.logs[name], named.random.below(8)) {
+    case (nil, _) where isKept:
+      action = .create(LogSettings(retentionBytes: -1, retentionMs: -1), ifNotExists: true)
     case (nil, let choice):
       settings = LogSettings(
         retentionBytes: choice % 3 == 0 ? 600 : -1, retentionMs: choice % 3 == 1 ? 700 : -1)
@@ -166,8 +171,13 @@ extension Simulation {
           batch.keep(stream, bytes: 0, log: log, for: append)
           continue
         }
+        let isBusy =
+          options.hasBusyLogs && request.log != nil && request.log != NamedClients.names.last
+        let padding = [UInt8](repeating: 0, count: isBusy ? 2_000 : 0)
         batch.add(
-          request.values.map { value in Record(value: withUnsafeBytes(of: value) { Array($0) }) },
+          request.values.map { value in
+            Record(value: withUnsafeBytes(of: value) { Array($0) } + padding)
+          },
           log: request.log, isAtomic: append.requests.count > 1,
           condition: .init(
             producer: place == 0 ? append.stamp : nil, expectedOffset: request.expected),
@@ -261,10 +271,10 @@ extension Simulation {
       oracle.fail("offset \(place.offset) of log \(place.log) has had two values")
     }
     let before = named.places.updateValue(place, forKey: value) ?? place
-    // A request to create a stream that arrives after its deletion creates it again, with the same first records.
-    let mayBeAgain = named.appends[value]?.stream?.creates != nil && before.offset == place.offset
+    // A request to create a stream that arrives after its deletion creates it again. Other late requests then go to the new log.
+    let mayBeAgain = named.appends[value]?.stream != nil && before.log != place.log
     if before != place, !mayBeAgain {
-      oracle.fail("the value \(value) is at two places")
+      oracle.fail("the value \(value) is at two places, \(before) and \(place)")
     }
     if workload.refused.contains(value) {
       oracle.fail("the value \(value) was reported as not written")
@@ -289,7 +299,7 @@ extension Simulation {
   }
 
   /// Reads all records of all named logs on a node.
-  mutating func readLogs(_ node: Int) {
+  mutating func readLogs(_ node: Int, mustBeComplete: Bool = false) {
     guard let replica = nodes[node].replica else { return }
     let reader = PartReader(replica.engine)
     for log in replica.applied.logs.all {
@@ -304,9 +314,13 @@ extension Simulation {
             records = $0.decoded
           }
           check(records, from: offset, of: log)
-        } catch .offsetTruncated(_, let start) where isDeleted(offset, of: log) || hasLateSnapshots
+        } catch .offsetTruncated(_, let start)
+          where isDeleted(offset, of: log) && mayLack(offset, of: log, replica) || hasLateSnapshots
         {
           cursor = LogCursor(nextOffset: start)
+        } catch .incomplete where mustBeComplete {
+          return oracle.fail(
+            "n\(node + 1) cannot read offset \(offset) of \(log.name) at the end of the run")
         } catch {
           return failedToRead(node, error)
         }
@@ -321,6 +335,7 @@ extension Simulation {
   }
 
   private mutating func failedToRead(_ node: Int, _ error: CommitLogError) {
+    if case .incomplete = error { return }
     if case .corrupt = error, mayRot(node) { return foundDamage(node, error) }
     oracle.fail("n\(node + 1) cannot read a named log: \(error)")
   }
@@ -330,7 +345,10 @@ extension Simulation {
     if named.random.oneIn(10) { named.node = named.random.below(nodes.count) }
     let node = named.node
     guard let replica = nodes[node].replica, nodes[node].pausedUntil <= now else { return }
-    let (reader, start) = (OrderReader(replica.engine), replica.engine.offsets.lowerBound)
+    let (reader, start) = (
+      OrderReader(replica.engine),
+      max(replica.applied.start.offset, replica.engine.offsets.lowerBound)
+    )
     let logs = OrderReader<SimulatedDisk>.Logs(
       replica.applied.logs, index: replica.applied.position.index,
       default: start..<max(start, replica.committedEnd))

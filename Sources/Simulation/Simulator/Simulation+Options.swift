@@ -51,6 +51,9 @@ extension Simulation {
     package var trims = 0
     /// Number of segments that retention removed, on all nodes.
     package var segments = 0
+    /// Number of segments that packs have replaced, and of answers with packed records, on all nodes.
+    package var packed = 0
+    package var fetches = 0
     /// Number of times that a node got an empty disk.
     package var wipes = 0
     /// Number of snapshots that replaced the log of a node.
@@ -62,7 +65,7 @@ extension Simulation {
       let outcome = breach.map { "BREACH at \(breachTime / 1_000_000) ms: \($0)" } ?? "ok"
       return "seed \(seed), \(nodes) nodes, \(profile.rawValue): \(outcome); \(events) events, "
         + "\(faults) faults, \(elections) elections, \(acknowledged) of \(proposed) acknowledged, "
-        + "\(namedAppends) appends to named logs, \(reads) reads, \(consumed) consumed, \(backups) backups, \(repairs) repairs, \(removals) damaged segments removed, \(diskChecks) disk checks, \(changes) membership changes, \(trims) log start moves, \(segments) segments removed, \(snapshots) snapshots, \(wipes) disks replaced, "
+        + "\(namedAppends) appends to named logs, \(reads) reads, \(consumed) consumed, \(backups) backups, \(repairs) repairs, \(removals) damaged segments removed, \(diskChecks) disk checks, \(changes) membership changes, \(trims) log start moves, \(segments) segments removed, \(packed) packed, \(fetches) fetches, \(snapshots) snapshots, \(wipes) disks replaced, "
         + "trace \(String(traceHash, radix: 16))"
     }
   }

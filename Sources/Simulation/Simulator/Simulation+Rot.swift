@@ -28,7 +28,7 @@ extension Simulation {
   }
 
   private static let checkpoint = "checkpoint"
-  private static let rots = [store, ".index", checkpoint, "meta", "hardstate"]
+  private static let rots = [store, ".pack", ".index", checkpoint, "meta", "hardstate"]
 
   /// Damages both copies of all checkpoints. Only the node's memory and the other nodes still have the state.
   private mutating func rotCheckpoints(_ node: Int) {
@@ -58,6 +58,7 @@ extension Simulation {
     for path in nodes[node].disk.paths where path.hasSuffix(Simulation.store) {
       repair(node, replica, file: path)
     }
+    if options.packs { repairPacks(node, replica) }
   }
 
   /// Replaces the damaged entries of a segment with copies from other nodes, as `FaultRepair` does on a server.
@@ -66,10 +67,12 @@ extension Simulation {
     do throws(CommitLogError) {
       while case let faults = try replica.engine.faults(inFile: file), let last = faults.last {
         guard let (fault, frames) = frames(for: faults, except: node) else {
-          guard last.index <= removedIndex(except: node) else {
+          guard last.index <= max(removedIndex(except: node), packedIndex(except: node)) else {
             return note("n\(node + 1) waits for entries that replace \(faults)")
           }
-          return try keepState(node, replica, behind: last)
+          try keepState(node, replica, behind: last)
+          if last.index > removedIndex(except: node) { replica.replaceByPack(last.index) }
+          return setTimer(node)
         }
         guard try replica.engine.repair(fault, frames) > 0 else {
           return oracle.fail("entries of other nodes cannot replace \(fault) of n\(node + 1)")
@@ -103,6 +106,14 @@ extension Simulation {
     others(node).compactMap { other in
       nodes[other].pausedUntil <= now ? nodes[other].replica?.applied.start.index : nil
     }.max() ?? 0
+  }
+
+  /// Index of the last entry that a reachable node has packed.
+  private func packedIndex(except node: Int) -> UInt64 {
+    others(node).compactMap { other in
+      nodes[other].pausedUntil <= now ? nodes[other].replica?.engine : nil
+    }.filter { $0.packs.allSatisfy(\.isSound) }.map { min($0.lastPacked, $0.firstIndex - 1) }.max()
+      ?? 0
   }
 
   /// The first of these faults that another node can repair, with that node's copies of the entries.
@@ -161,7 +172,7 @@ extension Simulation {
           guard try repairer.repair(fault, frames) > 0, fault != tried else { return false }
           tried = fault
           verdict.repairs += 1
-        } else if last.index > removedIndex(except: node) {
+        } else if last.index > max(removedIndex(except: node), packedIndex(except: node)) {
           note("n\(node + 1) waits for entries that replace \(faults)")
           return true
         } else if try !repairer.removeSegments(through: removedIndex(except: node)) {

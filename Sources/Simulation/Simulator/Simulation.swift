@@ -60,9 +60,11 @@ package struct Simulation {
     named = NamedClients(random: root.fork())
     let profile = options.profile ?? Profile.chosen(&planRandom)
     self.options = options
-    plan =
+    var plan =
       options.plan
       ?? Plan(profile, nodes: options.nodes, duration: options.duration, random: &planRandom)
+    if options.packs, options.plan == nil { plan.conditions.prepareForPacking(options) }
+    self.plan = plan
     verdict = Verdict(seed: options.seed, nodes: options.nodes, profile: profile)
     let total = options.nodes + plan.conditions.spares
     network = Network(nodes: total, random: networkRandom)
@@ -157,6 +159,8 @@ package struct Simulation {
       disconnected(node, incarnation, from: other)
     case .nemesisRestart(let node, let incarnation): restartFenced(node, incarnation)
     case .retention(let node, let incarnation, let result): retentionDone(node, incarnation, result)
+    case .packed(let node, let incarnation, let result): packed(node, incarnation, result)
+    case .fetch(let fetch): arrive(fetch)
     case .discovery(let node, let incarnation): finishDiscovery(node, incarnation)
     case .forwarded(let forward): arrive(forward)
     case .forwardAnswered(let forward, let result): answered(forward, result)
@@ -195,6 +199,7 @@ package struct Simulation {
     settings.upgradeDelay = startsUpgraded ? 0 : 2_000_000_000
     settings.promotionDelay = 500_000_000
     settings.forwardBytes = 64
+    settings.packs = options.packs
     settings.mayCreate = { _, log in log == NamedClients.names[0] }
     if nodes[node].isOldVersion { settings.featureLevel = 0 }
     return settings
@@ -292,6 +297,7 @@ package struct Simulation {
       switch work {
       case .jobs(let jobs): _ = replica.disk.perform(jobs)
       case .repair, .snapshot: break
+      case .pack(let run): _ = replica.disk.pack(run)
       case .retention(let run):
         let result = Result { () throws(CommitLogError) in try replica.disk.applyRetention(run) }
         noteStart(node, replica, run, result)
@@ -391,7 +397,10 @@ package struct Simulation {
       case .disk(let jobs):
         addDiskWork(.jobs(jobs), node)
         if jobs.contains(where: \.isWrite), isLeader(node) { ambush(.wrote, node) }
-        if jobs.contains(where: \.isInstallation) { ambush(.installing, node) }
+        guard jobs.contains(where: \.isInstallation) else { break }
+        // As if a retention run had just ended. The packing run waits behind the snapshot, and has the state from before.
+        if options.packs, named.random.oneIn(2) { nodes[node].replica?.packSoon() }
+        ambush(.installing, node)
       case .readSnapshot(let other, let session):
         addDiskWork(.snapshot(for: other, session: session), node)
       case .answer(let batch, let term) where batch.isFromOtherServer:
@@ -413,10 +422,13 @@ package struct Simulation {
       case .applyRetention(let run):
         nodes[node].isCheckingRetention = true
         addDiskWork(.retention(run), node)
+      case .pack(let run): addDiskWork(.pack(run), node)
+      case .fetch(let indexes, let other):
+        send(Fetch(node: node, incarnation: incarnation, indexes: indexes, from: other))
       case .askForLeader:
         queue.add(.discovery(node: node, incarnation: nodes[node].incarnation), at: now + 2_000_000)
       case .membershipChanged, .snapshotNeeded, .refused, .removed, .retentionFailed,
-        .leaderAbsence:
+        .leaderAbsence, .packed, .packFaults, .packingFailed:
         break
       case .snapshotInstalled(let index, _): hasInstalled(node, index)
       case .damaged(let error):
@@ -446,6 +458,7 @@ package struct Simulation {
     mix(index)
     note("n\(node + 1) installed a snapshot up to entry \(index)")
     checkState(node)
+    checkPacks(afterSnapshot: node)
     ambush(.installed, node)
   }
 

@@ -180,10 +180,14 @@ struct  Raft__V1__PeerMessage
    */
   size_t n_traces;
   char **traces;
+  /*
+   * heartbeat responses: the sender lacks packed records
+   */
+  protobuf_c_boolean is_incomplete;
 };
 #define RAFT__V1__PEER_MESSAGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__peer_message__descriptor) \
-    , RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0, {0,NULL}, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL }
+    , RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0, {0,NULL}, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0 }
 
 
 struct  Raft__V1__ReportRequest
@@ -281,10 +285,14 @@ struct  Raft__V1__FetchRequest
    * end of the range, exclusive; 0 = as many as fit in 1 MiB, at least one
    */
   uint64_t end_index;
+  /*
+   * return only the live records, as pieces of a pack; needs end_index
+   */
+  protobuf_c_boolean only_live;
 };
 #define RAFT__V1__FETCH_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__fetch_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Raft__V1__FetchResponse
@@ -298,10 +306,22 @@ struct  Raft__V1__FetchResponse
    * entries up to this index are deleted, by whole segments
    */
   uint64_t start_index;
+  /*
+   * of entries up to this index, only the live records are left
+   */
+  uint64_t packed_index;
+  /*
+   * only_live: last entry of the answer
+   */
+  uint64_t last_index;
+  /*
+   * only_live: the entries up to this one have deleted all records that the answer lacks
+   */
+  uint64_t as_of_index;
 };
 #define RAFT__V1__FETCH_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__fetch_response__descriptor) \
-    , {0,NULL}, 0 }
+    , {0,NULL}, 0, 0, 0, 0 }
 
 
 struct  Raft__V1__StateRequest
@@ -737,10 +757,14 @@ struct  Raft__V1__Checkpoint
    * highest id that a named log has had
    */
   uint64_t last_log;
+  /*
+   * between servers: the entries up to index may have live records, to be fetched
+   */
+  protobuf_c_boolean is_packed;
 };
 #define RAFT__V1__CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__checkpoint__descriptor) \
-    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0 }
+    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0, 0 }
 
 
 /*

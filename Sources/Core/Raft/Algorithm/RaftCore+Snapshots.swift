@@ -7,14 +7,21 @@ extension RaftCore {
     guard acceptLeader(node), !isFenced else { return }
     session = max(session, chunk.session)
     // Ignore the snapshot if this log already has the snapshot's last entry or a later committed one (rule 21).
-    let isNeeded = chunk.position.index > commit && !log.contains(chunk.position)
-    guard isNeeded || mutant == .snapshotOverNewerLog else {
+    guard needsSnapshot(chunk.position) || mutant == .snapshotOverNewerLog else {
       verified = max(verified, chunk.position.index)
       return acknowledge()
     }
     guard !isInstalling, chunk.session == session else { return }
     actions.append(.storeSnapshotChunk(chunk))
   }
+
+  /// Whether this log lacks the committed entry with which a snapshot ends.
+  package func needsSnapshot(_ position: LogPosition) -> Bool {
+    position.index > commit && !log.contains(position)
+  }
+
+  /// Whether a snapshot that was received earlier may replace the log now.
+  package var mayInstallSnapshot: Bool { role == .follower && !isFenced && !isInstalling }
 
   mutating func snapshotChunkStored(_ session: UInt64, _ received: UInt64) {
     guard let leader, role == .follower, session == self.session else { return }

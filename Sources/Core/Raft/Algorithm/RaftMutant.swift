@@ -99,6 +99,16 @@ package enum RaftMutant: String, CaseIterable, Sendable {
   case removesWhatOtherLogsNeed
   /// Breaks rule 47: each log of an atomic append gets an entry of its own.
   case atomicAppendInPieces
+  /// Breaks rule 48: packing drops records whose deletion is not committed.
+  case packsByUncommitted
+  /// Breaks rule 48: packing drops records of entries that it has not applied, because it does not know their logs.
+  case packsBeyondApplied
+  /// Breaks rule 48: fetched records are served before the entries that have deleted those between them are applied.
+  case fetchedCountsAsCurrent
+  /// Breaks rule 48: a snapshot replaces the log before the live records of its entries are fetched.
+  case snapshotBeforeFetch
+  /// Breaks rule 48: a voter is removed although the remaining ones are a majority only with an incomplete server.
+  case incompleteCountsAsUp
   /// Breaks rule 23: a server passes on requests again whose outcome is unknown.
   case forwardsAgain
   /// Breaks rule 45: lost connections alone count as the end of the leader's process.

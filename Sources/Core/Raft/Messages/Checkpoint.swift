@@ -16,6 +16,8 @@ package struct Checkpoint: ProtobufMessage {
   package var logs: [NamedLogState] = []
   /// The highest id that a named log has had.
   package var lastLog: UInt64 = 0
+  /// Only between servers: whether the entries up to `index` may have live records, which the receiver has to fetch.
+  package var isPacked = false
 
   package init() {}
 
@@ -37,6 +39,7 @@ package struct Checkpoint: ProtobufMessage {
     FieldDescription(11, "cursors", .message, of: "raft.v1.CursorState", repeated: true),
     FieldDescription(12, "logs", .message, of: "raft.v1.NamedLogState", repeated: true),
     FieldDescription(13, "last_log", .uint64),
+    FieldDescription(14, "is_packed", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -55,6 +58,7 @@ package struct Checkpoint: ProtobufMessage {
       case .length(11): try reader.message(appendingTo: &cursors)
       case .length(12): try reader.message(appendingTo: &logs)
       case .varint(13): lastLog = try reader.varint()
+      case .varint(14): isPacked = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -74,6 +78,7 @@ package struct Checkpoint: ProtobufMessage {
     writer.messages(11, cursors)
     writer.messages(Self.logsField, logs)
     writer.varint(13, lastLog)
+    writer.bool(14, isPacked)
   }
 
   /// Field number of `logs`.

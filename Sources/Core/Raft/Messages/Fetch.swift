@@ -7,6 +7,8 @@ package struct FetchRequest: ProtobufMessage {
   package var index: UInt64 = 0
   /// Index after the last entry needed; 0 = as many as fit in one response.
   package var endIndex: UInt64 = 0
+  /// Whether to return only the live records of the entries, as a pack has them.
+  package var onlyLive = false
 
   package init() {}
 
@@ -14,6 +16,7 @@ package struct FetchRequest: ProtobufMessage {
   package static let fields = [
     FieldDescription(1, "cluster_id", .string), FieldDescription(2, "log_id", .string),
     FieldDescription(3, "index", .uint64), FieldDescription(4, "end_index", .uint64),
+    FieldDescription(5, "only_live", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -23,6 +26,7 @@ package struct FetchRequest: ProtobufMessage {
       case .length(2): logID = try reader.string(field: 2)
       case .varint(3): index = try reader.varint()
       case .varint(4): endIndex = try reader.varint()
+      case .varint(5): onlyLive = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -33,6 +37,7 @@ package struct FetchRequest: ProtobufMessage {
     writer.string(2, logID)
     writer.varint(3, index)
     writer.varint(4, endIndex)
+    writer.bool(5, onlyLive)
   }
 }
 
@@ -42,12 +47,19 @@ package struct FetchResponse: ProtobufMessage {
   package var frames: [UInt8] = []
   /// The answering server may have removed the entries up to this index from its log, as in `LogStart.index`.
   package var startIndex: UInt64 = 0
+  /// The answering server has packed the entries up to this index.
+  package var packedIndex: UInt64 = 0
+  /// With `onlyLive`: the last entry of the answer, and the entry by which all records that it lacks were deleted.
+  package var lastIndex: UInt64 = 0
+  package var asOfIndex: UInt64 = 0
 
   package init() {}
 
   package static let descriptorName = "raft.v1.FetchResponse"
   package static let fields = [
     FieldDescription(1, "frames", .bytes), FieldDescription(2, "start_index", .uint64),
+    FieldDescription(3, "packed_index", .uint64), FieldDescription(4, "last_index", .uint64),
+    FieldDescription(5, "as_of_index", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -55,6 +67,9 @@ package struct FetchResponse: ProtobufMessage {
       switch tag {
       case .length(1): frames = try reader.byteArray()
       case .varint(2): startIndex = try reader.varint()
+      case .varint(3): packedIndex = try reader.varint()
+      case .varint(4): lastIndex = try reader.varint()
+      case .varint(5): asOfIndex = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -63,5 +78,8 @@ package struct FetchResponse: ProtobufMessage {
   package func write(to writer: inout WireWriter) {
     writer.bytes(1, frames)
     writer.varint(2, startIndex)
+    writer.varint(3, packedIndex)
+    writer.varint(4, lastIndex)
+    writer.varint(5, asOfIndex)
   }
 }

@@ -32,6 +32,8 @@ package struct PeerMessage: ProtobufMessage {
   package var featureLevel: UInt32 = 0
   /// Only in AppendEntries: the trace contexts of traced requests in the entries.
   package var traces: [String] = []
+  /// Only in heartbeat responses: whether the sender lacks packed records.
+  package var isIncomplete = false
 
   package init() {}
 
@@ -47,6 +49,7 @@ package struct PeerMessage: ProtobufMessage {
     FieldDescription(14, "incarnation", .fixed64), FieldDescription(15, "led_term", .uint64),
     FieldDescription(16, "clock", .fixed64), FieldDescription(17, "feature_level", .uint32),
     FieldDescription(18, "traces", .string, repeated: true),
+    FieldDescription(19, "is_incomplete", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -70,6 +73,7 @@ package struct PeerMessage: ProtobufMessage {
       case .fixed64(16): clock = try reader.fixed64()
       case .varint(17): featureLevel = try reader.uint32()
       case .length(18): traces.append(try reader.string(field: 18))
+      case .varint(19): isIncomplete = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -94,6 +98,7 @@ package struct PeerMessage: ProtobufMessage {
     writer.fixed64(16, clock)
     writer.varint(17, featureLevel)
     for trace in traces { writer.string(18, trace, always: true) }
+    writer.bool(19, isIncomplete)
   }
 }
 

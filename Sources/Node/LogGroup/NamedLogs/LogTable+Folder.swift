@@ -9,7 +9,12 @@ extension LogTable {
   ) throws -> Bool {
     // Damage is reported when the records are read.
     guard let log = try read(folder: path, skipped: { _ in })[name] else { return false }
-    let first = max(start ?? 0, log.offsets.lowerBound)
+    var first = max(start ?? 0, log.offsets.lowerBound)
+    let goesOn = try CommitLog.dumpPacked(folder: path, log: log.id, skipped: skipped) { run in
+      defer { first = max(first, run.firstOffset + UInt64(run.count)) }
+      return run.decoded.allSatisfy { $0.offset < first || record($0) }
+    }
+    guard goesOn else { return true }
     try CommitLog.dumpEntries(folder: path) { _ in
       log.start.index
     } _: { header, body in

@@ -43,7 +43,14 @@ extension ReplicaDisk {
       change.deletes = isIdle || log.hasExpired(at: run.now)
       if !change.deletes, !log.offsets.isEmpty {
         let old = try lastIndex(retention(log.settings).age, run, &lastOld)
-        change.start = try start(of: log, run, lastOld: old, reader)
+        do throws(CommitLogError) {
+          change.start = try start(of: log, run, lastOld: old, reader)
+        } catch {
+          // A pack that is missing or damaged must not keep the other logs from their limits.
+          guard engine.packs.contains(where: { !$0.isSound }), error.damagedSegment == nil else {
+            throw error
+          }
+        }
       }
       if change.deletes || change.start ?? log.start != log.start {
         trims.append(
@@ -110,7 +117,9 @@ extension ReplicaDisk {
       if log.hasExpired(at: run.now) { continue }
       let old = try lastIndex(retention(log.settings).age, run, &lastOld)
       let offset = max(log.offsets.lowerBound, try firstKept(of: log, run, lastOld: old, reader))
-      let kept = try reader.first(of: log.parts) { part, _ in part.endOffset > offset }
+      let kept = try reader.first(of: log.parts, from: log.offsets.lowerBound) { part, _ in
+        part.endOffset > offset
+      }
       if let kept, kept.index <= last { return false }
     }
     return true
@@ -126,10 +135,10 @@ extension ReplicaDisk {
     func first(
       _ isKept: (_ bytesAfter: UInt64, _ time: UInt64, _ index: UInt64) -> Bool
     ) throws(CommitLogError) -> UInt64 {
-      if let missing, isKept(missing.bytesAfter, missing.time, engine.firstIndex - 1) {
+      if let missing, isKept(missing.bytesAfter, missing.time, engine.firstKept - 1) {
         return log.offsets.lowerBound
       }
-      return try reader.first(of: log.parts) { part, index in
+      return try reader.first(of: log.parts, from: log.offsets.lowerBound) { part, index in
         isKept(
           log.totalBytes - min(log.totalBytes, part.bytesBefore + part.bytes), part.logTime, index)
       }?.header.baseOffset ?? end
@@ -140,7 +149,9 @@ extension ReplicaDisk {
     let offset = max(kept, log.settings.firstKept(of: end))
     guard let needed = run.firstNeeded(of: log), needed < offset else { return offset }
     // A consumer that never comes back keeps only so much.
-    let part = try reader.first(of: log.parts) { part, _ in part.endOffset > offset }?.header
+    let part = try reader.first(of: log.parts, from: log.offsets.lowerBound) { part, _ in
+      part.endOffset > offset
+    }?.header
     let most = (log.totalBytes - (part?.bytesBefore ?? log.totalBytes)) + run.maxBytesForCursors
     return min(offset, max(needed, try first { bytesAfter, _, _ in bytesAfter < most }))
   }
@@ -150,14 +161,17 @@ extension ReplicaDisk {
   private func missing(
     of log: NamedLog, _ reader: PartReader<D>
   ) throws(CommitLogError) -> (endOffset: UInt64, bytesAfter: UInt64, time: UInt64)? {
-    let firstIndex = engine.firstIndex
+    let firstIndex = engine.firstKept
     guard log.start.index < firstIndex else { return nil }
-    let first = try reader.first(of: log.parts) { _, _ in true }?.header
+    let first = try reader.first(of: log.parts, from: log.offsets.lowerBound) { _, _ in true }?
+      .header
     let endOffset = first?.baseOffset ?? log.offsets.upperBound
     guard endOffset > log.offsets.lowerBound else { return nil }
     guard let first else { return (endOffset, 0, log.lastTime) }
     var time = first.logTime
-    try engine.headers(from: firstIndex, through: firstIndex) { time = $0.logTime }
+    if firstIndex == engine.firstIndex {
+      try engine.headers(from: firstIndex, through: firstIndex) { time = $0.logTime }
+    }
     return (endOffset, log.totalBytes - first.bytesBefore, time)
   }
 
@@ -170,7 +184,9 @@ extension ReplicaDisk {
       log.offsets.lowerBound, try firstKept(of: log, run, lastOld: lastOld, reader))
     // This server cannot tell in which entry such a start lies.
     if let missing = try missing(of: log, reader), offset < missing.endOffset { return log.start }
-    guard let part = try reader.first(of: log.parts, where: { part, _ in part.endOffset > offset })
+    guard
+      let part = try reader.first(
+        of: log.parts, from: log.offsets.lowerBound, where: { part, _ in part.endOffset > offset })
     else {
       // Records may have been appended since the run began.
       var start = NamedLogStart(roughly: end)
@@ -188,12 +204,21 @@ extension ReplicaDisk {
 
   func lastUnneededByDefault(_ run: RetentionRun) throws(CommitLogError) -> UInt64 {
     let start = max(run.start.offset, engine.offsets.lowerBound)
-    return start < run.end ? min(run.applied, try engine.lastIndex(before: start)) : run.applied
+    guard start < run.end else { return run.applied }
+    do throws(CommitLogError) {
+      return min(run.applied, try engine.lastIndex(before: start))
+    } catch {
+      // The record is in a pack that is missing or damaged.
+      guard engine.packs.contains(where: { !$0.isSound }), error.damagedSegment == nil else {
+        throw error
+      }
+      return 0
+    }
   }
 
-  /// The log that keeps much more on disk than all logs hold: at least as much again, and eight segments. Nil if none does.
+  /// The log that keeps much more on disk than all logs hold: at least as much again, and eight segments. Nil if none does, or if packing takes care of it.
   package func pinnedSpace(_ run: RetentionRun) -> PinnedSpace? {
-    guard run.logs.wasUsed else { return nil }
+    guard run.logs.wasUsed, !run.packs else { return nil }
     let (size, live) = (engine.sizeBytes, engine.defaultBytes + run.logs.bytes)
     let dead = size - min(size, live)
     guard dead > max(live, 8 * UInt64(engine.options.segmentBytes)),

@@ -68,6 +68,11 @@ package final class OrderReader<D: Disk> {
 
   private let engine: LogEngine<D>
   private let entries: EntryReader<D>
+  private lazy var parts = PartReader(engine)
+  /// For the id of a log: its start, and the entry with the record before that.
+  private var lastDeleted: [UInt64: (start: UInt64, index: UInt64)] = [:]
+  /// The position and the entry of the logs for which `skipRemoved` has last made sure that packs hide no lost records.
+  private var checked: (position: OrderPosition, index: UInt64)?
 
   package init(_ engine: LogEngine<D>) {
     self.engine = engine
@@ -80,56 +85,105 @@ package final class OrderReader<D: Disk> {
     _ logs: Logs, _ isWanted: (NamedLog?) -> Bool
   ) throws(CommitLogError) -> OrderPosition {
     var position = OrderPosition(index: logs.index + 1)
-    var trimmed: [(start: OrderPosition.Start, index: UInt64)] = []
-    try forEachStart(logs, isWanted) { log, offsets, index in
+    try forEachStart(logs, isWanted) { _, offsets, index in
       if !offsets.isEmpty { position.index = min(position.index, index) }
-      if offsets.lowerBound > 0 {
-        trimmed.append((.init(log: log, offset: offsets.lowerBound), index))
-      }
     }
-    position.index = max(position.index, engine.firstIndex)
-    trimmed = trimmed.filter { $0.index >= position.index }.sorted { $0.index > $1.index }
-    position.starts = trimmed.prefix(OrderPosition.maxStarts).map(\.start)
-    position.excusedThrough = trimmed.dropFirst(OrderPosition.maxStarts).first?.index ?? 0
+    position.index = max(position.index, engine.firstKept)
+    try noteStarts(in: &position, logs, isWanted)
     return position
   }
 
-  /// Passes the id and the offsets of each wanted log to `body`, and an entry after which it has no deleted records.
-  private func forEachStart(
-    _ logs: Logs, _ isWanted: (NamedLog?) -> Bool,
-    _ body: (_ log: UInt64, Range<UInt64>, _ index: UInt64) -> Void
+  /// Notes where the wanted logs start now: from here on, the records before do not count as lost.
+  private func noteStarts(
+    in position: inout OrderPosition, _ logs: Logs, _ isWanted: (NamedLog?) -> Bool
   ) throws(CommitLogError) {
+    var trimmed: [(start: OrderPosition.Start, index: UInt64)] = []
+    try forEachStart(logs, trimmedFrom: position.index, isWanted) { log, offsets, index in
+      trimmed.append((.init(log: log?.id ?? 0, offset: offsets.lowerBound), index))
+    }
+    trimmed.sort { $0.index > $1.index }
+    position.starts = trimmed.prefix(OrderPosition.maxStarts).map(\.start)
+    position.excusedThrough = max(
+      position.excusedThrough, trimmed.dropFirst(OrderPosition.maxStarts).first?.index ?? 0)
+  }
+
+  /// Passes each wanted log and its offsets to `body`, and an entry after which it has no deleted records.
+  /// - Parameter first: unless nil, only the logs that may have deleted records in this entry or a later one.
+  private func forEachStart(
+    _ logs: Logs, trimmedFrom first: UInt64? = nil, _ isWanted: (NamedLog?) -> Bool,
+    _ body: (NamedLog?, Range<UInt64>, _ index: UInt64) throws(CommitLogError) -> Void
+  ) throws(CommitLogError) {
+    func counts(_ offsets: Range<UInt64>, _ index: UInt64) -> Bool {
+      first.map { offsets.lowerBound > 0 && index >= $0 } ?? true
+    }
     if isWanted(nil) {
       // A start that retention has moved since `logs` was taken is as good.
-      let start = max(logs.offsets.lowerBound, engine.firstOffset)
-      body(0, logs.offsets, min(logs.index, try engine.lastIndex(before: start)) + 1)
+      let start = max(logs.offsets.lowerBound, engine.offsets.lowerBound)
+      let index = min(logs.index, try engine.lastIndex(before: start)) + 1
+      if counts(logs.offsets, index) { try body(nil, logs.offsets, index) }
     }
-    for log in logs.named.all where isWanted(log) {
+    let isPacked = engine.lastPacked > 0
+    for log in logs.named.all {
       let isEmptied = log.offsets.isEmpty && !log.parts.roots.isEmpty
-      body(log.id, log.offsets, isEmptied ? log.parts.roots.last?.index ?? 0 : log.start.index)
+      // A start that is not looked up yet may be in any later entry. Segments still have the records before it; packs do not.
+      let isVague = isEmptied || log.start.isRough && first != nil && isPacked
+      let index = isVague ? log.parts.roots.last?.index ?? 0 : log.start.index
+      if counts(log.offsets, index), isWanted(log) { try body(log, log.offsets, index) }
     }
   }
 
-  /// Moves a position that lies before the first entry on this server to that entry.
-  /// - Returns: whether records of a wanted log may have been between them.
+  /// Moves a position that lies before the first records on this server to those. If it lies in packs, it is moved past
+  /// all deleted records: packs may lack them, so they cannot be counted.
+  /// - Returns: whether records of a wanted log may have been skipped.
   package func skipRemoved(
     _ position: inout OrderPosition, _ logs: Logs, _ isWanted: (NamedLog?) -> Bool
   ) throws(CommitLogError) -> Bool {
-    let first = engine.firstIndex
-    guard position.index < first else { return false }
+    checked = nil
+    guard position.index < engine.firstIndex else { return false }
+    let (first, isPacked) = (engine.firstKept, engine.lastPacked > 0)
+    guard !isPacked || position.neededIndex <= logs.index else { return false }
+    if isPacked { try engine.checkReadable(position.index) }
+    // This server has installed a snapshot, and does not know yet that the records before it are deleted.
     var mayHaveLost = false
-    try forEachStart(logs, isWanted) { [position] log, offsets, index in
-      let known = position.starts.first { $0.log == log }
-      let hasDeleted =
-        offsets.lowerBound > known?.offset ?? 0 && index >= position.index
-        && (known != nil || min(index, first - 1) > position.excusedThrough)
-      // The second case: this server has installed a snapshot, and does not know yet that the records are deleted.
-      if hasDeleted || !offsets.isEmpty && index < first { mayHaveLost = true }
+    if position.index < first {
+      try forEachStart(logs, isWanted) { _, offsets, index in
+        if !offsets.isEmpty, index < first { mayHaveLost = true }
+      }
     }
-    position.index = first
-    position.record = 0
+    try forEachStart(logs, trimmedFrom: position.index, isWanted) {
+      [position] (log, offsets, index) throws(CommitLogError) in
+      let known = position.starts.first { $0.log == log?.id ?? 0 }
+      guard !mayHaveLost, offsets.lowerBound > known?.offset ?? 0 else {
+        return
+      }
+      let last = isPacked ? min(index, try self.index(before: offsets.lowerBound, of: log)) : index
+      mayHaveLost =
+        last >= position.index
+        && (known != nil || (isPacked ? last : min(last, first - 1)) > position.excusedThrough)
+    }
+    if position.index < first { (position.index, position.record) = (first, 0) }
     position.deletedAsOf = max(position.deletedAsOf, logs.index)
+    guard isPacked else { return mayHaveLost }
+    if mayHaveLost { try noteStarts(in: &position, logs, isWanted) }
+    checked = (position, logs.index)
     return mayHaveLost
+  }
+
+  /// The entry with the last deleted record of a log that starts at `start`, or a later one.
+  private func index(before start: UInt64, of log: NamedLog?) throws(CommitLogError) -> UInt64 {
+    guard let log else {
+      guard start > engine.firstOffset else { return engine.firstKept - 1 }
+      do throws(CommitLogError) {
+        return try engine.lastIndex(before: start - 1) + 1
+      } catch .offsetTruncated {
+        return .max
+      }
+    }
+    if let known = lastDeleted[log.id], known.start == start { return known.index }
+    if lastDeleted.count >= LogTable.limit { lastDeleted = [:] }
+    let index = try parts.index(before: start, of: log.parts)
+    lastDeleted[log.id] = (start, index)
+    return index
   }
 
   /// Passes records from `position` on to `take`, and advances `position`. Ends after the entry `last`, after about 1 MiB
@@ -140,44 +194,29 @@ package final class OrderReader<D: Disk> {
     _ isWanted: (NamedLog?) -> Bool, take: (Found) -> Int?
   ) throws(CommitLogError) {
     guard position.neededIndex <= logs.index else { return }
+    if let checked = checked.take(), checked == (position, logs.index),
+      case let end = min(last, logs.index, engine.firstIndex - 1), position.index <= end
+    {
+      return try readPacked(&position, through: end, logs, isWanted, take)
+    }
     let wantsDefault = isWanted(nil)
     var bytes = 0
     try entries.read(from: position.index, through: min(last, logs.index)) {
       $0.kind == .parts || $0.kind == .data && wantsDefault
     } _: { header, body in
-      /// Number of the entry's records before the current run.
-      var before = 0
-      func offer(_ whole: RecordRun, of log: NamedLog?) -> Bool {
-        let passed = max(0, Int(position.record) - before)
-        guard passed < whole.count else { return true }
-        let offsets = log?.offsets ?? logs.offsets
-        let deleted = Int(
-          min(UInt64(whole.count), max(offsets.lowerBound, whole.firstOffset) - whole.firstOffset))
-        let skipped = max(passed, deleted)
-        var place = position
-        place.record = UInt32(before + skipped)
-        var lost = header.index > position.excusedThrough ? UInt64(skipped - passed) : 0
-        if let known = position.starts.firstIndex(where: { $0.log == log?.id ?? 0 }) {
-          let (start, next) = (position.starts[known].offset, whole.firstOffset + UInt64(skipped))
-          lost = min(UInt64(skipped - passed), next - min(next, start))
-          if next >= start { place.starts.remove(at: known) }
-        }
-        guard skipped < whole.count || lost > 0 else { return true }
-        let run = whole.dropFirst(skipped)
-        guard
-          let taken = take(Found(log: log, offsets: offsets, lost: lost, run: run, position: place))
-        else { return false }
-        position = place
-        position.record += UInt32(taken)
-        return taken == run.count
-      }
-      if wantsDefault, header.recordCount > 0, !offer(header.records(in: body), of: nil) {
+      if wantsDefault, header.recordCount > 0,
+        !position.offer(header.records(in: body), of: nil, after: 0, logs, take)
+      {
         return false
       }
-      before = Int(header.recordCount)
+      var before = Int(header.recordCount)
       for part in header.kind == .parts ? header.parts(in: body) ?? [] : [] {
         if let log = logs.named[id: part.log] {
-          if isWanted(log), !offer(part.records(in: body), of: log) { return false }
+          if isWanted(log),
+            !position.offer(part.records(in: body), of: log, after: before, logs, take)
+          {
+            return false
+          }
         } else {
           position.deletedAsOf = logs.index
         }
@@ -188,5 +227,60 @@ package final class OrderReader<D: Disk> {
       bytes += header.frameBytes
       return bytes < 1 << 20
     }
+  }
+
+  private func readPacked(
+    _ position: inout OrderPosition, through last: UInt64, _ logs: Logs,
+    _ isWanted: (NamedLog?) -> Bool, _ take: (Found) -> Int?
+  ) throws(CommitLogError) {
+    let pieces = try PieceReader(engine).read(position.index...last, maxBytes: 128 << 10) { part in
+      part.log == 0 ? isWanted(nil) : logs.named[id: part.log].map(isWanted) ?? false
+    }
+    guard engine.lastPacked > 0 else {
+      throw .offsetTruncated(offset: position.index, start: engine.firstIndex)
+    }
+    // Otherwise the pack may lack records that `skipRemoved` has taken for live.
+    guard pieces.asOfIndex <= logs.index else { return position.deletedAsOf = pieces.asOfIndex }
+    let hasTakenAll = pieces.allSatisfy { piece, bytes in
+      if piece.index > position.index { (position.index, position.record) = (piece.index, 0) }
+      return position.offer(
+        piece.records(in: bytes), of: logs.named[id: piece.part.log],
+        after: Int(piece.recordsBefore), isPacked: true, logs, take)
+    }
+    if hasTakenAll { (position.index, position.record) = (pieces.indexes.upperBound + 1, 0) }
+  }
+}
+
+extension OrderPosition {
+  /// Passes the records of `whole` that are neither behind this position nor deleted to `take`, and moves past those taken.
+  /// Returns whether that were all.
+  /// - Parameter before: number of the records that precede `whole` in the entry at this position.
+  /// - Parameter isPacked: whether the entry is in a pack. There `skipRemoved` needs the starts of the logs at each step.
+  fileprivate mutating func offer<D>(
+    _ whole: RecordRun, of log: NamedLog?, after before: Int, isPacked: Bool = false,
+    _ logs: OrderReader<D>.Logs,
+    _ take: (OrderReader<D>.Found) -> Int?
+  ) -> Bool {
+    let passed = max(0, Int(record) - before)
+    guard passed < whole.count else { return true }
+    let offsets = log?.offsets ?? logs.offsets
+    let deleted = Int(
+      min(UInt64(whole.count), max(offsets.lowerBound, whole.firstOffset) - whole.firstOffset))
+    let skipped = max(passed, deleted)
+    var place = self
+    place.record = UInt32(before + skipped)
+    var lost = index > excusedThrough ? UInt64(skipped - passed) : 0
+    if let known = starts.firstIndex(where: { $0.log == log?.id ?? 0 }) {
+      let (start, next) = (starts[known].offset, whole.firstOffset + UInt64(skipped))
+      lost = min(UInt64(skipped - passed), next - min(next, start))
+      if next >= start, !isPacked { place.starts.remove(at: known) }
+    }
+    guard skipped < whole.count || lost > 0 else { return true }
+    let run = whole.dropFirst(skipped)
+    guard let taken = take(.init(log: log, offsets: offsets, lost: lost, run: run, position: place))
+    else { return false }
+    self = place
+    record += UInt32(taken)
+    return taken == run.count
   }
 }

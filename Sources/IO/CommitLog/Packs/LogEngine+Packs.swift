@@ -1,0 +1,201 @@
+import Synchronization
+
+/// What the owner of a log needs to know about a pack.
+package struct PackSummary: Sendable {
+  package let indexes: ClosedRange<UInt64>
+  /// Size of the file without its header.
+  package let bytes: UInt64
+  package let isGap: Bool
+  /// False for a gap, and after a read has found damage.
+  package let isSound: Bool
+}
+
+extension LogEngine {
+  /// The packs in order: none, or from the first entry to at least the one before the log's first.
+  package var packs: [PackSummary] {
+    currentView.packs.map {
+      PackSummary(
+        indexes: $0.header.indexes, bytes: $0.header.fileBytes - UInt64(PackHeader.size),
+        isGap: $0.file == nil, isSound: $0.isSound)
+    }
+  }
+
+  /// The last entry that packs cover; 0 if there are none.
+  package var lastPacked: UInt64 { currentView.packs.lastIndex }
+
+  /// No records of earlier entries are on this disk, or to be fetched.
+  package var firstKept: UInt64 { currentView.firstKept }
+
+  /// Throws `incomplete` unless consumers may read the entry `index`, which is before the log's first.
+  package func checkReadable(_ index: UInt64) throws(CommitLogError) {
+    _ = try currentView.pack(ofIndex: index)
+  }
+
+  /// The same for all entries before the log's first.
+  package func checkPacksReadable() throws(CommitLogError) {
+    let view = currentView
+    try view.checkReadable(view.packsBelowFloor)
+  }
+
+  /// How much of `defaultBytes` is known to be records of named logs, in frames of atomic appends. Reads the headers of up
+  /// to four more segments to find out, the newest first.
+  /// - Parameter committed: the last entry that is known to be committed.
+  package func measureSharedBytes(committed: UInt64) throws(CommitLogError) -> UInt64 {
+    let view = currentView.fromStart
+    var (sum, left) = (UInt64(0), 4)
+    for (segment, next) in zip(view.segments, view.segments.dropFirst()).reversed()
+    where segment.baseOffset < next.baseOffset && next.firstIndex <= committed + 1 {
+      if left > 0, segment.sharedBytes.withLock({ $0 }) == nil {
+        left -= 1
+        // Stays 0 if the segment is damaged.
+        segment.sharedBytes.withLock { $0 = 0 }
+        var (place, bytes) = (try segment.frame(at: 0), UInt64(0))
+        while true {
+          if place.header.recordCount > 0 { bytes += UInt64(place.header.partsLength) }
+          guard place.end < segment.end else { break }
+          place = try segment.frame(after: place)
+        }
+        segment.sharedBytes.withLock { $0 = bytes }
+      }
+      sum += segment.sharedBytes.withLock { $0 ?? 0 }
+    }
+    return sum
+  }
+
+  /// Size of the oldest segment, and of all.
+  package var segmentBytes: (oldest: UInt64, all: UInt64) {
+    let segments = currentView.segments
+    return (segments[0].end, segments.reduce(0) { $0 + $1.end })
+  }
+}
+
+/// Changes of a log's packs. The caller makes one at a time, and neither restarts the log nor removes segments meanwhile.
+extension LogEngine {
+  /// Makes a finished pack part of the log, in place of those that it covers; durable on return. Returns false if it
+  /// neither continues the packs nor replaces whole ones, because the log has changed since it was begun.
+  package func install(_ new: PackWriter<D>) throws(CommitLogError) -> Bool {
+    let (old, header) = (currentView.packs, new.header)
+    let (first, last) = (
+      old.place(ofIndex: header.firstIndex), old.place(ofIndex: header.lastIndex)
+    )
+    guard
+      header.firstIndex == (first < old.count ? old[first].header.firstIndex : old.lastIndex + 1),
+      last == old.count || old[last].header.lastIndex == header.lastIndex || old[last].file == nil
+    else { return false }
+    var packs = old[..<first] + [try publish(new)] as [Pack]
+    if last < old.count {
+      packs.extend(to: old[last].header.lastIndex)
+      packs += old[(last + 1)...]
+    }
+    try withWriter { [packs] (writer) throws(CommitLogError) in try writer.replacePacks(by: packs) }
+    try disk.removePacks(in: folder) { $0 != header.indexes && $0.overlaps(header.indexes) }
+    return true
+  }
+
+  /// Gives a finished pack its name, durably. After a failure, no file is left that the log does not know of, or the log
+  /// takes no more writes.
+  private func publish(_ new: PackWriter<D>) throws(CommitLogError) -> Pack<D.File> {
+    try withWriter { (writer) throws(CommitLogError) in try writer.checkWritable() }
+    try raiseFeatureLevel(to: FeatureLevel.packs)
+    let path = folder + "/" + new.header.name
+    let replaces = disk.exists(path)
+    try disk.rename(new.path, to: path)
+    do throws(CommitLogError) {
+      try disk.syncFolder(folder)
+      return Pack(new.header, try disk.open(path))
+    } catch {
+      if error.isRetryable, replaces || (try? disk.remove(path)) != nil { throw error }
+      try withWriter { (writer) in writer.poison = writer.poison ?? error.description }
+      throw error
+    }
+  }
+
+  /// Removes what packs have of the log's first entry and later ones. They were fetched for a snapshot, and need not be
+  /// of the same entries as the segments: an operator may have begun a new history since.
+  package func cutPacksAtFloor() throws(CommitLogError) {
+    let view = currentView
+    guard view.packs.lastIndex >= view.firstIndex else { return }
+    var packs = Array(view.packsBelowFloor)
+    if let last = packs.last, last.header.lastIndex >= view.firstIndex {
+      packs.removeLast()
+      if last.file != nil {
+        let writer = try PackWriter(self, from: last.header.firstIndex, name: "cut")
+        defer { writer.discard() }
+        try writer.add(through: view.firstIndex - 1, of: PieceReader(view)) { _ in true }
+        try writer.finish()
+        packs.append(try publish(writer))
+      }
+    }
+    try withWriter { [packs] (writer) throws(CommitLogError) in try writer.replacePacks(by: packs) }
+    try disk.removePacks(in: folder) { $0.upperBound >= view.firstIndex }
+  }
+
+  /// Removes the oldest segment if sound packs have its records, and returns its size.
+  /// - Parameter prepare: as for `applyRetention`.
+  package func removePackedSegment(
+    _ prepare: (_ last: UInt64) throws(CommitLogError) -> Bool
+  ) throws(CommitLogError) -> RetentionStep? {
+    try withWriter { (writer) throws(CommitLogError) in
+      try writer.checkWritable()
+      let view = writer.view
+      guard view.segments.count > 1, case let last = view.segments[1].firstIndex - 1,
+        view.packs.lastIndex >= last,
+        view.packs[
+          view.packs.place(ofIndex: min(last, view.firstIndex))...view.packs.place(ofIndex: last)
+        ]
+        .allSatisfy(\.isSound),
+        try prepare(last)
+      else { return nil }
+      try writer.dropSegments(
+        before: view.segments[1], startOffset: view.startOffset, keepsPacks: true)
+      return RetentionStep(
+        cause: .request, removed: view.startOffset..<view.startOffset, bytes: view.segments[0].end)
+    }
+  }
+
+  /// Prepares the packs for a log whose last entries were given up: other entries will get their indexes. The packs become
+  /// readable although those entries may have deleted what they lack. The log must be opened again afterwards.
+  package func acceptPacks() throws(CommitLogError) {
+    try cutPacksAtFloor()
+    let view = currentView
+    for pack in view.packs where pack.header.asOfIndex >= view.tail.nextIndex {
+      var header = pack.header
+      header.asOfIndex = view.tail.commitMark
+      try pack.file?.write(header.encoded(for: identity.logInstanceID), at: 0)
+      try pack.file?.sync()
+    }
+  }
+}
+
+extension LogWriter {
+  fileprivate mutating func replacePacks(by packs: [Pack<D.File>]) throws(CommitLogError) {
+    let before = view
+    view.packs = packs
+    view.packs.extend(to: view.firstIndex - 1)
+    view.startOffset = max(view.startOffset, view.firstOffset)
+    do throws(CommitLogError) {
+      if before.packs.isEmpty != view.packs.isEmpty {
+        try orPoison { (writer) throws(CommitLogError) in
+          try writer.meta.writeDurably(writer.currentMeta)
+        }
+      }
+    } catch {
+      view = before
+      throw error
+    }
+    box.publish(view)
+  }
+}
+
+extension Disk {
+  /// Removes the packs for whose entries `isObsolete` is true; durable on return.
+  func removePacks(
+    in folder: String, where isObsolete: (ClosedRange<UInt64>) -> Bool = { _ in true }
+  ) throws(CommitLogError) {
+    let names = try names(in: folder).filter {
+      PackHeader.indexes(named: $0).map(isObsolete) == true
+    }
+    for name in names { try remove(folder + "/" + name) }
+    if !names.isEmpty { try syncFolder(folder) }
+  }
+}

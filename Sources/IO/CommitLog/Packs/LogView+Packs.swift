@@ -1,0 +1,130 @@
+import Synchronization
+
+/// Look-ups in the packs. They count only for entries before the first segment, the floor.
+extension LogView {
+  /// The default log's first offset in the segments.
+  var floorOffset: UInt64 { segments[0].baseOffset }
+
+  var packsBelowFloor: ArraySlice<Pack<File>> {
+    packs.isEmpty || firstIndex == 1 ? [] : packs[...packs.place(ofIndex: firstIndex - 1)]
+  }
+
+  /// False for a gap, and for a pack that lacks records of whose deletion this server does not know yet: a reader would
+  /// take them for lost, or not notice them at all.
+  func mayRead(_ pack: Pack<File>) -> Bool {
+    pack.file != nil && pack.header.asOfIndex <= tail.commitMark
+  }
+
+  func checkReadable(_ packs: some Sequence<Pack<File>>) throws(CommitLogError) {
+    if let pack = packs.first(where: { !mayRead($0) }) {
+      throw .incomplete(entries: pack.header.indexes)
+    }
+  }
+
+  /// The pack that covers an entry before the floor; nil if the log has no packs.
+  func pack(ofIndex index: UInt64) throws(CommitLogError) -> Pack<File>? {
+    guard !packs.isEmpty else { return nil }
+    let pack = packs[packs.place(ofIndex: index)]
+    try checkReadable(CollectionOfOne(pack))
+    return pack
+  }
+
+  /// No records of earlier entries are on this disk, or to be fetched.
+  var firstKept: UInt64 {
+    guard let pack = packs.first(where: { !mayRead($0) || $0.header.count > 0 }) else {
+      return firstIndex
+    }
+    return min(firstIndex, mayRead(pack) ? pack.header.firstKept : pack.header.firstIndex)
+  }
+
+  /// The same for the offsets of the default log.
+  var firstOffset: UInt64 {
+    let pack = packs.first { $0.file == nil || $0.header.defaultCount > 0 }
+    return min(floorOffset, pack?.header.defaultStart ?? .max)
+  }
+
+  /// The packs with records of the default log that are neither deleted nor in a segment.
+  var defaultPacks: [Pack<File>] {
+    guard startOffset < floorOffset else { return [] }
+    return packsBelowFloor.filter { $0.file == nil || $0.header.defaultEnd > startOffset }
+  }
+
+  /// The piece with the default log's record `offset`, which is before the floor; nil if reading would block.
+  func defaultPiece(holding offset: UInt64, mayBlock: Bool = true) throws(CommitLogError) -> Piece?
+  {
+    let pack = packsBelowFloor.first { $0.header.defaultEnd > offset }
+    var next = floorOffset
+    if let pack {
+      try checkReadable(CollectionOfOne(pack))
+      guard
+        let row = try pack.firstRow(
+          of: pack.header.defaultRows, mayBlock: mayBlock, where: { $0.key > offset }),
+        let piece = try pack.piece(at: row.place, ReadRegion(capacity: 0), mayBlock: mayBlock)
+      else { return nil }
+      if piece.part.baseOffset <= offset { return piece }
+      next = min(next, piece.part.baseOffset)
+    }
+    try checkReadable(packsBelowFloor)
+    throw .offsetTruncated(offset: offset, start: next)
+  }
+
+  /// The first piece before the floor that matches `fits`. All pieces after a match must match, too.
+  func firstPiece(ofDefault: Bool, where fits: (Piece) -> Bool) throws(CommitLogError) -> Piece? {
+    func rows(_ pack: Pack<File>) -> Range<Int> {
+      ofDefault ? pack.header.defaultRows : pack.header.rows
+    }
+    var packs = ofDefault ? defaultPacks : Array(packsBelowFloor)
+    try checkReadable(packs)
+    packs.removeAll { rows($0).isEmpty }
+    var (low, high) = (0, packs.count)
+    while low < high {
+      let middle = (low + high) / 2
+      let last = try packs[middle].first(of: rows(packs[middle]).suffix(1), where: fits)
+      if last != nil { high = middle } else { low = middle + 1 }
+    }
+    guard low < packs.count, let piece = try packs[low].first(of: rows(packs[low]), where: fits)
+    else { return nil }
+    return piece.index < firstIndex ? piece : nil
+  }
+
+  /// The last piece that was stored before `time`, among those in the packs before the floor.
+  func lastPiece(ofDefault: Bool, storedBefore time: UInt64) throws(CommitLogError) -> Piece? {
+    // The times come from several clocks, so they may go back. But what precedes an old piece is old.
+    var last: Piece?
+    _ = try firstPiece(ofDefault: ofDefault) { piece in
+      guard piece.storedBy < time, piece.index < firstIndex else { return true }
+      if piece.index >= last?.index ?? 0 { last = piece }
+      return false
+    }
+    return last
+  }
+
+  /// The default log's records in packs that `retention` does not keep, pack by pack.
+  /// - Parameter laterBytes: size of its records in segments.
+  func expiredInPacks(
+    _ retention: Retention, now: UInt64?, laterBytes: UInt64
+  ) throws(CommitLogError) -> [ExpiredRecords] {
+    // What cannot be read expires with the first later records that do. What segments have, too, counts there.
+    let packs = defaultPacks.filter { $0.file != nil && $0.header.lastIndex < firstIndex }
+    guard !packs.isEmpty else { return [] }
+    var oldEnd: UInt64 = 0
+    if retention.age > 0, let now, now > retention.age, packsBelowFloor.allSatisfy(mayRead) {
+      oldEnd =
+        try lastPiece(ofDefault: true, storedBefore: now - retention.age)?.part.endOffset ?? 0
+    }
+    var kept = packs.reduce(laterBytes) { $0 + $1.header.defaultBytes }
+    var expired: [ExpiredRecords] = []
+    for header in packs.map(\.header) {
+      kept -= header.defaultBytes
+      let isTooMuch = retention.bytes > 0 && kept >= retention.bytes
+      let end = min(floorOffset, header.defaultEnd, isTooMuch ? .max : oldEnd)
+      guard end > max(startOffset, header.defaultStart) else { break }
+      expired.append((end, header.defaultBytes, 0, isTooMuch ? .bytes : .age))
+    }
+    return expired
+  }
+}
+
+/// Records of the default log in one file: the offset after them, their size, the last entry that may be removed with
+/// them, and why.
+typealias ExpiredRecords = (end: UInt64, bytes: UInt64, index: UInt64, cause: RetentionStep.Cause)

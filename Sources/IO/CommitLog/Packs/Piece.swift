@@ -1,0 +1,115 @@
+/// Records of one log that are kept without the rest of their entry: a part, and where it was.
+///
+///     byte  size  field
+///        0     4  magic "DLPC"
+///        4     4  CRC-32C over bytes 8 to 35, which include the checksum of the part's header
+///        8     8  index of the entry
+///       16     8  a time at which the entry was stored already, ns since 1970
+///       24     4  position of the part in its frame; 0 for the default log
+///       28     4  number of the entry's records before the part
+///       32        the part, unchanged. Records of the default log get the header of a part of the log 0
+package struct Piece: Sendable {
+  static let size = 32
+  /// Maximum size of all that precedes the records.
+  static let maxHeaderBytes = size + PartHeader.maxBytes
+  private static let magic: UInt32 = 0x4350_4C44
+
+  package var index: UInt64
+  var storedBy: UInt64
+  package var recordsBefore: UInt32
+  package var part: PartHeader
+
+  /// Size with the records.
+  package var bytes: Int { Self.size + Int(part.length) }
+  var link: PartLink {
+    PartLink(index: index, endOffset: part.endOffset, position: part.position, length: part.length)
+  }
+
+  static func begins(_ bytes: UnsafeRawBufferPointer) -> Bool {
+    bytes.count >= 4 && bytes.baseAddress?.little32(0) == magic
+  }
+
+  /// Appends the piece with these bytes of its part, which may be given in two halves.
+  func write(
+    _ start: UnsafeRawBufferPointer, _ rest: UnsafeRawBufferPointer? = nil, to bytes: inout [UInt8]
+  ) {
+    withUnsafeTemporaryAllocation(byteCount: Self.size, alignment: 8) { header in
+      guard let base = header.baseAddress else { return }
+      base.store32(Self.magic, 0)
+      base.store64(index, 8)
+      base.store64(storedBy, 16)
+      base.store32(part.position, 24)
+      base.store32(recordsBefore, 28)
+      let own = CRC32C.checksum(UnsafeRawBufferPointer(rebasing: header[8...]))
+      base.store32(CRC32C.checksum(.init(rebasing: start[..<4]), continuing: own), 4)
+      bytes += header
+    }
+    bytes += start
+    if let rest { bytes += rest }
+  }
+
+  /// The records, from the bytes of the piece.
+  package func records(in bytes: UnsafeRawBufferPointer) -> RecordRun {
+    RecordRun(
+      bytes: UnsafeRawBufferPointer(rebasing: bytes[Self.size + part.recordsStart..<self.bytes]),
+      firstOffset: part.baseOffset, count: Int(part.recordCount))
+  }
+
+  /// Whether `bytes`, which begin with this piece, have its records undamaged.
+  func isWhole(in bytes: UnsafeRawBufferPointer) -> Bool {
+    bytes.count >= self.bytes && CRC32C.checksum(records(in: bytes).bytes) == part.recordsChecksum
+  }
+}
+
+extension Piece {
+  /// Parses and verifies all but the records; nil if that is incomplete or damaged.
+  init?(checking bytes: UnsafeRawBufferPointer) {
+    guard bytes.count >= Self.size + PartHeader.size, Self.begins(bytes),
+      let base = bytes.baseAddress,
+      CRC32C.checksum(.init(rebasing: bytes[8..<Self.size + 4])) == base.little32(4),
+      let part = PartHeader(
+        checking: .init(rebasing: bytes[Self.size...]), at: Int(base.little32(24))),
+      base.little64(8) < CountLimit.end, part.length <= FrameHeader.maxBodyBytes + PartHeader.size,
+      (part.log == 0) == (part.position == 0), base.little32(28) < 1 << 30
+    else { return nil }
+    self.init(
+      index: base.little64(8), storedBy: base.little64(16), recordsBefore: base.little32(28),
+      part: part)
+  }
+}
+
+extension PartHeader {
+  /// What the part takes in a pack.
+  package var packedBytes: UInt64 {
+    UInt64(length) + UInt64(Piece.size + (log == 0 ? 2 : 1) * PackRow.size)
+  }
+}
+
+/// What is left of consecutive committed entries when their dead records are dropped.
+package struct Pieces: Sendable {
+  package var indexes: ClosedRange<UInt64>
+  /// All records that are missing were deleted by the entries up to this one.
+  package var asOfIndex: UInt64
+  /// The pieces, in the order of the log.
+  package var bytes: [UInt8]
+
+  package init(_ indexes: ClosedRange<UInt64>, asOfIndex: UInt64, bytes: [UInt8] = []) {
+    self.indexes = indexes
+    self.asOfIndex = asOfIndex
+    self.bytes = bytes
+  }
+
+  /// Passes each piece and its bytes to `body`, until it returns false. Does not verify records.
+  /// - Returns: whether all bytes were passed.
+  package func allSatisfy(_ body: (Piece, UnsafeRawBufferPointer) -> Bool) -> Bool {
+    bytes.withUnsafeBytes { all in
+      var rest = all
+      while !rest.isEmpty {
+        guard let piece = Piece(checking: rest), piece.bytes <= rest.count, body(piece, rest)
+        else { return false }
+        rest = UnsafeRawBufferPointer(rebasing: rest[piece.bytes...])
+      }
+      return true
+    }
+  }
+}

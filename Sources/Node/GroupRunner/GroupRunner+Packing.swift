@@ -1,0 +1,82 @@
+import CommitLog
+import GRPCWire
+import LogGroup
+import NIOCore
+import Protobuf
+import Raft
+
+/// Packing: `maintenanceThread` writes the packs, and reads their records for other servers.
+extension GroupRunner {
+  func pack(_ run: PackingRun) {
+    maintenanceThread.run { [disk = replica.disk, eventLoop, self] in
+      let result = disk.pack(run)
+      eventLoop.execute { [self] in step { replica.packed(result, at: $0) } }
+    }
+  }
+
+  /// Asks another server for the live records of these entries.
+  func fetch(_ indexes: ClosedRange<UInt64>, from node: NodeID) {
+    var request = FetchRequest()
+    request.clusterID = "\(identity.clusterID)"
+    request.logID = "\(identity.logInstanceID)"
+    request.index = indexes.lowerBound
+    request.endIndex = indexes.upperBound + 1
+    request.onlyLive = true
+    Task { [self, request] in
+      var answer: [UInt8]?
+      if let address = await address(of: node) {
+        answer = try? await questions.ask(
+          .fetch, request.serialized(), at: address, timeout: .seconds(10))
+      }
+      let pieces = answer.flatMap { try? FetchResponse(serialized: $0) }.flatMap { response in
+        indexes.contains(response.lastIndex)
+          ? Pieces(
+            indexes.lowerBound...response.lastIndex, asOfIndex: response.asOfIndex,
+            bytes: response.frames) : nil
+      }
+      eventLoop.execute { [self] in step { replica.fetched(pieces, at: $0) } }
+    }
+  }
+
+  /// Answers such a request.
+  func livePieces(_ request: FetchRequest) async -> Result<FetchResponse, Status> {
+    let missing = Status(
+      .notFound,
+      "this server does not have the records of entry \(request.index) of the requested log")
+    guard request.clusterID == "\(identity.clusterID)",
+      request.logID == "\(identity.logInstanceID)",
+      request.index >= 1, request.index < request.endIndex,
+      let liveness = try? await eventLoop.submit({ self.replica.liveness(at: Self.now()) }).get()
+    else { return .failure(missing) }
+    let found = await attempt(on: maintenanceThread) { (disk) throws(CommitLogError) in
+      try disk.pieces(request.index...request.endIndex - 1, liveness)
+    }
+    switch found {
+    case .success(let pieces?):
+      var response = FetchResponse()
+      response.frames = pieces.bytes
+      response.lastIndex = pieces.indexes.upperBound
+      response.asOfIndex = pieces.asOfIndex
+      return .success(response)
+    case .success(nil), .failure(.incomplete): return .failure(missing)
+    case .failure(let error):
+      noteDamage(error)
+      return .failure(Status(.dataLoss, "\(error)"))
+    }
+  }
+
+  /// The alarm that this server lacks old records.
+  var incompleteAlarm: ServerAlarm? {
+    guard replica.isIncomplete else { return nil }
+    let remedy =
+      replica.latest.members.count == 1
+      ? "there is no other server to get them from: run \"distlogd verify\" on its data folder, and restore a backup"
+      : replica.packingFailure?.isRetryable == true
+        ? "there is no room for them: free disk space, or replace the server"
+        : replica.isFetchStalled
+          ? "no other server that is up has sent them: start the others"
+          : "it is getting them from other servers, and counts as down until then: remove no server"
+    return ServerAlarm(
+      "INCOMPLETE", "this server lacks old records, or they are damaged; \(remedy)")
+  }
+}

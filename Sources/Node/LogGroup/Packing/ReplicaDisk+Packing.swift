@@ -1,0 +1,350 @@
+package import CommitLog
+import Raft
+import Synchronization
+
+/// Tells live records from dead ones, as of one applied entry.
+package struct Liveness: Sendable {
+  package let index: UInt64
+  let logs: LogTable
+  /// The default log's offsets.
+  let offsets: Range<UInt64>
+  /// The later one of the cluster time and this machine's clock, in nanoseconds since 1970; nil if the first is unknown.
+  let now: UInt64?
+
+  /// Only for parts of the entries up to `index`.
+  func isLive(_ part: PartHeader) -> Bool {
+    // The default log keeps its last deleted record, too. Its entry tells a consumer of several logs whether it has lost any.
+    guard part.log != 0 else { return part.endOffset >= offsets.lowerBound }
+    guard let offsets = logs[id: part.log]?.offsets else { return false }
+    return part.endOffset > offsets.lowerBound
+  }
+}
+
+/// The input of a packing run, which copies at most one segment and one or two packs.
+package struct PackingRun: Sendable {
+  let liveness: Liveness
+  /// Whether all members know packs, and there are named logs.
+  let mayPack: Bool
+  /// Whether this server leads and has applied all entries of earlier leaders.
+  let leads: Bool
+  /// Packs have to replace the entries up to this one, whatever that frees; 0 if not.
+  let goal: UInt64
+  /// Whether free disk space is low.
+  let lacksSpace: Bool
+  /// The first entry that a follower still needs.
+  let needed: UInt64
+  /// What another server has sent since the last run.
+  let fetched: Pieces?
+}
+
+package struct PackingResult: Sendable {
+  /// The last entry of the segment that was removed, and its size.
+  package internal(set) var removed: (through: UInt64, bytes: UInt64)?
+  /// Whether another run should follow soon.
+  package internal(set) var goesOn = false
+  /// The entries whose live records another server has to send next.
+  package internal(set) var wanted: ClosedRange<UInt64>?
+  package internal(set) var failure: CommitLogError?
+}
+
+/// What packing remembers from one run to the next.
+struct PackingProgress<D: Disk> {
+  /// The pack that is being fetched.
+  var draft: PackWriter<D>?
+  /// The last entry of the pack that was examined last: the packs take turns.
+  var examined: UInt64 = 0
+  /// The last entry of a segment whose live records may not fit on the disk. For a snapshot they are fetched: more of them
+  /// may be dead than this server knows.
+  var tooLarge: UInt64?
+  /// How many packs in a row were not worth rewriting.
+  var keptInARow = 0
+  /// The last entry of the oldest segment, and how much of the log was dead when that segment was not worth packing.
+  var measured: (through: UInt64, deadBytes: UInt64)?
+}
+
+/// Packing: the live records of old segments are copied to packs, so that a log that is kept long does not keep the dead
+/// records of others on disk (docs/storage.md#packs). One thread calls these methods, but not the disk thread.
+extension ReplicaDisk {
+  package func pack(_ run: PackingRun) -> PackingResult {
+    var result = PackingResult()
+    do throws(CommitLogError) {
+      // The entries that have deleted what packing drops must count as committed after a restart.
+      try engine.saveCommitMark(run.liveness.index)
+      if let fetched = run.fetched {
+        try usingReserve { () throws(CommitLogError) in try store(fetched, run) }
+      }
+      try storeSoundRecords(run)
+      try packSegment(run, &result)
+      if try mergePacks(run) { result.goesOn = true }
+    } catch {
+      result.failure = error
+    }
+    if let wanted = wanted(run), !result.goesOn || wanted.lowerBound <= engine.lastPacked {
+      let draft = packing.draft.flatMap { fits($0, wanted) ? $0 : nil }
+      result.wanted = (draft?.nextIndex ?? wanted.lowerBound)...wanted.upperBound
+    } else {
+      packing.draft.take()?.discard()
+    }
+    return result
+  }
+
+  // MARK: Segments
+
+  /// Segments and packs may take twice the live records, and so many segments more (docs/logs.md#disk-space).
+  private static var spareSegments: UInt64 { 3 }
+  /// The same on a leader, while a follower needs the oldest segment.
+  private static var segmentsForFollowers: UInt64 { 16 }
+
+  private func spaceLimit(live: UInt64, segments: UInt64) -> UInt64 {
+    2 * live + segments * UInt64(engine.options.segmentBytes)
+  }
+
+  /// Packs and removes the oldest segment if that is due. If too much is dead elsewhere, looks for it in the packs.
+  private func packSegment(_ run: PackingRun, _ result: inout PackingResult) throws(CommitLogError)
+  {
+    let shared = run.mayPack ? try engine.measureSharedBytes(committed: run.liveness.index) : 0
+    let live = max(shared, engine.defaultBytes) - shared + run.liveness.logs.bytes
+    let size = engine.sizeBytes
+    let limit = spaceLimit(live: live, segments: Self.spareSegments)
+    if size > limit, !engine.packs.isEmpty {
+      result.goesOn = try rewriteNextPack(run) || packing.keptInARow < engine.packs.count
+    }
+    guard let last = engine.segmentEnds.first, last <= run.liveness.index else { return }
+    if last > run.goal, engine.lastPacked >= engine.firstIndex {
+      try checkpointed.withLock { (_) throws(CommitLogError) in try engine.cutPacksAtFloor() }
+    }
+    if case let first = engine.lastPacked + 1, first <= last {
+      let isForced =
+        engine.segmentBytes.all > limit || size > limit && packing.keptInARow >= engine.packs.count
+      let isDue =
+        last <= run.goal ? true : try isDue(last, run, live: live, isForced)
+      // The first pack says that nothing before it is live. A follower that cannot tell fetches it.
+      guard isDue, run.leads || !lacksRecords(run.liveness) else { return }
+      if run.lacksSpace { packing.tooLarge = last }
+      guard last > run.goal || packing.tooLarge != last else { return }
+      do throws(CommitLogError) {
+        try write(first...last, run)
+      } catch {
+        if case .diskFull = error { packing.tooLarge = last }
+        throw error
+      }
+    }
+    let removed = try removeSegment(applied: run.liveness.index) {
+      (mayRemove) throws(CommitLogError) in
+      try engine.removePackedSegment(mayRemove)
+    }
+    guard let removed else { return }
+    result.removed = (removed.last, removed.step.bytes)
+    result.goesOn = true
+  }
+
+  /// Whether to pack the oldest segment, which ends with the entry `last`: if that frees at least what it copies.
+  /// - Parameter isForced: whether the log takes too much space, so that the segment has to make way for later ones.
+  private func isDue(
+    _ last: UInt64, _ run: PackingRun, live: UInt64, _ isForced: Bool
+  ) throws(CommitLogError) -> Bool {
+    // The newest closed segment stays for followers and consumers that lag a little.
+    guard run.mayPack, engine.segmentCount > 2 else { return false }
+    let (size, all) = (engine.segmentBytes.oldest, engine.sizeBytes)
+    let dead = all - min(all, live)
+    if last >= run.needed, all <= spaceLimit(live: live, segments: Self.segmentsForFollowers) {
+      return false
+    }
+    if !isForced {
+      // A segment is measured again only when enough has died to change the result.
+      var before = packing.measured.map { $0.through == last ? $0.deadBytes : 0 } ?? 0
+      before = min(before, dead)
+      packing.measured = (last, before)
+      guard dead - before >= size / 2 else { return false }
+    }
+    // What nothing pins is left to retention.
+    guard isPinned(through: last, run.liveness) else { return false }
+    if isForced { return true }
+    packing.measured = (last, dead)
+    // A snapshot may have replaced the log meanwhile.
+    let first = engine.firstIndex
+    guard first <= last else { return false }
+    return try 2 * liveBytes(first...last, run) <= size
+  }
+
+  private func isPinned(through last: UInt64, _ liveness: Liveness) -> Bool {
+    let start = max(liveness.offsets.lowerBound, engine.offsets.lowerBound)
+    // The record may be in a pack that cannot be read.
+    if start < liveness.offsets.upperBound, (try? engine.lastIndex(before: start)) ?? 0 < last {
+      return true
+    }
+    return liveness.logs.lastUnneeded < last
+  }
+
+  /// Whether records are missing here that are live as far as this server knows, without a gap in the packs to say so.
+  private func lacksRecords(_ liveness: Liveness) -> Bool {
+    engine.lastPacked == 0
+      && (liveness.logs.lastUnneeded < engine.firstIndex - 1
+        || liveness.offsets.lowerBound < engine.firstOffset)
+  }
+
+  /// How much a pack of these entries would take.
+  private func liveBytes(
+    _ indexes: ClosedRange<UInt64>, _ run: PackingRun
+  ) throws(CommitLogError) -> UInt64 {
+    let reader = PieceReader(engine)
+    var (next, bytes) = (indexes.lowerBound, UInt64(0))
+    while next <= indexes.upperBound {
+      let read = try reader.read(next...indexes.upperBound) { part in
+        if run.liveness.isLive(part) { bytes += part.packedBytes }
+        return false
+      }
+      next = read.indexes.upperBound + 1
+    }
+    return bytes
+  }
+
+  /// Writes and installs the pack of these entries.
+  private func write(_ indexes: ClosedRange<UInt64>, _ run: PackingRun) throws(CommitLogError) {
+    require(
+      indexes.upperBound <= run.liveness.index || mutant != nil,
+      "what is live in the entries \(indexes) is not known as of entry \(run.liveness.index)")
+    let reader = PieceReader(engine, now: run.liveness.now)
+    let writer = try PackWriter(engine, from: indexes.lowerBound, name: "packed")
+    defer { writer.discard() }
+    try writer.add(
+      through: indexes.upperBound, of: reader, asOfIndex: run.liveness.index,
+      where: run.liveness.isLive)
+    try install(writer)
+  }
+
+  private func install(_ writer: PackWriter<D>) throws(CommitLogError) {
+    try writer.finish()
+    // If a snapshot has replaced the log meanwhile, the pack may no longer fit. The next run sees what is to do then.
+    _ = try checkpointed.withLock { (_) throws(CommitLogError) in try engine.install(writer) }
+  }
+
+  // MARK: Packs
+
+  /// Whether a pack may be copied. A snapshot may have been installed since the run began: the logs of its entries are
+  /// unknown to the run, and would look deleted.
+  private func isUsable(_ pack: PackSummary, _ run: PackingRun) -> Bool {
+    pack.isSound && pack.indexes.upperBound < engine.firstIndex
+      && (pack.indexes.upperBound <= run.liveness.index || mutant == .packsBeyondApplied)
+  }
+
+  /// Examines one pack, and rewrites it if at least half of it is dead. Returns whether it has.
+  private func rewriteNextPack(_ run: PackingRun) throws(CommitLogError) -> Bool {
+    let packs = engine.packs
+    guard let pack = packs.first(where: { $0.indexes.lowerBound > packing.examined }) ?? packs.first
+    else { return false }
+    packing.examined = pack.indexes.upperBound
+    packing.keptInARow += 1
+    guard isUsable(pack, run), pack.bytes > 0, try 2 * liveBytes(pack.indexes, run) <= pack.bytes
+    else {
+      return false
+    }
+    try write(pack.indexes, run)
+    packing.keptInARow = 0
+    return true
+  }
+
+  /// Merges two small neighbors unless the older one is much larger. So a record is copied only a few times, and there are few files.
+  private func mergePacks(_ run: PackingRun) throws(CommitLogError) -> Bool {
+    let (packs, most) = (engine.packs, UInt64(engine.options.segmentBytes))
+    guard
+      let (left, right) = zip(packs, packs.dropFirst()).first(where: { left, right in
+        left.bytes + right.bytes <= most
+          && left.bytes <= 2 * right.bytes + most / 256
+          && isUsable(left, run) && isUsable(right, run)
+      })
+    else { return false }
+    try write(left.indexes.lowerBound...right.indexes.upperBound, run)
+    return true
+  }
+
+  // MARK: Fetching
+
+  /// The entries for which this server needs a pack, but cannot make one.
+  private func wanted(_ run: PackingRun) -> ClosedRange<UInt64>? {
+    let packs = engine.packs
+    if let pack = packs.first(where: { !$0.isSound }) { return pack.indexes }
+    let last = packs.last?.indexes.upperBound ?? 0
+    if last < run.goal, engine.firstIndex <= run.goal {
+      // On a full disk, each segment has to go before there is room for the next pack.
+      let end = packing.tooLarge.flatMap { $0 > last ? $0 : nil } ?? .max
+      return last + 1...min(end, run.goal)
+    }
+    let isStuck =
+      run.mayPack && !run.leads && packs.isEmpty && engine.firstIndex > 1 && engine.segmentCount > 3
+    return isStuck && lacksRecords(run.liveness) ? 1...engine.firstIndex - 1 : nil
+  }
+
+  private func fits(_ draft: PackWriter<D>, _ wanted: ClosedRange<UInt64>) -> Bool {
+    draft.firstIndex == wanted.lowerBound && draft.nextIndex <= wanted.upperBound
+  }
+
+  /// Adds what another server has sent to the pack that is being fetched, and installs that when it is complete.
+  private func store(_ fetched: Pieces, _ run: PackingRun) throws(CommitLogError) {
+    guard let wanted = wanted(run), fetched.indexes.upperBound <= wanted.upperBound else { return }
+    if let draft = packing.draft, !fits(draft, wanted) { packing.draft.take()?.discard() }
+    let draft =
+      if let draft = packing.draft.take() { draft } else {
+        try PackWriter(engine, from: wanted.lowerBound, name: "fetched")
+      }
+    defer { if packing.draft == nil { draft.discard() } }
+    var fetched = fetched
+    if mutant == .fetchedCountsAsCurrent { fetched.asOfIndex = 0 }
+    _ = try draft.add(fetched)
+    // A damaged pack still serves its other records, so it is replaced in one step.
+    let mayEnd = !engine.packs.contains { !$0.isGap && $0.indexes == wanted }
+    guard draft.nextIndex > wanted.upperBound || draft.isFull && mayEnd else {
+      return packing.draft = draft
+    }
+    try install(draft)
+  }
+
+  /// Copies records from a damaged pack to the one that replaces it, up to the next damage. The other servers' packs may be
+  /// damaged in other places.
+  private func storeSoundRecords(_ run: PackingRun) throws(CommitLogError) {
+    var previous: UInt64 = 0
+    while let pack = engine.packs.first(where: { !$0.isSound }), !pack.isGap,
+      pack.indexes.upperBound < engine.firstIndex,
+      case let next = packing.draft.flatMap({ fits($0, pack.indexes) ? $0.nextIndex : nil })
+        ?? pack.indexes.lowerBound,
+      next > previous,
+      let pieces = try? PieceReader(engine).read(
+        next...pack.indexes.upperBound, where: { _ in true })
+    {
+      previous = next
+      try store(pieces, run)
+    }
+  }
+
+  /// The live records of the first of these entries, for another server; nil if this one does not have them.
+  package func pieces(
+    _ indexes: ClosedRange<UInt64>, _ liveness: Liveness, maxBytes: Int = 512 << 10
+  ) throws(CommitLogError) -> Pieces? {
+    // The lock keeps a snapshot from replacing the log between these steps.
+    try checkpointed.withLock { (_) throws(CommitLogError) in
+      guard indexes.lowerBound <= liveness.index,
+        indexes.lowerBound >= engine.firstIndex || !lacksRecords(liveness)
+      else { return nil }
+      return try PieceReader(engine, now: liveness.now).read(
+        indexes.lowerBound...min(indexes.upperBound, liveness.index), asOfIndex: liveness.index,
+        maxBytes: maxBytes, where: liveness.isLive)
+    }
+  }
+
+  /// Whether sound packs have the live records from the log's first entry to the entry `index`.
+  func hasPacks(through index: UInt64) -> Bool {
+    let (packs, first) = (engine.packs, engine.firstIndex)
+    return packs.last?.indexes.upperBound ?? 0 >= index
+      && packs.allSatisfy { $0.isSound || $0.indexes.upperBound < first }
+  }
+
+  /// Notes in a state for another server whether the entries that it replaces may have live records.
+  func forOtherServer(_ state: ReplicatedState) -> ReplicatedState {
+    var state = state
+    state.isPacked =
+      engine.lastPacked > 0
+      || engine.featureLevel >= FeatureLevel.packs && state.logs.wasUsed
+        && state.position.index >= engine.firstIndex
+    return state
+  }
+}

@@ -1,0 +1,220 @@
+"""Packing on real servers: a quiet log beside a busy one, servers that were away, and damaged packs.
+
+    packing.py [CHECK ...]
+"""
+
+import argparse
+import base64
+import json
+import pathlib
+import signal
+import struct
+import subprocess
+import sys
+import threading
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
+
+import grpc
+from grpc import StatusCode as Code
+
+import checks
+import clusters
+import servers
+from checks import equal, true, within
+from logclient import Client, request
+from stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+
+check = checks.Checks()
+FLAGS = ["--storage-segment-bytes", "1MiB", *clusters.CALM]
+MIB = 1 << 20
+
+
+def files(server, *patterns):
+    return sorted(path for pattern in patterns for path in server.data.glob(f"logs/*/{pattern}"))
+
+
+def stored_bytes(server):
+    """Size of packs and closed segments. The open one has reserved space."""
+    try:
+        return sum(path.stat().st_size for path in files(server, "*.store")[:-1] + files(server, "*.pack"))
+    except FileNotFoundError:
+        return stored_bytes(server)
+
+
+def distlogd(*words, code=0):
+    done = subprocess.run([servers.program("distlogd"), *map(str, words)], capture_output=True, text=True, timeout=120)
+    equal(done.returncode, code, f"exit code of distlogd {words[0]} ({done.stderr[-300:]})")
+    return done.stdout
+
+
+def crc32c(data):
+    crc = 0xFFFFFFFF
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
+    return crc ^ 0xFFFFFFFF
+
+
+def value(number):
+    return b"value-%04d" % number + bytes(5_000 * (number % 3))
+
+
+class Writer:
+    """Writes to "quiet" and the default log, which keep everything, and much more to "busy", which keeps one record."""
+
+    def __init__(self, server):
+        self.client, self.count = Client(server), 0
+        self.client.create("quiet")
+        self.client.create("busy", retention_records=1)
+
+    def write(self, mebibytes):
+        for _ in range(4 * mebibytes):
+            self.client.produce_all(request("busy", bytes(MIB // 4)), request("quiet", value(self.count)), request("", value(self.count)))
+            self.count += 1
+
+    def has_all(self, server):
+        values = [value(number) for number in range(self.count)]
+        try:
+            return [Client(server).read(name) for name in ("quiet", "")] == [values, values]
+        except grpc.RpcError:
+            return False
+
+
+def await_packing(nodes):
+    within(30, lambda: all(files(node, "*.pack") and len(files(node, "*.store")) <= 2 for node in nodes), "segments are packed")
+
+
+def alarms(server):
+    status = rpc.ClusterStub(Client(server).channel).GetStatus(pb.GetStatusRequest(), timeout=30)
+    return [alarm.kind for alarm in status.alarms]
+
+
+@check
+def space_is_given_back_while_readers_and_backups_go_on(workspace):
+    cluster = clusters.Cluster(workspace, flags=FLAGS).start()
+    writer = Writer(cluster.leader(60))
+    writer.write(4)
+    position = writer.client.in_order("quiet", "default")[1][5].position
+    load = threading.Thread(target=writer.write, args=[20])
+    load.start()
+    backup = workspace.path / "backup"
+    while load.is_alive():
+        found = writer.client.in_order("quiet", "default")[0]
+        equal(found, [(name, number, value(number)) for number in range(len(found) // 2) for name in ("default", "quiet")])
+        cluster.client("cluster", "verify")
+        backup.unlink(missing_ok=True)
+        cluster.client("backup", str(backup))
+    await_packing(cluster.nodes)
+    for node in cluster.nodes:
+        true(stored_bytes(node) < 3 * MIB, f"{node.id} has {stored_bytes(node)} bytes")
+        within(10, lambda: writer.has_all(node), f"{node.id} has all records")
+    before = writer.client.in_order("quiet", "default")[0]
+    equal(writer.client.in_order("quiet", "default", position=position)[0], before[6:], "what follows a position from before")
+    expect(lambda: writer.client.in_order("*", position=position), Code.OUT_OF_RANGE)
+    second = next(writer.client.stream(log="quiet", offset=1)).records[0].timestamp_unix_nano
+    for name in "quiet", "":
+        equal(writer.client.read(name, start=pb.START_TIMESTAMP, start_timestamp_unix_nano=second)[0], value(1), "the record at a time")
+    backup.unlink()
+    cluster.client("backup", str(backup))
+    true(backup.stat().st_size < 4 * MIB, "the backup has no dead segments")
+    node = cluster.nodes[0]
+    equal(node.terminate(), 0)
+    true(".pack" in distlogd("verify", node.data), "verify lists the packs")
+    for name in "quiet", "default":
+        dumped = [base64.b64decode(json.loads(line)["value"]) for line in distlogd("dump", node.data, "--log", name, "--from", 2).splitlines()]
+        equal(dumped, [value(number) for number in range(2, len(dumped) + 2)], f"what dump prints of {name}")
+        equal(len(dumped), writer.count - 2)
+    distlogd("restore", backup, "--data-dir", workspace.path / "copy")
+    copy = workspace.server(data="copy")
+    for _ in range(2):
+        copy.start()
+        equal(Client(copy).in_order("quiet", "default")[0], before, "the restored records")
+        copy.kill()
+
+
+@check
+def a_server_that_was_away_fetches_what_is_live_and_counts_as_down_until_then(workspace):
+    cluster = clusters.Cluster(workspace, flags=FLAGS).start()
+    leader = cluster.leader(60)
+    away, other = (node for node in cluster.nodes if node is not leader)
+    writer = Writer(leader)
+    writer.write(2)
+    away.kill()
+    writer.write(12)
+    await_packing([leader, other])
+    for node in leader, other:
+        node.signal(signal.SIGSTOP)
+    away.start()
+    obstacle = files(away, "meta")[0].with_name("fetched.pack.new")
+    obstacle.mkdir()  # The server cannot store what it fetches.
+    for node in leader, other:
+        node.signal(signal.SIGCONT)
+    within(30, lambda: "packing failed" in away.log() and "INCOMPLETE" in alarms(away), "the server says that it is incomplete")
+    leader = cluster.leader(60)
+    other = next(node for node in cluster.nodes if node not in (leader, away))
+    expect(lambda: rpc.ClusterStub(Client(leader).channel).RemoveServer(pb.RemoveServerRequest(id=other.id), timeout=30),
+           Code.FAILED_PRECONDITION)
+    away.kill()
+    obstacle.rmdir()
+    other.kill()
+    away.start()
+    new = cluster.another()
+    cluster.start([new])
+    within(30, lambda: writer.has_all(away) and writer.has_all(new), "both servers have all records")
+    within(10, lambda: "INCOMPLETE" not in alarms(leader), "the alarm ends")
+
+
+@check
+def damaged_and_missing_packs_are_fetched_again(workspace):
+    cluster = clusters.Cluster(workspace, flags=FLAGS).start()
+    leader = cluster.leader(60)
+    writer = Writer(leader)
+    writer.write(8)
+    await_packing(cluster.nodes)
+    damaged, robbed = (node for node in cluster.nodes if node is not leader)
+    for node in damaged, robbed:
+        equal(node.terminate(), 0)
+    for path in files(damaged, "*.pack"):
+        path.write_bytes(path.read_bytes().replace(b"value-0003", b"value-XXXX"))
+    for path in files(robbed, "*.pack"):
+        path.unlink()
+    true("checksum of packed records" in distlogd("verify", damaged.data, code=10), "verify finds the damage")
+    true("are missing" in distlogd("verify", robbed.data, code=10), "verify misses the packs")
+    leader.kill()
+    cluster.start([damaged, robbed])
+    expect(lambda: Client(robbed).read("quiet", consistency=pb.READ_LOCAL), Code.UNAVAILABLE, "NOT_READY")
+    expect(lambda: Client(damaged).read("quiet", consistency=pb.READ_LOCAL), Code.DATA_LOSS, "RECORD_CORRUPT")
+    within(30, lambda: alarms(robbed).count("INCOMPLETE") == 2, "both servers say that they are incomplete")
+    leader.start()
+    within(30, lambda: all(map(writer.has_all, cluster.nodes)), "all servers have all records")
+    within(30, lambda: "INCOMPLETE" not in alarms(leader), "the alarms end")
+    # Packs of which a bug has dropped live records: here, the first one says that it is empty.
+    equal(robbed.terminate(), 0)
+    path = files(robbed, "*.pack")[0]
+    header = path.read_bytes()[8:56] + struct.pack("<QQ", 0, 128) + bytes(56)
+    path.write_bytes(b"DLPK" + struct.pack("<I", crc32c(header)) + header)
+    robbed.start()
+    cluster.leader(60)
+    cluster.client("cluster", "verify", "--log", "quiet", code=10)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("only", nargs="*")
+    options = parser.parse_args()
+    checks.give_up_after(400)
+    codes = []
+    for function in list(check._functions):
+        if options.only and function.__name__ not in options.only:
+            continue
+        one = checks.Checks()
+        one(function)
+        with servers.Workspace() as workspace:
+            codes.append(one.run(workspace))
+    return max(codes)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
