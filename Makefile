@@ -15,7 +15,7 @@ SWIFT_SOURCES := Package.swift Sources Tests Examples
 # after the other, in three lanes.
 SIMULATED_DISKS := (Backup|Damage|Fault|Inspection|Model|PowerCut|RandomRead|SegmentRepair|TimeLookUp|TornWrite)Tests
 ONLY_COMPUTE := ^((BootstrapTests|RaftCoreTests|LogGroupTests|SimulationTests)\.|CommitLogTests\.$(SIMULATED_DISKS)/)
-LANES := '(ClusterTests|DurableStreamsTests)/' '(DiskFaultTests|OfflineToolTests|AttackTests|StockClientTests|CursorTests)/'
+LANES := '(ClusterTests|DurableStreamsTests)/' '(DiskFaultTests|OfflineToolTests|AttackTests|StockClientTests|CursorTests|PackedLogTests|RetentionTests)/'
 
 .PHONY: help deps deps-run deps-test build release run up down test test-go check fix ci simulations certs protos docs bench bench-logs old dist install \
 	uninstall test-dist test-deploy soak fuzz sim test-tsan test-asan clean

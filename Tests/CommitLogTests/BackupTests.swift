@@ -340,15 +340,26 @@ extension SimulatedDisk {
     }
   }
 
-  @Test func `a backup of an unknown format is rejected, and the error names both formats`() throws
-  {
+  @Test func `a backup that claims packs before the first entry is rejected`() throws {
     let (log, _, options) = try prepared(batches: 2, start: 0)
     var backup = try log.backup()
     backup[8] = 4
     let sum = CRC32C.checksum(Array(backup[8..<128]))
     for byte in 0..<4 { backup[4 + byte] = UInt8(truncatingIfNeeded: sum >> UInt32(8 * byte)) }
+    #expect(throws: CommitLogError.self) {
+      _ = try SimulatedDisk().restore(backup, to: "/copy", options)
+    }
+  }
+
+  @Test func `a backup of an unknown format is rejected, and the error names both formats`() throws
+  {
+    let (log, _, options) = try prepared(batches: 2, start: 0)
+    var backup = try log.backup()
+    backup[8] = 5
+    let sum = CRC32C.checksum(Array(backup[8..<128]))
+    for byte in 0..<4 { backup[4 + byte] = UInt8(truncatingIfNeeded: sum >> UInt32(8 * byte)) }
     #expect(
-      throws: CommitLogError.unsupportedFormat(file: "image", found: 4, supported: 3)
+      throws: CommitLogError.unsupportedFormat(file: "image", found: 5, supported: 4)
     ) { _ = try SimulatedDisk().restore(backup, to: "/copy", options) }
   }
 }

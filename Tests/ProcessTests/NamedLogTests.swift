@@ -21,7 +21,9 @@ extension RealProcesses {
       ])
       #expect(faults == [])
     }
+  }
 
+  @Suite struct PackedLogTests {
     @Test func `a quiet log does not keep the dead records of a busy one on disk`() async throws {
       let report = try await PythonScript("ProcessTests/packing.py").run([])
       let faults = report.faults(expecting: [

@@ -113,6 +113,15 @@ def killed_consumers_skip_nothing_and_repeat_little(workspace, options):
     load.finish()
 
 
+def shown(cluster, name):
+    """The cursor as JSON; empty if the cluster cannot answer now, as during an election."""
+    answer = client(cluster, "cursor", "show", name, "-o", "json")
+    true("CURSOR_NOT_FOUND" not in answer.stderr and "no cursor" not in answer.stderr, f"the cursor is gone: {answer.stderr}")
+    if answer.returncode != 0:
+        print(f"  cursor show: {answer.stderr.strip()}", flush=True)
+    return answer.stdout
+
+
 def kill_consumers(cluster, options, language, command):
     """Kills a consumer again and again, and the leader in every fifth round."""
     chance = random.Random(options.seed)
@@ -141,7 +150,7 @@ def kill_consumers(cluster, options, language, command):
         before = consumer.printed
         if dies:
             node.start()
-        position = json.loads(client(cluster, "cursor", "show", language, "-o", "json").stdout or "{}").get("nextOffset", 0)
+        position = json.loads(within(30, lambda: shown(cluster, language), "a server shows the cursor")).get("nextOffset", 0)
         true(moved <= position <= before[-1][0] + 1, f"the cursor moved from {moved} to {position}, read up to {before[-1][0]}")
         moved = position
     print(f"  {language}: {options.kills} kills, {leaders} of the leader, {moved} records, {repeated} repeated", flush=True)

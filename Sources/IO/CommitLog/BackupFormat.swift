@@ -113,7 +113,7 @@ struct BackupHeader: Equatable, Sendable {
     maxTimestamp = reader.number()
     stateBytes = reader.number()
     guard stateBytes <= 1 << 30, firstIndex >= 1, firstIndex <= nextIndex,
-      baseOffset <= startOffset || hasPacks && firstIndex > 1,
+      hasPacks ? firstIndex > 1 : baseOffset <= startOffset,
       startOffset <= nextOffset,
       max(max(nextIndex, nextOffset), max(termBefore, lastTerm)) < CountLimit.end
     else { throw damaged("the offsets, indexes or terms in the header are inconsistent") }

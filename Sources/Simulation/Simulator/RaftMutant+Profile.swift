@@ -1,6 +1,13 @@
 package import Raft
 
 extension RaftMutant {
+  var concernsPacks: Bool {
+    [
+      .packsByUncommitted, .packsBeyondApplied, .fetchedCountsAsCurrent, .snapshotBeforeFetch,
+      .incompleteCountsAsUp,
+    ].contains(self)
+  }
+
   /// The fault profile that detects this mutant (a deliberate bug) soonest; nil = the one that the seed selects.
   package var profile: Profile? {
     switch self {

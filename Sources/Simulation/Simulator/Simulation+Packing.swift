@@ -16,8 +16,10 @@ struct Fetch {
 
 extension Simulation.Options {
   /// Whether nodes pack, as in most runs with named logs. Seeds that have failed before there were packs stay as they were.
+  /// So do the runs of mutants that have nothing to do with packs.
   var packs: Bool {
-    seed / 4 % 2 == 1 && seed / 64 % 4 != 3 && (seed < 100_000 || seed >= 1_000_000)
+    guard mutant?.concernsPacks ?? true else { return false }
+    return seed / 4 % 2 == 1 && seed / 64 % 4 != 3 && (seed < 100_000 || seed >= 1_000_000)
   }
 
   /// Whether named logs write most of the bytes, while the default log may be kept for ever.
