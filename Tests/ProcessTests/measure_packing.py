@@ -1,7 +1,7 @@
 """Three servers with a log that keeps everything beside a busy one that keeps a minute.
 
     measure_packing.py space [--minutes N]    disk space against its bound; one server is away until the end
-    measure_packing.py latency [--pairs N]    p99 of writes with and without packing, in turn; the busy log keeps 5 s
+    measure_packing.py latency [--rounds N]   p99 of writes with and without packing, in turn; the busy log keeps 5 s
 """
 
 import argparse
@@ -85,22 +85,26 @@ def space(workspace, options):
 
 
 def latency(options):
-    found = {"on": [], "off": []}
-    for pair in range(options.pairs):
-        for mode in sorted(found, reverse=pair % 2 == 1):
+    """Without packing, either no segment is removed, or the quiet log has a limit, too, and retention removes as many."""
+    found = {"packing": [], "nothing removed": [], "retention": []}
+    for round_ in range(options.rounds):
+        for mode in sorted(found, reverse=round_ % 2 == 1):
             with servers.Workspace() as workspace:
-                cluster, client = begin(workspace, 5, "--storage-pack", mode)
+                cluster, client = begin(workspace, 5, "--storage-pack", "on" if mode == "packing" else "off")
+                if mode == "retention":
+                    client.update("quiet", retention_ms=5000)
                 result, _ = run(cluster, client, 25, 20_000)
-                equal(bool(files(cluster.nodes[0], "*.pack")), mode == "on", "whether there are packs")
-                found[mode].append(result["latencyMilliseconds"]["p99"])
-    print(f"p99 in ms: {found}; with packing / without: {statistics.median(found['on']) / statistics.median(found['off']):.2f}")
+                equal(bool(files(cluster.nodes[0], "*.pack")), mode == "packing", "whether there are packs")
+                found[mode].append(round(result["latencyMilliseconds"]["p99"], 1))
+    for mode, times in found.items():
+        print(f"{mode}: p99 {times} ms; packing / this: {statistics.median(found['packing']) / statistics.median(times):.2f}")
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("what", choices=["space", "latency"])
     parser.add_argument("--minutes", type=int, default=60)
-    parser.add_argument("--pairs", type=int, default=3)
+    parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args()
     if options.what == "latency":
         return latency(options)

@@ -254,6 +254,8 @@ def streams_are_written_only_when_all_servers_know_them(old, new):
         use_programs(old)
         leader = cluster.start().leader()
         use_programs(new)
+        if leader.call(lambda channel: log_pb2_grpc.ClusterStub(channel).GetStatus(log_pb2.GetStatusRequest(), timeout=30)).feature_level >= 4:
+            return print("NOT TRIED: the earlier version knows streams")
         first, second = [node for node in cluster.nodes if node is not leader]
         for node in first, second, leader:
             node.terminate()

@@ -202,7 +202,10 @@ package final class LogEngine<D: Disk>: Sendable {
   func withWriter<Value: Sendable>(
     _ body: (inout LogWriter<D>) throws(CommitLogError) -> Value
   ) throws(CommitLogError) -> Value {
-    try writer.withLock { (writer) throws(CommitLogError) in try body(&writer) }
+    // Closing a removed file frees its space, which takes long. This keeps it open until appends can go on.
+    let before = box.current
+    defer { withExtendedLifetime(before) {} }
+    return try writer.withLock { (writer) throws(CommitLogError) in try body(&writer) }
   }
 
   package func close() throws(CommitLogError) {
