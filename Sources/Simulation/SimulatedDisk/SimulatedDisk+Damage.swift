@@ -6,8 +6,11 @@ extension SimulatedDisk {
 
   /// Damages some bytes of the last synced write to the newest store file. Returns false if there was no such write.
   package func damageLastWrite(_ random: inout some RandomNumberGenerator) -> Bool {
+    // Without the extension: "5.store" is older than "5.9.store".
     let newest = state.withLock { state in
-      state.names.filter { $0.key.hasSuffix(".store") }.max { $0.key < $1.key }
+      state.names.filter { $0.key.hasSuffix(".store") }.max {
+        $0.key.dropLast(6) < $1.key.dropLast(6)
+      }
     }
     guard let (path, store) = newest else { return false }
     let bytes = store.bytes
