@@ -22,7 +22,7 @@ package struct PieceReader<D: Disk> {
 
   /// The wanted records of the first of these entries, and of those after it up to about `maxBytes`. A log without packs
   /// has none before its first entry.
-  /// - Parameter asOfIndex: as of which entry `isWanted` judges.
+  /// - Parameter asOfIndex: the entry as of which `isWanted` decides.
   package func read(
     _ indexes: ClosedRange<UInt64>, asOfIndex: UInt64 = 0, maxBytes: Int = 512 << 10,
     where isWanted: (PartHeader) -> Bool

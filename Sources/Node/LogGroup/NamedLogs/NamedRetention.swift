@@ -17,7 +17,7 @@ package struct PinnedSpace: Sendable, Equatable {
   package let bytes: UInt64
 }
 
-/// Retention of named logs. Each has a start of its own. A segment is removed when it lies before the starts of all logs.
+/// Retention of named logs. Each has a start of its own. It removes a segment that lies before the starts of all logs.
 extension ReplicaDisk {
   /// Maximum number of logs that one run changes.
   private static var maxTrims: Int { 10_000 }
