@@ -62,11 +62,26 @@ scrape() { # <log of a server>...: reads their metrics once a second, in the bac
     --output /dev/null "${pages[2]}"; do sleep 1; done &
 }
 
+# The rows differ in the load that they put on the machine, so both builds have to be in the same row.
+mkfifo "$made/old.pipe" "$made/new.pipe"
+declare -A others=([old]=new [new]=old)
+
+# Both leaders get one half of the processors, all followers and clients the other. Otherwise chance decides which
+# processes share a cache, and which build gets the processor that is faster at the moment.
+mapfile -t processors < <(taskset -cp $$ | sed 's/.*: //' | tr , '\n' | while IFS=- read -r from to; do seq "$from" "${to:-$from}"; done)
+half=$(((${#processors[@]} + 1) / 2))
+halves=("$(IFS=,; echo "${processors[*]:0:half}")" "$(IFS=,; echo "${processors[*]: -half}")")
+
 measure_in() { # <old or new> <pair>: in the background
+  local place=0 process
   work=$made/$1
+  for process in ${clusters[$1]}; do
+    taskset -acp "${halves[place]}" "$process" >/dev/null
+    place=1
+  done
   # shellcheck disable=SC2086
-  measure compared-rows "${leaders[$1]}" "${clusters[$1]}" ${options[$1]} --seconds "${DISTLOG_BENCH_SECONDS:-4}" --output "$results" --name "$1-$2" \
-    >/dev/null 2>"$work/progress" &
+  pinned=${halves[1]} measure compared-rows "${leaders[$1]}" "${clusters[$1]}" ${options[$1]} --seconds "${DISTLOG_BENCH_SECONDS:-4}" --output "$results" --name "$1-$2" \
+    --in-step "$made/$1.pipe" "$made/${others[$1]}.pipe" >/dev/null 2>"$work/progress" &
   running[$!]=1
   measuring+=("$!")
 }
@@ -87,14 +102,8 @@ for pair in $(seq "$pairs"); do
     launch_in old "$old"
   fi
   measuring=()
-  # Who begins has a small advantage.
-  if [ $((pair % 2)) = 0 ]; then
-    measure_in old "$pair"
-    measure_in new "$pair"
-  else
-    measure_in new "$pair"
-    measure_in old "$pair"
-  fi
+  measure_in old "$pair"
+  measure_in new "$pair"
   failed=0
   for process in "${measuring[@]}"; do
     wait "$process" || failed=1

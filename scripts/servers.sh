@@ -94,11 +94,11 @@ launch_cluster() { # <folder of distlogd> <option>...
 }
 
 # Runs distlog-bench with the options of a measured server. In the background, so that a signal ends the wait at once.
-measure() { # <subcommand> <address> <process ids, the leader's first> <option>...
+measure() { # <subcommand> <address> <process ids, the leader's first> <option>...; on the processors `pinned`, if set
   local subcommand=$1 address=$2 pids=() process client status=0
   for process in $3; do pids+=(--server-pid "$process"); done
   shift 3
-  timeout 300 "$tools/distlog-bench" "$subcommand" --server "$address" "${pids[@]}" --ca certs/ca.pem \
+  timeout 300 ${pinned:+taskset -c "$pinned"} "$tools/distlog-bench" "$subcommand" --server "$address" "${pids[@]}" --ca certs/ca.pem \
     --cert certs/root.pem --key certs/root-key.pem "$@" </dev/null &
   client=$!
   running[$client]=1
