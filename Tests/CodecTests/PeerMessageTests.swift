@@ -34,6 +34,9 @@ import Testing
     let sent = PeerMessage(message, frames: [1, 2, 3])
     let received = try PeerMessage(serialized: sent.serialized())
     #expect(try received.message() == message)
+    var head = WireWriter()
+    sent.writeAllButFrames(to: &head)
+    #expect(try PeerMessage(serialized: head.bytes() + sent.frames) == received)
     switch message {
     case .append, .snapshot: #expect(received.frames == [1, 2, 3])
     default: #expect(received.frames.isEmpty)

@@ -73,6 +73,9 @@ package struct MessageDeframer: Sendable {
 
   private mutating func buffer(_ rest: inout UnsafeRawBufferPointer, upTo size: Int) {
     let count = min(size - partial.count, rest.count)
+    if partial.count + count > partial.capacity {
+      partial.reserveCapacity(min(size, 4 * (partial.count + count)))
+    }
     partial.append(contentsOf: rest[..<count])
     rest = UnsafeRawBufferPointer(rebasing: rest[count...])
   }

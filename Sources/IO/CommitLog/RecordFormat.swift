@@ -173,8 +173,20 @@ enum RecordFormat {
     while count < maxRecords, let next = end(ofRecordAt: byte, in: body),
       count == 0 || next - start <= maxBytes
     {
+      let (first, size) = (byte, next - byte)
       byte = next
       count += 1
+      // Records of the same size begin with the same tag and length. Passing those does not wait for each length to load.
+      guard size >= 4, body[first + 1] & body[first + 2] < 0x80 else { continue }
+      let mask: UInt32 = body[first + 1] < 0x80 ? 0xFFFF : 0xFF_FFFF
+      func head(_ at: Int) -> UInt32 {
+        UInt32(littleEndian: body.loadUnaligned(fromByteOffset: at, as: UInt32.self)) & mask
+      }
+      let (same, last) = (head(first), start + min(maxBytes, body.count - start) - size)
+      while count < maxRecords, byte <= last, head(byte) == same {
+        byte += size
+        count += 1
+      }
     }
     return (byte, count)
   }

@@ -9,6 +9,7 @@ package final class HTTP2Pool {
   private static let maxFreeStreams = 1024
   private static let smallestBuffer = 256
 
+  let smallBlocks = SmallBlocks()
   private var spares: [(base: UnsafeMutableRawPointer, capacity: Int)] = []
   private var freeStreams: UnsafeMutablePointer<StreamState>?
   private var freeStreamCount = 0

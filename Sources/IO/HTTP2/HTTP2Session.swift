@@ -23,17 +23,17 @@ package final class HTTP2Session {
   /// Limits on frames that can flood this side. Behind a pointer to avoid exclusivity checks, as in `HTTP2HeaderBlock`.
   let flood: UnsafeMutablePointer<FloodGuard>
   /// Head of the list of open streams, newest first.
-  var firstStream: UnsafeMutablePointer<StreamState>?
-  package internal(set) var streamCount = 0
+  @exclusivity(unchecked) var firstStream: UnsafeMutablePointer<StreamState>?
+  @exclusivity(unchecked) package internal(set) var streamCount = 0
   /// Memory of the output buffers of all open streams, in bytes.
-  package internal(set) var outputCapacity = 0
+  @exclusivity(unchecked) package internal(set) var outputCapacity = 0
   /// Head of the list of streams whose output buffer `pump` has emptied since the last `takeDrained`, oldest first.
-  var firstDrained: UnsafeMutablePointer<StreamState>?
-  var lastDrained: UnsafeMutablePointer<StreamState>?
+  @exclusivity(unchecked) var firstDrained: UnsafeMutablePointer<StreamState>?
+  @exclusivity(unchecked) var lastDrained: UnsafeMutablePointer<StreamState>?
   /// DATA bytes received by the current `receive` call and not yet returned to the connection window.
-  var arrivedBytes = 0
+  @exclusivity(unchecked) var arrivedBytes = 0
   /// Bytes of the current DATA frame that are still to be received, padding included.
-  var frameBytesLeft = 0
+  @exclusivity(unchecked) var frameBytesLeft = 0
   /// Target of the running `pump` call; nil outside `pump`.
   var output: HTTP2Output?
   var outputLimit = 0
@@ -77,10 +77,11 @@ package final class HTTP2Session {
     nghttp2_option_set_max_settings(options, 32)
     if role == .client { nghttp2_option_set_peer_max_concurrent_streams(options, 100) }
     let user = Unmanaged.passUnretained(self).toOpaque()
+    var memory = pool.smallBlocks.functions
     let code =
       role == .server
-      ? nghttp2_session_server_new2(&raw, callbacks, user, options)
-      : nghttp2_session_client_new2(&raw, callbacks, user, options)
+      ? nghttp2_session_server_new3(&raw, callbacks, user, options, &memory)
+      : nghttp2_session_client_new3(&raw, callbacks, user, options, &memory)
     guard code == 0 else { throw HTTP2Error(code: Int(code)) }
     try submitSettings()
   }

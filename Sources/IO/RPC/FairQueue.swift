@@ -5,12 +5,14 @@ package struct FairQueue<Owner: Hashable, Element> {
   /// Queued elements by owner. Invariant: contains exactly the owners in `turns`, each with at least one element.
   private var elements: [Owner: CircularBuffer<Element>] = [:]
   private var turns = CircularBuffer<Owner>()
+  private var count = 0
 
   package init() {}
 
-  package var isEmpty: Bool { elements.isEmpty }
+  package var isEmpty: Bool { count == 0 }
 
   package mutating func append(_ element: Element, of owner: Owner) {
+    count += 1
     if elements[owner] == nil { turns.append(owner) }
     elements[owner, default: CircularBuffer()].append(element)
   }
@@ -18,7 +20,8 @@ package struct FairQueue<Owner: Hashable, Element> {
   package func count(of owner: Owner) -> Int { elements[owner]?.count ?? 0 }
 
   package mutating func popFirst() -> Element? {
-    guard let owner = turns.popFirst() else { return nil }
+    guard count > 0, let owner = turns.popFirst() else { return nil }
+    count -= 1
     let element = elements[owner]?.popFirst()
     if elements[owner]?.isEmpty == false {
       turns.append(owner)

@@ -11,14 +11,14 @@ package final class ServerCall {
   /// Request metadata, without gRPC's own headers. Emptied when `RPCMethod.start` returns, because a client could make
   /// the server keep 16 KiB for each of many calls.
   package internal(set) var metadata = Metadata()
-  package internal(set) var deadline: NIODeadline?
+  @exclusivity(unchecked) package internal(set) var deadline: NIODeadline?
   /// Whether the handler calls `giveBack` to let the client send more, so that a slow handler slows the client down. If
   /// false, the end of `receive` has this effect.
-  package var managesFlowControl = false
+  @exclusivity(unchecked) package var managesFlowControl = false
   /// Whether request messages are discarded. The handler is then notified only of the end of the request.
-  package var dropsRequest = false
+  @exclusivity(unchecked) package var dropsRequest = false
   /// Whether the client asked the server to wait for new records. Such a call is not logged as slow.
-  package var waitsOnPurpose = false
+  @exclusivity(unchecked) package var waitsOnPurpose = false
 
   /// The caller that the access token of this call identifies; nil if the call has none.
   package var tokenAuthorization: (any CallAuthorization)?
@@ -26,7 +26,7 @@ package final class ServerCall {
   /// What the call is about, such as the names of logs; see `refusal(on:)`.
   package internal(set) var objects: [String] = []
   /// Set by `RPCMethod.refusal` if the rules allow the call whatever it is about.
-  package var mayUseAllObjects = false
+  @exclusivity(unchecked) package var mayUseAllObjects = false
 
   /// Nil unless the call is traced (`beginSpan`).
   package internal(set) var span: Span?
@@ -37,7 +37,7 @@ package final class ServerCall {
   var deframer = MessageDeframer()
   var handler: (any ServerCallHandler)?
   /// The call's HTTP/2 stream and its connection. Both are nil once the stream is closed.
-  var stream: HTTP2Stream?
+  @exclusivity(unchecked) var stream: HTTP2Stream?
   unowned(unsafe) var owner: ServerConnection?
   /// Received bytes, except those that the handler holds, that this call still has to return to the flow-control
   /// window. Negative if the handler holds a message whose first parts were returned already.
@@ -51,15 +51,15 @@ package final class ServerCall {
   /// When the caller's authorization must be checked again, in seconds since 1970.
   private var rightsEnd = Int64.max
   private var receivedBytes = 0
-  private(set) var startedAt: NIODeadline
+  @exclusivity(unchecked) private(set) var startedAt: NIODeadline
   /// The request message of a method with a single request, until the client has half-closed the call.
   var heldMessage: [UInt8]?
   /// Size in bytes of a large response that the client has not completely received; otherwise 0.
   var undeliveredBytes = 0
   /// Whether this call must not respond yet, because the client has not received large responses to its other calls.
-  var isWaitingToRespond = false
+  @exclusivity(unchecked) var isWaitingToRespond = false
   /// Number of response bytes not yet sent, at the last check. `lastProgressAt`: when this number last changed.
-  var bufferedAtLastTick = 0
+  @exclusivity(unchecked) var bufferedAtLastTick = 0
   var lastProgressAt = NIODeadline.uptimeNanoseconds(0)
 
   init(_ route: ServiceRouter.Route, on stream: HTTP2Stream, of owner: ServerConnection) {

@@ -28,6 +28,9 @@ extension GroupRunner {
   /// The logs as of the last applied entry. Any thread.
   package var logs: CommittedLogs { committedLogs.withLock { $0 } }
 
+  /// Grows whenever `logs` changes. Any thread.
+  package var logsVersion: Int { logsChanges.load(ordering: .sequentiallyConsistent) }
+
   /// A named log as of the last applied entry. Any thread.
   package func log(id: UInt64) -> NamedLog? { committedLogs.withLock { $0.named[id: id] } }
 

@@ -49,6 +49,8 @@ package final class GroupRunner: @unchecked Sendable {
   let forwardedNamed = Atomic<UInt64>(0)
   let knownNamed = Atomic<UInt64>(0)
   let committedLogs: Mutex<CommittedLogs>
+  /// Changed under that lock: who has seen new logs also sees the new number.
+  let logsChanges = Atomic(0)
   /// Called after a commit has changed the named logs with these ids; nil: any may have changed.
   private(set) var onLogsChange: @Sendable ([UInt64]?) -> Void = { _ in }
   /// Called after each commit, when `committedEnd` has its new value.
@@ -186,7 +188,10 @@ package final class GroupRunner: @unchecked Sendable {
   func committed(end: UInt64) {
     // The new value is built, and the old one is freed, outside the lock.
     let new = CommittedLogs(replica.applied)
-    _ = committedLogs.withLock { exchange(&$0, with: new) }
+    _ = committedLogs.withLock {
+      logsChanges.add(1, ordering: .sequentiallyConsistent)
+      return exchange(&$0, with: new)
+    }
     self.end.store(end, ordering: .sequentiallyConsistent)
     onCommit()
   }
@@ -364,9 +369,11 @@ package final class GroupRunner: @unchecked Sendable {
     step { replica.tick(at: $0) }
   }
 
-  func publish() {
+  /// Cheaper to copy than to build, which looks up generic types.
+  private static let blankStatus = RaftStatus()
 
-    var now = RaftStatus()
+  func publish() {
+    var now = Self.blankStatus
     now.role = replica.core.role
     now.term = replica.core.hard.term
     now.leader = replica.core.leader

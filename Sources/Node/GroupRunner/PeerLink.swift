@@ -45,12 +45,14 @@ final class PeerLink {
     message.featureLevel = packet.featureLevel
     message.isIncomplete = packet.isIncomplete
     message.traces = traces
-    var writer = WireWriter(capacity: packet.frames.count + 256)
-    message.write(to: &writer)
-    switch packet.message {
-    case .append, .snapshot: writer.withUnsafeBytes(bulk.send)
-    default: writer.withUnsafeBytes(urgent.send)
-    }
+    var writer = WireWriter(capacity: 256)
+    message.writeAllButFrames(to: &writer)
+    let stream =
+      switch packet.message {
+      case .append, .snapshot: bulk
+      default: urgent
+      }
+    writer.withUnsafeBytes { stream.send($0, followedBy: message.frames) }
   }
 
   /// Passes on append requests to this server, which leads. `done` gets the result later, never during this call.

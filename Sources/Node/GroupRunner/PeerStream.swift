@@ -35,11 +35,18 @@ final class PeerStream: ClientCallHandler {
     self.onEnd = onEnd
   }
 
-  func send(_ message: UnsafeRawBufferPointer) {
+  /// Sends one message, given in two pieces.
+  func send(_ head: UnsafeRawBufferPointer, followedBy rest: [UInt8]) {
     guard !isClosed, let call = self.call ?? open(), call.bufferedBytes < maxBuffered else {
       return
     }
-    call.send(message)
+    call.send(capacity: head.count + rest.count) { target in
+      target.copyMemory(from: head)
+      rest.withUnsafeBytes {
+        UnsafeMutableRawBufferPointer(rebasing: target[head.count...]).copyMemory(from: $0)
+      }
+      return head.count + rest.count
+    }
   }
 
   /// Sets the feature level to announce. The next message opens a new stream, which a server that does not support the

@@ -82,6 +82,22 @@ struct EntryBuilder {
     _ subject: String, _ records: BatchRecords
   ) -> AppendBatch.Placement {
     if let stream = request.stream { return place(stream: stream, request, of: requests, records) }
+    // The usual case: a plain request continues the open entry.
+    if condition == nil, let lastTarget, lastTarget.place == request.log,
+      open == Open(isNamed: lastTarget.log != 0, stamp: nil, log: 0),
+      batch.openBodyBytes + request.bytes <= Self.maxBytes
+    {
+      let placed = append(records, to: lastTarget.log)
+      return .placed(firstOffset: placed.firstOffset, timestamp: placed.timestamp)
+    }
+    return validateAndPlace(request, of: requests, condition, subject, records)
+  }
+
+  @inline(never)
+  private mutating func validateAndPlace(
+    _ request: AppendBatch.Request, of requests: AppendBatch, _ condition: AppendBatch.Condition?,
+    _ subject: String, _ records: BatchRecords
+  ) -> AppendBatch.Placement {
     var target: Target
     if let lastTarget, lastTarget.place == request.log {
       target = Target(log: lastTarget.log)

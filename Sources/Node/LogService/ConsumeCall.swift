@@ -30,6 +30,8 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   private var phase = Phase.reading
   /// The named log, as it was at the last look; nil for the default log.
   private var log: NamedLog?
+  /// The runner's `logsVersion` at that look, and the offsets that could be read then.
+  private var look: (version: Int, available: Range<UInt64>)?
   private var use: ReadReports.Use?
   /// Takes over if the request is for several logs.
   private var several: ConsumeSeveralCall?
@@ -176,16 +178,19 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     }
   }
 
-  private var available: Range<UInt64> { service.available(log) }
-  private var end: UInt64 { log?.offsets.upperBound ?? service.committedEnd }
+  private var available: Range<UInt64> { look?.available ?? service.available(log) }
+  private var end: UInt64 { log == nil ? service.committedEnd : available.upperBound }
 
   /// Takes the named log's newest committed state.
   private func refresh() throws(Status) {
-    guard let old = log else { return }
+    let version = service.runner.logsVersion
+    guard version != look?.version, let old = log else { return }
     guard let new = service.runner.log(id: old.id) else {
       throw .logDeleted(old.name)
     }
     log = new
+    let hasSameStart = look?.available.lowerBound == new.offsets.lowerBound
+    look = (version, hasSameStart ? new.offsets : service.available(new))
     if use == nil, new.idleMs > 0, phase != .over {
       use = loop.readReports.begin(new, by: call.subject)
     }

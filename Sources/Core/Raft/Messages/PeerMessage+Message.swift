@@ -1,3 +1,5 @@
+package import Protobuf
+
 extension PeerMessage {
   /// Why a message from another server is invalid. The message is dropped and its stream closed.
   package struct Fault: Error, Equatable, Sendable {
@@ -155,5 +157,17 @@ extension PeerMessage {
       return .readIndexResponse(
         ReadIndexResponse(term: term, id: number, index: isPositive ? index : nil))
     }
+  }
+}
+
+extension PeerMessage {
+  /// Writes what has to precede the bytes of `frames`, so that a sender need not copy them twice.
+  package func writeAllButFrames(to writer: inout WireWriter) {
+    var rest = self
+    rest.frames = []
+    rest.write(to: &writer)
+    guard !frames.isEmpty else { return }
+    writer.rawVarint(9 << 3 | 2)
+    writer.rawVarint(UInt64(frames.count))
   }
 }

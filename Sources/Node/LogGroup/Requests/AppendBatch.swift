@@ -313,15 +313,20 @@ package final class AppendBatch: @unchecked Sendable {
         }
         continue
       }
+      // Only a request that is not placed can cut its call.
+      var mayBeCut = false
+      let subject = caller.subject
       for index in runs[number].range {
-        if let cut = caller.cut {
+        if mayBeCut, let cut = caller.cut {
           refuseOne(index, of: number, cut)
           continue
         }
         let request = requests[index]
         let records = BatchRecords(at: memory + request.start, count: request.count)
         let condition = request.condition.map { conditions[$0] }
-        settle(index, of: number, place(request, condition, caller.subject, records))
+        let placement = place(request, condition, subject, records)
+        if case .placed = placement {} else { mayBeCut = true }
+        settle(index, of: number, placement)
       }
     }
   }
