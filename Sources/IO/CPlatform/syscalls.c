@@ -4,8 +4,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <malloc.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/uio.h>
+#include <time.h>
 #include <unistd.h>
 
 ssize_t cplatform_pread(int fd, void *bytes, size_t count, off_t position, bool may_block) {
@@ -23,6 +29,55 @@ int cplatform_reserve(int fd, off_t position, off_t count) {
     result = fallocate(fd, 0, position, count);
   } while (result != 0 && errno == EINTR);
   return result == 0 ? 0 : errno;
+}
+
+enum { shrink_step = 1 << 20, max_shrinking = 4 };
+static atomic_int shrinking;
+
+static long microseconds(void) {
+  struct timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  return now.tv_sec * 1000000 + now.tv_nsec / 1000;
+}
+
+static void *shrink_and_close(void *argument) {
+  int fd = (int)(intptr_t)argument;
+  for (off_t size = lseek(fd, 0, SEEK_END); (size -= shrink_step) > 0;) {
+    long began = microseconds();
+    if (ftruncate(fd, size) != 0) break;
+    // Leaves the disk to others for at least half of the time, but takes no more than seconds for a segment.
+    long took = microseconds() - began;
+    usleep(took < 10000 ? 2 * took : 20000);
+  }
+  close(fd);
+  atomic_fetch_sub(&shrinking, 1);
+  return NULL;
+}
+
+static bool may_shrink(int fd) {
+  struct stat file;
+  struct statvfs disk;
+  if (fstat(fd, &file) != 0 || !S_ISREG(file.st_mode) || file.st_nlink > 0) return false;
+  // Where space is short, it is needed now.
+  if (file.st_size <= 2 * shrink_step || fstatvfs(fd, &disk) != 0 ||
+      disk.f_bavail * disk.f_frsize / (4 * max_shrinking) < (uint64_t)file.st_size)
+    return false;
+  // Only a file that nobody else has open gets a lease. The lease's usual signal would end the process.
+  return fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_WRLCK) == 0 &&
+         fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
+}
+
+void cplatform_close_gently(int fd) {
+  if (may_shrink(fd)) {
+    pthread_t thread;
+    if (atomic_fetch_add(&shrinking, 1) < max_shrinking &&
+        pthread_create(&thread, NULL, shrink_and_close, (void *)(intptr_t)fd) == 0) {
+      pthread_detach(thread);
+      return;
+    }
+    atomic_fetch_sub(&shrinking, 1);
+  }
+  close(fd);
 }
 
 void cplatform_trim_own_heap(void) {

@@ -174,6 +174,8 @@ package final class LinuxFile: DiskFile {
   let descriptor: Int32
 
   private let readCounter: ReadCounter
+  /// A mapping may outlive this object.
+  private let wasMapped = Atomic(false)
 
   init(path: String, descriptor: Int32, readCounter: ReadCounter) {
     self.path = path
@@ -181,7 +183,13 @@ package final class LinuxFile: DiskFile {
     self.readCounter = readCounter
   }
 
-  deinit { close(descriptor) }
+  deinit {
+    if wasMapped.load(ordering: .relaxed) {
+      close(descriptor)
+    } else {
+      cplatform_close_gently(descriptor)
+    }
+  }
 
   package func size() throws(CommitLogError) -> UInt64 {
     var status = stat()
@@ -300,6 +308,7 @@ package final class LinuxFile: DiskFile {
   }
 
   package func map(_ length: Int) throws(CommitLogError) -> FileMapping {
+    wasMapped.store(true, ordering: .relaxed)
     let base = mmap(nil, length, PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, 0)
     guard let base, base != MAP_FAILED else { throw failure(path, "mmap", errno) }
     return FileMapping(base: base, length: length) { munmap($0, $1) }

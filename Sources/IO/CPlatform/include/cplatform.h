@@ -20,6 +20,9 @@ bool cplatform_crc32c_is_hardware(void);
 ssize_t cplatform_pread(int fd, void *bytes, size_t count, off_t position, bool may_block);
 // fallocate, mode 0: reserves disk space and extends the file. Returns 0 or an errno; EOPNOTSUPP if unsupported.
 int cplatform_reserve(int fd, off_t position, off_t count);
+// close. If that frees a large file, a thread shortens the file step by step first: freeing it at once would stop other
+// writes to the disk for tens of milliseconds. Not for a file that may be mapped.
+void cplatform_close_gently(int fd);
 // Gives the freed memory at the end of this thread's heap back to the system, which cplatform_trim_memory does not reach.
 // From then on, each heap keeps up to 16 MiB there.
 void cplatform_trim_own_heap(void);
