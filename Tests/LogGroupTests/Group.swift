@@ -52,6 +52,8 @@ final class Group {
   /// The packing run and the request for packed records that each server waits for.
   private var packing: [Int: PackingRun] = [:]
   private var fetching: [Int: (indexes: ClosedRange<UInt64>, from: Int)] = [:]
+  /// `storage.pack` of the nodes that are started from now on.
+  var mayPack = true
   /// Whether requests for packed records stay unanswered.
   var holdsFetches = false
   private var letters: [Letter] = []
@@ -99,6 +101,7 @@ final class Group {
     settings.log.retention = retention
     settings.appendBytes = 1024
     settings.upgradeDelay = upgradeDelay
+    settings.packs = mayPack
     if oldVersions.contains(number) { settings.featureLevel = 0 }
     let clock = clocks[number - 1]
     let steady = steadyClocks[number - 1]
@@ -271,7 +274,7 @@ final class Group {
     }
   }
 
-  private func carryOut(_ number: Int, _ effects: [ReplicaEffect]) {
+  func carryOut(_ number: Int, _ effects: [ReplicaEffect]) {
     for effect in effects {
       switch effect {
       case .disk(let list): jobs[number - 1] = list

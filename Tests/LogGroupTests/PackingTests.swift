@@ -119,7 +119,8 @@ import Testing
       group[1].engine.offsets.isEmpty && !group.disks[0].paths.contains { $0.contains(".pack") })
   }
 
-  @Test func `a pack is rewritten when most of it has died`() throws {
+  @Test(arguments: [true, false])
+  func `a pack is rewritten when most of it has died, unless packing is off`(_ isOn: Bool) throws {
     let (group, _, _) = try filled()
     change(group, "later", .create(LogSettings(), ifNotExists: false))
     for (name, count) in [("later", 40), ("busy", 200)] {
@@ -132,9 +133,15 @@ import Testing
     #expect(
       group[1].engine.segmentCount <= 30
         && group[1].engine.packs.reduce(0) { $0 + $1.bytes } > 40_000)
+    group.mayPack = isOn
+    group.cutPower(1, .all)
+    try group.start(1)
+    group.run(milliseconds: 1_000)
+    let before = group[1].engine.packs.map(\.bytes)
     change(group, "later", .delete)
     for _ in 0..<4 { try pack(group, 1) }
-    #expect(group[1].engine.sizeBytes < 6 * 4_096)
+    #expect(
+      isOn ? group[1].engine.sizeBytes < 6 * 4_096 : group[1].engine.packs.map(\.bytes) == before)
     try expectWhole(group[1])
   }
 
@@ -302,6 +309,53 @@ import Testing
     }
     group.run(milliseconds: 3_000)
     for number in [leader, 6 - leader - away] { try expectWhole(group[number]) }
+  }
+
+  @Test func `a restored log starts after records that its packs lack`() throws {
+    let (group, _, _) = try filled()
+    try group.applyRetention(1)
+    // The first pack is too large to be merged with the next.
+    for _ in 0..<4 { _ = group[1].disk.pack(group[1].packingRun(at: group.now)) }
+    var start = LogStart()
+    start.offset = 11
+    _ = group.request(.moveStart(start), of: 1)
+    // No retention run has moved the start on disk yet.
+    _ = group[1].disk.pack(group[1].packingRun(at: group.now))
+    var backup: ArraySlice<UInt8> = []
+    _ = try group[1].engine.backup(committedEnd: group[1].committedEnd) { backup += $0 }
+    let (disk, options) = (SimulatedDisk(), group[1].settings.log)
+    _ = try LogEngine.restore(
+      "backup", into: "/copy", disk: disk, options: options, keepsClusterID: true
+    ) {
+      let next = backup.prefix($0.count)
+      $0.copyBytes(from: next)
+      backup = backup.dropFirst(next.count)
+      return next.count
+    }
+    let copy = try LogEngine("/copy", disk: disk, options: options)
+    try #require(group[1].engine.offsets.lowerBound == 0 && copy.offsets.count > 1)
+    #expect(copy.offsets.lowerBound > 0, "the backup has a hole")
+    for offset in copy.offsets {
+      #expect(try EngineReader(copy).read(from: offset, maxRecords: 1, maxBytes: .max).count == 1)
+    }
+  }
+
+  @Test func `a leader does not hand over to a server that lacks a pack`() throws {
+    for robbed in 0...1 {
+      let (group, leader, _) = try filled(3)
+      try pack(group, 1, 2, 3)
+      let others = (1...3).filter { $0 != leader }
+      group.cutPower(others[robbed], .all)
+      let disk = group.disks[others[robbed] - 1]
+      try disk.remove(try #require(disk.paths.first { $0.hasSuffix(".pack") }))
+      group.holdsFetches = true
+      try group.start(others[robbed])
+      try pack(group, others[robbed])
+      let term = group[leader].core.hard.term
+      group.carryOut(leader, group[leader].transferLeadership(to: nil, at: group.now))
+      group.run(milliseconds: 1_000)
+      #expect(group.leader == others[1 - robbed] && group[leader].core.hard.term == term + 1)
+    }
   }
 
   @Test func `a missing pack does not stop retention and packing`() throws {

@@ -43,9 +43,10 @@ def stored_bytes(server):
 
 
 def distlogd(*words, code=0):
-    done = subprocess.run([servers.program("distlogd"), *map(str, words)], capture_output=True, text=True, timeout=120)
+    done = subprocess.run([servers.program("distlogd"), *map(str, words)], capture_output=True, text=True, timeout=120,
+                          stdin=subprocess.DEVNULL)
     equal(done.returncode, code, f"exit code of distlogd {words[0]} ({done.stderr[-300:]})")
-    return done.stdout
+    return done.stderr if words[0] == "recover" else done.stdout
 
 
 def crc32c(data):
@@ -198,6 +199,92 @@ def damaged_and_missing_packs_are_fetched_again(workspace):
     robbed.start()
     cluster.leader(60)
     cluster.client("cluster", "verify", "--log", "quiet", code=10)
+
+
+@check
+def recover_refuses_a_server_that_lacks_records_until_another_has_sent_them(workspace):
+    cluster = clusters.Cluster(workspace, count=5, expected=5, flags=FLAGS).start()
+    writer = Writer(cluster.leader(60))
+    writer.write(6)
+    await_packing(cluster.nodes)
+    left = cluster.nodes[:2]
+    within(10, lambda: all(map(writer.has_all, left)), "two servers have all records")
+    for node in cluster.nodes:
+        node.kill()
+    files(left[0], "*.pack")[0].unlink()
+    store = files(left[1], "*.store")[0]
+    store.write_bytes(store.read_bytes().replace(b"value-", b"VALUE-", 1))
+    true("damaged  " in distlogd("recover", left[1].data, code=10), "recover finds damage in a segment")
+    cluster_id = distlogd("recover", left[0].data, code=10).split()[1]
+    true("--accept-damage" in distlogd("recover", left[0].data, "--confirm", cluster_id, code=10), "recover refuses")
+    cluster.start(left)
+    within(30, lambda: "INCOMPLETE" not in alarms(left[0]) and list(left[0].data.glob(f"logs/*/{1:020}-*.pack")), "the pack is fetched")
+    within(30, lambda: b"VALUE-" not in store.read_bytes(), "the segment is repaired")
+    for node in left:
+        node.kill()
+    distlogd("recover", left[0].data, "--confirm", cluster_id)
+    left[0].start()
+    within(30, lambda: writer.has_all(left[0]), "the new cluster has all records")
+
+
+def alone(workspace, *names):
+    """A cluster of one server, with these logs and a busy one."""
+    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=FLAGS).start()
+    client = Client(cluster.leader(60))
+    for name in names:
+        client.create(name)
+    client.create("busy", retention_records=1)
+    return cluster, cluster.nodes[0], client
+
+
+def fill_and_pack(node):
+    for _ in range(20):
+        Client(node).produce("busy", bytes(MIB // 4))
+    await_packing([node])
+
+
+@check
+def damage_without_a_copy_ends_when_its_records_are_deleted(workspace):
+    cluster, node, client = alone(workspace, "old", "junk", "quiet")
+    client.produce("old", bytes(100_000))
+    fill_and_pack(node)
+    client.produce("junk", b"JUNKJUNK")
+    for log in "old", "quiet":
+        client.produce(log, b"kept")
+    fill_and_pack(node)
+    node.kill()
+    first, *others = files(node, "*.pack")
+    first.unlink()
+    for path in others:
+        path.write_bytes(path.read_bytes().replace(b"JUNKJUNK", b"JUNKJUNX"))
+    node.start()
+    client = Client(cluster.leader(60))
+    status = lambda: str(rpc.ClusterStub(client.channel).GetStatus(pb.GetStatusRequest(), timeout=30))
+    within(30, lambda: "truncate the log old before offset 1" in status(), "the alarm names the log")
+    expect(lambda: client.read("junk"), Code.DATA_LOSS)
+    client.truncate("old", 1)
+    client.delete("junk")
+    within(30, lambda: "INCOMPLETE" not in alarms(node), "the alarm ends")
+    equal(client.in_order("old", "quiet")[0], [("old", 1, b"kept"), ("quiet", 0, b"kept")])
+    cluster.client("backup", str(workspace.path / "backup"))
+
+
+@check
+def a_consumer_that_truncates_what_it_has_read_loses_nothing(workspace):
+    _, node, client = alone(workspace, "a", "b")
+    logs = "default", "a", "b"
+    client.produce_all(*(request(log, b"0", b"1") for log in logs))
+    client.produce_all(*(request(log, b"2") for log in logs))
+    fill_and_pack(node)
+    records, responses = client.in_order(*logs, max_records=1)
+    for place, (log, offset, _) in enumerate(records[:-1]):
+        client.truncate(log, offset + 1)
+        # Rewrites the pack without the parts that are dead now.
+        if offset == 1:
+            fill_and_pack(node)
+        equal(client.in_order(*logs, position=responses[place].position)[0], records[place + 1:], f"what follows {log} {offset}")
+        if place > 0:
+            expect(lambda: client.in_order(*logs, position=responses[place - 1].position), Code.OUT_OF_RANGE)
 
 
 def main():

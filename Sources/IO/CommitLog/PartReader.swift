@@ -98,18 +98,38 @@ package final class PartReader<D: Disk> {
     return found
   }
 
-  /// The index of the entry with the record before `start`, the first offset of a named log. That record is deleted, but
-  /// later parts link to it. If those are missing too, the result is a later entry. May wait for the disk.
-  package func index(before start: UInt64, of tree: PartTree) throws(CommitLogError) -> UInt64 {
+  /// The offset after a named log's records from `start` on in these entries; nil if they have none. Reads only later entries.
+  /// If it cannot, the result is a later offset. May wait for the disk.
+  package func endOfRecords(
+    of tree: PartTree, from start: UInt64, in indexes: ClosedRange<UInt64>
+  ) -> UInt64? {
+    var (links, last) = (tree.roots, PartLink?.none)
+    while true {
+      last = links.last { $0.index <= indexes.upperBound } ?? last
+      guard let next = links.first(where: { $0.index > indexes.upperBound }) else { break }
+      guard next.endOffset > start else { return nil }
+      guard let slot = try? loadIfKept(next, of: tree.log, engine.currentView) else {
+        return next.endOffset
+      }
+      links = (0..<Int(slot.header.linkCount)).map { slot[link: $0] }
+    }
+    return last.flatMap {
+      $0.index >= indexes.lowerBound && $0.endOffset > start ? $0.endOffset : nil
+    }
+  }
+
+  /// The part with the record before `start`, the first offset of a named log. That record is deleted, but later parts
+  /// link to it. If those are missing too, the result is a later part. May wait for the disk.
+  package func link(before start: UInt64, of tree: PartTree) throws(CommitLogError) -> PartLink? {
     let view = engine.currentView
     var links = tree.roots
     while let link = links.first(where: { $0.endOffset >= start }) {
       guard link.endOffset > start, let slot = try loadIfKept(link, of: tree.log, view),
         slot.header.baseOffset >= start
-      else { return link.index }
+      else { return link }
       links = (0..<Int(slot.header.linkCount)).map { slot[link: $0] }
     }
-    return 0
+    return nil
   }
 
   /// Like `LogEngine.offset(at:below:)`, for the records of a named log from the offset `start` on.

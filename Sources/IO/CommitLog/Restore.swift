@@ -76,7 +76,7 @@ struct Restore<D: Disk> {
       draft, disk: disk, options: options, origin: LogOrigin(identity: identity, header))
     let batch = FrameBatch(capacity: Self.groupBytes)
     var packs = RestoredPacks(engine, header)
-    let summary = try reader.run(source) { piece, bytes in
+    var summary = try reader.run(source) { piece, bytes in
       try packs.add(piece, bytes)
     } frame: { header, bytes in
       batch.appendStored(header, bytes)
@@ -93,6 +93,7 @@ struct Restore<D: Disk> {
       try engine.truncatePrefix(before: header.startOffset)
     }
     try engine.close()
+    summary.offsets = engine.offsets
     return summary
   }
 
@@ -126,6 +127,8 @@ private struct RestoredPacks<D: Disk> {
   /// The pieces that are not written yet, and the entry of the last one.
   private var bytes: [UInt8] = []
   private var index: UInt64 = 0
+  /// The default log's offsets since the last hole. What precedes a hole was deleted, even if the backup's start is earlier.
+  private var offsets: Range<UInt64> = 0..<0
 
   init(_ engine: LogEngine<D>, _ header: BackupHeader) {
     self.engine = engine
@@ -136,11 +139,17 @@ private struct RestoredPacks<D: Disk> {
     if piece.index > index, bytes.count >= 1 << 20 { try write(through: index) }
     bytes += new
     index = piece.index
+    guard piece.part.log == 0 else { return }
+    let start =
+      piece.part.baseOffset == offsets.upperBound ? offsets.lowerBound : piece.part.baseOffset
+    offsets = start..<piece.part.endOffset
   }
 
   mutating func finish() throws(CommitLogError) {
     try write(through: header.firstIndex - 1)
-    try engine.withWriter { [start = header.startOffset] (writer) throws(CommitLogError) in
+    let first = offsets.upperBound == header.baseOffset ? offsets.lowerBound : header.baseOffset
+    try engine.withWriter {
+      [start = max(first, header.startOffset)] (writer) throws(CommitLogError) in
       writer.view.startOffset = max(start, writer.view.firstOffset)
     }
   }

@@ -76,7 +76,10 @@ extension GroupRunner {
         : replica.isFetchStalled
           ? "no other server that is up has sent them: start the others"
           : "it is getting them from other servers, and counts as down until then: remove no server"
+    let lost = replica.lostRecords.map {
+      ". If no server has them, give them up: truncate the log \($0.log) before offset \($0.end)"
+    }
     return ServerAlarm(
-      "INCOMPLETE", "this server lacks old records, or they are damaged; \(remedy)")
+      "INCOMPLETE", "this server lacks old records, or they are damaged; \(remedy)\(lost ?? "")")
   }
 }

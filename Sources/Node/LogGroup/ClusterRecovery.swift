@@ -36,7 +36,7 @@ package final class ClusterRecovery<D: Disk> {
   package var committedEnd: UInt64 { replica.committedEnd }
 
   /// This server's last log entry. Of the remaining servers, recover the one whose last entry is the latest: it has
-  /// every committed entry that any of them has (paper 5.4.1).
+  /// every committed entry that any of them has (paper 5.4.1), unless its older records are damaged or missing.
   package var lastEntry: LogPosition { replica.latest.position }
 
   /// Makes this server the only member of a new cluster, and returns the new cluster id; durable on return.

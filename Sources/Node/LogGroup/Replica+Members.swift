@@ -149,10 +149,13 @@ extension Replica {
   /// Maximum lag of a follower that has caught up, in entries.
   private static var smallLag: UInt64 { 16 }
 
-  /// Transfers leadership to `node`; if that is nil, to the voter with the most entries.
+  /// Transfers leadership to `node`; if that is nil, to the complete voter with the most entries.
   package func transferLeadership(to node: NodeID?, at now: Instant) -> [ReplicaEffect] {
     let voters = core.followers.filter { core.membership.isVoter($0.node) }
-    guard let successor = node ?? voters.max(by: { $0.match < $1.match })?.node else { return [] }
+    let best = voters.max {
+      (isIncomplete($0.node) ? 0 : $0.match) < (isIncomplete($1.node) ? 0 : $1.match)
+    }
+    guard let successor = node ?? best?.node else { return [] }
     return handle(.transfer(to: successor), at: now)
   }
 

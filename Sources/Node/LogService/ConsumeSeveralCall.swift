@@ -181,7 +181,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   private func sendPosition() {
     var response = ConsumeResponse()
     response.heartbeat = true
-    response.position = position?.token(service.runner.identity) ?? []
+    response.position = position?.token(service.runner) ?? []
     response.stalled = isWaiting && service.runner.status.isStalled
     call.send(response)
   }

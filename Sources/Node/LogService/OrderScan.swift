@@ -123,7 +123,7 @@ struct OrderScan: Sendable {
         var response = ConsumeResponse()
         response.heartbeat = true
         response.lostRecords = 1
-        response.position = position.token(core.runner.identity)
+        response.position = position.token(core.runner)
         responses.append(([], response))
       }
       try reader.read(&position, through: last, logs, isWanted) { found in
@@ -155,7 +155,7 @@ struct OrderScan: Sendable {
     step.position = position
     // Past the records of other logs: their segment may be gone when the consumer comes back.
     if !responses.isEmpty {
-      responses[responses.count - 1].rest.position = position.token(core.runner.identity)
+      responses[responses.count - 1].rest.position = position.token(core.runner)
     }
     step.messages = responses.map { $0.records + $0.rest.serialized() }
     return step
@@ -165,12 +165,10 @@ struct OrderScan: Sendable {
   private func response(
     _ run: RecordRun, of found: OrderReader<LinuxDisk>.Found, after before: Int
   ) -> (records: [UInt8], rest: ConsumeResponse) {
-    var position = found.position
-    position.record += UInt32(before + run.count)
     var response = ConsumeResponse()
     response.log = found.log?.name ?? LogName.default
     response.logID = found.log?.id ?? 0
-    response.position = position.token(core.runner.identity)
+    response.position = found.position(after: before + run.count).token(core.runner)
     response.nextOffset = run.firstOffset + UInt64(run.count)
     response.startOffset = found.offsets.lowerBound
     response.endOffset = found.offsets.upperBound
@@ -184,19 +182,23 @@ struct OrderScan: Sendable {
 }
 
 /// Positions as clients get them: a format number, the id of the log's copy, the numbers, and a checksum.
+/// Only format 2 has `part`.
 extension OrderPosition {
-  /// Without `starts`, which take 16 bytes each.
+  /// Without `part`, and without `starts`, which take 16 bytes each.
   private static let tokenBytes = 1 + 8 + 8 + 4 + 8 + 8 + 4
 
-  func token(_ identity: LogIdentity) -> [UInt8] {
+  func token(_ runner: GroupRunner) -> [UInt8] {
+    // Servers that do not know packs do not know format 2.
+    let part = runner.log.engine.featureLevel < FeatureLevel.packs ? 0 : part
     var writer = LittleEndianWriter()
-    writer.bytes.reserveCapacity(Self.tokenBytes)
-    writer.add(UInt8(1))
-    writer.add(identity.logInstanceID.high)
+    writer.bytes.reserveCapacity(Self.tokenBytes + 4)
+    writer.add(UInt8(part == 0 ? 1 : 2))
+    writer.add(runner.identity.logInstanceID.high)
     writer.add(index)
     writer.add(record)
     writer.add(index > excusedThrough ? 0 : excusedThrough)
     writer.add(deletedAsOf)
+    if part > 0 { writer.add(part) }
     for start in starts {
       writer.add(start.log)
       writer.add(start.offset)
@@ -212,10 +214,12 @@ extension OrderPosition {
     record = reader.number()
     excusedThrough = reader.number()
     deletedAsOf = reader.number()
+    if token.first == 2 { part = reader.number() }
     for _ in 0..<min(Self.maxStarts, max(0, token.count - Self.tokenBytes) / 16) {
       starts.append(Start(log: reader.number(), offset: reader.number()))
     }
-    guard token.count == Self.tokenBytes + 16 * starts.count, token[0] == 1,
+    guard token.count == Self.tokenBytes + 16 * starts.count + (part == 0 ? 0 : 4),
+      token[0] == (part == 0 ? 1 : 2),
       (1..<1 << 62).contains(neededIndex), index > 0,
       record < 1 << 30,
       reader.number() == CRC32C.checksum(Array(token.dropLast(4)))

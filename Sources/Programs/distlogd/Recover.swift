@@ -19,7 +19,7 @@ struct Recover: ParsableCommand {
       of the old cluster cannot interfere. To add them, empty their data folders, start them, and run \
       `distlog-client cluster add`.
 
-      Stop the server first. Shows what the server has and asks for the cluster id. Exits 0 if the cluster was recovered, 10 if \
+      Stop the server first. Verifies the folder, shows what the server has, and asks for the cluster id. Exits 0 if the cluster was recovered, 10 if \
       nothing was changed, 74 if the folder cannot be read or written.
       """)
 
@@ -27,10 +27,16 @@ struct Recover: ParsableCommand {
   var folder: String
   @Option(help: "The cluster id, to confirm without a prompt.")
   var confirm: String?
+  @Flag(help: "Continue although old records are missing or damaged on this server.")
+  var acceptDamage = false
 
   func run() throws {
     OpenFiles.raiseLimit()
     FolderOwner(of: folder)?.become()
+    let damage = Exit.orLeave { () throws(CommitLogError) in
+      try CommitLog.inspect(folder: folder, progress: Progress.meter("verify"))
+    }.findings.filter(\.isDamage)
+    Progress.clear()
     let recovery = Exit.orLeave { () throws(CommitLogError) in
       try ClusterRecovery(folder, disk: LinuxDisk(), options: CommitLog.Options())
     }
@@ -43,9 +49,18 @@ struct Recover: ParsableCommand {
     )
     let last = recovery.lastEntry
     note("last entry  term \(last.term), index \(last.index)")
+    for finding in damage { note("damaged  \(finding.file): \(finding.what)") }
     guard recovery.members.map(\.id) != recovery.own.map({ [$0.id] }) else {
       note("This server is already the only member; there is nothing to recover.")
       return
+    }
+    guard damage.isEmpty || acceptDamage else {
+      note(
+        """
+        Another server may have the records that are missing or damaged here. Start all servers that are left: they repair \
+        each other without a majority. Then stop them, and run this command again. If no server has the records, add --accept-damage.
+        """)
+      throw ExitCode(10)
     }
     let old = recovery.clusterID
     try requireConfirmation(

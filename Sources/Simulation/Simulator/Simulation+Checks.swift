@@ -57,8 +57,10 @@ extension Simulation {
   /// Checks that a leader is a voter in its committed membership or in a later one. A removed node that does not know
   /// that its removal is committed may win one more election, and leads until it learns of that (Raft thesis, 4.2.2).
   private mutating func checkVoter(_ node: Int, _ replica: Replica<SimulatedDisk>) {
-    let index = replica.core.membershipIndex
-    guard !replica.core.membership.isVoter(id(node)), index <= replica.core.commit else { return }
+    let own = id(node)
+    guard !replica.core.membership.isVoter(own), case let index = replica.core.membershipIndex,
+      index <= replica.core.commit
+    else { return }
     oracle.fail("n\(node + 1) leads, but is not a voter since the committed entry \(index)")
   }
 

@@ -365,7 +365,7 @@ extension Simulation {
       try reader.read(&position, through: .max, logs, { _ in true }) {
         guard left > 0 else { return nil }
         let run = $0.run.prefix(maxRecords: left, maxBytes: .max)
-        found.append(($0.log, $0.lost, run.firstOffset, run.decoded, $0.position.index))
+        found.append(($0.log, $0.lost, run.firstOffset, run.decoded, $0.position(after: 0).index))
         left -= run.count
         return run.count
       }

@@ -17,13 +17,14 @@ extension Simulation {
   private static let maxResent: UInt64 = 64
 
   mutating func noteAnswer(_ answer: AppendResponse, from node: NodeID, to leader: Int) {
-    guard let core = nodes[leader].replica?.core, core.role == .leader else { return }
-    var known = nodes[leader].matches[node] ?? KnownMatch(term: core.hard.term)
-    if known.term != core.hard.term { known = KnownMatch(term: core.hard.term) }
+    guard let replica = nodes[leader].replica, replica.core.role == .leader else { return }
+    let term = replica.core.hard.term
+    var known = nodes[leader].matches[node] ?? KnownMatch(term: term)
+    if known.term != term { known = KnownMatch(term: term) }
     if case .conflict = answer.outcome {
       // The follower lost entries, or never had them.
-      known = KnownMatch(term: core.hard.term)
-    } else if let follower = core.followers.first(where: { $0.node == node }) {
+      known = KnownMatch(term: term)
+    } else if let follower = replica.core.followers.first(where: { $0.node == node }) {
       known.index = max(known.index, follower.match)
     }
     nodes[leader].matches[node] = known

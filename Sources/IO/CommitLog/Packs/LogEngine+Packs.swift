@@ -37,6 +37,15 @@ extension LogEngine {
     try view.checkReadable(view.packsBelowFloor)
   }
 
+  /// The offsets of the default log that may be in a missing pack: those between the records before and after it.
+  package func defaultOffsets(inGap gap: ClosedRange<UInt64>) -> Range<UInt64> {
+    let view = currentView
+    let headers = view.packsBelowFloor.map(\.header).filter { $0.defaultCount > 0 }
+    let start = headers.last { $0.lastIndex < gap.lowerBound }?.defaultEnd ?? 0
+    let end = headers.first { $0.firstIndex > gap.upperBound }?.defaultStart ?? view.floorOffset
+    return start..<max(start, end)
+  }
+
   /// How much of `defaultBytes` is known to be records of named logs, in frames of atomic appends. Reads the headers of up
   /// to four more segments to find out, the newest first.
   /// - Parameter committed: the last entry that is known to be committed.

@@ -1,7 +1,7 @@
 /// Writes one pack under a temporary name. `LogEngine.install` makes it part of the log.
 package final class PackWriter<D: Disk> {
   /// A sync after so many bytes, so that a sync of the log never waits for more.
-  private static var syncBytes: UInt64 { 4 << 20 }
+  private static var syncBytes: UInt64 { 1 << 20 }
 
   private let engine: LogEngine<D>
   private let file: D.File

@@ -4,9 +4,11 @@ import Raft
 /// A place in the order of all logs: before the record that a consumer of several logs reads next.
 package struct OrderPosition: Sendable, Equatable {
   /// Index of the entry.
-  package var index: UInt64
+  package var index: UInt64 { didSet { part = 0 } }
   /// Number of the entry's records, of all logs, that lie before the place.
   package var record: UInt32 = 0
+  /// The parts that begin before this byte of the entry's frame lie before the place. A pack may lack them, and their number of records.
+  package var part: UInt32 = 0
   /// Where logs started when the consumer began with their oldest records. It has not lost the records before. Has only
   /// logs whose start it has not reached yet.
   package var starts: [Start] = []
@@ -63,14 +65,24 @@ package final class OrderReader<D: Disk> {
     /// May be empty if records were lost.
     package let run: RecordRun
     /// The place before the first record of `run`.
-    package let position: OrderPosition
+    fileprivate let position: OrderPosition
+    /// Position of the records' part in its frame; 0 for the default log.
+    fileprivate let part: UInt32
+
+    /// The place after the first `count` records of `run`.
+    package func position(after count: Int) -> OrderPosition {
+      var after = position
+      after.record += UInt32(count)
+      after.part = max(after.part, count == run.count ? part + 1 : part)
+      return after
+    }
   }
 
   private let engine: LogEngine<D>
   private let entries: EntryReader<D>
   private lazy var parts = PartReader(engine)
-  /// For the id of a log: its start, and the entry with the record before that.
-  private var lastDeleted: [UInt64: (start: UInt64, index: UInt64)] = [:]
+  /// For the id of a log: its start, and the part with the record before that.
+  private var lastDeleted: [UInt64: (start: UInt64, link: PartLink?)] = [:]
   /// The position and the entry of the logs for which `skipRemoved` has last made sure that packs hide no lost records.
   private var checked: (position: OrderPosition, index: UInt64)?
 
@@ -160,6 +172,9 @@ package final class OrderReader<D: Disk> {
       mayHaveLost =
         last >= position.index
         && (known != nil || (isPacked ? last : min(last, first - 1)) > position.excusedThrough)
+      if mayHaveLost, isPacked, last == position.index {
+        mayHaveLost = try !hasPassed(position, before: offsets.lowerBound, of: log)
+      }
     }
     if position.index < first { (position.index, position.record) = (first, 0) }
     position.deletedAsOf = max(position.deletedAsOf, logs.index)
@@ -179,11 +194,33 @@ package final class OrderReader<D: Disk> {
         return .max
       }
     }
-    if let known = lastDeleted[log.id], known.start == start { return known.index }
+    return try link(before: start, of: log)?.index ?? 0
+  }
+
+  private func link(before start: UInt64, of log: NamedLog) throws(CommitLogError) -> PartLink? {
+    if let known = lastDeleted[log.id], known.start == start { return known.link }
     if lastDeleted.count >= LogTable.limit { lastDeleted = [:] }
-    let index = try parts.index(before: start, of: log.parts)
-    lastDeleted[log.id] = (start, index)
-    return index
+    let link = try parts.link(before: start, of: log.parts)
+    lastDeleted[log.id] = (start, link)
+    return link
+  }
+
+  /// Whether a position is known to be after the last deleted record of a log, which may be in the same packed entry.
+  private func hasPassed(
+    _ position: OrderPosition, before start: UInt64, of log: NamedLog?
+  ) throws(CommitLogError) -> Bool {
+    if let log, let link = try link(before: start, of: log), link.index == position.index,
+      link.position < position.part
+    {
+      return true
+    }
+    let pieces = try PieceReader(engine).read(position.index...position.index) {
+      $0.log == log?.id ?? 0 && $0.baseOffset < start && start <= $0.endOffset
+    }
+    return !pieces.bytes.isEmpty
+      && pieces.allSatisfy { piece, _ in
+        UInt64(piece.recordsBefore) + start - piece.part.baseOffset <= position.record
+      }
   }
 
   /// Passes records from `position` on to `take`, and advances `position`. Ends after the entry `last`, after about 1 MiB
@@ -205,7 +242,7 @@ package final class OrderReader<D: Disk> {
       $0.kind == .parts || $0.kind == .data && wantsDefault
     } _: { header, body in
       if wantsDefault, header.recordCount > 0,
-        !position.offer(header.records(in: body), of: nil, after: 0, logs, take)
+        !position.offer(header.records(in: body), of: nil, at: 0, after: 0, logs, take)
       {
         return false
       }
@@ -213,7 +250,8 @@ package final class OrderReader<D: Disk> {
       for part in header.kind == .parts ? header.parts(in: body) ?? [] : [] {
         if let log = logs.named[id: part.log] {
           if isWanted(log),
-            !position.offer(part.records(in: body), of: log, after: before, logs, take)
+            !position.offer(
+              part.records(in: body), of: log, at: part.position, after: before, logs, take)
           {
             return false
           }
@@ -244,7 +282,7 @@ package final class OrderReader<D: Disk> {
     let hasTakenAll = pieces.allSatisfy { piece, bytes in
       if piece.index > position.index { (position.index, position.record) = (piece.index, 0) }
       return position.offer(
-        piece.records(in: bytes), of: logs.named[id: piece.part.log],
+        piece.records(in: bytes), of: logs.named[id: piece.part.log], at: piece.part.position,
         after: Int(piece.recordsBefore), isPacked: true, logs, take)
     }
     if hasTakenAll { (position.index, position.record) = (pieces.indexes.upperBound + 1, 0) }
@@ -254,10 +292,12 @@ package final class OrderReader<D: Disk> {
 extension OrderPosition {
   /// Passes the records of `whole` that are neither behind this position nor deleted to `take`, and moves past those taken.
   /// Returns whether that were all.
+  /// - Parameter part: position of their part in its frame.
   /// - Parameter before: number of the records that precede `whole` in the entry at this position.
   /// - Parameter isPacked: whether the entry is in a pack. There `skipRemoved` needs the starts of the logs at each step.
   fileprivate mutating func offer<D>(
-    _ whole: RecordRun, of log: NamedLog?, after before: Int, isPacked: Bool = false,
+    _ whole: RecordRun, of log: NamedLog?, at part: UInt32, after before: Int,
+    isPacked: Bool = false,
     _ logs: OrderReader<D>.Logs,
     _ take: (OrderReader<D>.Found) -> Int?
   ) -> Bool {
@@ -277,10 +317,10 @@ extension OrderPosition {
     }
     guard skipped < whole.count || lost > 0 else { return true }
     let run = whole.dropFirst(skipped)
-    guard let taken = take(.init(log: log, offsets: offsets, lost: lost, run: run, position: place))
-    else { return false }
-    self = place
-    record += UInt32(taken)
+    let found = OrderReader<D>.Found(
+      log: log, offsets: offsets, lost: lost, run: run, position: place, part: part)
+    guard let taken = take(found) else { return false }
+    self = found.position(after: taken)
     return taken == run.count
   }
 }

@@ -18,8 +18,10 @@ struct PackingSchedule {
   var isStoring = false
   /// Number of requests that have failed; selects the server to ask.
   var failures = 0
-  /// Whether the last request has failed.
-  var isStalled = false
+  /// Number of those since the last that has succeeded.
+  var failuresInARow = 0
+  /// As in the result of the last run.
+  var lost: LostRecords?
   /// The failure of the last run.
   var failure: CommitLogError?
   /// The leader's snapshot, which is installed when the live records before it are here.
@@ -42,7 +44,10 @@ extension Replica {
   }
 
   /// Whether no other server has sent what this one lacks when it last asked.
-  package var isFetchStalled: Bool { packing.isStalled }
+  package var isFetchStalled: Bool { packing.failuresInARow > 0 }
+
+  /// Records in a missing pack that no server has sent.
+  package var lostRecords: LostRecords? { packing.lost }
 
   /// The failure of the last packing run; nil if it has succeeded.
   package var packingFailure: CommitLogError? { packing.failure }
@@ -89,7 +94,9 @@ extension Replica {
       mayPack: mayPack, leads: core.role == .leader && core.hasCommittedInTerm,
       goal: max(packing.damaged, packing.snapshot?.position.index ?? 0),
       lacksSpace: freeSpace != .enough || isDiskFull,
-      needed: heard.map { $0.match + 1 }.min() ?? .max, fetched: fetched)
+      needed: heard.map { $0.match + 1 }.min() ?? .max,
+      isStalled: packing.failuresInARow >= max(1, latest.members.count - 1),
+      fetched: fetched)
   }
 
   func startPacking() {
@@ -111,6 +118,7 @@ extension Replica {
         effects.append(.packed(through: removed.through, bytes: removed.bytes))
       }
       report(result.failure)
+      packing.lost = result.lost
       // Packing takes at most half of the time, unless the space is needed or a snapshot waits.
       packing.pauseEnd = self.now + (freeSpace == .enough && packing.snapshot == nil ? took : 0)
       if result.goesOn { packing.next = min(packing.next, packing.pauseEnd) }
@@ -126,7 +134,7 @@ extension Replica {
       if packing.hasFaults != before {
         effects.append(.packFaults(packs.first { !$0.isSound }?.indexes))
       }
-      if result.wanted == nil { packing.isStalled = false }
+      if result.wanted == nil { packing.failuresInARow = 0 }
       // After a failure, the next request waits for the next run.
       if let wanted = result.wanted, result.failure == nil || !hasStored { fetch(wanted) }
       continueSnapshot()
@@ -148,7 +156,7 @@ extension Replica {
     // The leader may be unknown to this server's log, which is old. Followers are asked first: they have more time.
     var others = latest.members.map(\.id).filter { $0 != id && $0 != core.leader }
     if let leader = core.leader, leader != id { others.append(leader) }
-    guard !others.isEmpty else { return packing.isStalled = true }
+    guard !others.isEmpty else { return packing.failuresInARow = 1 }
     packing.isFetching = true
     effects.append(.fetch(indexes, from: others[packing.failures % others.count]))
   }
@@ -156,7 +164,8 @@ extension Replica {
   /// Handles the answer to the effect `fetch`; nil if there is none.
   package func fetched(_ pieces: Pieces?, at now: Instant) -> [ReplicaEffect] {
     within(now) {
-      (packing.isFetching, packing.fetched, packing.isStalled) = (false, pieces, pieces == nil)
+      (packing.isFetching, packing.fetched) = (false, pieces)
+      packing.failuresInARow = pieces == nil ? packing.failuresInARow + 1 : 0
       if pieces == nil { packing.failures += 1 }
       packing.next = min(packing.next, self.now + (pieces == nil ? PackingSchedule.retryDelay : 0))
     }

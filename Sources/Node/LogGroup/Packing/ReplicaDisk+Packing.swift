@@ -23,7 +23,7 @@ package struct Liveness: Sendable {
 /// The input of a packing run, which copies at most one segment and one or two packs.
 package struct PackingRun: Sendable {
   let liveness: Liveness
-  /// Whether all members know packs, and there are named logs.
+  /// Whether packing is on, all members know packs, and there are named logs.
   let mayPack: Bool
   /// Whether this server leads and has applied all entries of earlier leaders.
   let leads: Bool
@@ -33,9 +33,14 @@ package struct PackingRun: Sendable {
   let lacksSpace: Bool
   /// The first entry that a follower still needs.
   let needed: UInt64
+  /// Whether this server has asked all others in vain for what it lacks.
+  let isStalled: Bool
   /// What another server has sent since the last run.
   let fetched: Pieces?
 }
+
+/// A log with live records in a missing pack, and the offset at which it has to start to do without them.
+package typealias LostRecords = (log: String, end: UInt64)
 
 package struct PackingResult: Sendable {
   /// The last entry of the segment that was removed, and its size.
@@ -44,6 +49,8 @@ package struct PackingResult: Sendable {
   package internal(set) var goesOn = false
   /// The entries whose live records another server has to send next.
   package internal(set) var wanted: ClosedRange<UInt64>?
+  /// Set if no server has sent a missing pack.
+  var lost: LostRecords?
   package internal(set) var failure: CommitLogError?
 }
 
@@ -56,6 +63,8 @@ struct PackingProgress<D: Disk> {
   /// The last entry of a segment whose live records may not fit on the disk. For a snapshot they are fetched: more of them
   /// may be dead than this server knows.
   var tooLarge: UInt64?
+  /// The id of the log that has last kept a gap open.
+  var lackingLog: UInt64?
   /// How many packs in a row were not worth rewriting.
   var keptInARow = 0
   /// The last entry of the oldest segment, and how much of the log was dead when that segment was not worth packing.
@@ -74,8 +83,9 @@ extension ReplicaDisk {
         try usingReserve { () throws(CommitLogError) in try store(fetched, run) }
       }
       try storeSoundRecords(run)
+      if run.isStalled { result.lost = try closeDeadGaps(run) }
       try packSegment(run, &result)
-      if try mergePacks(run) { result.goesOn = true }
+      if run.mayPack, try mergePacks(run) { result.goesOn = true }
     } catch {
       result.failure = error
     }
@@ -95,6 +105,8 @@ extension ReplicaDisk {
   /// The same on a leader, while a follower needs the oldest segment.
   private static var segmentsForFollowers: UInt64 { 16 }
 
+  private static var shortCopyBytes: UInt64 { 2 << 20 }
+
   private func spaceLimit(live: UInt64, segments: UInt64) -> UInt64 {
     2 * live + segments * UInt64(engine.options.segmentBytes)
   }
@@ -106,7 +118,7 @@ extension ReplicaDisk {
     let live = max(shared, engine.defaultBytes) - shared + run.liveness.logs.bytes
     let size = engine.sizeBytes
     let limit = spaceLimit(live: live, segments: Self.spareSegments)
-    if size > limit, !engine.packs.isEmpty {
+    if run.mayPack, size > limit, !engine.packs.isEmpty {
       result.goesOn = try rewriteNextPack(run) || packing.keptInARow < engine.packs.count
     }
     guard let last = engine.segmentEnds.first, last <= run.liveness.index else { return }
@@ -164,7 +176,9 @@ extension ReplicaDisk {
     // A snapshot may have replaced the log meanwhile.
     let first = engine.firstIndex
     guard first <= last else { return false }
-    return try 2 * liveBytes(first...last, run) <= size
+    // While there is room, a long copy waits: it would slow down appends, and its records may die meanwhile.
+    let hasRoom = !run.lacksSpace && all <= spaceLimit(live: live, segments: Self.spareSegments - 1)
+    return try liveBytes(first...last, run) <= min(size / 2, hasRoom ? Self.shortCopyBytes : .max)
   }
 
   private func isPinned(through last: UInt64, _ liveness: Liveness) -> Bool {
@@ -299,7 +313,7 @@ extension ReplicaDisk {
     try install(draft)
   }
 
-  /// Copies records from a damaged pack to the one that replaces it, up to the next damage. The other servers' packs may be
+  /// Copies live records from a damaged pack to the one that replaces it, up to the next damage. The other servers' packs may be
   /// damaged in other places.
   private func storeSoundRecords(_ run: PackingRun) throws(CommitLogError) {
     var previous: UInt64 = 0
@@ -308,12 +322,44 @@ extension ReplicaDisk {
       case let next = packing.draft.flatMap({ fits($0, pack.indexes) ? $0.nextIndex : nil })
         ?? pack.indexes.lowerBound,
       next > previous,
+      case let isKnown = pack.indexes.upperBound <= run.liveness.index,
       let pieces = try? PieceReader(engine).read(
-        next...pack.indexes.upperBound, where: { _ in true })
+        next...pack.indexes.upperBound, asOfIndex: isKnown ? run.liveness.index : 0,
+        where: { !isKnown || run.liveness.isLive($0) })
     {
       previous = next
       try store(pieces, run)
     }
+  }
+
+  /// Puts an empty pack in the place of a missing one whose records are all dead. Returns records that prevent this.
+  private func closeDeadGaps(_ run: PackingRun) throws(CommitLogError) -> LostRecords? {
+    let (logs, reader) = (run.liveness.logs, PartReader(engine))
+    // The newest first: later parts lead to the earlier ones.
+    for gap in engine.packs.filter(\.isGap).map(\.indexes).reversed()
+    where gap.upperBound < min(engine.firstIndex, run.liveness.index + 1) {
+      let end = { (log: NamedLog) in
+        reader.endOfRecords(of: log.parts, from: log.offsets.lowerBound, in: gap)
+      }
+      if let log = packing.lackingLog.flatMap({ logs[id: $0] }), let end = end(log) {
+        return (log.name, end)
+      }
+      for log in logs.all {
+        guard let end = end(log) else { continue }
+        packing.lackingLog = log.id
+        return (log.name, end)
+      }
+      // As in `isLive`, the default log's last deleted record counts, too.
+      let offsets = engine.defaultOffsets(inGap: gap)
+      if !offsets.isEmpty, offsets.upperBound >= run.liveness.offsets.lowerBound {
+        return ("default", offsets.upperBound + 1)
+      }
+      let writer = try PackWriter(engine, from: gap.lowerBound, name: "packed")
+      defer { writer.discard() }
+      _ = try writer.add(Pieces(gap, asOfIndex: run.liveness.index))
+      try install(writer)
+    }
+    return nil
   }
 
   /// The live records of the first of these entries, for another server; nil if this one does not have them.
