@@ -22,6 +22,7 @@ package final class HTTP2Session {
   let block: HTTP2HeaderBlock
   /// Limits on frames that can flood this side. Behind a pointer to avoid exclusivity checks, as in `HTTP2HeaderBlock`.
   let flood: UnsafeMutablePointer<FloodGuard>
+  // Unchecked properties are plain values that each frame uses, and that nothing accesses across a call.
   /// Head of the list of open streams, newest first.
   @exclusivity(unchecked) var firstStream: UnsafeMutablePointer<StreamState>?
   @exclusivity(unchecked) package internal(set) var streamCount = 0

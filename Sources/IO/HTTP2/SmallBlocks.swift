@@ -1,7 +1,7 @@
 import CNghttp2
 import Glibc
 
-/// The allocator of nghttp2: keeps small blocks that were freed, in one list for each size. nghttp2 allocates about seven
+/// The allocator of nghttp2: keeps small blocks that were freed, in one list for each size. nghttp2 allocates several
 /// for each call, and the thread cache of glibc holds too few for hundreds of calls at a time. Used on one thread.
 struct SmallBlocks: ~Copyable {
   private static var step: Int { 16 }

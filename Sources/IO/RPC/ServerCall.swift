@@ -11,6 +11,7 @@ package final class ServerCall {
   /// Request metadata, without gRPC's own headers. Emptied when `RPCMethod.start` returns, because a client could make
   /// the server keep 16 KiB for each of many calls.
   package internal(set) var metadata = Metadata()
+  // Unchecked properties are plain values that each call sets, and that nothing accesses across a function call.
   @exclusivity(unchecked) package internal(set) var deadline: NIODeadline?
   /// Whether the handler calls `giveBack` to let the client send more, so that a slow handler slows the client down. If
   /// false, the end of `receive` has this effect.

@@ -44,6 +44,21 @@ extension Simulation {
     nodes[node].allowedStart = max(nodes[node].allowedStart, start)
   }
 
+  /// Extends a run by up to 10 s while a snapshot is sent byte by byte. That takes seconds, in which retention may make
+  /// another one necessary.
+  mutating func waitForSlowSnapshots() {
+    guard plan.conditions.appendBytes == 1 else { return }
+    let counted = (verdict.proposed, verdict.acknowledged)
+    defer { (verdict.proposed, verdict.acknowledged) = counted }
+    for second: UInt64 in 1...10 {
+      let isSending = nodes.compactMap(\.replica).contains { leader in
+        leader.core.followers.contains { leader.core.snapshotSession(of: $0.node) != nil }
+      }
+      guard isSending else { return }
+      run(until: options.duration + second * 1_000_000_000)
+    }
+  }
+
   /// Checks that only records before the committed log start are removed, and that reads of them fail as truncated.
   mutating func checkStart(_ node: Int) {
     guard let replica = nodes[node].replica else { return }

@@ -96,6 +96,7 @@ package struct Simulation {
     if hasNamedLogs { queue.add(.namedLogs, at: 1_000_000_000) }
     queue.add(.progressCheck, at: Simulation.progressInterval)
     run(until: options.duration)
+    waitForSlowSnapshots()
     if hasMemberIgnoringLeader {
       // Requests of this extra time do not count toward the minimum load of a run.
       let counted = (verdict.proposed, verdict.acknowledged)
@@ -113,7 +114,7 @@ package struct Simulation {
     return verdict
   }
 
-  private mutating func run(until end: UInt64) {
+  mutating func run(until end: UInt64) {
     while oracle.breach == nil, let first = queue.nextTime, first <= end,
       let (time, event) = queue.next()
     {

@@ -104,7 +104,7 @@ extension ReplicaDisk {
   private static var spareSegments: UInt64 { 3 }
   /// The same on a leader, while a follower needs the oldest segment.
   private static var segmentsForFollowers: UInt64 { 16 }
-
+  /// Copying so much does not delay appends noticeably.
   private static var shortCopyBytes: UInt64 { 2 << 20 }
 
   private func spaceLimit(live: UInt64, segments: UInt64) -> UInt64 {
