@@ -16,7 +16,7 @@ import Testing
     return file
   }
 
-  /// Waits until this process has so many descriptors of files in the folder.
+  /// Waits until this process has `count` descriptors of files in the folder. Polls, because the thread that closes them is detached.
   private func waitForDescriptors(_ count: Int) async throws {
     let files = FileManager.default
     for _ in 0..<3_000 {
@@ -38,7 +38,7 @@ import Testing
   }
 
   @Test(arguments: ["descriptor", "mapping", "name"])
-  func `it stays whole for who still has a`(_ hold: String) async throws {
+  func `it is not truncated while another reference to it exists`(_ hold: String) async throws {
     var file: LinuxFile? = try largeFile()
     let (path, link) = (folder.path + "/large", folder.path + "/link")
     let other = hold == "descriptor" ? try disk.open(path) : nil

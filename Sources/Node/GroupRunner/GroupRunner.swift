@@ -49,7 +49,7 @@ package final class GroupRunner: @unchecked Sendable {
   let forwardedNamed = Atomic<UInt64>(0)
   let knownNamed = Atomic<UInt64>(0)
   let committedLogs: Mutex<CommittedLogs>
-  /// Changed under that lock: who has seen new logs also sees the new number.
+  /// Incremented under the lock of `committedLogs`, so a thread that has read the new logs also reads the new count.
   let logsChanges = Atomic(0)
   /// Called after a commit has changed the named logs with these ids; nil: any may have changed.
   private(set) var onLogsChange: @Sendable ([UInt64]?) -> Void = { _ in }

@@ -31,7 +31,7 @@ package final class ServerMetrics: Sendable {
   /// Number of write requests, by the upper limit of their duration in microseconds.
   package var writeDurations: [(String, UInt64)] {
     let limits = DurationHistogram.limits.map { "\($0 / 1_000)" } + ["+Inf"]
-    return Array(zip(limits, commits.withLock { $0.counts }))
+    return commits.withLock { Array(zip(limits, $0.counts)) }
   }
 
   func leaderChanged() { leaderChanges.add(1, ordering: .relaxed) }
