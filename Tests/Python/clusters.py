@@ -263,8 +263,8 @@ def read_all(node, start=0):
 class Producer:
     """An idempotent producer over standard grpcio. Follows the leader, and repeats requests whose outcome is in doubt."""
 
-    def __init__(self, cluster, name, history, credentials=None):
-        self.cluster, self.name, self.history = cluster, name, history
+    def __init__(self, cluster, name, history, credentials=None, log=""):
+        self.cluster, self.name, self.history, self.log = cluster, name, history, log
         self.credentials = credentials or cluster.root
         self.sequence = 0
         self.identity = None
@@ -320,7 +320,7 @@ class Producer:
         self.history.sent(values)
         request = log_pb2.ProduceRequest(
             records=[log_pb2.Record(value=value) for value in values], producer_id=self.identity.producer_id,
-            producer_epoch=self.identity.producer_epoch, sequence=self.sequence)
+            producer_epoch=self.identity.producer_epoch, sequence=self.sequence, log=self.log)
         self.sequence += count
         answer = self._retry(lambda: self._stub(log_pb2_grpc.LogStub).Produce(request, timeout=2), within)
         checks.equal(answer.last_offset - answer.offset, count - 1, "records acknowledged")

@@ -1,0 +1,411 @@
+"""Three real servers under all faults at once: kills, stops, partitions, power cuts, full disks, clock jumps and upgrades.
+
+    chaos.py [--minutes M] [--seed S] [--old FOLDER] [--control]
+
+Each server has a network namespace, a file system (tmpfs) and a wall clock of its own. In each round of a minute, the faults
+begin and end independently, so they overlap. Then everything is healed, and the cluster must recover without an operator.
+
+The default log keeps everything, and "busy" keeps three minutes, so segments are packed. A consumer follows "busy" all the time.
+With --old, restarted servers change between that version and this one during the first quarter of the run; then the
+feature level is raised. A restart would hide a leak, so node1 has all faults but those that end its process.
+
+With --control, syncs do nothing, and the script must find a loss. Needs root or a user namespace.
+"""
+
+import argparse
+import collections
+import heapq
+import json
+import os
+import pathlib
+import random
+import signal
+import statistics
+import struct
+import subprocess
+import sys
+import threading
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
+
+import grpc
+
+import checks
+import clusters
+import ext4
+import faults
+import network
+import powercut
+import servers
+from checks import equal, true, within
+from history import History, judge
+from logclient import Client
+from stubs import log_pb2
+
+check = checks.Checks()
+MIB = 1 << 20
+ROUND = 55  # seconds of faults
+AGE = 180  # seconds for which "busy" keeps records
+PADDING = 1000
+DISK = 1024 * MIB
+HOUR, YEAR = 3600, 365 * 24 * 3600
+MOST_GROWTH = 1_000_000  # bytes an hour
+
+
+def library(workspace, name):
+    path = workspace.path / f"{name}.so"
+    if not path.exists():
+        subprocess.run(["cc", "-Wall", "-Werror", "-shared", "-fPIC", "-o", path, pathlib.Path(__file__).with_name(f"{name}.c")], check=True, timeout=60)
+    return path
+
+
+class Machine:
+    """A server with its disk and its clock."""
+
+    def __init__(self, node, restarts):
+        self.node, workspace = node, node.workspace
+        self.mount = ext4.Tmpfs(workspace.path / f"disk{node.number}", DISK // MIB)
+        self.mount.mount()
+        node.data = self.mount.folder / node.id
+        self.size = DISK
+        self.must_run = True
+        self.clock = workspace.path / f"{node.id}.clock"
+        self.clock.write_bytes(bytes(8))
+        libraries = [library(workspace, "clock")]
+        if restarts:
+            self.faults = faults.Faults(workspace, node, journal=True)
+            self.faults["delay"] = 1_000_000  # a cut must hit writes that are not synced yet
+            self.disk = powercut.Disk(node.data, self.faults.journal)
+            libraries.append(self.faults.library)
+        else:
+            node.wrapper = [*node.wrapper, "env", f"DISTLOG_HEAP_FILE={workspace.path / 'heap'}"]
+            libraries.append(library(workspace, "heap"))
+        node.wrapper += [f"DISTLOG_CLOCK_FILE={self.clock}", "LD_PRELOAD=" + ":".join(map(str, libraries))]
+
+    def set_clock_error(self, seconds):
+        with open(self.clock, "r+b") as file:
+            file.write(struct.pack("q", seconds))
+
+    def leave_free(self, free):
+        """Shrinks the file system to what is in use and `free` bytes; None gives it its full size again."""
+        for _ in range(100):  # fails if the server has written more meanwhile
+            self.size = DISK if free is None else self.size - ext4.free_bytes(self.mount.folder) + free
+            if subprocess.run(["mount", "-o", f"remount,size={self.size}", self.mount.folder], capture_output=True, timeout=30).returncode == 0:
+                return
+            found = os.statvfs(self.mount.folder)
+            self.size = found.f_blocks * found.f_frsize
+        raise AssertionError(f"the disk of {self.node.id} cannot be resized")
+
+    def lose_power(self, variant, chance):
+        """Changes the files of the ended server to what its disk may have. A full disk stays full."""
+        free = None if self.size == DISK else ext4.free_bytes(self.mount.folder)
+        self.leave_free(None)
+        self.disk.cut(variant, chance)
+        self.leave_free(free)
+
+
+class Nemesis:
+    """Each kind of fault is a generator, which yields how many seconds pass until its next step."""
+
+    def __init__(self, cluster, machines, options):
+        self.cluster, self.machines, self.options = cluster, machines, options
+        self.chance = random.Random(options.seed)
+        self.new = os.path.dirname(servers.program("distlogd"))
+        self.versions = [self.new, options.old] if options.old else [self.new]
+        self.counts = collections.Counter()
+        self.events = open(cluster.workspace.path / "faults.log", "w", buffering=1)
+        self.end = 0
+
+    def note(self, kind, *details):
+        self.counts[kind] += 1
+        print(time.strftime("%H:%M:%S", time.gmtime()), kind, *details, file=self.events)
+
+    def begin(self, machine, version):
+        if getattr(machine, "version", version) != version:
+            self.note("upgrades" if version == self.new else "downgrades", machine.node.id)
+        machine.version = os.environ["DISTLOG_BIN_DIR"] = version
+        machine.node.begin()
+        os.environ["DISTLOG_BIN_DIR"] = self.new
+        machine.must_run = True
+
+    def round(self):
+        self.end = time.monotonic() + ROUND
+        steps = [(0, number, self.repeat(fault, pause)) for number, (fault, pause) in enumerate((
+            (self.restart, 10), (self.restart, 25), (self.freeze, 14), (self.partition, 14), (self.fill, 30), (self.jump, 12)))]
+        while steps:
+            due, number, generator = heapq.heappop(steps)
+            time.sleep(max(0, due - time.monotonic()))
+            for machine in self.machines:
+                true(machine.node.is_up() or not machine.must_run, f"{machine.node.id} ended by itself with {machine.node.process.poll()}")
+            if (pause := next(generator, None)) is not None:
+                heapq.heappush(steps, (time.monotonic() + pause, number, generator))
+
+    def repeat(self, fault, longest_pause):
+        while time.monotonic() + (pause := self.chance.uniform(0, longest_pause)) < self.end:
+            yield pause
+            yield from fault()
+
+    def some(self, machines):
+        """Mostly one of them."""
+        return self.chance.sample(machines, min(len(machines), self.chance.choice([1, 1, 1, 2, 3])))
+
+    def restart(self):
+        victims = self.some([machine for machine in self.machines[1:] if machine.must_run])
+        kind = self.chance.choice(["kills", "terminations", "power cuts", "power cuts"])
+        for machine in victims:
+            machine.must_run = False
+            machine.node.signal(signal.SIGTERM if kind == "terminations" else signal.SIGKILL)
+            self.note(kind, machine.node.id)
+        limit = time.monotonic() + 60
+        while any(machine.node.is_up() for machine in victims):
+            true(time.monotonic() < limit, "a server does not end")
+            yield 0.05
+        for machine in victims:
+            machine.node.kill()
+            variant = "none" if self.options.control else self.chance.choice(powercut.VARIANTS)
+            machine.lose_power(variant if kind == "power cuts" else "all", self.chance)
+        yield self.chance.choice([0, 0.3, 1, 4])
+        for machine in victims:
+            self.begin(machine, self.chance.choice(self.versions))
+
+    def freeze(self):
+        node = self.chance.choice(self.cluster.up())
+        process, seconds = node.process, self.chance.choice([0.2, 0.5, 1, 4])
+        process.send_signal(signal.SIGSTOP)
+        self.note("stops", node.id, seconds)
+        yield seconds
+        process.send_signal(signal.SIGCONT)
+
+    def partition(self):
+        first, second, third = self.chance.sample([machine.node for machine in self.machines], 3)
+        cuts = self.chance.choice([
+            [(first, second)], [(first, second), (second, first)], [(first, second), (first, third)], [(second, first), (third, first)],
+            [(first, second), (second, third), (third, first)], []])
+        for sender, receiver in cuts:
+            sender.place.cut_off_from(receiver.place)
+        if not cuts:
+            first.place.unplug()
+        seconds = self.chance.choice([0.5, 2, 6])
+        self.note("partitions", [f"{sender.id}>{receiver.id}" for sender, receiver in cuts] or first.id, seconds)
+        yield seconds
+        first.place.plug_in()
+        for node in first, second, third:
+            node.place.heal()
+
+    def fill(self):
+        victims = self.some(self.machines)
+        for machine in victims:
+            machine.leave_free(free := self.chance.choice([0, 0, 64 << 10, 2 * MIB]))
+            self.note("full disks", machine.node.id, free)
+        yield self.chance.uniform(1, 8)
+        for machine in victims:
+            machine.leave_free(None)
+
+    def jump(self):
+        """One clock at a time: the time of a majority is the cluster's time. A year ahead, no certificate is valid."""
+        machine = self.chance.choice(self.machines)
+        machine.set_clock_error(error := self.chance.choice([-YEAR, -HOUR, -5, 5, HOUR, HOUR, 24 * HOUR, YEAR]))
+        self.note("clock jumps", machine.node.id, error)
+        yield self.chance.uniform(0.1, 10)
+        machine.set_clock_error(0)
+
+    def finish_upgrade(self):
+        self.versions = [self.new]
+        for machine in self.machines:
+            if machine.version != self.new:
+                equal(machine.node.terminate(60), 0, "exit code")
+                machine.lose_power("all", self.chance)
+                self.begin(machine, self.new)
+                await_health(self.cluster)
+        self.cluster.client("cluster", "upgrade", "--yes")
+
+
+def await_health(cluster):
+    """Alarms do not count: a wrong clock leaves one about certificates for a while."""
+    def is_healthy():
+        try:
+            ends = {node.call(lambda channel: clusters.log_pb2_grpc.LogStub(channel).Consume(log_pb2.ConsumeRequest(
+                offset=0, consistency=log_pb2.READ_LINEARIZABLE), timeout=5)).record.offset for node in cluster.nodes}
+            return ends == {0}
+        except grpc.RpcError:
+            time.sleep(0.2)
+            return False
+    within(15, is_healthy, "each server serves linearizable reads")
+
+
+class Names(History):
+    """A history of values without their padding, which would take gigabytes. It also has the time of each request."""
+
+    def __init__(self):
+        super().__init__()
+        self.sent_at = {}  # by the offset of the first record
+        self._times = {}
+
+    def sent(self, values):
+        self._times[values[0]] = time.monotonic()
+        super().sent([value.rstrip(b"x") for value in values])
+
+    def acked(self, values, first):
+        self.sent_at[first] = self._times.pop(values[0])
+        super().acked([value.rstrip(b"x") for value in values], first)
+
+
+class Run:
+    def __init__(self, cluster, machines, options):
+        self.cluster, self.machines, self.options = cluster, machines, options
+        self.nemesis = Nemesis(cluster, machines, options)
+        for machine in machines:
+            self.nemesis.begin(machine, self.nemesis.versions[-1 if machine is not machines[0] else 0])
+        Client(cluster.leader(60)).create("busy", retention_ms=1000 * AGE)
+        self.over = threading.Event()
+        self.errors, self.samples, self.recoveries, self.consumed = [], [], [], []
+        self.counts = collections.Counter()
+        self.kept, self.busy = History(), Names()
+        self.producers = [clusters.Producer(cluster, "k", self.kept), *(clusters.Producer(cluster, name, self.busy, log="busy") for name in "ab")]
+        for producer in self.producers:
+            producer.also_retried.add("DISK_FULL")
+        self.readers = [Client(node) for node in cluster.nodes]
+        chance = random.Random(options.seed)
+        self.threads = [self._repeat(lambda: self.producers[0].produce(1, 0, within=150), 0.2), self._repeat(self.read_newest, 0.2)]
+        self.threads += [self._repeat(lambda producer=producer: producer.produce(chance.randint(1, 16), PADDING, within=150), 0.05)
+                         for producer in self.producers[1:]]
+        root = cluster.root
+        self.consumer = subprocess.Popen(
+            ["setpriv", "--pdeathsig", "KILL", servers.program("distlog-client"), "--servers", cluster.addresses(), "--ca", root.ca, "--cert", root.certificate,
+             "--key", root.key, "--timeout", "150s", "consume", "--log", "busy", "--follow", "--cursor", "chaos", "--format", "%o %v"],
+            stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=open(cluster.workspace.path / "consumer.log", "wb"))
+        threading.Thread(target=self._consume, daemon=True).start()
+
+    def _repeat(self, function, pause):
+        def run():
+            try:
+                while not self.over.wait(pause):
+                    function()
+            except Exception as error:
+                self.errors.append(checks.first_line(error))
+        thread = threading.Thread(target=run, daemon=True)
+        thread.start()
+        return thread
+
+    def _consume(self):
+        for line in self.consumer.stdout:
+            offset, value = line[:-1].split(b" ")
+            name = value.rstrip(b"x")
+            self.consumed.append((int(offset), name if len(value) - len(name) == PADDING else value))
+
+    def read_newest(self):
+        """A linearizable read at any server has the record that was acknowledged before it began, or fails."""
+        if not (newest := self.kept.last()):
+            return
+        request = log_pb2.ConsumeRequest(offset=newest[1], consistency=log_pb2.READ_LINEARIZABLE)
+        try:
+            equal(random.choice(self.readers).log.Consume(request, timeout=1).record.value, newest[0], f"the record at {newest[1]}")
+            self.counts["linearizable reads"] += 1
+        except grpc.RpcError as error:
+            true(error.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED), f"a read at {newest[1]}: {error.details()}")
+
+    def recover(self):
+        healed, sequences = time.monotonic(), [producer.sequence for producer in self.producers]
+        within(15, lambda: self.errors or all(producer.sequence > before for producer, before in zip(self.producers, sequences)), "all producers write")
+        equal(self.errors, [], "errors of clients")
+        self.recoveries.append(time.monotonic() - healed)
+        await_health(self.cluster)
+        end = self.busy.last()[1]
+        within(15, lambda: self.consumer.poll() is not None or len(self.consumed) > end, "the consumer catches up")
+        equal(self.consumer.poll(), None, "exit code of the consumer")
+
+    def check_retention(self):
+        """No wrong clock has deleted a record early."""
+        start = Client(self.cluster.leader(60)).offsets("busy")[0]
+        sent_at = dict(self.busy.sent_at)
+        young = min((offset for offset, sent in sent_at.items() if sent > time.monotonic() - AGE + 10), default=start)
+        true(start <= young, f"busy begins at {start}, but {young} is younger than its retention")
+
+    def sample(self):
+        node = self.machines[0].node
+        heap = int.from_bytes((self.cluster.workspace.path / "heap").read_bytes(), sys.byteorder)
+        self.samples.append((time.monotonic(), node.resident_bytes(), heap, node.open_descriptors(), len(os.listdir(f"/proc/{node.pid}/task"))))
+
+
+@check
+def the_cluster_recovers_after_each_round(run):
+    begun, length = time.monotonic(), 60 * run.options.minutes
+    while time.monotonic() < begun + length:
+        run.nemesis.round()
+        run.recover()
+        run.check_retention()
+        run.sample()
+        if len(run.nemesis.versions) > 1 and time.monotonic() > begun + length / 4:
+            run.nemesis.finish_upgrade()
+        _, resident, heap, descriptors, threads = run.samples[-1]
+        print(f"  {(time.monotonic() - begun) / 60:.0f} min: {len(run.consumed)} records, writes again after {run.recoveries[-1]:.1f} s; "
+              f"node1: {resident / MIB:.1f} MiB resident, {heap / MIB:.2f} MiB allocated, {descriptors} descriptors, {threads} threads", flush=True)
+    refusals = sum((collections.Counter(producer.refusals) for producer in run.producers), collections.Counter())
+    forgotten = sum(machine.disk.forgotten for machine in run.machines[1:])
+    print(f"  faults: {dict(run.nemesis.counts)}; power cuts took {forgotten} bytes\n  refused and repeated: {dict(refusals)}\n"
+          f"  writes again after {statistics.median(run.recoveries):.1f} s, {max(run.recoveries):.1f} s at most; {dict(run.counts)}", flush=True)
+
+
+@check
+def nothing_is_lost_repeated_or_reordered(run):
+    run.over.set()
+    for thread in run.threads:
+        thread.join(200)
+    within(15, lambda: len(run.consumed) >= len(run.busy.acknowledged), "the consumer has all records")
+    equal(judge(run.busy, run.consumed), [], "faults of what the consumer got")
+    true(run.cluster.verify()["same"], "all servers have the same records")
+    for node in run.cluster.nodes:
+        equal(judge(run.kept, clusters.read_all(node)), [], f"faults of the default log on {node.id}")
+        left = [(record.offset, record.value.rstrip(b"x")) for answer in Client(node).stream(
+            log="busy", start=log_pb2.START_EARLIEST, stop=log_pb2.STOP_END, consistency=log_pb2.READ_LINEARIZABLE) for record in answer.records]
+        true(left and left == run.consumed[-len(left):], f"{node.id} has other records than the consumer got")
+    equal(run.errors, [], "errors of clients")
+    print(f"  acknowledged: {len(run.kept.acknowledged)} records that are kept, {len(run.busy.acknowledged)} that expire; MiB on the disks: "
+          f"{[(DISK - ext4.free_bytes(machine.mount.folder)) // MIB for machine in run.machines]}", flush=True)
+
+
+@check
+def memory_descriptors_and_threads_are_constant(run):
+    warm = run.samples[len(run.samples) // 3:]
+    part = max(1, len(warm) // 3)
+    first, last = ([statistics.median(column) for column in zip(*samples)] for samples in (warm[:part], warm[-part:]))
+    print(f"  node1 after a third of the run and at its end: {first[1] / MIB:.1f} and {last[1] / MIB:.1f} MiB resident, {first[2] / MIB:.2f} and "
+          f"{last[2] / MIB:.2f} MiB allocated, {first[3]:.0f} and {last[3]:.0f} descriptors, {first[4]:.0f} and {last[4]:.0f} threads", flush=True)
+    if run.options.minutes >= 60:  # a shorter run says too little
+        true(last[3] <= first[3] + 4 and last[4] <= first[4] + 1, "descriptors or threads have grown")
+        true((last[2] - first[2]) / (last[0] - first[0]) * HOUR < MOST_GROWTH and last[1] < 1.1 * first[1], "memory has grown")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--minutes", type=float, default=120)
+    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    parser.add_argument("--old", type=os.path.abspath)
+    parser.add_argument("--control", action="store_true")
+    options = parser.parse_args()
+    if not network.inside_own_network():
+        raise SystemExit("this test needs network namespaces: run it as root, with iproute2 installed")
+    print(f"seed {options.seed}", flush=True)
+    checks.give_up_after(60 * options.minutes + 900)
+    with servers.Workspace() as workspace:
+        cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", "1MiB"], places=[network.Place(number) for number in (1, 2, 3)])
+        machines = [Machine(node, restarts=node.number > 1) for node in cluster.nodes]
+        try:
+            run = Run(cluster, machines, options)
+            for machine in machines[1:]:
+                machine.faults["forget_syncs"] = options.control
+            code = check.run(run)
+        finally:
+            for machine in machines:
+                machine.node.kill()
+                if os.environ.get("DISTLOG_KEEP"):
+                    subprocess.run(["cp", "-a", machine.node.data, workspace.path], timeout=60)
+                machine.mount.unmount()
+        if code:
+            cluster.print_logs()
+        return int(not code) if options.control else code
+
+
+if __name__ == "__main__":
+    sys.exit(main())
