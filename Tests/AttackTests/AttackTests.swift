@@ -210,6 +210,8 @@ import Testing
     let faults = try await PythonScript("AttackTests/s18_bursts.py").run().faults(expecting: [
       "calls_that_end_at_the_same_deadline_do_not_block_others",
       "waking_thousands_of_readers_does_not_block_others",
+      "thousands_of_timers_do_not_block_others", "a_client_has_a_limit_of_open_calls",
+      "readers_at_far_offsets_do_not_slow_down_writes",
       "producers_that_start_at_a_follower_do_not_block_others",
       "producers_that_start_at_the_same_time_do_not_block_others",
       "lists_of_cursors_that_nobody_reads_stay_within_the_memory_limit",
@@ -246,6 +248,7 @@ import Testing
       "requests_sent_before_the_last_response_are_answered_in_order",
       "a_client_that_has_ended_its_output_gets_its_response",
       "a_request_for_another_protocol_is_the_last_of_its_connection",
+      "abandoned_requests_for_metrics_leave_no_work_behind",
       "clients_that_send_slowly_cannot_keep_others_out",
       "a_caller_without_rights_cannot_upload_a_body",
       "text_from_clients_costs_little",

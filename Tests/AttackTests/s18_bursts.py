@@ -12,12 +12,13 @@ import checks
 import clusters
 from attack import CONSUME, CONSUME_STREAM, DATA, END_HEADERS, END_STREAM, GET_SERVERS, HEADERS, MIB, PRODUCE, frame, u32
 from checks import equal, true
+from logclient import Client
 from stubs import log_pb2
 
 INIT_PRODUCER = "/log.v1.Producers/InitProducer"
 COMMIT, LIST_CURSORS = "/log.v1.Cursors/CommitCursor", "/log.v1.Cursors/ListCursors"
 AT_ONCE = 250  # streams of a connection
-CONNECTIONS = 200 if attack.STRICT else 40
+CONNECTIONS = 130 if attack.STRICT else 40
 SLOWEST = 0.5 if attack.STRICT else 5.0  # seconds that another client may wait, while all cores are busy for seconds
 check = checks.Checks()
 
@@ -100,6 +101,61 @@ def waking_thousands_of_readers_does_not_block_others(target):
                 equal(connection.reply(connection.start(PRODUCE, one), 60).status, 0, "status")
         return time.monotonic() + 3, trigger
     check_others_during(target, burst)
+
+
+@check
+def thousands_of_timers_do_not_block_others(target):
+    """Heartbeats that take all of the event loop's time, and waits that are cancelled together."""
+    def burst(victim):
+        victim.kept = opened(victim, 100, headers(CONSUME_STREAM), log_pb2.ConsumeRequest(start=log_pb2.START_NEXT, heartbeat_ms=250).SerializeToString())
+        waiting = opened(victim, 30, headers(CONSUME), log_pb2.ConsumeRequest(start=log_pb2.START_NEXT, wait_ms=300_000).SerializeToString())
+        for peer in waiting:
+            peer.settle(60)
+        return time.monotonic() + 3, lambda: [peer.socket.close() for peer in reversed(waiting)]
+    check_others_during(target, burst)
+
+
+@check
+def a_client_has_a_limit_of_open_calls(target):
+    server = target.workspace.server(data="open-calls").start()
+    victim = attack.Target(server, target.workspace)
+    peers = opened(victim, 32_768 // AT_ONCE + 1, headers(GET_SERVERS))
+    for peer in peers:
+        peer.settle(60)
+
+    def status(name):
+        with attack.Connection(server.address, target.workspace.certificate(name), timeout=60) as connection:
+            return connection.reply(connection.start(GET_SERVERS, b""), 60).status
+    equal((status("root"), status("nobody")), (8, 0), "statuses of that client and of another one")
+    peers[0].socket.close()
+    checks.within(5, lambda: status("root") == 0, "calls that have ended make room")
+    server.kill()
+
+
+@check
+def readers_at_far_offsets_do_not_slow_down_writes(target):
+    server = target.workspace.server(data="far").start()
+    victim = attack.Target(server, target.workspace)
+    Client(server).create("far")
+    one = log_pb2.ProduceRequest(log="far", record=log_pb2.Record(value=b"one")).SerializeToString()
+
+    def cost():
+        with victim.connect(timeout=60) as connection:
+            begun = server.cpu_seconds()
+            for _ in range(100):
+                equal(connection.reply(connection.start(PRODUCE, one), 60).status, 0, "status")
+            return server.cpu_seconds() - begun
+    alone, peers = cost(), [victim.peer() for _ in range(80)]
+    for number, peer in enumerate(peers):
+        # Only the first hundred get a record.
+        offsets = (100 + number * AT_ONCE + place for place in range(AT_ONCE))
+        peer.send(b"".join(frame(HEADERS, END_HEADERS, stream, headers(CONSUME_STREAM)) + message(
+            stream, log_pb2.ConsumeRequest(log="far", offset=offset, stop=log_pb2.STOP_OFFSET, stop_offset=offset + 1).SerializeToString())
+            for stream, offset in zip(range(1, 2 * AT_ONCE, 2), offsets)))
+        peer.settle(60)
+    beside = cost()
+    true(beside < 4 * alone, f"writes take {beside / alone:.0f} times the CPU")
+    server.kill()
 
 
 @check

@@ -10,6 +10,7 @@ import resource
 import signal
 import socket
 import ssl
+import struct
 import sys
 import threading
 import time
@@ -22,9 +23,11 @@ import web
 from attack import MIB
 from authority import DAY
 from checks import equal, true, within
+from logclient import Client
 from reload import Site
 from s6_tokens import token
 from s6_tokens import start as with_tokens
+from stubs import log_pb2
 
 RECORD = json.dumps({"record": {"value": base64.b64encode(b"x").decode()}}).encode()
 PLACES = 560  # more than half of the port's connections, which one client may use
@@ -89,7 +92,8 @@ def a_request_for_another_protocol_is_the_last_of_its_connection(target):
     """curl --http2 sends one. The server answers in HTTP/1.1, and does not collect what the client sends afterwards."""
     server, _, health = ports(target, "upgrade")
     before = server.resident_bytes()
-    for request in (head("GET", "/livez", None, "connection: upgrade", "upgrade: h2c"), head("CONNECT", "localhost:80")):
+    for request in (head("GET", "/livez", None, "connection: upgrade", "upgrade: h2c"), head("CONNECT", "localhost:80"),
+                    head("POST", "/", 1, "connection: upgrade", "upgrade: x"), head("CONNECT", "/", 1 << 40)):
         with connect(health) as connection:
             connection.sendall(request)
             equal(len(answers(connection, 1)), 1, "responses")
@@ -98,7 +102,33 @@ def a_request_for_another_protocol_is_the_last_of_its_connection(target):
                     connection.sendall(bytes(MIB))
             except OSError:
                 pass  # the server has closed the connection
-    true(server.resident_bytes() - before < 64 * MIB, f"memory grew by {(server.resident_bytes() - before) >> 20} MiB")
+            true(server.resident_bytes() - before < 64 * MIB, f"memory grew by {(server.resident_bytes() - before) >> 20} MiB")
+    with connect(health) as connection:
+        connection.sendall(head("GET", "/livez?" + "&" * 16_000))
+        equal(answers(connection, 1), [400], "a query that would take half a megabyte")
+    server.kill()
+
+
+@check
+def abandoned_requests_for_metrics_leave_no_work_behind(target):
+    server, _, health = ports(target, "scrapes")
+    client = Client(server)
+    for call in [client.logs.CreateLog.future(log_pb2.CreateLogRequest(name=f"l{number}"), timeout=60) for number in range(500)]:
+        call.result()
+    begun = server.cpu_seconds()
+    equal(web.ask(health, path="/metrics").status, 200, "status")
+    one = server.cpu_seconds() - begun
+    for _ in range(10):
+        connections = [connect(health) for _ in range(100)]
+        for connection in connections:
+            connection.sendall(head("GET", "/metrics"))
+        web.ask(health, path="/livez")  # the server has read them
+        for connection in connections:
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            connection.close()
+    begun = server.cpu_seconds()
+    equal(web.ask(health, path="/metrics", timeout=120).status, 200, "status")
+    true(server.cpu_seconds() - begun < 20 * one + 0.2, f"the next request came after {(server.cpu_seconds() - begun) / one:.0f} times its own work")
     server.kill()
 
 

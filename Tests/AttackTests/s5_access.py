@@ -39,7 +39,7 @@ FOR_ANY_LOG = (INIT, LIST)
 # These are about the cluster, and need the right for the default log.
 FOR_THE_CLUSTER = (TRANSFER, BACKUP)
 # Requests without the name of a log that must exist. All logs have the same servers.
-NAMELESS = (GET_SERVERS, WATCH, STATUS, INIT, ADD, PROMOTE, REMOVE, FINISH, WHO_AM_I, CHECK_ACCESS)
+NAMELESS = (GET_SERVERS, WATCH, STATUS, INIT, ADD, PROMOTE, REMOVE, FINISH, WHO_AM_I, CHECK_ACCESS, BACKUP)
 RULES = {PRODUCE: b"produce", PRODUCE_STREAM: b"produce", CONSUME: b"consume", CONSUME_STREAM: b"consume", FIND: b"consume",
          DESCRIBE: b"describe", LIST: b"describe", BACKUP: b"backup", INIT: b"produce", GET_SERVERS: None, STATUS: b"cluster.read",
          CHECKSUM: b"consume", UPDATE: b"configure", TRUNCATE: b"truncate", WATCH: None, WHO_AM_I: None, CHECK_ACCESS: None,
@@ -68,7 +68,7 @@ def request(path, name=""):
             TRANSFER: log_pb2.TransferLeadershipRequest(to_id="x", log=name),
             FINISH: log_pb2.FinishUpgradeRequest(), WHO_AM_I: log_pb2.WhoAmIRequest(),
             CHECK_ACCESS: log_pb2.CheckAccessRequest(object="default", action="produce"),
-            BACKUP: log_pb2.BackupRequest(logs=[name] if name else []),
+            BACKUP: log_pb2.BackupRequest(),
             LIST: log_pb2.ListLogsRequest(prefix=name), GET_SERVERS: log_pb2.GetServersRequest(log=name),
             COMMIT: log_pb2.CommitCursorRequest(log=name, name="x"), DELETE_CURSOR: log_pb2.DeleteCursorRequest(log=name, name="x"),
             GET_CURSOR: log_pb2.GetCursorRequest(log=name, name="x"), LIST_CURSORS: log_pb2.ListCursorsRequest(log=name),

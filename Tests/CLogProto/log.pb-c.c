@@ -3634,7 +3634,7 @@ const ProtobufCMessageDescriptor log__v1__get_servers_response__descriptor =
   (ProtobufCMessageInit) log__v1__get_servers_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__server__field_descriptors[8] =
+static const ProtobufCFieldDescriptor log__v1__server__field_descriptors[6] =
 {
   {
     "id",
@@ -3685,30 +3685,6 @@ static const ProtobufCFieldDescriptor log__v1__server__field_descriptors[8] =
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "http_addr",
-    9,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
-    0,   /* quantifier_offset */
-    offsetof(Log__V1__Server, http_addr),
-    NULL,
-    &protobuf_c_empty_string,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "zone",
-    10,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
-    0,   /* quantifier_offset */
-    offsetof(Log__V1__Server, zone),
-    NULL,
-    &protobuf_c_empty_string,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
     "reachable",
     11,
     PROTOBUF_C_LABEL_NONE,
@@ -3734,20 +3710,19 @@ static const ProtobufCFieldDescriptor log__v1__server__field_descriptors[8] =
   },
 };
 static const unsigned log__v1__server__field_indices_by_name[] = {
-  7,   /* field[7] = applied_index */
-  4,   /* field[4] = http_addr */
+  5,   /* field[5] = applied_index */
   0,   /* field[0] = id */
   2,   /* field[2] = is_leader */
-  6,   /* field[6] = reachable */
+  4,   /* field[4] = reachable */
   3,   /* field[3] = role */
   1,   /* field[1] = rpc_addr */
-  5,   /* field[5] = zone */
 };
-static const ProtobufCIntRange log__v1__server__number_ranges[2 + 1] =
+static const ProtobufCIntRange log__v1__server__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 8, 3 },
-  { 0, 8 }
+  { 11, 4 },
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor log__v1__server__descriptor =
 {
@@ -3757,10 +3732,10 @@ const ProtobufCMessageDescriptor log__v1__server__descriptor =
   "Log__V1__Server",
   "log.v1",
   sizeof(Log__V1__Server),
-  8,
+  6,
   log__v1__server__field_descriptors,
   log__v1__server__field_indices_by_name,
-  2,  log__v1__server__number_ranges,
+  3,  log__v1__server__number_ranges,
   (ProtobufCMessageInit) log__v1__server__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -3853,7 +3828,7 @@ const ProtobufCMessageDescriptor log__v1__init_producer_response__descriptor =
   (ProtobufCMessageInit) log__v1__init_producer_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__cursor__field_descriptors[8] =
+static const ProtobufCFieldDescriptor log__v1__cursor__field_descriptors[9] =
 {
   {
     "log",
@@ -3951,10 +3926,23 @@ static const ProtobufCFieldDescriptor log__v1__cursor__field_descriptors[8] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "log_id",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Cursor, log_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__cursor__field_indices_by_name[] = {
   5,   /* field[5] = lag */
   0,   /* field[0] = log */
+  8,   /* field[8] = log_id */
   7,   /* field[7] = lost */
   6,   /* field[6] = metadata */
   1,   /* field[1] = name */
@@ -3965,7 +3953,7 @@ static const unsigned log__v1__cursor__field_indices_by_name[] = {
 static const ProtobufCIntRange log__v1__cursor__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor log__v1__cursor__descriptor =
 {
@@ -3975,7 +3963,7 @@ const ProtobufCMessageDescriptor log__v1__cursor__descriptor =
   "Log__V1__Cursor",
   "log.v1",
   sizeof(Log__V1__Cursor),
-  8,
+  9,
   log__v1__cursor__field_descriptors,
   log__v1__cursor__field_indices_by_name,
   1,  log__v1__cursor__number_ranges,
@@ -5151,7 +5139,7 @@ const ProtobufCMessageDescriptor log__v1__finish_upgrade_request__descriptor =
   (ProtobufCMessageInit) log__v1__finish_upgrade_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__add_server_request__field_descriptors[4] =
+static const ProtobufCFieldDescriptor log__v1__add_server_request__field_descriptors[3] =
 {
   {
     "id",
@@ -5189,29 +5177,16 @@ static const ProtobufCFieldDescriptor log__v1__add_server_request__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
-  {
-    "zone",
-    4,
-    PROTOBUF_C_LABEL_NONE,
-    PROTOBUF_C_TYPE_STRING,
-    0,   /* quantifier_offset */
-    offsetof(Log__V1__AddServerRequest, zone),
-    NULL,
-    &protobuf_c_empty_string,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
 };
 static const unsigned log__v1__add_server_request__field_indices_by_name[] = {
   0,   /* field[0] = id */
   2,   /* field[2] = role */
   1,   /* field[1] = rpc_addr */
-  3,   /* field[3] = zone */
 };
 static const ProtobufCIntRange log__v1__add_server_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor log__v1__add_server_request__descriptor =
 {
@@ -5221,7 +5196,7 @@ const ProtobufCMessageDescriptor log__v1__add_server_request__descriptor =
   "Log__V1__AddServerRequest",
   "log.v1",
   sizeof(Log__V1__AddServerRequest),
-  4,
+  3,
   log__v1__add_server_request__field_descriptors,
   log__v1__add_server_request__field_indices_by_name,
   1,  log__v1__add_server_request__number_ranges,
@@ -5512,24 +5487,24 @@ const ProtobufCMessageDescriptor log__v1__checksum_response__descriptor =
 static const ProtobufCFieldDescriptor log__v1__backup_request__field_descriptors[1] =
 {
   {
-    "logs",
-    1,
-    PROTOBUF_C_LABEL_REPEATED,
-    PROTOBUF_C_TYPE_STRING,
-    offsetof(Log__V1__BackupRequest, n_logs),
-    offsetof(Log__V1__BackupRequest, logs),
+    "local",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__BackupRequest, local),
     NULL,
-    &protobuf_c_empty_string,
+    NULL,
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
 };
 static const unsigned log__v1__backup_request__field_indices_by_name[] = {
-  0,   /* field[0] = logs */
+  0,   /* field[0] = local */
 };
 static const ProtobufCIntRange log__v1__backup_request__number_ranges[1 + 1] =
 {
-  { 1, 0 },
+  { 2, 0 },
   { 0, 1 }
 };
 const ProtobufCMessageDescriptor log__v1__backup_request__descriptor =

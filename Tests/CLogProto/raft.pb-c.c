@@ -2088,7 +2088,7 @@ const ProtobufCMessageDescriptor raft__v1__server_report__write_durations_entry_
   (ProtobufCMessageInit) raft__v1__server_report__write_durations_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors[18] =
+static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors[19] =
 {
   {
     "name",
@@ -2306,6 +2306,18 @@ static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "named_records",
+    19,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ServerReport, named_records),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__server_report__field_indices_by_name[] = {
   11,   /* field[11] = alarms */
@@ -2319,6 +2331,7 @@ static const unsigned raft__v1__server_report__field_indices_by_name[] = {
   12,   /* field[12] = feature_level */
   3,   /* field[3] = last_index */
   0,   /* field[0] = name */
+  18,   /* field[18] = named_records */
   8,   /* field[8] = newest_log_time */
   14,   /* field[14] = rules_hash */
   6,   /* field[6] = start_offset */
@@ -2330,7 +2343,7 @@ static const unsigned raft__v1__server_report__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__server_report__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 18 }
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor raft__v1__server_report__descriptor =
 {
@@ -2340,7 +2353,7 @@ const ProtobufCMessageDescriptor raft__v1__server_report__descriptor =
   "Raft__V1__ServerReport",
   "raft.v1",
   sizeof(Raft__V1__ServerReport),
-  18,
+  19,
   raft__v1__server_report__field_descriptors,
   raft__v1__server_report__field_indices_by_name,
   1,  raft__v1__server_report__number_ranges,

@@ -58,17 +58,13 @@ import Testing
       ])
   }
 
-  @Test func `records that are rolled back leave no trace, and an empty data frame is dropped`()
+  @Test func `an empty data frame is dropped`()
     throws
   {
     let batch = FrameBatch(capacity: 1)
     batch.begin(
       kind: .data, index: 1, term: 1, baseOffset: 0, logTime: 10, commitMark: 0,
       maxTimestampSoFar: 0)
-    let empty = batch.mark()
-    batch.append(Record(value: [1], timestamp: 99))
-    #expect(batch.openRecords == 1)
-    batch.rollback(to: empty)
     #expect(batch.openBodyBytes == 0)
     #expect(!batch.end())
     #expect(batch.isEmpty && batch.bytes == 0)

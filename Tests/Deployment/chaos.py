@@ -264,7 +264,7 @@ class Run:
         self.kept, self.busy = History(), Names()
         self.producers = [clusters.Producer(cluster, "k", self.kept), *(clusters.Producer(cluster, name, self.busy, log="busy") for name in "ab")]
         for producer in self.producers:
-            producer.also_retried.add("DISK_FULL")
+            producer.also_retried |= {"DISK_FULL", "NOT_MEMBER"}
         self.readers = [Client(node) for node in cluster.nodes]
         chance = random.Random(options.seed)
         self.threads = [self._repeat(lambda: self.producers[0].produce(1, 0, within=150), 0.2), self._repeat(self.read_newest, 0.2)]

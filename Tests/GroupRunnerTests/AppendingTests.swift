@@ -1,6 +1,6 @@
 import CommitLog
 import LogGroup
-import LogService
+@testable import LogService
 import NIOCore
 import NIOPosix
 import GroupRunner
@@ -81,8 +81,8 @@ import Testing
     let loop = try #require(node.service?.loops.first)
     let (next, later) = (Tail(), Tail())
     try await loop.eventLoop.submit {
-      loop.wait(next, past: 0)
-      loop.wait(later, past: 2)
+      loop.logWaiters.wait(next, for: 0, past: 0)
+      loop.logWaiters.wait(later, for: 0, past: 2)
     }.get()
     for woken in [0, 0, 1] {
       _ = try await node.append("record")

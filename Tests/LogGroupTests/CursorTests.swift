@@ -156,6 +156,22 @@ import Testing
     #expect(RetentionHold(offset: 100, maxBytes: 400).removable(segments) == 4)
   }
 
+  @Test(arguments: [true, false])
+  func `records stay that a client protects while retention runs`(byCursor: Bool) throws {
+    let (group, leader) = try group(retention: Retention(bytes: 8_000))
+    group.configure(leader, LogSettings(retainForCursors: 1))
+    for _ in 0..<40 { group.propose(leader, [UInt8](repeating: 7, count: 1_000)) }
+    let found = try group[leader].disk.applyRetention(group[leader].retentionRun(at: group.now))
+    guard case .moveStarts = found else { throw CommitLogError.poisoned(why: "found \(found)") }
+    if byCursor {
+      _ = group.request(change(2), of: leader)
+    } else {
+      group.configure(leader, LogSettings(retentionBytes: -1))
+    }
+    _ = group[leader].retentionDone(.success(found), at: group.now)
+    #expect(group[leader].latest.start.offset == 0)
+  }
+
   @Test func `the leader does not remove records that a cursor needs`() throws {
     let (group, leader) = try group(retention: Retention(bytes: 8_000))
     group.configure(leader, LogSettings(retainForCursors: 1))

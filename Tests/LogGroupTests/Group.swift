@@ -320,7 +320,7 @@ final class Group {
       switch finding {
       case .nothing: return
       case .removed: continue
-      case .moveStarts(let start, let trims):
+      case .moveStarts(let start, let trims, _):
         guard !trims.isEmpty || start?.isBeyond(node.applied.start) == true else { return }
         carryOut(number, node.endTurn(at: now))
         deliver()

@@ -40,6 +40,8 @@ extension RealProcesses {
         "a_busy_consumer_commits_once_in_each_interval",
         "a_consumer_that_waits_learns_that_it_has_lost_its_cursor",
         "a_single_record_is_written_although_the_leader_is_frozen",
+        "a_read_at_a_time_begins_with_the_record_of_that_time",
+        "a_program_that_ends_without_close_sends_what_is_collected",
         "a_server_of_another_cluster_at_a_known_address_is_not_used",
       ])
       #expect(faults == [])

@@ -24,6 +24,16 @@ extension RealProcesses {
   }
 
   @Suite struct PackedLogTests {
+    @Test func `nobody takes an old state for the current one`() async throws {
+      let report = try await PythonScript("ProcessTests/old_states.py").run([])
+      let faults = report.faults(expecting: [
+        "backups_and_cursors_pass_over_a_server_that_is_cut_off",
+        "a_restored_log_has_its_settings_and_cursors",
+        "a_position_from_before_a_recovery_is_refused",
+      ])
+      #expect(faults == [])
+    }
+
     @Test func `a quiet log does not keep the dead records of a busy one on disk`() async throws {
       let report = try await PythonScript("ProcessTests/packing.py").run([])
       let faults = report.faults(expecting: [

@@ -241,9 +241,18 @@ def check_cursor_of_named_log(cluster, disks):
         client.delete(name)
 
 
+def check_fast_producer(cluster):
+    """It fills the disks in less than the second between two measurements. Deleting its log must still work, and free them."""
+    cluster.client("produce", "kept")
+    cluster.client("log", "create", "big")
+    cluster.client("produce", "--log", "big", "--batch", "100", "--max-in-flight", "4", text=(b"x" * 999 + b"\n") * 70_000, code=75)
+    cluster.client("log", "delete", "big", "--yes")
+    cluster.client("cluster", "health", "--wait", "--timeout", "60s", timeout=90)
+
+
 @contextlib.contextmanager
-def cluster_on_small_disks(workspace):
-    cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", "1MiB"])
+def cluster_on_small_disks(workspace, segment="1MiB"):
+    cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", segment])
     disks, mounts = {}, []
     for node in cluster.nodes:
         mount = ext4.Tmpfs(workspace.path / f"disk{node.number}", 64)
@@ -272,6 +281,8 @@ def main():
     with servers.Workspace() as workspace, cluster_on_small_disks(workspace) as (cluster, disks):
         check_limits_of_named_logs(workspace)
         check_cursor_of_named_log(cluster, disks)
+    with servers.Workspace() as workspace, cluster_on_small_disks(workspace, segment="40MiB") as (cluster, _):
+        check_fast_producer(cluster)
     with servers.Workspace() as workspace, cluster_on_small_disks(workspace) as (cluster, disks):
         load = Load(cluster)
         for number in range(options.fills):

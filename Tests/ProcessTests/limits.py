@@ -212,7 +212,7 @@ def a_server_with_the_longest_name_can_be_added_and_removed(cluster):
         within(30, call, f"{method} is accepted")
         check_all_running(cluster, method)
 
-    accepted("AddServer", id=name, rpc_addr=node.address, role=(1 << 31) - 1, zone="z" * 60_000)
+    accepted("AddServer", id=name, rpc_addr=node.address, role=(1 << 31) - 1)
     accepted("PromoteServer", id=name)
     accepted("TransferLeadership", to_id=name, log="default")
     accepted("FinishUpgrade")

@@ -3,7 +3,6 @@
     packing.py [CHECK ...]
 """
 
-import argparse
 import base64
 import json
 import pathlib
@@ -92,6 +91,11 @@ def alarms(server):
     return [alarm.kind for alarm in status.alarms]
 
 
+def is_ready(server):
+    """Asks grpc.health.v1.Health about the service log.v1.Log."""
+    return Client(server).channel.unary_unary("/grpc.health.v1.Health/Check")(b"\n\nlog.v1.Log", timeout=30) == b"\x08\x01"
+
+
 @check
 def space_is_given_back_while_readers_and_backups_go_on(workspace):
     cluster = clusters.Cluster(workspace, flags=FLAGS).start()
@@ -157,6 +161,12 @@ def a_server_that_was_away_fetches_what_is_live_and_counts_as_down_until_then(wo
     other = next(node for node in cluster.nodes if node not in (leader, away))
     expect(lambda: rpc.ClusterStub(Client(leader).channel).RemoveServer(pb.RemoveServerRequest(id=other.id), timeout=30),
            Code.FAILED_PRECONDITION)
+    cluster.client("cluster", "transfer", away.id, code=12)
+    beats = Client(away).stream(log="quiet", start=pb.START_NEXT, heartbeat_ms=250)
+    true(any(beat.stalled for beat, _ in zip(beats, range(20))), "consumers are told to go elsewhere")
+    within(10, lambda: not is_ready(away), "the server is not ready")
+    status = json.loads(cluster.client("-o", "json", "cluster", "status"))
+    true(next(each["lagRecords"] for each in status["servers"] if each["id"] == away.id) >= 3 * 48, "the lag counts all logs")
     away.kill()
     obstacle.rmdir()
     other.kill()
@@ -287,21 +297,6 @@ def a_consumer_that_truncates_what_it_has_read_loses_nothing(workspace):
             expect(lambda: client.in_order(*logs, position=responses[place - 1].position), Code.OUT_OF_RANGE)
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("only", nargs="*")
-    options = parser.parse_args()
-    checks.give_up_after(400)
-    codes = []
-    for function in list(check._functions):
-        if options.only and function.__name__ not in options.only:
-            continue
-        one = checks.Checks()
-        one(function)
-        with servers.Workspace() as workspace:
-            codes.append(one.run(workspace))
-    return max(codes)
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    checks.give_up_after(400)
+    sys.exit(check.run_apart(servers.Workspace, only=sys.argv[1:]))

@@ -1,6 +1,7 @@
 """The Python client: what it reports when it is used wrongly, interrupted or closed, and how it finds its settings."""
 
 import asyncio
+import datetime
 import os
 import pathlib
 import signal
@@ -211,6 +212,23 @@ def a_single_record_is_written_although_the_leader_is_frozen(cluster):
             equal(log.produce("after"), first + 1, "offset")
         finally:
             leader.signal(signal.SIGCONT)
+
+
+@check
+def a_read_at_a_time_begins_with_the_record_of_that_time(cluster):
+    cluster.client("log", "create", "timed")
+    times = [datetime.datetime(2026, 1, 1, microsecond=number, tzinfo=datetime.timezone.utc) for number in range(20)]
+    with client(cluster, log="timed") as log:
+        log.produce(*(distlog.Record("text", key="text", headers={"a": "b"}, timestamp=1767225600 * 10**9 + 1000 * each.microsecond) for each in times))
+        equal([next(log.consume(each, key="text")).offset for each in times], list(range(20)), "offsets")
+
+
+@check
+def a_program_that_ends_without_close_sends_what_is_collected(cluster):
+    root = cluster.root
+    program = f"import distlog; distlog.Client({cluster.addresses()!r}, ca={root.ca!r}, cert={root.certificate!r}, key={root.key!r}).producer().send('forgotten')"
+    subprocess.run([sys.executable, "-c", program], env={"PYTHONPATH": sys.path[0]}, check=True, timeout=60)
+    equal(cluster.client("tail", "-n1", "--linearizable"), b"forgotten\n", "the last record")
 
 
 @check

@@ -4,6 +4,7 @@
 """
 
 import collections
+import contextlib
 import pathlib
 import secrets
 import subprocess
@@ -267,18 +268,21 @@ def a_flood_of_traces_and_a_collector_that_hangs_cost_only_spans(workspace):
 @check
 def calls_that_are_begun_slowly_and_completed_at_once_are_limited_too(workspace):
     with Collector() as collector:
-        server = workspace.server("--trace-otlp", collector.url, *HEALTH, "--limits-streams-per-connection", "2000", data="held")
+        server = workspace.server("--trace-otlp", collector.url, *HEALTH, data="held")
         disk = faults.Faults(workspace, server)
-        with rawgrpc.Connection(server.start().address, workspace.certificate("root"), timeout=60) as connection:
-            streams = []
+        with contextlib.ExitStack() as stack:
+            server.start()
+            streams = {}
             for _ in range(4):
-                streams += [connection.open("/log.v1.Log/Produce", ("traceparent", new_trace()[1])) for _ in range(100)]
+                connection = stack.enter_context(rawgrpc.Connection(server.address, workspace.certificate("root"), timeout=60))
+                streams[connection] = [connection.open("/log.v1.Log/Produce", ("traceparent", new_trace()[1])) for _ in range(100)]
                 connection.settle()
                 time.sleep(1)  # stays below the limit of the rate
             disk["delay"] = 1_000_000_000
             body = rawgrpc.message(log_pb2.ProduceRequest(record=record()).SerializeToString())
-            connection.write(b"".join(rawgrpc.frame(0, 1, stream, body) for stream in streams))
-            equal({connection.reply(stream).status for stream in streams}, {0}, "statuses")
+            for connection, own in streams.items():
+                connection.write(b"".join(rawgrpc.frame(0, 1, stream, body) for stream in own))
+            equal({connection.reply(stream).status for connection, own in streams.items() for stream in own}, {0}, "statuses")
             disk["delay"] = 0
         equal(value(samples(server), "distlog_trace_rate_limited_total", work="request"), 400 - 256, "requests without their stages")
         trace, traceparent = new_trace()

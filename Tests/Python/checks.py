@@ -51,6 +51,13 @@ class Checks:
                 print(f"  {name} took {took:.1f} s", file=sys.stderr, flush=True)
         return 1 if self.failed else 0
 
+    def run_apart(self, context, only=()):
+        """Runs each check with a new `context()` as its argument. Returns the exit code."""
+        for name in only or [function.__name__ for function in self._functions]:
+            with context() as argument:
+                self.run(argument, only=[name])
+        return 1 if self.failed else 0
+
 
 def first_line(error):
     return str(error).strip().replace("\n", " | ")[:600]

@@ -80,16 +80,24 @@ import Testing
     ("storage.segmentBytes", "64 megs"), ("storage.segmentBytes", "1KiB"),
     ("limits.consumerStall", "10"), ("log.level", "loud"), ("tls.minVersion", "1.1"),
     ("node.id", "a b"), ("node.id", "../x"), ("join.bootstrapExpect", "3"),
-    ("join.seeds", "nowhere"), ("raft.electionTimeout", "100ms"),
+    ("join.seeds", "nowhere"), ("raft.electionTimeout", "10ms"),
     ("logs.maxRecordBytes", "4MiB"), ("auth.subject", "email"), ("node.eventLoops", "-1"),
-    ("limits.messageBytes", "1MiB"), ("storage.segmentBytes", "99999999999TiB"),
+    ("storage.segmentBytes", "99999999999TiB"),
   ])
   func `an invalid value is rejected, and the error names the setting`(_ bad: (String, String)) {
     var flags = Self.required
     flags[bad.0] = bad.1
     let text = message { _ = try AgentConfiguration(values(flags: flags)) }
     #expect(text != "no error")
-    #expect(text.contains(bad.0) || text.contains("logs.maxRecordBytes"), "\(text)")
+    #expect(text.contains(bad.0), "\(text)")
+  }
+
+  @Test(arguments: [("127.0.0.2", true), ("[::1]", true), ("127.example.com", false)])
+  func `plain HTTP is served only at addresses of this machine`(host: String, isAllowed: Bool) {
+    var flags = Self.required
+    (flags["listen.http"], flags["http.tls"]) = ("\(host):8080", "off")
+    #expect(
+      (message { _ = try AgentConfiguration(values(flags: flags)) } == "no error") == isAllowed)
   }
 
   @Test func `an IPv6 address is read and printed in brackets`() throws {

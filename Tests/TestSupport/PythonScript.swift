@@ -1,3 +1,5 @@
+import Foundation
+
 /// A script that prints `ok <name>` or `FAIL <name>: <why>` for each of its checks.
 package struct PythonScript: Sendable {
   package let path: String
@@ -26,6 +28,8 @@ package struct PythonScript: Sendable {
       if !nonMembers.isEmpty {
         found.append("not expected, add to the list: \(nonMembers.joined(separator: ", "))")
       }
+      // A machine without namespaces or mounts cannot run all tests. CI must.
+      if getenv("CI") != nil, output.contains("NOT TRIED") { found.append(output) }
       if status != 0 { found.append("exit code \(status)") }
       if !found.isEmpty { found.append(String(errorOutput.suffix(6_000))) }
       return found

@@ -24,7 +24,7 @@ package enum ArgumentRewriting {
     } + arguments[end...]
   }
 
-  /// Rejects `produce --cert FILE --key FILE`. The user most likely means the certificate's key, but the file's name
+  /// Rejects `produce --cert FILE --key FILE` and `produce --key FILE.pem`. The user most likely means the certificate's key, but the file's name
   /// would be stored as the key of every record.
   private static func refuseMistakenKey(
     _ before: [String], _ after: ArraySlice<String>
@@ -33,7 +33,10 @@ package enum ArgumentRewriting {
     func has(_ words: some Sequence<String>, _ name: String) -> Bool {
       words.contains { isOption($0, name) }
     }
-    guard has(options, "--key"), has(options, "--cert") || has(before, "--cert"),
+    let namesFile = zip(options, options.dropFirst()).contains {
+      $0 == "--key" && $1.hasSuffix(".pem")
+    }
+    guard has(options, "--key"), namesFile || has(options, "--cert") || has(before, "--cert"),
       !has(options, "--tls-key"), !has(before, "--tls-key"), !has(before, "--key")
     else { return }
     throw ProgramFailure(
@@ -41,12 +44,12 @@ package enum ArgumentRewriting {
       hint: "use --tls-key FILE for the certificate's key, --record-key TEXT for the records'")
   }
 
-  /// Rewrites `tail -5` to `tail -n 5`.
+  /// Rewrites `tail -5` and `tail -n5` to `tail -n 5`.
   private static func countingLines(_ arguments: ArraySlice<String>) -> [String] {
     var result: [String] = []
     let flags: Set = ["-f", "--follow", "--linearizable"]
     for argument in arguments {
-      let digits = argument.dropFirst()
+      let digits = argument.dropFirst(argument.hasPrefix("-n") ? 2 : 1)
       let isValue = result.last.map {
         $0.hasPrefix("-") && !$0.contains("=") && !flags.contains($0)
       }

@@ -120,6 +120,14 @@ package struct ClusterView {
     return problems
   }
 
+  /// A warning if the cluster seems to have enough servers to lose one, but too few of them vote.
+  package var tooFewVoters: String? {
+    let learners = servers.servers.filter(\.isLearner).map(\.id)
+    guard servers.servers.count >= 3, servers.servers.count - learners.count < 3 else { return nil }
+    return
+      "writes stop if a voter is stopped, because these servers do not vote yet: \(learners.joined(separator: ", "))"
+  }
+
   package var table: String {
     var table = Table([
       ("ID", .left), ("ADDRESS", .left), ("ROLE", .left), ("START", .right), ("END", .right),

@@ -13,8 +13,6 @@ public struct ServerList: Sendable, Equatable {
     public var isLeader: Bool
     /// Whether the server is a learner, which replicates the log but has no vote.
     public var isLearner: Bool
-    /// The server's availability zone; always empty, because distlogd does not report it.
-    public var zone: String
     /// Whether the reporting server can reach this server.
     public var isReachable: Bool
   }
@@ -32,7 +30,7 @@ public struct ServerList: Sendable, Equatable {
     servers = response.servers.map {
       Server(
         id: $0.id, address: $0.rpcAddr, isLeader: $0.isLeader, isLearner: $0.role == .learner,
-        zone: $0.zone, isReachable: $0.reachable)
+        isReachable: $0.reachable)
     }
   }
 }

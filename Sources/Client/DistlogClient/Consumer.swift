@@ -85,6 +85,7 @@ extension DistlogClient {
         let cursor = try await existingOrNewCursor(name, options)
         var options = options
         options.start = .offset(cursor.nextOffset)
+        if options.logID == 0 { options.logID = cursor.logID }
         return (options, CursorKeeper(self, name, in: options.log, at: cursor, every: interval))
       } catch {
         // If the cursor was created although the response was lost, the next attempt finds it.

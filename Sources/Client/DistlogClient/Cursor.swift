@@ -7,6 +7,8 @@ public struct Cursor: Sendable, Equatable {
   public var name: String
   /// The log's name.
   public var log: String
+  /// The `ConsumeOptions.logID` of that log. A server that lags may still have an earlier log of the same name.
+  public var logID: UInt64
   /// The offset of the next record to read.
   public var nextOffset: UInt64
   /// Grows with each commit, and is never used again. `commit` can require it to be unchanged.
@@ -23,6 +25,7 @@ public struct Cursor: Sendable, Equatable {
   init(_ cursor: CursorInfo) {
     name = cursor.name
     log = cursor.log
+    logID = cursor.logID
     nextOffset = cursor.nextOffset
     revision = cursor.revision
     updated = cursor.updatedUnixNano

@@ -84,7 +84,7 @@ public final class DistlogClient: Sendable {
   }
 
   /// Number of reads that were begun at each server, by address.
-  public func readsByServer() async -> [String: Int] {
+  package func readsByServer() async -> [String: Int] {
     Dictionary(uniqueKeysWithValues: await seeds.reads.map { ("\($0)", $1) })
   }
 
@@ -145,17 +145,17 @@ public final class DistlogClient: Sendable {
   /// creates a data folder from the backup.
   ///
   /// - Parameters:
-  ///   - log: must be empty if the cluster has named logs: a backup always has all logs.
+  ///   - isLocal: takes what one server has, also without a leader. The newest records may be missing then.
   ///   - actor: the actor that runs `progress` and `sink`; by default the caller's.
   ///   - progress: called after each piece with the bytes so far and the approximate total.
   ///   - sink: called with each piece, in order. An error that it throws ends the backup.
   public func backup(
-    of log: String = "", isolation actor: isolated (any Actor)? = #isolation,
+    isLocal: Bool = false, isolation actor: isolated (any Actor)? = #isolation,
     progress: (_ done: UInt64, _ all: UInt64) -> Void = { _, _ in },
     _ sink: (_ piece: [UInt8]) throws -> Void
   ) async throws {
     var request = BackupRequest()
-    if !LogName.isDefault(log) { request.logs = [log] }
+    request.local = isLocal
     let limit = ContinuousClock.now + configuration.timeout
     var asked = 0
     while true {
@@ -307,7 +307,8 @@ public final class DistlogClient: Sendable {
     _ method: LogMethod, _ request: [UInt8], isGood: (Response) -> Bool
   ) async throws(DistlogError) -> Response {
     if configuration.servers.count > 1 {
-      let hedgeDelay = configuration.timeout / 4
+      // The leader itself waits 0.6 s for a server that hangs.
+      let hedgeDelay = max(configuration.timeout / 4, min(configuration.timeout * 0.8, .seconds(1)))
       if let channel = try? await seeds.leader(before: .now + hedgeDelay, retries: false),
         let answer: Response = try? await call(method, request, on: channel, timeout: hedgeDelay),
         isGood(answer)

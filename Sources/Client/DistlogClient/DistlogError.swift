@@ -102,7 +102,8 @@ extension DistlogError {
     case "NO_LEADER": "a majority of the servers must be up and able to reach each other"
     case "NOT_MEMBER":
       "use another server, or add this one with `distlog-client cluster add`; `distlogd dump` prints its records"
-    case "NOT_READY": "start the other initial members of the cluster: this server waits for them"
+    case "NOT_READY":
+      "try again in a moment; if a new cluster is being formed, start its other servers"
     case "OFFSET_MISMATCH":
       "another producer has written: read its records, then try again with the new end offset"
     case "PRODUCER_FENCED": "a newer producer with the same name has replaced this one"

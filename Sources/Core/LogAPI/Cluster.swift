@@ -1,27 +1,14 @@
 package import Protobuf
 
 /// Requests a backup, which is returned as a stream of chunks.
-package struct BackupRequest: ProtobufMessage {
-  /// Names of the logs to back up; empty for the default log.
-  package var logs: [String] = []
+package struct BackupRequest: TableDrivenMessage {
+  /// Whether the server sends what it has, without asking the leader.
+  package var local = false
 
   package init() {}
 
   package static let descriptorName = "log.v1.BackupRequest"
-  package static let fields = [FieldDescription(1, "logs", .string, repeated: true)]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): logs.append(try reader.string(field: 1))
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    for log in logs { writer.string(1, log, always: true) }
-  }
+  package static let table: [TableField<Self>] = [.bool(2, "local", \.local)]
 }
 
 /// A chunk of the backup stream.

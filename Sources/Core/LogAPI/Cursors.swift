@@ -14,6 +14,7 @@ package struct CursorInfo: TableDrivenMessage {
   package var metadata = ""
   /// Number of records that were deleted before the consumer passed them.
   package var lost: UInt64 = 0
+  package var logID: UInt64 = 0
 
   package init() {}
 
@@ -27,6 +28,7 @@ package struct CursorInfo: TableDrivenMessage {
     .uint64(6, "lag", \.lag),
     .string(7, "metadata", \.metadata),
     .uint64(8, "lost", \.lost),
+    .uint64(9, "log_id", \.logID),
   ]
 }
 

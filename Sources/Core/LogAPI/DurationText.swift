@@ -25,6 +25,13 @@ package enum DurationText {
     return .nanoseconds(Int64(total))
   }
 
+  /// Formats a duration in the largest unit that divides it: `30 d`, `90 min`.
+  package static func exact(_ duration: Duration) -> String {
+    let nanoseconds = duration.inNanoseconds
+    let unit = units.last { nanoseconds % Int64($0.nanoseconds) == 0 } ?? units[0]
+    return "\(nanoseconds / Int64(unit.nanoseconds)) \(unit.name)"
+  }
+
   /// Formats a duration in units that fit its size: `6.1 ms`, `2.4 s`, `3 min 20 s`.
   package static func format(_ duration: Duration) -> String {
     let nanoseconds = duration.inNanoseconds

@@ -146,8 +146,3 @@ uint32_t cplatform_crc32c(uint32_t crc, const void *bytes, size_t count) {
 #endif
   return cplatform_crc32c_portable(crc, bytes, count);
 }
-
-bool cplatform_crc32c_is_hardware(void) {
-  pthread_once(&once, prepare);
-  return has_instruction;
-}

@@ -20,5 +20,4 @@ package enum CRC32C {
     cplatform_crc32c_portable(sum, bytes.baseAddress, bytes.count)
   }
 
-  package static var usesInstructions: Bool { cplatform_crc32c_is_hardware() }
 }

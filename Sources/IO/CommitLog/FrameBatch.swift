@@ -10,13 +10,6 @@ package final class FrameBatch {
     var baseOffset: UInt64
   }
 
-  /// A state of the open frame, to which `rollback` returns.
-  package struct Mark {
-    fileprivate var end: Int
-    fileprivate var recordCount: UInt32
-    fileprivate var maxTimestamp: UInt64
-  }
-
   /// The finished frames, followed by the open one.
   private(set) var memory: UnsafeMutableRawPointer
   private var capacity: Int
@@ -45,8 +38,6 @@ package final class FrameBatch {
   package var isEmpty: Bool { finished.isEmpty }
   /// Size of the open frame's body so far, in bytes; 0 if no frame is open.
   package var openBodyBytes: Int { isOpen ? used - finishedBytes - FrameHeader.size : 0 }
-  /// Number of records in the open frame; 0 if no frame is open.
-  package var openRecords: Int { isOpen ? Int(header.recordCount) : 0 }
   /// Raft index of the first finished frame; nil if there is none.
   package var firstIndex: UInt64? { finished.first?.index }
   package var lastIndex: UInt64? { finished.last?.index }
@@ -205,18 +196,6 @@ package final class FrameBatch {
   /// Header of the finished frame number `place`, counted from 0.
   package func header(_ place: Int) -> FrameHeader {
     FrameHeader(verified: memory + finished[place].start)
-  }
-
-  package func mark() -> Mark {
-    Mark(end: used, recordCount: header.recordCount, maxTimestamp: header.maxTimestamp)
-  }
-
-  /// Removes the records that were added to the open frame after `mark`.
-  package func rollback(to mark: Mark) {
-    precondition(isOpen, "no frame is open")
-    used = mark.end
-    header.recordCount = mark.recordCount
-    header.maxTimestamp = mark.maxTimestamp
   }
 
   /// Finishes the open frame and sets its checksums. Returns false if it is a data frame without records: it is

@@ -32,7 +32,6 @@ enum RecordFormat {
   private static let termTag: UInt8 = 0x18
   private static let keyTag: UInt8 = 0x42
   private static let timestampTag: UInt8 = 0x49
-  private static let headersTag: UInt8 = 0x52
   private static let checksumTag: UInt8 = 0x5D
 
   /// Maximum number of bytes that the encoding adds to a record's value, key and encoded headers (`RecordFields`).

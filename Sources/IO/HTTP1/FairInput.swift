@@ -63,7 +63,12 @@ final class FairInput: ChannelDuplexHandler {
 
   /// Passes on the input that waits, if the connection takes some.
   func resume() {
-    guard !isQueued, waiting.readableBytes > 0, allowance > 0, let connection else { return }
+    guard !isQueued, waiting.readableBytes > 0, let connection else { return }
+    if isBeforeDecoder, connection.discardsInput() {
+      waiting = ByteBuffer()
+    } else if allowance == 0 {
+      return
+    }
     isQueued = true
     connection.loop.turns.run(for: connection.callerName) { self.passOn() }
   }

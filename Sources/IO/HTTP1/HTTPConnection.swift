@@ -73,9 +73,18 @@ final class HTTPConnection: ChannelInboundHandler {
   var inputAllowance: Int {
     switch phase {
     case .waiting: early.isEmpty ? 512 : 0
-    case .receiving, .closing: max(512, missingBytes)
-    case .handling, .sending: 0
+    case .receiving: max(512, missingBytes)
+    case .handling, .sending, .closing: 0
     }
+  }
+
+  /// Returns true if input is of no use any more. The decoder must not get it: after a request for another protocol, it
+  /// would keep all of it.
+  func discardsInput() -> Bool {
+    guard case .closing = phase else { return false }
+    // Many clients read the response to a refused request only after they have sent everything.
+    deadline = min(.now() + HTTPLimits.lastInput, requestEnd)
+    return true
   }
 
   // MARK: - Channel events
@@ -174,8 +183,6 @@ final class HTTPConnection: ChannelInboundHandler {
       phase = .handling(exchange)
       deadline = .distantFuture
       loop.handlers.serve(exchange)
-    // The rest of a request that was refused. Many clients read the response only after they have sent everything.
-    case (.body, .closing): deadline = min(.now() + HTTPLimits.lastInput, requestEnd)
     default: break
     }
   }
@@ -188,9 +195,19 @@ final class HTTPConnection: ChannelInboundHandler {
     let memory = memory()
     guard let request = HTTPRequest(head) else {
       phase = .receiving(head, HTTPRequest(), memory: memory)
-      return refuse(400, "the request's URI or headers are not valid ASCII text")
+      return refuse(
+        400,
+        "the request's URI or headers are not valid ASCII text, or its query has too many parameters"
+      )
     }
     phase = .receiving(head, request, memory: memory)
+    // The head is kept as it came, and parsed.
+    let headBytes = head.headers.reduce(head.uri.utf8.count) {
+      $0 + $1.name.utf8.count + $1.value.utf8.count
+    }
+    guard memory.hold(4 * headBytes) else {
+      return refuse(503, "the server has no memory left for this request: try again later")
+    }
     deadline = .now() + HTTPLimits.nextPart
     let length = head.headers.first(name: "content-length").flatMap { Int($0) } ?? 0
     (missingBytes, hasAsked) = (length, true)

@@ -12,6 +12,7 @@ extension HTTPRequest {
   /// strings by Unicode's rules, for which a crafted one can take seconds.
   init?(_ head: HTTPRequestHead) {
     guard head.uri.isASCII, head.headers.allSatisfy({ $0.name.isASCII && $0.value.isASCII }),
+      head.uri.utf8.count(where: { $0 == UInt8(ascii: "&") }) < Self.maxParameters,
       let uri = URLComponents(string: head.uri), uri.path.isASCII
     else { return nil }
     let query = (uri.queryItems ?? []).map { (name: $0.name, value: $0.value ?? "") }
@@ -21,6 +22,9 @@ extension HTTPRequest {
       headers: head.headers.map { ($0.name.lowercased(), $0.value) }, body: ByteBuffer(),
       id: Self.newID())
   }
+
+  /// Each takes 32 bytes, even an empty one.
+  private static let maxParameters = 64
 
   private static func newID() -> String {
     String(UInt64.random(in: .min ... .max), radix: 16)

@@ -30,6 +30,7 @@ extension ServerConnection: HTTP2SessionDelegate {
     }
     guard let pointer = stream.context else { return }
     stream.context = nil
+    callsOfCaller?.count -= 1
     var call = Unmanaged<ServerCall>.fromOpaque(pointer).takeRetainedValue()
     call.closed(.cancelled)
     if spareCalls.count < Self.maxSpareCalls, isKnownUniquelyReferenced(&call) {
@@ -88,6 +89,12 @@ extension ServerConnection: HTTP2SessionDelegate {
     if let timeout, timeout <= .zero {
       let status = Status(.deadlineExceeded, "the deadline passed before the call arrived")
       return refuse(loop.headers.trailersOnly(status), stream)
+    }
+    if let callsOfCaller {
+      guard callsOfCaller.count < OpenCalls.limit else {
+        return refuse(loop.headers.trailersOnly(OpenCalls.refusal), stream)
+      }
+      callsOfCaller.count += 1
     }
     let call = makeCall(route, on: stream)
     loop.statistics.began(route.position)

@@ -37,6 +37,8 @@ final class ServerLoop {
   var isBusy = false
   let turns: LoopTurns
   let tasks: TaskLimit
+  /// By caller.
+  private var openCalls: [[UInt8]: OpenCalls] = [:]
   private var isTicking = false
   private var trimmer = MemoryTrimmer()
   /// Number of connections refused since the last tick.
@@ -105,6 +107,9 @@ final class ServerLoop {
       return false
     }
     connection.slot = slot
+    let calls = openCalls[Array(connection.info.caller.utf8)] ?? OpenCalls()
+    calls.connections += 1
+    (openCalls[Array(connection.info.caller.utf8)], connection.callsOfCaller) = (calls, calls)
     return true
   }
 
@@ -127,6 +132,10 @@ final class ServerLoop {
     handshakes.remove(connection)
     if let slot = connection.slot { limit.release(slot) }
     connection.slot = nil
+    if let calls = connection.callsOfCaller {
+      calls.connections -= 1
+      if calls.connections == 0 { openCalls[Array(connection.info.caller.utf8)] = nil }
+    }
     limit.close()
     let last = connections.removeLast()
     if last !== connection {

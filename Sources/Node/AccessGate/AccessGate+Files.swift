@@ -9,7 +9,7 @@ extension AccessGate {
   package convenience init(_ configuration: AgentConfiguration) throws {
     self.init(
       try Self.rules(configuration), tokens: try Self.tokens(configuration),
-      certificateName: configuration.subject, tokenPrefix: configuration.tokenPrefix)
+      certificateName: configuration.subject)
   }
 
   package func reloadRules(_ configuration: AgentConfiguration) throws {

@@ -15,7 +15,7 @@ package final class AccessGate: Sendable {
   /// Certificate field that identifies a client.
   private let certificateName: PeerIdentity.SubjectSource
   /// Precedes a token's subject in the access rules, so that no token can pass for a certificate.
-  private let tokenPrefix: String
+  private let tokenPrefix = "token:"
   private let rules: Mutex<Authorizer>
   /// Verifies access tokens; nil if the server accepts none.
   private let tokens: Mutex<TokenVerifier?>
@@ -26,12 +26,11 @@ package final class AccessGate: Sendable {
 
   init(
     _ rules: Authorizer, tokens: TokenVerifier? = nil,
-    certificateName: PeerIdentity.SubjectSource = .commonName, tokenPrefix: String = "token:"
+    certificateName: PeerIdentity.SubjectSource = .commonName
   ) {
     self.rules = Mutex(rules)
     self.tokens = Mutex(tokens)
     self.certificateName = certificateName
-    self.tokenPrefix = tokenPrefix
   }
 
   /// Number of times that the access rules or the keys for tokens were replaced. A decision from before the last
@@ -65,7 +64,7 @@ package final class AccessGate: Sendable {
     if let identity {
       var subject = identity.subject(from: certificateName) ?? ""
       // The name in a certificate must not look like that of a token. No rule allows an empty subject anything.
-      if !tokenPrefix.isEmpty, subject.utf8.starts(with: tokenPrefix.utf8) {
+      if subject.utf8.starts(with: tokenPrefix.utf8) {
         subject = ""
       }
       return .success(

@@ -142,6 +142,9 @@ package struct ClusterAdministrator: ClusterOperations {
       replica.lastContactMs = UInt64(clamping: took.inNanoseconds) / 1_000_000
       if let leader {
         replica.lagRecords = leader.endOffset - min(leader.endOffset, report.endOffset)
+        if report.namedRecords > 0, report.appliedIndex < leader.appliedIndex {
+          replica.lagRecords &+= leader.namedRecords - min(leader.namedRecords, report.namedRecords)
+        }
         let newest = leader.newestLogTime
         // A server without entries has no newest timestamp. Report 0 ms; `lagRecords` shows how far it is behind.
         let own = report.newestLogTime == 0 ? newest : report.newestLogTime
@@ -302,7 +305,19 @@ package struct ClusterAdministrator: ClusterOperations {
           .failedPrecondition, "\(request.toID) is down: choose another server",
           reason: "SERVER_UNREACHABLE", metadata: [("id", request.toID)])
       }
+      if await runner.report(of: member)?.alarms.contains(where: { $0.kind == "INCOMPLETE" })
+        == true
+      {
+        return Status(
+          .failedPrecondition,
+          "\(request.toID) still fetches old records: wait for `cluster health`, or choose another server",
+          reason: "TRANSFER_FAILED", metadata: [("id", request.toID)])
+      }
       target = member.id
+    } else if members.count(where: { !$0.isLearner }) == 1 {
+      return Status(
+        .failedPrecondition, "there is no other voter: add servers first", reason: "TRANSFER_FAILED"
+      )
     }
     if let refusal = await runner.transferLeadership(to: target, within: .seconds(2), by: rights) {
       return Status(.caller(refusal))

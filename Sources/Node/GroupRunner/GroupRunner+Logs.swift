@@ -65,19 +65,12 @@ extension GroupRunner {
     (replica.disk.retention(settings), replica.retainsForCursors(settings))
   }
 
-  /// A backup of all committed entries, those without records included. May wait for the disk. Any thread.
-  /// - Returns: the backup, and whether it has named logs.
-  package func backupStream() throws(CommitLogError) -> (stream: BackupStream, hasNamedLogs: Bool) {
+  /// A backup of all committed entries, and of the state before them. May wait for the disk. Any thread.
+  package func backupStream() throws(CommitLogError) -> BackupStream {
     replica.engine.noteCommitted(logs.index)
-    let plain =
-      logs.named.wasUsed || log.engine.lastPacked > 0
-      ? nil : try log.backupStream(committedEnd: committedEnd)
-    // Asks again, because the first log may have been created meanwhile.
-    if let plain, !logs.named.wasUsed { return (plain, false) }
-    let whole = try replica.disk.withFirstState { (state) throws(CommitLogError) in
+    return try replica.disk.withFirstState { (state) throws(CommitLogError) in
       try log.backupStream(committedEnd: committedEnd, state: state)
     }
-    return (whole, true)
   }
 
   /// The alarm about a log that keeps old segments on disk.

@@ -6,15 +6,14 @@ import LogGroup
 /// Retention: `maintenanceThread` removes segments, and the replica appends the entry that moves the log's start.
 extension GroupRunner {
   func applyRetention(_ run: RetentionRun) {
-    let before = replica.freeSpace
-    maintenanceThread.run {
-      [disk = replica.disk, freeSpace = settings.freeSpace, eventLoop, self] in
-      let level = freeSpace.level(DiskSpace(disk.engine.folder), before: before)
+    let appended = replica.appendedBytes
+    maintenanceThread.run { [disk = replica.disk, eventLoop, self] in
+      let space = DiskSpace(disk.engine.folder)
       let result = Result { () throws(CommitLogError) in try disk.applyRetention(run) }
       let pinned = disk.pinnedSpace(run)
       eventLoop.execute { [self] in
         pinnedSpace = pinned
-        replica.freeSpace = level
+        replica.measured(space, by: settings.freeSpace, after: appended)
         step { replica.retentionDone(result, at: $0) }
       }
     }

@@ -171,8 +171,7 @@ package final class GroupRunner: @unchecked Sendable {
       self.onCommit = onCommit
       self.onLogsChange = onLogsChange
       self.onServersChange = onServersChange
-      replica.freeSpace = settings.freeSpace.level(
-        DiskSpace(replica.disk.engine.folder), before: .enough)
+      replica.measured(DiskSpace(replica.disk.engine.folder), by: settings.freeSpace, after: 0)
       committed(end: replica.committedEnd)
       // Without the pipe, turns are only less fair.
       _ = afterPoll.start { [weak self] in self?.endTurn() }
@@ -388,6 +387,7 @@ package final class GroupRunner: @unchecked Sendable {
     now.diskFullError = replica.diskFullError
     now.diskFailure = replica.diskFailure
     now.isDiskStalled = replica.isDiskStalled
+    now.awaitsPacks = replica.awaitsPacks
     now.isReady = replica.core.role == .leader && replica.core.hasCommittedInTerm
     now.membershipIndex = replica.core.membershipIndex
     for (node, link) in links where link.isConnected && !reachable.contains(node) {

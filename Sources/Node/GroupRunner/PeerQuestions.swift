@@ -105,6 +105,7 @@ extension GroupRunner {
     report.appliedIndex = status.appliedIndex
     report.startOffset = log.offsets.lowerBound
     report.endOffset = status.committedEnd
+    report.namedRecords = logs.named.recordsEver &+ 1
     report.newestLogTime = log.tail.lastLogTime
     let space = DiskSpace(replica.disk.engine.folder)
     report.diskFreeBytes = space.free

@@ -28,6 +28,8 @@ package struct RaftStatus: Sendable, Equatable {
   /// The error, such as a failed write, because of which this server takes no part in Raft until a restart.
   package var diskFailure: CommitLogError?
   package var isDiskStalled = false
+  /// Whether this server takes no entries until it has fetched the packed records before the leader's snapshot.
+  package var awaitsPacks = false
   /// Whether this server leads and has committed an entry of its own term. Only then is its commit index current.
   package var isReady = false
   /// Index of the log entry that set the current members.
@@ -43,7 +45,7 @@ package struct RaftStatus: Sendable, Equatable {
 
   /// Whether this server gets no new records, although others may.
   package var isStalled: Bool {
-    leader == nil || diskFullError != nil || diskFailure != nil || isDiskStalled
+    leader == nil || diskFullError != nil || diskFailure != nil || isDiskStalled || awaitsPacks
   }
 
   /// Whether GetServers returns the same for both, except for `applied_index`.

@@ -42,6 +42,9 @@ extension HTTPFrontend {
 
   func read(_ reply: Reply, _ caller: Caller) {
     guard let service = ready(reply, caller, for: .consume) else { return }
+    guard reply.request.body.readableBytes > 0 || reply.request.parameter("offset") != nil else {
+      return reply.fail(.badRequest("name a record with /?offset=0; the page for browsers is /ui"))
+    }
     if let text = reply.request.parameter("offset") {
       guard let offset = UInt64(text) else {
         return reply.fail(.badRequest("offset: \"\(text)\" is not a number from 0 on"))

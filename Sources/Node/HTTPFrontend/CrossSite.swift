@@ -1,5 +1,6 @@
 import GRPCWire
 import HTTP1
+import LogAPI
 
 /// Refuses requests that a page of another site makes in a user's browser. The browser would add the user's client
 /// certificate to them, or reach a server on the user's own machine.
@@ -33,8 +34,8 @@ extension HTTPExchange {
   }
 
   private static func isLoopback(_ host: String) -> Bool {
-    let name = host.hasPrefix("[") ? host.prefix { $0 != "]" } + "]" : host.prefix { $0 != ":" }
-    return ["localhost", "127.0.0.1", "[::1]"].contains(name.lowercased())
+    Loopback.contains(
+      host.hasPrefix("[") ? host.dropFirst().prefix { $0 != "]" } : host.prefix { $0 != ":" })
   }
 }
 

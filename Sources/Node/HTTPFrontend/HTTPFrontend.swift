@@ -15,6 +15,8 @@ package final class HTTPFrontend: Sendable {
   private let log: RequestLog
   private let origins: [String]
   private let metricsText: @Sendable () async -> String
+  /// However many clients ask, without any right, the metrics are collected once at a time.
+  private let scrapes = SharedAnswer<String>()
 
   /// - Parameters:
   ///   - statistics: counts the requests.
@@ -160,6 +162,7 @@ package final class HTTPFrontend: Sendable {
   }
 
   private func metrics(_ reply: Reply) {
-    reply.later({ [metricsText] in .success(await metricsText()) }, then: reply.metrics)
+    // A request that is cancelled gets no response.
+    reply.later({ [self] in .success(await scrapes.next(metricsText) ?? "") }, then: reply.metrics)
   }
 }

@@ -70,7 +70,18 @@ extension Replica {
     for batch in write.batches where !batch.traces.isEmpty && !frames.isEmpty {
       effects.append(.proposed(batch, lastIndex: write.last))
     }
+    // Free space is measured once a second, in which appends can use up all that `storage.full` reserves.
+    appendedBytes += UInt64(frames.bytes)
+    if appendedBytes + UInt64(frames.bytes) > appendLimit { freeSpace = .full }
     submit(frames)
+  }
+
+  /// Takes a measurement of the disk.
+  /// - Parameter appended: `appendedBytes` before the measurement.
+  package func measured(_ space: DiskSpace, by marks: FreeSpace, after appended: UInt64) {
+    let mark = marks.full.bytes(of: space.total)
+    appendLimit = mark == 0 ? .max : appended + space.free - min(space.free, mark)
+    freeSpace = appendedBytes > appendLimit ? .full : marks.level(space, before: freeSpace)
   }
 
   /// Builds the entries. The builder ends here: with its reference to the producer table, `extend` would copy the table.

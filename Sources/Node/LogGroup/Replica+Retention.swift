@@ -24,6 +24,7 @@ package struct RetentionRun: Sendable {
   /// As in `Replica.Settings`.
   var retainsForCursors: Bool
   var maxBytesForCursors: UInt64
+  var basis: RetentionBasis
   var ages: EntryAges
   /// The applied state when the previous run began; nil without named logs.
   var earlier: ReplicatedState?
@@ -47,12 +48,20 @@ extension LogSettings {
   }
 }
 
+/// What protected records when a retention run began.
+package struct RetentionBasis: Sendable {
+  /// Of the default log.
+  let settings: LogSettings
+  /// As in `CursorTable`.
+  let firstNeeded: [UInt64: UInt64]
+}
+
 package enum RetentionResult: Sendable {
   case nothing
   /// The oldest segment was removed. `through` is the index of its last entry.
   case removed(RetentionStep, through: UInt64)
   /// The leader should append entries that make this the default log's start, and that change named logs.
-  case moveStarts(LogStart?, [LogTrim])
+  case moveStarts(LogStart?, [LogTrim], RetentionBasis)
 }
 
 /// Schedules retention runs. Only one runs at a time.
@@ -110,8 +119,9 @@ struct RetentionSchedule {
 extension Replica {
   /// The input of a retention run that starts now.
   package func retentionRun(at now: Instant) -> RetentionRun {
+    let basis = RetentionBasis(settings: applied.settings, firstNeeded: applied.cursors.firstNeeded)
     // A consumer that never comes back must not stop all writes.
-    let needed = freeSpace == .full || isDiskFull ? [:] : applied.cursors.firstNeeded
+    let needed = freeSpace == .full || isDiskFull ? [:] : basis.firstNeeded
     let hold = needed[0].map { RetentionHold(offset: $0, maxBytes: settings.maxBytesForCursors) }
     return RetentionRun(
       start: applied.start, applied: applied.tail.nextIndex - 1,
@@ -120,7 +130,7 @@ extension Replica {
       mayPropose: core.role == .leader && core.hasCommittedInTerm, isDiskFull: diskFullError != nil,
       now: time(at: now), end: committedEnd, settings: applied.settings, logs: applied.logs,
       firstNeeded: needed, retainsForCursors: settings.retainsForCursors,
-      maxBytesForCursors: settings.maxBytesForCursors, ages: retention.ages,
+      maxBytesForCursors: settings.maxBytesForCursors, basis: basis, ages: retention.ages,
       earlier: retention.lastState,
       mayExpireIdleLogs: retention.writableSince.map { now.since($0.time) >= 5_000_000_000 }
         ?? false,
@@ -146,6 +156,20 @@ extension Replica {
     if applied.logs.wasUsed { retention.lastState = applied }
   }
 
+  /// Appends what a run has found, except for logs whose records a client has protected while it ran.
+  private func propose(_ start: LogStart?, _ trims: [LogTrim], _ basis: RetentionBasis) {
+    let needed = latest.cursors.firstNeeded
+    func isNewlyHeld(_ log: UInt64, _ settings: LogSettings) -> Bool {
+      retainsForCursors(settings) && needed[log] ?? .max < basis.firstNeeded[log] ?? .max
+    }
+    if let start, start.isBeyond(latest.start), latest.settings == basis.settings,
+      !isNewlyHeld(0, latest.settings)
+    {
+      proposeStart(start)
+    }
+    propose(trims.filter { !isNewlyHeld($0.change.log, $0.settings) })
+  }
+
   /// Handles the result of a retention run.
   package func retentionDone(
     _ result: Result<RetentionResult, CommitLogError>, at now: Instant
@@ -160,10 +184,9 @@ extension Replica {
         effects.append(.removed(step))
         // Runs again at once: a run removes only one segment, so that other work is not delayed.
         runsAgain = true
-      case .success(.moveStarts(let start, let trims)):
+      case .success(.moveStarts(let start, let trims, let basis)):
         guard core.canPropose, !isDiskFull else { break }
-        if let start, start.isBeyond(latest.start) { proposeStart(start) }
-        propose(trims)
+        propose(start, trims, basis)
       case .failure(let error):
         // Retention goes on when the missing packs are here.
         if case .incomplete = error { break }
@@ -220,7 +243,7 @@ extension ReplicaDisk {
     if let (step, last) = try removeSegment(run) { return .removed(step, through: last) }
     guard run.mayPropose, !run.isDiskFull else { return .nothing }
     let (start, trims) = (try nextStart(run), try trims(run))
-    return start == nil && trims.isEmpty ? .nothing : .moveStarts(start, trims)
+    return start == nil && trims.isEmpty ? .nothing : .moveStarts(start, trims, run.basis)
   }
 
   /// Where the default log has to start, and which entries can go; nil if that has not changed.

@@ -74,7 +74,11 @@ package final class Replica<D: Disk> {
   var diskQueue = DiskQueue()
   package internal(set) var isDiskFull = false
   /// Free-space level of the data folder's disk, set by the owner of the replica (`GroupRunner` or the simulator).
-  package var freeSpace = FreeSpace.Level.enough
+  package internal(set) var freeSpace = FreeSpace.Level.enough
+  /// Size of all entries with records that this server has appended as leader.
+  package internal(set) var appendedBytes: UInt64 = 0
+  /// The value of `appendedBytes` at which the free space reaches `storage.full`, by the last measurement.
+  var appendLimit = UInt64.max
   /// When this server lost its leader, or last asked other servers for one; nil while a leader is known.
   var leaderlessSince: Instant?
   /// The leader's commit index, and since when a later entry has been waiting for a majority; nil: no entry is waiting.

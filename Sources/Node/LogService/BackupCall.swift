@@ -37,29 +37,37 @@ final class BackupCall: ServerCallHandler, OpenCall {
     switch BackupRequest.decoded(message) {
     case .failure(let status): finish(status)
     case .success(let request):
-      let hasNamed = service.runner.logs.named.wasUsed
-      if let other = request.logs.first(where: { !LogName.isDefault($0) }), !hasNamed {
-        return finish(.noSuchLog(other, field: "logs"))
-      }
-      guard request.logs.isEmpty || !hasNamed else {
-        return finish(.invalid("logs", "a backup always has all logs: leave this empty"))
-      }
-      if hasNamed, let refusal = call.refusal(on: ["*"]) { return finish(refusal) }
-      if let refusal = call.reserveMemory(Self.blockBytes) { return finish(refusal) }
-      read = service.coldReads.run(for: call) { [runner = service.runner] _ in
-        Result { () throws(CommitLogError) in try runner.backupStream() }
-      } then: { [weak self] result in
-        self?.begin(result)
+      guard !request.local else { return open() }
+      // A server that is cut off from the others would send the same old state again and again.
+      loop.catchUp { [weak self] refusal in
+        refusal == nil ? self?.open() : self?.finish(.noLeaderForBackup)
       }
     }
   }
 
-  private func begin(_ result: Result<(stream: BackupStream, hasNamedLogs: Bool), CommitLogError>) {
+  private func open() {
+    guard !isOver else { return }
+    if let refusal = namedLogsRefusal ?? call.reserveMemory(Self.blockBytes) {
+      return finish(refusal)
+    }
+    read = service.coldReads.run(for: call) { [runner = service.runner] _ in
+      Result { () throws(CommitLogError) in try runner.backupStream() }
+    } then: { [weak self] result in
+      self?.begin(result)
+    }
+  }
+
+  private var namedLogsRefusal: Status? {
+    service.runner.logs.named.wasUsed ? call.refusal(on: ["*"]) : nil
+  }
+
+  private func begin(_ result: Result<BackupStream, CommitLogError>) {
     guard !isOver else { return }
     read = nil
     switch result {
-    case .success(let (stream, hasNamedLogs)):
-      if hasNamedLogs, let refusal = call.refusal(on: ["*"]) { return finish(refusal) }
+    case .success(let stream):
+      // The first named log may have been created meanwhile.
+      if let refusal = namedLogsRefusal { return finish(refusal) }
       self.stream = stream
       pump()
     case .failure(let error): finish(service.status(of: error))

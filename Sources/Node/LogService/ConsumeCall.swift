@@ -42,8 +42,8 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   private var stopOffset: UInt64?
   private var lost: UInt64 = 0
   private var heartbeat: HeartbeatTimer?
-  /// Timer that ends a Consume call if no record arrives within `wait_ms`.
-  private var waitTimeout: Scheduled<Void>?
+  /// Whether a timer ends this Consume call if no record arrives within `wait_ms`.
+  private var hasWaitTimer = false
   private var hasWaited = false
   private var blockedSince: NIODeadline?
   private var coldReads = 0
@@ -72,10 +72,9 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     reply = ConsumeReply(request, limits: service.limits, isStream: isStream)
     if !isStream, request.waitMs > 0 { beginToWait(request.waitMs) }
     if isStream, request.heartbeatMs > 0 {
-      heartbeat = HeartbeatTimer(every: .milliseconds(Int64(request.heartbeatMs))) { [weak self] in
+      heartbeat = HeartbeatTimer(every: request.heartbeatMs, on: call, loop.timers) { [weak self] in
         self?.sendHeartbeat()
       }
-      heartbeat?.start(on: loop.eventLoop)
     }
     // A cursor must not be older than the last commit of its consumer.
     let mustBeCurrent = request.consistency == .linearizable || request.start == .cursor
@@ -150,7 +149,8 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     call.waitsOnPurpose = true
     let longest = TimeAmount(service.limits.maxWait)
     let amount = min(.milliseconds(Int64(milliseconds)), longest)
-    waitTimeout = loop.eventLoop.assumeIsolated().scheduleTask(in: amount) { [weak self] in
+    hasWaitTimer = true
+    loop.timers.set(for: call, at: .now() + amount) { [weak self] in
       guard let self else { return }
       self.hasWaited = true
       if self.hasBegun { self.finishEmpty() }
@@ -264,15 +264,11 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   }
 
   private func wait(past offset: UInt64) {
-    guard isStream || waitTimeout != nil && !hasWaited, log?.isClosed != true else {
+    guard isStream || hasWaitTimer && !hasWaited, log?.isClosed != true else {
       return finishEmpty()
     }
     phase = .waiting
-    if let log {
-      loop.logWaiters.wait(self, for: log.id, past: offset)
-    } else {
-      loop.wait(self, past: offset)
-    }
+    loop.logWaiters.wait(self, for: log?.id ?? 0, past: offset)
   }
 
   private func step(_ reply: ConsumeReply, limit: UInt64, end: UInt64) {
@@ -395,7 +391,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
       if heartbeat != nil, reply?.filter != nil || lost > 0 { sendPosition() }
       return finish(.ok)
     }
-    guard waitTimeout != nil || stopOffset != nil || reply?.filter != nil else {
+    guard hasWaitTimer || stopOffset != nil || reply?.filter != nil else {
       return finish(.offsetOutOfRange(offset: cursor.nextOffset, available: available))
     }
     sendPosition()
@@ -414,10 +410,10 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     phase = .over
     use = nil
     read?.cancel()
-    waitTimeout?.cancel()
+    if hasWaitTimer { loop.timers.cancel(for: call) }
     heartbeat?.stop()
     heartbeat = nil
-    if let log { loop.logWaiters.stopWaiting(self, for: log.id) } else { loop.stopWaiting(self) }
+    loop.logWaiters.stopWaiting(self, for: log?.id ?? 0)
     loop.closed(self)
     return true
   }

@@ -116,11 +116,10 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   private func start(at position: OrderPosition) {
     self.position = position
     if scan.request.heartbeatMs > 0 {
-      heartbeat = HeartbeatTimer(every: .milliseconds(Int64(scan.request.heartbeatMs))) {
+      heartbeat = HeartbeatTimer(every: scan.request.heartbeatMs, on: call, loop.timers) {
         [weak self] in
         if self?.call.bufferedBytes == 0 { self?.sendPosition() }
       }
-      heartbeat?.start(on: loop.eventLoop)
       // Without this, a consumer that starts at the end could not go on there if it lost the connection now.
       sendPosition()
     }

@@ -1,39 +1,43 @@
 import NIOCore
+import RPC
 
-/// Calls `onIdle` whenever nothing was sent for an interval. Confined to one event loop.
+/// Calls `onIdle` whenever nothing was sent on a call for an interval. Confined to one event loop.
 final class HeartbeatTimer {
   private let interval: TimeAmount
-  private let onIdle: () -> Void
+  private let call: ServerCall
+  private let timers: CallTimers
+  private var onIdle: (() -> Void)?
   private var lastSent = NIODeadline.now()
-  private var scheduled: Scheduled<Void>?
 
   /// Minimum interval. With shorter ones, thousands of consumers would overload the event loop.
   private static let shortest = TimeAmount.milliseconds(250)
 
-  /// - Parameter interval: less than 250 ms counts as 250 ms.
-  init(every interval: TimeAmount, _ onIdle: @escaping () -> Void) {
-    self.interval = max(interval, Self.shortest)
-    self.onIdle = onIdle
+  /// - Parameter milliseconds: the interval; less than 250 counts as 250.
+  init(
+    every milliseconds: UInt32, on call: ServerCall, _ timers: CallTimers,
+    _ onIdle: @escaping () -> Void
+  ) {
+    interval = max(.milliseconds(Int64(milliseconds)), Self.shortest)
+    (self.call, self.timers, self.onIdle) = (call, timers, onIdle)
+    arm()
   }
 
-  func start(on eventLoop: any EventLoop) {
-    let due = lastSent + interval
-    scheduled = eventLoop.assumeIsolated().scheduleTask(deadline: due) { [weak self] in
-      guard let self else { return }
-      if NIODeadline.now() >= self.lastSent + self.interval {
-        self.lastSent = .now()
-        self.onIdle()
+  private func arm() {
+    guard onIdle != nil else { return }
+    timers.set(for: call, at: lastSent + interval) { [self] in
+      if NIODeadline.now() >= lastSent + interval {
+        sent()
+        onIdle?()
       }
-      self.start(on: eventLoop)
+      arm()
     }
   }
 
   /// Restarts the interval, because something was sent.
-  func sent() {
-    lastSent = .now()
-  }
+  func sent() { lastSent = .now() }
 
   func stop() {
-    scheduled?.cancel()
+    onIdle = nil
+    timers.cancel(for: call)
   }
 }

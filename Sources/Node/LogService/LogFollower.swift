@@ -73,7 +73,7 @@ package final class LogFollower: TailWaiter, OpenCall {
 
   /// Differs for logs that have had the same name, also in other clusters.
   package var identity: String {
-    String(core.runner.identity.logInstanceID.low ^ (log?.id ?? 0), radix: 16)
+    String(core.runner.identity.history ^ (log?.id ?? 0), radix: 16)
   }
 
   package var settings: (contentType: String, idleMs: Int64, expires: UInt64) {
@@ -221,18 +221,14 @@ package final class LogFollower: TailWaiter, OpenCall {
   package func wait() {
     guard onEvent != nil else { return }
     isAtEarliest = false
-    if let log {
-      loop.logWaiters.wait(self, for: log.id, past: next)
-    } else {
-      loop.wait(self, past: next)
-    }
+    loop.logWaiters.wait(self, for: log?.id ?? 0, past: next)
   }
 
   /// Ends all events.
   package func close() {
     (onEvent, use) = (nil, nil)
     job?.cancel()
-    if let log { loop.logWaiters.stopWaiting(self, for: log.id) } else { loop.stopWaiting(self) }
+    loop.logWaiters.stopWaiting(self, for: log?.id ?? 0)
     loop.closed(self)
   }
 

@@ -20,10 +20,7 @@ package final class LogService: Sendable {
 
   /// Wakes the consumers that wait for new records. Any thread.
   package func committed() {
-    for loop in loops {
-      loop.committed()
-      loop.logWaiters.committed()
-    }
+    for loop in loops { loop.logWaiters.committed() }
   }
 
   /// Wakes the consumers that wait for records of the named logs with these ids; nil: of any. Any thread.

@@ -99,6 +99,7 @@ extension LogServiceCore {
     let available = state.log != 0 && log == nil ? 0..<0 : available(log)
     var cursor = CursorInfo()
     cursor.log = LogName.meant(by: name)
+    cursor.logID = state.log
     cursor.name = state.name
     cursor.nextOffset = state.nextOffset
     cursor.revision = state.revision

@@ -4,31 +4,26 @@ import NIOCore
 import Raft
 import Synchronization
 
-/// The consumers of one event loop that wait for records of named logs. A commit wakes only those of the logs that it has
-/// changed. Confined to the event loop, except for methods marked "any thread".
+/// A consumer that waits for new records at the end of a log.
+protocol TailWaiter: AnyObject {
+  func recordsCommitted()
+}
+
+/// The consumers of one event loop that wait for records. A commit costs only as much as those that it wakes.
+/// Confined to the event loop, except for methods marked "any thread".
 final class LogWaiters: @unchecked Sendable {
   /// Stands for the id of a log if a consumer waits for the next entry, whichever log that is for.
   static let anyLog = UInt64.max
-
-  /// The consumers that wait for one log.
-  private struct Waiters {
-    /// `past` is the offset of the awaited record; for `anyLog`, the index of the awaited entry.
-    var all: [ObjectIdentifier: (waiter: any TailWaiter, past: UInt64)] = [:]
-    /// No `past` is lower. Saves looking at each consumer that waits for a far offset.
-    var nearest = UInt64.max
-
-    mutating func add(_ waiter: any TailWaiter, past: UInt64) {
-      all[ObjectIdentifier(waiter)] = (waiter, past)
-      nearest = min(nearest, past)
-    }
-  }
+  /// Any commit may be for these: the default log, and `anyLog`.
+  private static let unnamed = [0, anyLog]
 
   private let eventLoop: any EventLoop
   private let runner: GroupRunner
-  /// By the id of the log.
-  private var waiters: [UInt64: Waiters] = [:]
-  private let hasWaiters = Atomic(false)
-  private let waitsForAnyLog = Atomic(false)
+  /// By the id of the log. Each is due at the offset of the awaited record; for `anyLog`, at the index of the awaited entry.
+  private var waiters: [UInt64: DueQueue<any TailWaiter>] = [:]
+  private let waitsForNamed = Atomic(false)
+  /// Cleared by a commit that wakes this event loop, so that the next ones need not.
+  private let waitsForUnnamed = Atomic(false)
 
   init(_ eventLoop: any EventLoop, _ runner: GroupRunner) {
     self.eventLoop = eventLoop
@@ -36,55 +31,59 @@ final class LogWaiters: @unchecked Sendable {
   }
 
   /// Calls `waiter.recordsCommitted()` once, when a log has the record at `offset`, is closed or deleted.
+  /// - Parameter log: the log's id; 0 for the default log.
   func wait(_ waiter: any TailWaiter, for log: UInt64, past offset: UInt64) {
-    waiters[log, default: Waiters()].add(waiter, past: offset)
-    publish()
+    waiters[log, default: DueQueue()].set(waiter, due: offset, id: ObjectIdentifier(waiter))
+    if Self.unnamed.contains(log) {
+      waitsForUnnamed.store(true, ordering: .sequentiallyConsistent)
+    } else {
+      waitsForNamed.store(true, ordering: .sequentiallyConsistent)
+    }
     // A commit just before that did not wake this event loop. Wakes later: a consumer must not continue inside this call.
     if end(of: log) > offset { eventLoop.execute { self.wake([log]) } }
   }
 
   func stopWaiting(_ waiter: any TailWaiter, for log: UInt64) {
-    guard waiters[log]?.all.removeValue(forKey: ObjectIdentifier(waiter)) != nil else { return }
-    if waiters[log]?.all.isEmpty == true { waiters[log] = nil }
-    publish()
+    guard waiters[log]?.remove(ObjectIdentifier(waiter)) != nil else { return }
+    if waiters[log]?.isEmpty == true { waiters[log] = nil }
   }
 
   /// Handles a commit that has changed these named logs; nil: any may have changed. Any thread.
   func changed(_ logs: [UInt64]?) {
-    guard hasWaiters.load(ordering: .sequentiallyConsistent) else { return }
+    guard waitsForNamed.load(ordering: .sequentiallyConsistent) else { return }
     eventLoop.execute { self.wake(logs ?? Array(self.waiters.keys)) }
   }
 
   /// Handles any commit. Any thread.
   func committed() {
-    guard waitsForAnyLog.load(ordering: .sequentiallyConsistent) else { return }
-    eventLoop.execute { self.wake([Self.anyLog]) }
+    guard waitsForUnnamed.exchange(false, ordering: .sequentiallyConsistent) else { return }
+    eventLoop.execute {
+      // Before the ends are read, so that a commit after that wakes this event loop again.
+      self.publish()
+      self.wake(Self.unnamed)
+    }
   }
 
   private func publish() {
-    let waitsForAny = waiters[Self.anyLog] != nil
-    waitsForAnyLog.store(waitsForAny, ordering: .sequentiallyConsistent)
-    hasWaiters.store(waiters.count > (waitsForAny ? 1 : 0), ordering: .sequentiallyConsistent)
+    let unnamed = Self.unnamed.count { waiters[$0] != nil }
+    waitsForUnnamed.store(unnamed > 0, ordering: .sequentiallyConsistent)
+    waitsForNamed.store(waiters.count > unnamed, ordering: .sequentiallyConsistent)
   }
 
-  /// Consumers that wait for something below the result have to go on.
+  /// Consumers that wait for something below the result have to go on; all of them if it is `.max`.
   private func end(of id: UInt64) -> UInt64 {
+    guard id != 0 else { return runner.committedEnd }
     guard id != Self.anyLog else { return runner.logs.index + 1 }
     guard let log = runner.log(id: id), !log.isClosed else { return .max }
     return log.offsets.upperBound
   }
 
   private func wake(_ ids: [UInt64]) {
-    for id in ids {
-      guard let nearest = waiters[id]?.nearest, case let end = end(of: id),
-        nearest < end || end == .max, let own = waiters.removeValue(forKey: id)
-      else { continue }
-      for (waiter, past) in own.all.values where past >= end && end != .max {
-        waiters[id, default: Waiters()].add(waiter, past: past)
-      }
-      for (waiter, past) in own.all.values where past < end || end == .max {
-        waiter.recordsCommitted()
-      }
+    for id in ids where waiters[id] != nil {
+      guard case let end = end(of: id), end > 0 else { continue }
+      let due = waiters[id]?.pop(through: end == .max ? end : end - 1) ?? []
+      if waiters[id]?.isEmpty == true { waiters[id] = nil }
+      for waiter in due { waiter.recordsCommitted() }
     }
     publish()
   }

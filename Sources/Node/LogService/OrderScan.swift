@@ -181,7 +181,7 @@ struct OrderScan: Sendable {
   }
 }
 
-/// Positions as clients get them: a format number, the id of the log's copy, the numbers, and a checksum.
+/// Positions as clients get them: a format number, `LogIdentity.history`, the numbers, and a checksum.
 /// Only format 2 has `part`.
 extension OrderPosition {
   /// Without `part`, and without `starts`, which take 16 bytes each.
@@ -189,11 +189,12 @@ extension OrderPosition {
 
   func token(_ runner: GroupRunner) -> [UInt8] {
     // Servers that do not know packs do not know format 2.
-    let part = runner.log.engine.featureLevel < FeatureLevel.packs ? 0 : part
+    let knowsPacks = runner.log.engine.featureLevel >= FeatureLevel.packs
+    let part = knowsPacks ? part : 0
     var writer = LittleEndianWriter()
     writer.bytes.reserveCapacity(Self.tokenBytes + 4)
     writer.add(UInt8(part == 0 ? 1 : 2))
-    writer.add(runner.identity.logInstanceID.high)
+    writer.add(knowsPacks ? runner.identity.history : runner.identity.logInstanceID.high)
     writer.add(index)
     writer.add(record)
     writer.add(index > excusedThrough ? 0 : excusedThrough)
@@ -224,11 +225,16 @@ extension OrderPosition {
       record < 1 << 30,
       reader.number() == CRC32C.checksum(Array(token.dropLast(4)))
     else { throw .invalid("position", "it is damaged, or not the `position` of a response") }
-    guard instance == identity.logInstanceID.high else {
+    guard instance == identity.history || instance == identity.logInstanceID.high else {
       throw Status(
         .failedPrecondition,
-        "the position is from another cluster, or from before a restore: start without it",
+        "the position is from another cluster, or from before a restore or a recovery: start without it",
         reason: "POSITION_MISMATCH")
     }
   }
+}
+
+extension LogIdentity {
+  /// Changes when indexes and offsets may be used again for other records: with `distlogd restore` and `distlogd recover`.
+  var history: UInt64 { logInstanceID.high ^ clusterID.high }
 }

@@ -80,13 +80,24 @@ final class ReadReports {
   private func checkSoon() {
     guard !isScheduled, !logs.isEmpty, !loop.isDraining else { return }
     isScheduled = true
-    loop.eventLoop.assumeIsolated().scheduleTask(in: .milliseconds(250)) { [self, loop] in
-      withExtendedLifetime(loop) { isScheduled = false }
-      for (id, read) in logs {
+    check(nil, after: .milliseconds(250))
+  }
+
+  /// Checks a few logs at a time, with pauses for Raft: each report is an entry, and thousands may be due at once.
+  /// - Parameter rest: the ids that are left to check; nil for all.
+  private func check(_ rest: ArraySlice<UInt64>?, after pause: TimeAmount) {
+    loop.eventLoop.assumeIsolated().scheduleTask(in: pause) { [self, loop] in
+      defer { withExtendedLifetime(loop) {} }
+      let ids = rest ?? Array(logs.keys)[...]
+      let part = ids.prefix(128)
+      for id in part {
+        guard let read = logs[id] else { continue }
         let log = core.runner.log(id: id)
         if let log { report(read, of: log) }
         if read.readers.isEmpty, read.lastRead == nil || log == nil { logs[id] = nil }
       }
+      if part.count < ids.count { return check(ids.dropFirst(part.count), after: .milliseconds(3)) }
+      isScheduled = false
       checkSoon()
     }
   }

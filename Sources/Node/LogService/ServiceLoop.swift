@@ -7,7 +7,6 @@ package import NIOCore
 import GroupRunner
 import RPC
 import Raft
-import Synchronization
 
 /// The log service's state for one event loop: produce requests, the log reader, and consumers that wait for records.
 ///
@@ -15,14 +14,8 @@ import Synchronization
 package final class ServiceLoop: @unchecked Sendable {
   package let eventLoop: any EventLoop
 
-  /// Whether consumers on this event loop wait for records. If not, a commit does not wake the event loop.
-  private let hasTailWaiters = Atomic<Bool>(false)
-  private var tailWaiters: [ObjectIdentifier: any TailWaiter] = [:]
-  /// Consumers that wait for a record after the next one, with the offset of that record.
-  private var farWaiters: [ObjectIdentifier: (waiter: any TailWaiter, offset: UInt64)] = [:]
-  /// No consumer in `farWaiters` waits for an offset below this one.
-  private var nearestFarOffset = UInt64.max
   let logWaiters: LogWaiters
+  let timers: CallTimers
   private(set) lazy var readReports = ReadReports(self, core)
   var sharedRecords: [SharedRecords] = []
   let requests: ProduceRequestReader
@@ -59,6 +52,7 @@ package final class ServiceLoop: @unchecked Sendable {
     self.eventLoop = eventLoop
     self.core = core
     logWaiters = LogWaiters(eventLoop, core.runner)
+    timers = CallTimers(eventLoop)
     tracer = core.tracer.map(AppendTracer.init)
     requests = ProduceRequestReader(
       .init(records: core.limits.batchRecords, headers: core.limits.headers))
@@ -274,51 +268,6 @@ package final class ServiceLoop: @unchecked Sendable {
     }
   }
 
-  // MARK: - Waiting for records
-
-  /// Calls `waiter.recordsCommitted()` once, when the record at `offset` is committed.
-  package func wait(_ waiter: any TailWaiter, past offset: UInt64) {
-    if offset > core.committedEnd {
-      farWaiters[ObjectIdentifier(waiter)] = (waiter, offset)
-      nearestFarOffset = min(nearestFarOffset, offset)
-    } else {
-      tailWaiters[ObjectIdentifier(waiter)] = waiter
-    }
-    _ = hasTailWaiters.exchange(true, ordering: .sequentiallyConsistent)
-    // A commit just before `hasTailWaiters` was set did not wake this event loop, so check for one here.
-    if core.committedEnd > offset { committed() }
-  }
-
-  /// Wakes the waiting consumers. Any thread.
-  package func committed() {
-    guard hasTailWaiters.exchange(false, ordering: .sequentiallyConsistent) else { return }
-    // Runs later, even on this event loop, because a consumer must not continue inside its own call to `wait`.
-    eventLoop.execute {
-      let waiters = self.tailWaiters
-      self.tailWaiters.removeAll(keepingCapacity: waiters.count < 1024)
-      self.wakeFarWaiters()
-      for waiter in waiters.values { waiter.recordsCommitted() }
-    }
-  }
-
-  private func wakeFarWaiters() {
-    guard !farWaiters.isEmpty else { return }
-    // Set before `committedEnd` is read, so that a commit after that read wakes this event loop again.
-    _ = hasTailWaiters.exchange(true, ordering: .sequentiallyConsistent)
-    let end = core.committedEnd
-    guard end > nearestFarOffset else { return }
-    let reached = farWaiters.filter { end > $0.value.offset }
-    for id in reached.keys { farWaiters[id] = nil }
-    nearestFarOffset = farWaiters.values.lazy.map(\.offset).min() ?? .max
-    for (waiter, _) in reached.values { waiter.recordsCommitted() }
-  }
-
-  /// Removes a waiter whose call has ended.
-  package func stopWaiting(_ waiter: any TailWaiter) {
-    tailWaiters[ObjectIdentifier(waiter)] = nil
-    farWaiters[ObjectIdentifier(waiter)] = nil
-  }
-
   // MARK: - Streams that must be ended when the server stops, or when their reader stalls
 
   package func opened(_ call: any OpenCall) {
@@ -358,11 +307,6 @@ package final class ServiceLoop: @unchecked Sendable {
     isDraining = true
     for call in Array(calls.values) { call.drain() }
   }
-}
-
-/// A consumer that waits for new records at the end of the log.
-package protocol TailWaiter: AnyObject {
-  func recordsCommitted()
 }
 
 /// A call that can stay open for long, such as a stream or a Consume call that waits for a record.

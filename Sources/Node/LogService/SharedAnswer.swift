@@ -2,7 +2,7 @@ import Synchronization
 
 /// Computes a slow response only once for all callers that wait for it. A caller that arrives during a computation gets
 /// the result of the next one, so that no result is older than its request.
-final class SharedAnswer<Value: Sendable>: Sendable {
+package final class SharedAnswer<Value: Sendable>: Sendable {
   private struct State {
     var isBusy = false
     var lastWaiter: UInt64 = 0
@@ -12,11 +12,13 @@ final class SharedAnswer<Value: Sendable>: Sendable {
 
   private let state = Mutex(State())
 
+  package init() {}
+
   /// Number of callers that wait for the next result.
   var waiting: Int { state.withLock { $0.waiters.count } }
 
   /// Waits for the next result of `make`. Returns nil if the task is cancelled first.
-  func next(_ make: @escaping @Sendable () async -> Value) async -> Value? {
+  package func next(_ make: @escaping @Sendable () async -> Value) async -> Value? {
     let waiter = state.withLock { state in
       state.lastWaiter += 1
       return state.lastWaiter

@@ -22,6 +22,11 @@ extension Status {
     .unavailable, "a linearizable read needs a leader, and none was reached", reason: "NO_LEADER",
     retryAfter: .milliseconds(200))
 
+  static let noLeaderForBackup = Status(
+    .unavailable,
+    "no leader was reached, so the newest records may be missing here: try again, or take what this server has with `backup --local`",
+    reason: "NO_LEADER", retryAfter: .milliseconds(200))
+
   /// - Parameter others: addresses of the members that this server knows.
   static func notMember(others: [String]) -> Status {
     Status(

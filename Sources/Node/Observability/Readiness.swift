@@ -75,7 +75,8 @@ package final class Readiness: Sendable {
     let hasLeader = hasLeader(status)
     // Otherwise a rolling restart would stop the next server while this one cannot acknowledge records yet.
     let isBehind =
-      !state.hasCaughtUp && hasLeader && runner.isMember && !isLeader && status.diskFullError == nil
+      (!state.hasCaughtUp || status.awaitsPacks) && hasLeader && runner.isMember && !isLeader
+      && status.diskFullError == nil
     let failure = status.diskFailure.map { "\($0)" } ?? state.failure
     return [
       ServerCheck("log", problem: failure ?? (isBehind ? "catching up with the leader" : nil)),

@@ -40,7 +40,7 @@ package struct AgentConfiguration: Sendable {
   package var leavesOnStop: Bool
   /// Certificate names of the cluster's servers, or patterns such as `node*`. If empty, all have the name of this one.
   package var peerNames: [String]
-  package var heartbeat: Duration
+  package var heartbeat: Duration { min(.milliseconds(50), electionTimeout / 8) }
   package var electionTimeout: Duration
   package var slowDisk: Duration
   package var certificate: String
@@ -57,7 +57,6 @@ package struct AgentConfiguration: Sendable {
   package var tokenKeys: String?
   package var tokenIssuer: String
   package var tokenAudience: String
-  package var tokenPrefix: String
   package var policy: String
   package var segmentBytes: Int
   package var freeSpace = FreeSpace()
@@ -73,14 +72,15 @@ package struct AgentConfiguration: Sendable {
   /// How much is kept for that reason alone, in bytes.
   package var maxBytesForCursors: Int
   package var recordBytes: Int
-  package var messageBytes: Int
+  /// Maximum size of a message from a client: what gRPC libraries accept by default.
+  package let messageBytes = 4 << 20
   /// Maximum memory for requests and responses in progress, in bytes.
   package var memoryBytes: Int
   package var connections: Int
   package var httpConnections: Int
   /// The origins of other sites whose pages may use the HTTP port, in lower case.
   package var httpOrigins: [String]
-  package var streamsPerConnection: Int
+  package let streamsPerConnection = 256
   package var consumerStall: Duration
   package var reflection: Bool
   package var logLevel: Logger.Level
@@ -139,11 +139,7 @@ package struct AgentConfiguration: Sendable {
       "advertise.rpc", advertise != nil || seeds.allSatisfy(\.isLoopback) || !listen.isWildcard,
       "must be set: other servers cannot connect to \(listen)")
     peerNames = read.list("tls.peerNames")
-    heartbeat = try read.duration("raft.heartbeat", .milliseconds(5))
-    electionTimeout = try read.duration("raft.electionTimeout", .milliseconds(20))
-    try read.check(
-      "raft.electionTimeout", electionTimeout >= heartbeat * 4,
-      "must be at least four times raft.heartbeat (\(heartbeat))")
+    electionTimeout = try read.duration("raft.electionTimeout", .milliseconds(40))
     slowDisk = try read.duration("raft.slowDiskTimeout", .milliseconds(100))
     certificate = try read.file("tls.cert", "this node's certificate")
     key = try read.file("tls.key", "its private key")
@@ -157,7 +153,6 @@ package struct AgentConfiguration: Sendable {
     tokenKeys = values["auth.jwt.jwks"].text.isEmpty ? nil : values["auth.jwt.jwks"].text
     tokenIssuer = values["auth.jwt.issuer"].text
     tokenAudience = values["auth.jwt.audience"].text
-    tokenPrefix = values["auth.jwt.subjectPrefix"].text
     for (key, text) in [("auth.jwt.issuer", tokenIssuer), ("auth.jwt.audience", tokenAudience)] {
       try read.check(key, tokenKeys == nil || !text.isEmpty, "must be set with auth.jwt.jwks")
     }
@@ -175,12 +170,10 @@ package struct AgentConfiguration: Sendable {
     maxBytesForCursors = try read.size("logs.retainForCursorsBytes", 0...(1 << 60))
     createsLogs = try read.choice("logs.autoCreate", Switch.self) == .on
     recordBytes = try read.size("logs.maxRecordBytes", 1...(3 << 20))
-    messageBytes = try read.size("limits.messageBytes", (64 << 10)...(12 << 20))
     memoryBytes =
       values["limits.memoryBytes"].text.isEmpty
       ? MachineMemory.share : try read.size("limits.memoryBytes", (64 << 20)...(1 << 40))
     connections = try read.integer("limits.connections", 1...1_000_000)
-    streamsPerConnection = try read.integer("limits.streamsPerConnection", 1...100_000)
     consumerStall = try read.duration("limits.consumerStall", .seconds(1))
     reflection = try read.choice("rpc.reflection", Switch.self) == .on
     logLevel = try read.choice("log.level", Logger.Level.self)
@@ -194,9 +187,6 @@ package struct AgentConfiguration: Sendable {
       "has no effect, because trace.otlp begins with http://, not https://")
     traceRatio = try read.share("trace.ratio")
     drain = try read.duration("shutdown.drain", .zero)
-    try read.check(
-      "logs.maxRecordBytes", recordBytes <= messageBytes - (64 << 10),
-      "must be at least 64KiB less than limits.messageBytes (\(messageBytes))")
   }
 
   private static func isOfName(_ character: Character) -> Bool {
@@ -355,9 +345,7 @@ private struct Reader {
 
 extension PeerAddress {
   fileprivate var isWildcard: Bool { host == "0.0.0.0" || host == "::" }
-  fileprivate var isLoopback: Bool {
-    host == "localhost" || host == "::1" || host.hasPrefix("127.")
-  }
+  fileprivate var isLoopback: Bool { Loopback.contains(host) }
 }
 
 extension Duration {

@@ -54,27 +54,23 @@ extension Setting {
     auth.jwt.jwks               |                | JSON file: the keys (JWK set) that verify access tokens (default: no tokens).
     auth.jwt.issuer             |                | Issuer (iss) that access tokens must have.
     auth.jwt.audience           |                | Audience (aud) that access tokens must have.
-    auth.jwt.subjectPrefix      | token:         | Precedes the subject of an access token in the access rules.
     acl.policy                  |                | CSV file: access rules.
     storage.segmentBytes        | 64MiB          | Size of one segment file.
     storage.low                 |                | Warn when less disk space than this is free: a size, or a percentage (default: 10%, 10GiB at most).
     storage.full                |                | Refuse records while less disk space than this is free (default: 3%, 2GiB at most); 0 = never.
     storage.scrubRate           | 16MiB          | Bytes per second of the daily check for damage; 0 = never.
     storage.pack                | on             | Copy the live records out of old segments that are mostly dead, and remove those: on or off.
-    logs.retentionBytes         | 0              | Delete the oldest segments if the rest of the log has at least this size; 0 = keep all.
-    logs.retentionAge           | 0s             | Delete segments whose records are all older than this; 0s = keep all.
+    logs.retentionBytes         | 0              | Size that each log keeps, unless it has a limit of its own; 0 = keep all.
+    logs.retentionAge           | 0s             | How long each log keeps its records, unless it has a limit of its own; 0s = for ever.
     logs.retainForCursors       | off            | Keep records that a cursor has not passed yet although they exceed these limits: on or off.
     logs.retainForCursorsBytes  | 1GiB           | Maximum size of what is kept for cursors alone.
     logs.autoCreate             | off            | Create a log with its first record, if the rules allow the client to create it: on or off.
     logs.maxRecordBytes         | 1MiB           | Maximum record size: value, key and headers; up to 3MiB.
-    raft.heartbeat              | 50ms           | Heartbeat interval of the leader.
     raft.electionTimeout        | 400ms          | Election timeout; each server waits 1 to 1.5 times this.
     raft.slowDiskTimeout        | 2s             | A leader steps down when its disk hangs for this long.
-    limits.messageBytes         | 4MiB           | Maximum size of a gRPC message from a client.
     limits.memoryBytes          |                | Memory for requests and responses in progress (default: a quarter of the machine's, 1GiB at most).
     limits.connections          | 10000          | Maximum number of client connections.
     limits.httpConnections      | 4096           | Maximum number of connections to listen.http; at most a quarter of the limit of open files.
-    limits.streamsPerConnection | 256            | Maximum open calls per connection.
     limits.consumerStall        | 10min          | Close a stream whose client reads nothing for this long.
     rpc.reflection              | on             | gRPC server reflection, on or off.
     log.level                   | info           | Log only messages of at least this level: trace, debug, info, notice, warning, error or critical.

@@ -7,7 +7,7 @@ struct DistlogBench: AsyncParsableCommand {
     commandName: "distlog-bench",
     abstract: "Measure servers, the storage engine and the disk, or compare two builds.",
     subcommands: [
-      NodeBench.self, ComparedRows.self, Compare.self, RandomRead.self, NamedLogsBench.self,
+      NodeBench.self, ComparedRows.self, Compare.self, NamedLogsBench.self,
       EchoServer.self,
     ])
 }

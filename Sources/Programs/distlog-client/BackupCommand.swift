@@ -25,7 +25,7 @@ struct BackupWriteCommand: Verb {
         distlog-client backup orders.backup
         distlog-client backup - | ssh vault 'cat > orders.backup'
 
-      Producers can keep writing during the backup. The file appears under its name only when it is complete, verified and \
+      The backup has all records that were acknowledged before it began, and producers can keep writing. The file appears under its name only when it is complete, verified and \
       on disk. A backup to standard output is not verified: check it with `backup inspect`. Needs permission to `backup`.
       """)
 
@@ -34,12 +34,18 @@ struct BackupWriteCommand: Verb {
   @Argument(help: "The file to write; - is standard output.")
   var file: String
 
-  // Scripts from before there were named logs may say `--log default`.
-  @Option(help: .private)
-  var log: String?
+  @Flag(help: "Take what one server has, also without a leader. The newest records may be missing.")
+  var local = false
 
   @Flag(help: "Replace the file if it exists.")
   var force = false
+
+  func validate() throws {
+    guard ["check", "list", "restore", "show", "verify"].contains(file) else { return }
+    throw ValidationError(
+      "There is no `backup \(file)`. `backup inspect FILE` verifies a backup, `distlogd restore FILE` restores it; write ./\(file) for a file of this name."
+    )
+  }
 
   @MainActor
   func run(_ context: VerbContext) async throws {
@@ -95,7 +101,7 @@ struct BackupWriteCommand: Verb {
     _ context: VerbContext, _ sink: (_ piece: [UInt8]) throws -> Void
   ) async throws {
     try await context.client().backup(
-      of: log ?? "", progress: { context.notes.progress(bytes: $0, of: $1) }, sink)
+      isLocal: local, progress: { context.notes.progress(bytes: $0, of: $1) }, sink)
   }
 
   private static func syncFolder(of file: String) throws(ProgramFailure) {
@@ -157,7 +163,7 @@ extension BackupSummary {
   }
 
   var line: String {
-    "\(RecordsText.format(offsets, named: namedRecords)), \(frames) batches, "
+    "\(RecordsText.format(offsets, named: namedRecords)), "
       + "\(ByteCountText.format(bytes)), from cluster \(clusterID)\n"
   }
 }

@@ -65,7 +65,9 @@ struct ClusterHealthCommand: Verb {
       var problems: [String]
       var failure: DistlogError?
       do {
-        problems = try await ClusterView(client).problems(lag: lag)
+        let view = try await ClusterView(client)
+        problems = view.problems(lag: lag)
+        if problems.isEmpty, let warning = view.tooFewVoters { context.notes.warn(warning) }
       } catch {
         failure = error
         problems = [error.message]
@@ -261,6 +263,9 @@ struct ClusterUpgradeCommand: Verb {
     }
     guard goesOn else { return }
     let status = try await context.client().finishUpgrade()
+    guard status.featureLevel > view.status.featureLevel || view.notUpgraded.isEmpty else {
+      throw ProgramFailure(.unhealthy, code: "FEATURE_LEVEL", view.upgrade)
+    }
     var object = JSONObject()
     object.set("featureLevel", status.featureLevel)
     try context.show(json: object.text, table: "feature level \(status.featureLevel)\n")

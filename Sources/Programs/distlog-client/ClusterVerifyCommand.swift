@@ -36,6 +36,11 @@ struct ClusterVerifyCommand: Verb {
     if first == LogName.default {
       held[first] = Dictionary(replicas.map { ($0.id, $0.offsets) }) { $1 }
     }
+    for replica in replicas where replica.lagRecords > 1000 {
+      context.notes.warn(
+        "\(replica.id) is \(DecimalText.grouped(replica.lagRecords)) records behind the leader; these are not compared"
+      )
+    }
     let result = try await compare(first, held.removeValue(forKey: first) ?? [:], clients)
     var (others, differing) = (0, [String]())
     for (name, offsets) in held.sorted(by: { $0.key < $1.key }) {

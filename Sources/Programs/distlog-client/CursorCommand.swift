@@ -206,8 +206,11 @@ extension DistlogClient {
   func existingCursor(_ name: String, in log: String) async throws -> Cursor {
     if let cursor = try await cursor(name, in: log) { return cursor }
     throw ProgramFailure(
-      .failure, code: "CURSOR_NOT_FOUND", "there is no cursor \"\(name)\"",
-      hint: "a consumer creates it with its first commit; `cursor list` shows what is there")
+      .failure, code: "CURSOR_NOT_FOUND",
+      "the log \"\(LogName.meant(by: log))\" has no cursor \"\(name)\"",
+      hint:
+        "a consumer creates it with its first commit; `cursor list` shows what is there; --log names another log"
+    )
   }
 }
 

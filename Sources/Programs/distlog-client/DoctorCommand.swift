@@ -23,19 +23,22 @@ struct DoctorCommand: Verb {
   @Argument(help: ArgumentHelp("The server, instead of --servers.", valueName: "host:port"))
   var address: String?
 
+  @OptionGroup var log: LogOption
+
   @MainActor
   func run(_ context: VerbContext) async throws {
     var options = connection
     if let address { options.servers = [address] }
     var report = DoctorReport()
-    await examine(options, try context.settings, &report)
+    await examine(options, try context.settings, log: try log.name(context), &report)
     try context.show(json: report.json.text, table: report.table)
     if let failure = report.failure { throw failure }
   }
 
   @MainActor
   private func examine(
-    _ options: ConnectionOptions, _ environment: ProgramEnvironment, _ report: inout DoctorReport
+    _ options: ConnectionOptions, _ environment: ProgramEnvironment, log: String,
+    _ report: inout DoctorReport
   ) async {
     let configuration: ClientConfiguration
     do {
@@ -47,7 +50,7 @@ struct DoctorCommand: Verb {
     guard checkFiles(configuration, &report), checkToken(configuration, &report) else { return }
     let reached = configuration.servers.filter { reach($0, configuration, &report) }
     guard !reached.isEmpty else { return }
-    await talk(configuration, reached, &report)
+    await talk(configuration, reached, log: log, &report)
   }
 
   /// Checks the client's certificate before connecting, because a server that rejects it does not say why.
@@ -139,7 +142,8 @@ struct DoctorCommand: Verb {
 
   @MainActor
   private func talk(
-    _ configuration: ClientConfiguration, _ servers: [ServerAddress], _ report: inout DoctorReport
+    _ configuration: ClientConfiguration, _ servers: [ServerAddress], log: String,
+    _ report: inout DoctorReport
   ) async {
     var found: (client: DistlogClient, list: ServerList)?
     var answers: [WritesCheck.Answer] = []
@@ -164,10 +168,9 @@ struct DoctorCommand: Verb {
     }
     guard let (client, list) = found else { return }
     report.othersServe()
-    await checkRules(client, &report)
+    await checkRules(client, log: log, &report)
     checkWrites(answers, &report)
     checkAdvertised(list, configuration, &report)
-    report.skip("clock", "not checked: servers do not report their time")
     await client.close()
   }
 
@@ -203,13 +206,17 @@ struct DoctorCommand: Verb {
   }
 
   /// Tests permissions without writing: the server checks the access rules first, then rejects the empty batch.
-  private func checkRules(_ client: DistlogClient, _ report: inout DoctorReport) async {
+  private func checkRules(_ client: DistlogClient, log: String, _ report: inout DoctorReport) async
+  {
     var allowed: [String] = []
     var refused: DistlogError?
     let questions: [(String, () async throws(DistlogError) -> Void)] = [
-      ("produce", { () async throws(DistlogError) in _ = try await client.produce([]) }),
-      ("consume", { () async throws(DistlogError) in _ = try await client.findOffset(at: 0) }),
-      ("describe", { () async throws(DistlogError) in _ = try await client.describeLog() }),
+      ("produce", { () async throws(DistlogError) in _ = try await client.produce([], to: log) }),
+      (
+        "consume",
+        { () async throws(DistlogError) in _ = try await client.findOffset(in: log, at: 0) }
+      ),
+      ("describe", { () async throws(DistlogError) in _ = try await client.describeLog(log) }),
     ]
     for (action, ask) in questions {
       do throws(DistlogError) {
@@ -242,7 +249,8 @@ struct DoctorCommand: Verb {
           to: $0, port: address.port, timeout: min(configuration.timeout, .seconds(5)))
       }
       switch found {
-      case .success: report.ok("advertised address", "\(server.id) is reachable at \(address)")
+      case .success:
+        report.ok("advertised address", "\(server.id) accepts connections at \(address)")
       case .failure(let why):
         report.fail(
           "advertised address",
@@ -271,7 +279,6 @@ struct DoctorReport {
 
   mutating func ok(_ name: String, _ detail: String) { add(name, "ok", detail) }
   mutating func warn(_ name: String, _ detail: String) { add(name, "warn", detail) }
-  mutating func skip(_ name: String, _ detail: String) { add(name, "-", detail) }
 
   mutating func fail(_ name: String, _ why: ProgramFailure) {
     steps.append(Step(name: name, state: "FAIL", detail: why.message, hint: why.hint))

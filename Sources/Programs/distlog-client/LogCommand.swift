@@ -174,7 +174,8 @@ extension LogDescription {
     if retentionMilliseconds != 0 {
       table.add([
         "retention age",
-        retentionMilliseconds < 0 ? "no limit" : "\(retentionMilliseconds / 1000) s",
+        retentionMilliseconds < 0
+          ? "no limit" : DurationText.exact(.milliseconds(retentionMilliseconds)),
       ])
     }
     if retentionRecords > 0 {

@@ -39,7 +39,6 @@ struct ServersCommand: Verb {
         entry.set("rpcAddr", server.address)
         entry.set("isLeader", server.isLeader)
         entry.set("role", server.role)
-        entry.set("zone", server.zone)
         entry.set("reachable", server.isReachable)
         return entry
       })
@@ -48,11 +47,11 @@ struct ServersCommand: Verb {
 
   static func table(_ list: ServerList) -> String {
     var table = Table([
-      ("ID", .left), ("ADDRESS", .left), ("ROLE", .left), ("REACHABLE", .left), ("ZONE", .left),
+      ("ID", .left), ("ADDRESS", .left), ("ROLE", .left), ("REACHABLE", .left),
     ])
     for server in list.servers {
       table.add([
-        server.id, server.address, server.role, server.isReachable ? "yes" : "no", server.zone,
+        server.id, server.address, server.role, server.isReachable ? "yes" : "no",
       ])
     }
     return table.text

@@ -31,6 +31,10 @@ struct TailCommand: Verb {
   var logs: [String] = []
 
   func validate() throws {
+    guard from == nil || reading.number == nil || !follow else {
+      throw ValidationError(
+        "With --from, -n is the number of records after which tail stops: leave out -f.")
+    }
     guard logs.isEmpty || reading.log == nil else {
       throw ValidationError("Name the logs once: as arguments or with --log.")
     }

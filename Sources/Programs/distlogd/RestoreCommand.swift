@@ -67,7 +67,7 @@ struct RestoreCommand: ParsableCommand {
     LogSink.standardError.flush(seconds: 1)
     print(
       "\(dryRun ? "verified" : "restored") \(RecordsText.format(summary.offsets, named: summary.namedRecords)), "
-        + "\(summary.frames) batches, \(summary.bytes) bytes, from cluster "
+        + "\(summary.bytes) bytes, from cluster "
         + summary.clusterID)
   }
 }

@@ -62,8 +62,6 @@ struct ServerOptions: ParsableArguments {
   var authJwtIssuer: String?
   @Option(name: .long, help: help("auth.jwt.audience"))
   var authJwtAudience: String?
-  @Option(name: .long, help: help("auth.jwt.subjectPrefix"))
-  var authJwtSubjectPrefix: String?
   @Option(name: .long, help: help("acl.policy"))
   var aclPolicy: String?
   @Option(name: .long, help: help("storage.segmentBytes"))
@@ -88,20 +86,14 @@ struct ServerOptions: ParsableArguments {
   var logsRetainForCursorsBytes: String?
   @Option(name: .long, help: help("logs.maxRecordBytes"))
   var logsMaxRecordBytes: String?
-  @Option(name: .long, help: help("raft.heartbeat"))
-  var raftHeartbeat: String?
   @Option(name: .long, help: help("raft.electionTimeout"))
   var raftElectionTimeout: String?
   @Option(name: .long, help: help("raft.slowDiskTimeout"))
   var raftSlowDiskTimeout: String?
-  @Option(name: .long, help: help("limits.messageBytes"))
-  var limitsMessageBytes: String?
   @Option(name: .long, help: help("limits.memoryBytes"))
   var limitsMemoryBytes: String?
   @Option(name: .long, help: help("limits.connections"))
   var limitsConnections: String?
-  @Option(name: .long, help: help("limits.streamsPerConnection"))
-  var limitsStreamsPerConnection: String?
   @Option(name: .long, help: help("limits.consumerStall"))
   var limitsConsumerStall: String?
   @Option(name: .long, help: help("rpc.reflection"))
@@ -130,7 +122,7 @@ struct ServerOptions: ParsableArguments {
       "listen.rpc": listenRpc, "advertise.rpc": advertiseRpc,
       "join.seeds": joinSeeds.isEmpty ? nil : joinSeeds.joined(separator: ","),
       "join.bootstrapExpect": joinBootstrapExpect, "tls.peerNames": tlsPeerNames,
-      "raft.heartbeat": raftHeartbeat, "raft.electionTimeout": raftElectionTimeout,
+      "raft.electionTimeout": raftElectionTimeout,
       "raft.slowDiskTimeout": raftSlowDiskTimeout, "tls.cert": tlsCert, "tls.key": tlsKey,
       "tls.ca": tlsCa, "tls.crl": tlsCrl, "tls.reload": tlsReload,
       "tls.minVersion": tlsMinVersion, "auth.subject": authSubject,
@@ -141,16 +133,15 @@ struct ServerOptions: ParsableArguments {
       "logs.retentionAge": logsRetentionAge,
       "logs.retainForCursors": logsRetainForCursors,
       "logs.retainForCursorsBytes": logsRetainForCursorsBytes,
-      "logs.maxRecordBytes": logsMaxRecordBytes, "limits.messageBytes": limitsMessageBytes,
+      "logs.maxRecordBytes": logsMaxRecordBytes,
       "limits.memoryBytes": limitsMemoryBytes, "limits.connections": limitsConnections,
-      "limits.streamsPerConnection": limitsStreamsPerConnection,
       "limits.consumerStall": limitsConsumerStall, "rpc.reflection": rpcReflection,
       "log.level": logLevel,
       "listen.http": listenHttp, "listen.health": listenHealth, "tls.clientAuth": tlsClientAuth,
       "http.tls": httpTls, "http.origins": httpOrigins,
       "limits.httpConnections": limitsHttpConnections, "auth.jwt.jwks": authJwtJwks,
       "auth.jwt.issuer": authJwtIssuer,
-      "auth.jwt.audience": authJwtAudience, "auth.jwt.subjectPrefix": authJwtSubjectPrefix,
+      "auth.jwt.audience": authJwtAudience,
       "log.slowRequest": logSlowRequest, "log.format": logFormat, "shutdown.drain": shutdownDrain,
       "join.voters": joinVoters, "join.promoteAfter": joinPromoteAfter,
       "shutdown.leave": shutdownLeave,

@@ -32,7 +32,7 @@ extension Simulation {
     guard nodes[node].incarnation == incarnation, let replica = nodes[node].replica else { return }
     if postpone(.retention(node: node, incarnation: incarnation, result), node) { return }
     nodes[node].isCheckingRetention = false
-    if case .success(.moveStarts(let start?, _)) = result, start.isBeyond(replica.latest.start) {
+    if case .success(.moveStarts(let start?, _, _)) = result, start.isBeyond(replica.latest.start) {
       checkAge(node, start)
       oracle.noteRequestedStart(start)
     }

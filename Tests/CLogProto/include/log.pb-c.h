@@ -516,14 +516,6 @@ struct  Log__V1__Server
   protobuf_c_boolean is_leader;
   Log__V1__ServerRole role;
   /*
-   * not set yet
-   */
-  char *http_addr;
-  /*
-   * not set yet
-   */
-  char *zone;
-  /*
    * whether the answering server can reach this one
    */
   protobuf_c_boolean reachable;
@@ -531,7 +523,7 @@ struct  Log__V1__Server
 };
 #define LOG__V1__SERVER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__server__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, LOG__V1__SERVER_ROLE__SERVER_ROLE_VOTER, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, LOG__V1__SERVER_ROLE__SERVER_ROLE_VOTER, 0, 0 }
 
 
 struct  Log__V1__InitProducerRequest
@@ -584,10 +576,14 @@ struct  Log__V1__Cursor
    * records that were deleted before the consumer passed them
    */
   uint64_t lost;
+  /*
+   * for ConsumeRequest.log_id: a server that lags may still have an earlier log of this name
+   */
+  uint64_t log_id;
 };
 #define LOG__V1__CURSOR__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__cursor__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 typedef enum {
@@ -812,6 +808,9 @@ struct  Log__V1__Replica
   char *server_id;
   uint64_t start_offset;
   uint64_t end_offset;
+  /*
+   * of all logs
+   */
   uint64_t lag_records;
   /*
    * time the server took to answer the server that reports; 0 for that server itself
@@ -866,11 +865,10 @@ struct  Log__V1__AddServerRequest
   char *id;
   char *rpc_addr;
   Log__V1__ServerRole role;
-  char *zone;
 };
 #define LOG__V1__ADD_SERVER_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__add_server_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, LOG__V1__SERVER_ROLE__SERVER_ROLE_VOTER, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, LOG__V1__SERVER_ROLE__SERVER_ROLE_VOTER }
 
 
 struct  Log__V1__PromoteServerRequest
@@ -936,12 +934,14 @@ struct  Log__V1__ChecksumResponse
 struct  Log__V1__BackupRequest
 {
   ProtobufCMessage base;
-  size_t n_logs;
-  char **logs;
+  /*
+   * take what the called server has, without asking the leader: the newest records may be missing
+   */
+  protobuf_c_boolean local;
 };
 #define LOG__V1__BACKUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__backup_request__descriptor) \
-    , 0,NULL }
+    , 0 }
 
 
 struct  Log__V1__BackupChunk

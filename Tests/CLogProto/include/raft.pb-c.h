@@ -248,10 +248,14 @@ struct  Raft__V1__ServerReport
   uint64_t certificate_not_after;
   size_t n_write_durations;
   Raft__V1__ServerReport__WriteDurationsEntry **write_durations;
+  /*
+   * one more than the sum of the named logs' end offsets; 0 before version 0.13
+   */
+  uint64_t named_records;
 };
 #define RAFT__V1__SERVER_REPORT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__server_report__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0 }
 
 
 struct  Raft__V1__ServerAlarm

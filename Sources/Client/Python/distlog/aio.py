@@ -24,7 +24,7 @@ import grpc
 from .cluster import GET_SERVERS, Cluster, is_temporary
 from .messages import message, method
 from .settings import Settings
-from .types import Cursor, DistlogError, OnLost, Record, Server, Start, Stop, message_of, record_of
+from .types import Cursor, DistlogError, OnLost, Record, Server, Start, Stop, bytes_of, message_of, record_of
 
 _ProduceRequest, _ConsumeRequest = message("log.v1.ProduceRequest"), message("log.v1.ConsumeRequest")
 _START_OFFSET, _START_EARLIEST, _START_NEXT, _START_TIMESTAMP = 0, 1, 3, 4
@@ -99,7 +99,7 @@ class Client:
         """
         keeper = await CursorKeeper.open(self, cursor, start, commit_every) if cursor else None
         try:
-            async with aclosing(self._read(keeper.processed if keeper else start, stop, key, on_lost)) as responses:
+            async with aclosing(self._read(keeper.cursor if keeper else start, stop, key, on_lost)) as responses:
                 async for response in responses:
                     for record in records_in(response, on_lost, keeper):
                         yield record
@@ -115,11 +115,12 @@ class Client:
                 if batch := list(records_in(response, on_lost)):
                     yield batch
 
-    async def _read(self, start: Start, stop: Stop, key: bytes, on_lost: OnLost) -> AsyncGenerator[Any, None]:
+    async def _read(self, start: Start | Cursor, stop: Stop, key: bytes, on_lost: OnLost) -> AsyncGenerator[Any, None]:
         """The responses of one read, heartbeats included, from as many servers as it takes."""
         if not (stop in (None, "end") or isinstance(stop, int)) or not (on_lost in ("fail", "skip") or callable(on_lost)):
             raise ValueError('`stop` must be an offset or "end", and `on_lost` "fail", "skip" or a function')
-        request = _ConsumeRequest(start=_START_OFFSET, offset=await self.offset(start), max_records=1000, key_filter=key,
+        offset, log_id = (start.next_offset, start.log_id) if isinstance(start, Cursor) else (await self.offset(start), 0)
+        request = _ConsumeRequest(start=_START_OFFSET, offset=offset, log_id=log_id, max_records=1000, key_filter=bytes_of(key),
                                   heartbeat_ms=500, on_truncated=int(on_lost != "fail"))
         if stop is not None:
             request.stop, request.stop_offset = _STOP_OFFSET, await self.offset("latest" if stop == "end" else stop)
@@ -157,7 +158,7 @@ class Client:
         if start != "earliest":  # a server that is cut off from the others knows an old end of the log
             request.consistency = _READ_LINEARIZABLE
         if isinstance(start, datetime.datetime):
-            request.start, request.start_timestamp_unix_nano = _START_TIMESTAMP, int(start.timestamp() * 1e9)
+            request.start, request.start_timestamp_unix_nano = _START_TIMESTAMP, round(start.timestamp() * 1e6) * 1000
         elif start in ("earliest", "latest"):
             request.start = _START_EARLIEST if start == "earliest" else _START_NEXT
         else:
@@ -346,7 +347,7 @@ class CursorKeeper:
     """Commits the position of a consumer in the background, until another consumer takes over its cursor."""
 
     def __init__(self, client: Client, cursor: Cursor, owner: str, interval: float) -> None:
-        self._client, self._cursor, self._owner = client, cursor, owner
+        self._client, self.cursor, self._owner = client, cursor, owner
         self.processed = cursor.next_offset
         self._tried = 0  # the offset of the last commit, which may have got no response
         self._failure: Exception | None = None
@@ -358,7 +359,7 @@ class CursorKeeper:
     async def open(cls, client: Client, name: str, start: Start, interval: float) -> CursorKeeper:
         # A loop that was left with `break` closes its keeper only when Python finalizes the generator.
         for earlier in list(client._open):
-            if isinstance(earlier, CursorKeeper) and earlier._cursor.name == name:
+            if isinstance(earlier, CursorKeeper) and earlier.cursor.name == name:
                 await earlier._try_commit()
         # Says who has committed. The random part makes it an idempotency key.
         owner = f"{socket.gethostname()} process {os.getpid()} {secrets.token_hex(8)}"
@@ -400,10 +401,10 @@ class CursorKeeper:
                 raise self._failure
             # A commit without a response is repeated first, to learn the revision.
             for offset in (self._tried, self.processed):
-                if offset > self._cursor.next_offset:
+                if offset > self.cursor.next_offset:
                     self._tried = offset
-                    self._cursor = await self._client.commit(
-                        self._cursor.name, offset, expected_revision=self._cursor.revision, metadata=self._owner)
+                    self.cursor = await self._client.commit(
+                        self.cursor.name, offset, expected_revision=self.cursor.revision, metadata=self._owner)
 
 
 def records_in(response: Any, on_lost: OnLost, keeper: CursorKeeper | None = None) -> Iterator[Record]:
@@ -421,4 +422,4 @@ def records_in(response: Any, on_lost: OnLost, keeper: CursorKeeper | None = Non
 
 
 def _cursor(answer: Any) -> Cursor:
-    return Cursor(answer.name, answer.next_offset, answer.lag, answer.revision, answer.metadata, answer.lost)
+    return Cursor(answer.name, answer.next_offset, answer.lag, answer.revision, answer.metadata, answer.lost, answer.log_id)

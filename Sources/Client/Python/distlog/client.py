@@ -9,6 +9,7 @@
 from __future__ import annotations
 
 import asyncio
+import atexit
 import concurrent.futures
 import threading
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator
@@ -34,6 +35,7 @@ class Client:
         except BaseException:
             self._loop.call_soon_threadsafe(self._loop.stop)
             raise
+        atexit.register(self.close)  # what a producer has collected must not end with the program
 
     def _run(self, work: Coroutine[Any, Any, _Value]) -> _Value:
         if not self._thread.is_alive():
@@ -56,6 +58,7 @@ class Client:
         """Sends what producers have collected, commits what consumers have processed, and closes the connections."""
         if not self._thread.is_alive():
             return
+        atexit.unregister(self.close)
         with ExitStack() as steps:  # runs all of them, the last one first
             steps.callback(self._thread.join)
             steps.callback(self._loop.call_soon_threadsafe, self._loop.stop)
@@ -87,7 +90,7 @@ class Client:
         """
         keeper = self._run(aio.CursorKeeper.open(self._client, cursor, start, commit_every)) if cursor else None
         try:
-            with closing(self._read(keeper.processed if keeper else start, stop, key, on_lost)) as responses:
+            with closing(self._read(keeper.cursor if keeper else start, stop, key, on_lost)) as responses:
                 for response in responses:
                     yield from aio.records_in(response, on_lost, keeper)
         finally:
@@ -102,7 +105,7 @@ class Client:
                 if batch := list(aio.records_in(response, on_lost)):
                     yield batch
 
-    def _read(self, start: Start, stop: Stop, key: bytes, on_lost: OnLost) -> Generator[Any, None, None]:
+    def _read(self, start: Start | Cursor, stop: Stop, key: bytes, on_lost: OnLost) -> Generator[Any, None, None]:
         responses = self._client._read(start, stop, key, on_lost)
         try:
             while (response := self._run(_next(responses))) is not None:

@@ -39,7 +39,7 @@ class Record:
 @dataclass(frozen=True)
 class Cursor:
     """The stored position of a consumer: `next_offset` is the next record to read, `lag` how many are left, `lost`
-    how many were deleted before it read them."""
+    how many were deleted before it read them. `log_id` differs for each log that has had the same name."""
 
     name: str
     next_offset: int
@@ -47,6 +47,7 @@ class Cursor:
     revision: int
     metadata: str
     lost: int
+    log_id: int
 
 
 @dataclass(frozen=True)
@@ -99,8 +100,13 @@ def record_of(message: Any) -> Record:
 def message_of(record: Record | str | bytes) -> Any:
     """A copy of a record, to be sent."""
     if isinstance(record, (str, bytes)):
-        return _Record(value=record.encode() if isinstance(record, str) else record)
+        return _Record(value=bytes_of(record))
     if not isinstance(record, Record):
         raise TypeError(f"a record is a distlog.Record, str or bytes, not {type(record).__name__}")
-    return _Record(value=record.value, key=record.key, timestamp_unix_nano=record.timestamp,
-                   headers=[{"name": name, "value": value} for name, value in record.headers])
+    headers = record.headers.items() if isinstance(record.headers, Mapping) else record.headers
+    return _Record(value=bytes_of(record.value), key=bytes_of(record.key), timestamp_unix_nano=record.timestamp,
+                   headers=[{"name": name, "value": bytes_of(value)} for name, value in headers])
+
+
+def bytes_of(value: str | bytes) -> bytes:
+    return value.encode() if isinstance(value, str) else value

@@ -38,6 +38,8 @@ package struct ServerReport: ProtobufMessage {
   package var certificateNotAfter: UInt64 = 0
   /// Number of write requests, by the upper limit of their duration in microseconds.
   package var writeDurations = NumberMap()
+  /// One more than the sum of the named logs' end offsets; 0 if unknown.
+  package var namedRecords: UInt64 = 0
 
   package init() {}
 
@@ -61,6 +63,7 @@ package struct ServerReport: ProtobufMessage {
     FieldDescription(
       18, "write_durations", .message, of: "raft.v1.ServerReport.WriteDurationsEntry",
       repeated: true),
+    FieldDescription(19, "named_records", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -84,6 +87,7 @@ package struct ServerReport: ProtobufMessage {
       case .length(16): version = try reader.string(field: 16)
       case .varint(17): certificateNotAfter = try reader.varint()
       case .length(18): try reader.entry(into: &writeDurations, field: 18)
+      case .varint(19): namedRecords = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -108,5 +112,6 @@ package struct ServerReport: ProtobufMessage {
     writer.string(16, version)
     writer.varint(17, certificateNotAfter)
     writer.map(18, writeDurations)
+    writer.varint(19, namedRecords)
   }
 }

@@ -12,8 +12,6 @@
 uint32_t cplatform_crc32c(uint32_t crc, const void *bytes, size_t count);
 // CRC-32C in portable C (slice-by-8 tables), for CPUs without the instruction.
 uint32_t cplatform_crc32c_portable(uint32_t crc, const void *bytes, size_t count);
-// Whether cplatform_crc32c uses CPU instructions on this machine.
-bool cplatform_crc32c_is_hardware(void);
 
 // pread. If `may_block` is false, fails with EAGAIN if the data is not in the page cache (preadv2, RWF_NOWAIT). Blocks
 // anyway if the kernel or file system does not support this.

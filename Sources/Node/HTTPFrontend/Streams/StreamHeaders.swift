@@ -34,7 +34,7 @@ extension HTTPRequest {
   /// The write that a PUT or POST asks for, as far as its headers tell.
   func streamWrite(to name: String) throws(Status) -> StreamRequest {
     var write = StreamRequest(log: name)
-    write.contentType = try header("content-type") ?? ""
+    write.contentType = try header("content-type") == "" ? "" : self.name(in: "Content-Type") ?? ""
     // Any other value counts as no header (4.1).
     write.closes = values("stream-closed").first?.lowercased() == "true"
     if method == "PUT" {

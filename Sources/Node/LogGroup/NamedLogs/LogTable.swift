@@ -60,6 +60,13 @@ package struct LogTable: Sendable, Equatable {
   /// Passes all logs to `body` without copying them, in the order of their creation.
   func scan(_ body: (UnsafePointer<NamedLog>) -> Void) { settled.scan(body) }
 
+  /// The sum of the logs' end offsets.
+  package var recordsEver: UInt64 {
+    var sum: UInt64 = 0
+    settled.scan { sum &+= $0.pointee.offsets.upperBound }
+    return sum
+  }
+
   /// The log with the oldest record; nil if none has records.
   var oldest: NamedLog? {
     var oldest = (id: UInt64(0), index: UInt64.max)

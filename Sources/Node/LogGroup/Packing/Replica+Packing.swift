@@ -43,6 +43,9 @@ extension Replica {
     packing.hasFaults || packing.snapshot != nil || packing.damaged >= core.log.firstIndex
   }
 
+  /// Whether a snapshot waits for packed records. No entries arrive meanwhile.
+  package var awaitsPacks: Bool { packing.snapshot != nil }
+
   /// Whether no other server has sent what this one lacks when it last asked.
   package var isFetchStalled: Bool { packing.failuresInARow > 0 }
 

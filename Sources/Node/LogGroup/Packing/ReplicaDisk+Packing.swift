@@ -100,7 +100,7 @@ extension ReplicaDisk {
 
   // MARK: Segments
 
-  /// Segments and packs may take twice the live records, and so many segments more (docs/logs.md#disk-space).
+  /// Segments and packs may take twice the live records, and so many segments more (docs/logs.md#disk-space counts the open one, too).
   private static var spareSegments: UInt64 { 3 }
   /// The same on a leader, while a follower needs the oldest segment.
   private static var segmentsForFollowers: UInt64 { 16 }
@@ -155,8 +155,8 @@ extension ReplicaDisk {
   private func isDue(
     _ last: UInt64, _ run: PackingRun, live: UInt64, _ isForced: Bool
   ) throws(CommitLogError) -> Bool {
-    // The newest closed segment stays for followers and consumers that lag a little.
-    guard run.mayPack, engine.segmentCount > 2 else { return false }
+    // The newest closed segment stays for followers and consumers that lag a little, unless its space is needed.
+    guard run.mayPack, engine.segmentCount > (run.lacksSpace ? 1 : 2) else { return false }
     let (size, all) = (engine.segmentBytes.oldest, engine.sizeBytes)
     let dead = all - min(all, live)
     if last >= run.needed, all <= spaceLimit(live: live, segments: Self.segmentsForFollowers) {

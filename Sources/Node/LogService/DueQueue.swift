@@ -1,0 +1,52 @@
+/// Elements in the order of a number at which they are due, such as an offset or a time. A binary heap that knows where
+/// each element is, so that removing one takes logarithmic time, too.
+struct DueQueue<Element> {
+  private var heap: [(due: UInt64, id: ObjectIdentifier, element: Element)] = []
+  private var places: [ObjectIdentifier: Int] = [:]
+
+  var isEmpty: Bool { heap.isEmpty }
+  /// The lowest number of any element.
+  var next: UInt64? { heap.first?.due }
+
+  /// Adds an element, or replaces the one with this id.
+  mutating func set(_ element: Element, due: UInt64, id: ObjectIdentifier) {
+    remove(id)
+    heap.append((due, id, element))
+    restoreOrder(at: heap.count - 1)
+  }
+
+  @discardableResult
+  mutating func remove(_ id: ObjectIdentifier) -> Element? {
+    guard let place = places.removeValue(forKey: id) else { return nil }
+    heap.swapAt(place, heap.count - 1)
+    let removed = heap.removeLast()
+    if place < heap.count { restoreOrder(at: place) }
+    return removed.element
+  }
+
+  /// Removes and returns the elements that are due at `limit` or before, in order.
+  mutating func pop(through limit: UInt64) -> [Element] {
+    var found: [Element] = []
+    while let id = next ?? 0 <= limit ? heap.first?.id : nil, let element = remove(id) {
+      found.append(element)
+    }
+    return found
+  }
+
+  /// Moves the element at `start` up or down to where it belongs.
+  private mutating func restoreOrder(at start: Int) {
+    var place = start
+    func move(to other: Int) {
+      heap.swapAt(place, other)
+      places[heap[place].id] = place
+      place = other
+    }
+    while place > 0, heap[place].due < heap[(place - 1) / 2].due { move(to: (place - 1) / 2) }
+    while case var child = 2 * place + 1, child < heap.count {
+      if child + 1 < heap.count, heap[child + 1].due < heap[child].due { child += 1 }
+      guard heap[child].due < heap[place].due else { break }
+      move(to: child)
+    }
+    places[heap[place].id] = place
+  }
+}

@@ -1,0 +1,31 @@
+import Testing
+
+@testable import LogService
+
+@Suite struct DueQueueTests {
+  private final class Item {}
+
+  @Test func `elements come out when they are due, whatever was removed or replaced`() {
+    let items = (0..<200).map { _ in Item() }
+    var (queue, model) = (DueQueue<Int>(), [Int: UInt64]())
+    for step in 0..<20_000 {
+      // Spreads the steps over items and numbers without a pattern.
+      let mixed = UInt64(step) &* 0x9E37_79B9_7F4A_7C15
+      let (item, due) = (Int(mixed >> 40) % items.count, mixed >> 56)
+      switch (mixed >> 20) % 16 {
+      case 0:
+        let popped = queue.pop(through: due / 4).map { model.removeValue(forKey: $0) ?? .max }
+        #expect(popped == popped.sorted() && popped.allSatisfy { $0 <= due / 4 })
+        #expect(model.values.allSatisfy { $0 > due / 4 })
+      case 1...4:
+        #expect(
+          queue.remove(ObjectIdentifier(items[item]))
+            == model.removeValue(forKey: item).map { _ in item })
+      default:
+        queue.set(item, due: due, id: ObjectIdentifier(items[item]))
+        model[item] = due
+      }
+      #expect(queue.next == model.values.min())
+    }
+  }
+}

@@ -1,0 +1,91 @@
+"""A server that is cut off, restored or recovered has an old state. Nobody may take that for the current one.
+
+    old_states.py [CHECK ...]
+"""
+
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
+
+from grpc import StatusCode as Code
+
+import checks
+import clusters
+import servers
+from checks import equal, true, within
+from logclient import Client
+from packing import distlogd
+from python_client import client as library
+from stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+
+check = checks.Checks()
+
+
+def cut_off(node):
+    """Restarts a server so that it refuses the other servers. Clients still reach it."""
+    node.terminate()
+    usual = node.command
+    node.command = lambda: usual()[:-1] + [node.id]
+    node.start()
+
+
+@check
+def backups_and_cursors_pass_over_a_server_that_is_cut_off(workspace):
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    leader = cluster.leader(60)
+    old = next(node for node in cluster.nodes if node is not leader)
+    client = Client(leader)
+    client.create("jobs")
+    client.produce("jobs", b"old")
+    within(10, lambda: Client(old).read("jobs") == [b"old"], "the follower has the first log")
+    cut_off(old)
+    client.delete("jobs")
+    client.create("jobs")
+    client.produce("jobs", b"new")
+    client.produce("", b"newest")
+    old_first = ",".join([old.address] + [node.address for node in cluster.nodes if node is not old])
+    true(b"newest" in cluster.client("backup", "-", servers_at=old_first), "the backup has the newest record")
+    expect(lambda: list(rpc.ClusterStub(Client(old).channel).Backup(pb.BackupRequest(), timeout=30)), Code.UNAVAILABLE, "NO_LEADER")
+    true(b"old" in cluster.client("backup", "--local", "-", servers_at=old.address), "a local backup has what the server has")
+    # Each consumer chooses one of the three servers at random.
+    for number in range(8):
+        equal(cluster.client("consume", "--log", "jobs", "--cursor", f"s{number}", "--follow", "-n", "1"), b"new\n", "what the program prints")
+        with library(cluster, log="jobs") as jobs:
+            equal([record.value for record in jobs.consume(cursor=f"p{number}", stop=1)], [b"new"], "what the library returns")
+
+
+@check
+def a_restored_log_has_its_settings_and_cursors(workspace):
+    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1).start()
+    client = Client(cluster.leader(60))
+    client.update("default", retention_records=1000, retain_for_cursors=pb.TOGGLE_ON)
+    cluster.client("cursor", "set", "billing", "--to", "0")
+    client.produce("", b"first")
+    cluster.client("backup", str(workspace.path / "backup"))
+    distlogd("restore", workspace.path / "backup", "--data-dir", workspace.path / "copy")
+    copy = Client(workspace.server(data="copy").start())
+    equal(copy.read(""), [b"first"], "records")
+    equal(copy.describe("default").config, client.describe("default").config, "settings")
+    equal(copy.cursors.GetCursor(pb.GetCursorRequest(name="billing"), timeout=30).lag, 1, "lag of the cursor")
+    cluster.client("backup", "verify", code=64)
+
+
+@check
+def a_position_from_before_a_recovery_is_refused(workspace):
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    node = cluster.leader(60)
+    Client(node).create("a")
+    Client(node).produce("a", b"first")
+    position = Client(node).in_order("*")[1][-1].position
+    for each in cluster.nodes:
+        each.kill()
+    distlogd("recover", node.data, "--confirm", distlogd("recover", node.data, code=10).split()[1])
+    node.start()
+    cluster.leader(60)
+    expect(lambda: Client(node).in_order("*", position=position), Code.FAILED_PRECONDITION, "POSITION_MISMATCH")
+
+
+if __name__ == "__main__":
+    checks.give_up_after(300)
+    sys.exit(check.run_apart(servers.Workspace, only=sys.argv[1:]))
