@@ -18,7 +18,7 @@ ONLY_COMPUTE := ^((BootstrapTests|RaftCoreTests|LogGroupTests|SimulationTests)\.
 LANES := '(ClusterTests|DurableStreamsTests)/' '(DiskFaultTests|OfflineToolTests|AttackTests|StockClientTests|CursorTests|PackedLogTests|RetentionTests)/'
 
 .PHONY: help deps deps-run deps-test build release run up down test test-go check fix ci simulations certs protos docs bench bench-logs old dist install \
-	uninstall test-dist test-deploy soak fuzz sim test-tsan test-asan clean
+	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Seeds whose runs of 60 s once found a bug. Those of shorter runs are in SimulationTests.
 FAILED_SEEDS := 411165 415994 500063 600058 606374 700983 701356 800046 800092 816318 1100197 1100653 1300660 2000949
@@ -37,7 +37,7 @@ PREFIX := /usr/local
 DESTDIR :=
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-10s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-12s %s\n", $$1, $$2 }' Makefile
 
 deps: deps-test ## install every system package and Python package that is missing
 
@@ -110,8 +110,7 @@ sim: deps-run ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated seco
 	@"$$(swift build -c release --scratch-path $(SIM_BUILD) --show-bin-path)/distlog-sim" --seed $${SEED:-1} --seeds $${SEEDS:-100} \
 	  $${LENGTH:+--seconds $$LENGTH} $${PROFILE:+--profile $$PROFILE} $${NODES:+--nodes $$NODES} $${MUTANTS:+--mutants}
 
-bench: release certs ## measure three servers; PEERS=<folder>: other systems, too; AGAINST=<commit, version or folder>: is this build slower?
-	@scripts/deps.sh bench
+bench: deps-test release certs ## measure three servers; PEERS=<folder>: other systems, too; AGAINST=<commit, version or folder>: is this build slower?
 	swift build -c release $(IMPORTS) --product distlog-bench
 	@$(if $(AGAINST),scripts/compare.sh '$(AGAINST)',scripts/bench.sh $(if $(PEERS),'$(PEERS)'))
 
@@ -150,6 +149,17 @@ test-deploy: deps-test dist ## that, and the Kubernetes manifests, the alerts an
 soak: deps-test release ## mixed load for MINUTES (60) with a leader killed each minute: nothing lost, nothing leaked, no false alarm
 	@scripts/deps.sh deploy
 	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/Deployment/soak.py --minutes $${MINUTES:-60}
+
+# The newest release before this version.
+PREVIOUS = $(shell awk -v own="$$(grep -o '[0-9]*\.[0-9]*\.[0-9]*' Sources/Core/LogAPI/ProjectVersion.swift)" '/^[0-9]/ && $$1 != own { last = $$1 } END { print last }' scripts/versions.txt)
+
+chaos: deps-test release ## real servers under all faults at once, upgrades included, for MINUTES (120); needs root
+	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/Deployment/chaos.py --minutes $${MINUTES:-120} \
+	  --old "$$(scripts/old.sh $(PREVIOUS))"
+
+test-upgrade: deps-test release ## upgrade from the previous release, or from VERSION, and go back
+	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/upgrade.py \
+	  --old "$$(scripts/old.sh $(or $(VERSION),$(PREVIOUS)))"
 
 fuzz: deps-test ## each fuzz target for FUZZ_SECONDS (60); fails on a crash, a hang, or too much memory
 	@scripts/fuzz.sh $${FUZZ_SECONDS:-60}

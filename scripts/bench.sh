@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures clusters of three release servers on this machine, on loopback with mutual TLS, and writes a report with plots
-# to bench/out. Takes about five minutes. Needs the release build and the certificates (`make bench` makes both).
+# to bench/out. Takes about eight minutes. Needs the release build and the certificates (`make bench` makes both).
 #
 #   scripts/bench.sh [PEERS]     PEERS: a folder with a NAME/run.sh for each other system, such as scripts/peers
 #
@@ -101,18 +101,6 @@ curves() {
   stop "${cluster[@]}"
 }
 
-failovers() {
-  step 'distlog-client bench: failover'
-  for kill in 1 2 3 4 5; do
-    launch_cluster "$tools"
-    # Otherwise the shell would report the kill.
-    disown "${cluster[0]}"
-    bench "failover-$kill" failover --size 128 --yes
-    unset "running[${cluster[0]}]"
-    stop "${cluster[@]:1}"
-  done
-}
-
 # Our rounds and the other systems take turns, so that a machine that gets slower or faster affects all.
 for number in $(seq $((${#peers[@]} > 3 ? ${#peers[@]} : 3))); do
   round "$number"
@@ -120,6 +108,7 @@ for number in $(seq $((${#peers[@]} > 3 ? ${#peers[@]} : 3))); do
 done
 references
 curves
-failovers
+step 'memory, failover, readers beside writers, a log of 10 GiB'
+DISTLOG_BIN_DIR=$tools .tools/venv/bin/python Tests/ProcessTests/measure_targets.py --folder "$work" --json "$out/targets.json" >&2
 step 'done'
 python3 scripts/bench/report.py "$out"

@@ -170,7 +170,7 @@ def a_disk_is_full(cluster, _):
                 other.write(bytes(1_000_000))
         within(10, lambda: "DISK_FULL" in first.log(), "the alarm")
         task.run("the disk of node1, the leader, is full", code=10)
-        for _ in range(3):
+        for _ in range(4):
             task.run()
         (disk / "other").unlink()
         task.run("healthy")

@@ -39,11 +39,18 @@ def cpu(cluster):
     return sum(node.cpu_seconds() for node in cluster.nodes)
 
 
+def follow(cluster, count, files):
+    """Milliseconds until the last of `count` followers of the stream "fan" has a record, for 1,000 records, sorted."""
+    program = cluster.workspace.path / "followers"
+    subprocess.run(["cc", "-O2", "-o", program, servers.REPOSITORY / "Tests" / "Load" / "followers.c", "-lssl"], check=True)
+    found = subprocess.run([program, str(count), "1000", *files, *[str(web.port(node)) for node in [cluster.leader(), *cluster.nodes]]],
+                           check=True, stdout=subprocess.PIPE, timeout=120)
+    return sorted(int(line) / 1000 for line in found.stdout.split())
+
+
 @measurement
 def followers(workspace):
     """SSE followers of one log at 100 records a second, spread over the servers. The clients share the machine with them."""
-    program = workspace.path / "followers"
-    subprocess.run(["cc", "-O2", "-o", program, servers.REPOSITORY / "Tests" / "Load" / "followers.c", "-lssl"], check=True)
     for tls in ["on", "off"]:
         cluster = streams.cluster(workspace, "--http-tls", tls, *rules(workspace, "anonymous"))
         leader = cluster.leader()
@@ -51,9 +58,7 @@ def followers(workspace):
         files = [cluster.root.certificate, cluster.root.key] if tls == "on" else ["-", "-"]
         for count in [1, 100, 1000]:
             before = cpu(cluster)
-            found = subprocess.run([program, str(count), "1000", *files, *[str(web.port(node)) for node in [leader, *cluster.nodes]]],
-                                   check=True, stdout=subprocess.PIPE, timeout=120)
-            times = sorted(int(line) / 1000 for line in found.stdout.split())
+            times = follow(cluster, count, files)
             print(f"TLS {tls}, {count} followers: to the last one, median {times[500]:.1f} ms, p99 {times[990]:.1f} ms; "
                   f"servers use {(cpu(cluster) - before) * 10:.0f} % of a core")
         cluster.discard()

@@ -108,12 +108,9 @@ def lines(results):
     yield line("CPU of all servers, pipelined", f"{cpu:.2f} µs", "1.2 µs", cpu < 1.2, results.ahead(PIPELINED, "cpu", cpu), {"JetStream": 12})
     stored = results.median(PIPELINED, "storedBytesPerRecord")
     yield line("written to all disks, pipelined", f"{stored:.0f} B", "480 B", stored < 480)
-    gap = median_gap(results)
-    yield line("no acknowledgement after kill -9", f"{gap * 1000:.0f} ms", "100 ms", gap <= 0.1)
-
-
-def median_gap(results):
-    return statistics.median(run["medianGapSeconds"] for run in results.read("failover").values())
+    rate = 1e6 / results.median(CALLERS, "serverMicrosecondsPerRecord")
+    yield line("acknowledgements for each core of the servers, 256 callers", f"{rate:,.0f}/s", "75,000/s", rate >= 75_000)
+    yield from (line(*each) for each in json.loads((results.folder / "targets.json").read_text()))
 
 
 def table(head, rows, left):
@@ -136,7 +133,7 @@ def summary(results):
     sentence = (
         f"Three servers on {results.rounds[0]['cores']} cores acknowledge {results.median(PIPELINED, 'recordsPerSecond'):,.0f} records a second, "
         f"each synced on a majority{f', {synced[best]:.1f} times as many as {best}' if best else ''}; "
-        f"writes go on {median_gap(results) * 1000:.0f} ms after the leader is killed; "
+        f"writes go on {next(each.figure for each in found if each.title.startswith('no acknowledgement'))} after the leader is killed; "
         f"{sum(each.is_reached for each in found)} of {len(found)} targets are reached.")
     rows = [[each.title, each.figure, *(f"{each.ahead[system]:.1f} x" if system in each.ahead else "" for system in systems),
              each.target, "yes" if each.is_reached else "no"] for each in found]

@@ -27,7 +27,7 @@ package final class LogServiceSlot: Sendable {
       let refusal = refusal(method)
       return RPCMethod(
         path: method.path, shape: method.shape,
-        maxMessageBytes: method.action == "produce" ? nil : 64 << 10,
+        maxMessageBytes: [.produce, .produceStream, .produceAll].contains(method) ? nil : 64 << 10,
         refusal: { refusal($0).map(method.refusing) }
       ) { [self] call in
         guard let service = service.load() else {

@@ -1,0 +1,158 @@
+"""Measures the targets of `make bench` that are no rates: memory, restarts, failover, and readers beside writers.
+
+    measure_targets.py --folder FOLDER --json FILE [name of a measurement...]
+
+Each gives lines of the report: title, figure, target, and whether it is reached. FOLDER is on the disk to measure.
+"""
+
+import argparse
+import json
+import pathlib
+import resource
+import signal
+import statistics
+import subprocess
+import sys
+import time
+
+sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / name) for name in ("Python", "AttackTests")]
+
+import checks
+import clusters
+import figures
+import measure_failover
+import measure_streams
+import rawgrpc
+import servers
+import streams
+from logclient import Client
+from measure_connections import call
+from measure_stalled import settled
+
+measurement = checks.Checks()
+MIB = 1 << 20
+lines = []
+
+
+def note(title, figure, most, unit, digits=0):
+    lines.append([title, f"{figure:,.{digits}f} {unit}", f"{most:,.{digits}f} {unit}", figure <= most])
+    print(f"  {title}: {lines[-1][1]}", file=sys.stderr, flush=True)
+
+
+def bench(cluster, *words, **options):
+    return json.loads(cluster.client("bench", *words, "-o", "json", timeout=600, **options))
+
+
+def pipelined(cluster, records):
+    bench(cluster, "produce", "--size", "128", "--clients", "8", "--batch", "512", "--records", str(records), "--no-verify")
+
+
+@measurement
+def memory_and_disk(workspace):
+    cluster = clusters.Cluster(workspace).start()
+    leader = cluster.leader()
+    note("memory of an idle server", settled(leader) / MIB, 30, "MiB")
+    before, context = settled(leader), rawgrpc.tls_context(cluster.root)
+    idle = [call(rawgrpc.Connection(leader.address, cluster.root, context=context, timeout=30)) for _ in range(1000)]
+    note("memory of each of 1,000 idle connections", (settled(leader) - before) / 1024 / len(idle), 30, "KiB")
+    for node in cluster.nodes:
+        node.terminate()
+    cluster.start().leader()
+    pipelined(cluster, records := 2_000_000)
+    peaks = [int(pathlib.Path(f"/proc/{node.pid}/status").read_text().partition("VmHWM:")[2].split()[0]) for node in cluster.nodes]
+    note("most memory of a server, pipelined", max(peaks) / 1024, 100, "MiB")
+    cluster.verify()
+    for node in cluster.nodes:
+        node.terminate()
+    kept = sum(path.stat().st_blocks * 512 for node in cluster.nodes for path in node.data.rglob("*"))
+    note("kept on all disks, pipelined", kept / records, 480, "B")
+
+
+@measurement
+def failover(workspace):
+    cluster = clusters.Cluster(workspace).start()
+    stream = measure_failover.Stream(cluster)
+    for title, most, fail, recover in (("after kill -9", 100, clusters.Node.kill, clusters.Node.start),
+                                       ("after the leader freezes", 600, clusters.Node.freeze, lambda node: node.signal(signal.SIGCONT))):
+        gaps = [measure_failover.turn(cluster, stream, fail, recover) for _ in range(20)]
+        note(f"no acknowledgement {title}, median of 20", 1000 * statistics.median(gaps), most, "ms")
+    stream.finish()
+
+
+@measurement
+def busy_readers(workspace):
+    """The readers run only when a core is idle, as if they were on another machine."""
+    import attack
+    import s13_busy_readers as busy
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    leader = cluster.leader()
+    for _ in range(16):
+        Client(leader).produce("", *[bytes(1000)] * 1000)
+    target, ratios = attack.Target(leader, workspace), []
+    for _ in range(3):
+        alone = busy.produce_times(target)[0]
+        with busy.Readers(target, attack.CONSUME_STREAM, 16_000_000, stop=clusters.log_pb2.STOP_END) as readers:
+            for process in readers.processes:
+                subprocess.run(["chrt", "--idle", "--pid", "0", str(process.pid)], check=True)
+            ratios.append(busy.produce_times(target)[0] / alone)
+    note("produce p50 beside 20 busy readers, to that without", statistics.median(ratios), 2, "x", digits=1)
+
+
+@measurement
+def consumers_at_followers(workspace):
+    cluster = clusters.Cluster(workspace).start()
+    leader, root = cluster.leader(), cluster.root
+    consumers = [subprocess.Popen(
+        [servers.program("distlog-client"), "--servers", node.address, "--ca", root.ca, "--cert", root.certificate, "--key", root.key,
+         "bench", "consume", "--follow", "--from", "earliest", "--clients", "4", "--records", "5000", "-o", "json"], stdout=subprocess.PIPE)
+        for node in cluster.nodes if node is not leader]
+    written = bench(cluster, "produce", "--size", "128", "--clients", "1", "--rate", "1000", "--warmup", "1s", "--duration", "5s", "--no-verify")
+    read = max(json.loads(each.communicate(timeout=60)[0])["latencyMilliseconds"]["p99"] for each in consumers)
+    note("p99 to 8 consumers at followers, to that of produce", read / written["latencyMilliseconds"]["p99"], 2, "x", digits=1)
+
+
+@measurement
+def sse_followers(workspace):
+    cluster = streams.cluster(workspace)
+    streams.Stream(cluster.leader(), name="fan").put()
+    times = measure_streams.follow(cluster, 1000, [cluster.root.certificate, cluster.root.key])
+    note("p99 to 1,000 followers over SSE", figures.percentile(times, 0.99), 5, "ms")
+
+
+@measurement
+def large_log(workspace):
+    """One server: three would write more than the page cache holds. The cost is measured in turn with that of a new server."""
+    def cost(cluster):
+        before = cluster.nodes[0].cpu_seconds()
+        pipelined(cluster, 1_000_000)
+        return cluster.nodes[0].cpu_seconds() - before
+
+    large = clusters.Cluster(workspace, count=1, expected=1, seeds=1).start()
+    node = large.leader()
+    while Client(node).describe("default").bytes < 10 << 30:
+        pipelined(large, 5_000_000)
+    with servers.Workspace(workspace.path) as other:
+        small = clusters.Cluster(other, count=1, expected=1, seeds=1).start()
+        cost(small)
+        ratio = statistics.median(cost(large) / cost(small) for _ in range(9))
+    note(f"CPU a record after {Client(node).offsets('default')[1] // 10**6} million, to a new log; one server", ratio, 1.05, "x", digits=2)
+    for title, end, most in ("a stop", node.terminate, 1), ("kill -9", node.kill, 2):
+        pipelined(large, 200_000)
+        end()
+        begun = time.monotonic()
+        node.start()
+        Client(node).produce("", b"the first record after the start")
+        note(f"start with 10 GiB after {title}; one server", time.monotonic() - begun, most, "s", digits=2)
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--folder", type=lambda path: pathlib.Path(path).resolve())
+    parser.add_argument("--json")
+    parser.add_argument("only", nargs="*")
+    options = parser.parse_args()
+    checks.give_up_after(900)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    code = measurement.run_apart(lambda: servers.Workspace(options.folder), only=options.only)
+    figures.save(options.json, lines)
+    sys.exit(code)
