@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Installs the system packages that are missing: `deps.sh run` for what building and running needs,
-# `deps.sh bench` for `make bench`, `deps.sh test` for what tests and checks need besides, `deps.sh go` for the Go example and its test, `deps.sh deploy` for the
+# `deps.sh test` for what tests, checks and benchmarks need besides, `deps.sh go` for the Go example and its test, `deps.sh deploy` for the
 # tests of the folder deploy. Says nothing and changes nothing when all is there.
 set -euo pipefail
 
 scope=${1:-test}
-case $scope in run | bench | test | go | deploy) ;; *) echo "usage: $0 run|bench|test|go|deploy" >&2; exit 64 ;; esac
+case $scope in run | test | go | deploy) ;; *) echo "usage: $0 run|test|go|deploy" >&2; exit 64 ;; esac
 
 missing=()
 # need <package> <command...>: the package is missing when the command fails.
@@ -32,9 +32,6 @@ find_missing() {
   need libssl-dev library 'openssl >= 3.0'
   need libnghttp2-dev library 'libnghttp2 >= 1.43'
   need openssl has openssl
-  if [ "$scope" = bench ]; then
-    need python3 has python3
-  fi
   if [ "$scope" = test ]; then
     need libprotobuf-c-dev library libprotobuf-c
     need protobuf-c-compiler has protoc-c
