@@ -50,7 +50,7 @@ def backups_and_cursors_pass_over_a_server_that_is_cut_off(workspace):
     true(b"old" in cluster.client("backup", "--local", "-", servers_at=old.address), "a local backup has what the server has")
     # Each consumer chooses one of the three servers at random.
     for number in range(8):
-        equal(cluster.client("consume", "--log", "jobs", "--cursor", f"s{number}", "--follow", "-n", "1"), b"new\n", "what the program prints")
+        equal(cluster.client("consume", "jobs", "--cursor", f"s{number}", "--follow", "-n", "1"), b"new\n", "what the program prints")
         with library(cluster, log="jobs") as jobs:
             equal([record.value for record in jobs.consume(cursor=f"p{number}", stop=1)], [b"new"], "what the library returns")
 

@@ -212,6 +212,31 @@ def damaged_and_missing_packs_are_fetched_again(workspace):
 
 
 @check
+def damage_that_nobody_reads_is_found_and_repaired(workspace):
+    cluster = clusters.Cluster(workspace, flags=FLAGS).start()
+    leader = cluster.leader(60)
+    writer = Writer(leader)
+    writer.write(8)
+    await_packing(cluster.nodes)
+    for _ in range(12):
+        writer.client.produce("quiet", b"value-0003" + bytes(MIB // 4))
+    node = next(node for node in cluster.nodes if node is not leader)
+    within(10, lambda: Client(node).offsets("quiet") == writer.client.offsets("quiet"), "the follower has all records")
+    equal(node.terminate(), 0)
+    for path in files(node, "*.pack") + files(node, "*.store")[-2:-1]:
+        path.write_bytes(path.read_bytes().replace(b"value-0003", b"value-XXXX", 1))
+
+    def damaged():
+        try:
+            return {path.suffix for path in files(node, "*.pack", "*.store") if b"value-XXXX" in path.read_bytes()}
+        except FileNotFoundError:
+            return damaged()
+    equal(damaged(), {".pack", ".store"}, "damaged files")
+    node.start()
+    within(15, lambda: not damaged(), "the daily check finds both")
+
+
+@check
 def recover_refuses_a_server_that_lacks_records_until_another_has_sent_them(workspace):
     cluster = clusters.Cluster(workspace, count=5, expected=5, flags=FLAGS).start()
     writer = Writer(cluster.leader(60))

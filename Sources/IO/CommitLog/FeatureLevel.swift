@@ -4,6 +4,8 @@
 package enum FeatureLevel {
   /// The level of this version. Versions before 0.5 have level 0.
   package static let current: UInt32 = 5
+  package static let cursors: UInt32 = 2
+  package static let namedLogs: UInt32 = 3
   /// The level that brings the state of the Durable Streams protocol, and entries with both records and a change of their log.
   package static let streams: UInt32 = 4
   /// The level from which servers pack old segments, and fetch packed records from each other.

@@ -27,8 +27,8 @@ package struct FrameKind: RawRepresentable, Sendable, Hashable {
   package var featureLevel: UInt32? {
     switch self {
     case .data, .noOperation, .configuration, .logStart, .producers, .settings, .level: 0
-    case .cursors: 2
-    case .parts, .logs: 3
+    case .cursors: FeatureLevel.cursors
+    case .parts, .logs: FeatureLevel.namedLogs
     default: nil
     }
   }

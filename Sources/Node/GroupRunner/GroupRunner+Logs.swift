@@ -43,7 +43,7 @@ extension GroupRunner {
   /// The offsets that may be read of a named log. Any thread.
   package func available(_ named: NamedLog) -> Range<UInt64> {
     let offsets = named.offsets
-    guard !offsets.isEmpty, named.start.index < log.engine.firstKept else { return offsets }
+    guard !offsets.isEmpty, named.start.index < log.engine.firstKeptIndex else { return offsets }
     // This server lacks the oldest records, usually because it has installed a snapshot, but not yet the entry that deletes them.
     do throws(CommitLogError) {
       let first = try PartReader(log.engine).first(of: named.parts, from: offsets.lowerBound) {

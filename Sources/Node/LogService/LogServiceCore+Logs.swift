@@ -163,5 +163,5 @@ extension LogServiceCore {
 
 extension CommittedLogs {
   /// Whether all members of the cluster support named logs.
-  var hasNamedLogs: Bool { featureLevel >= FrameKind.logs.featureLevel ?? 0 }
+  var hasNamedLogs: Bool { featureLevel >= FeatureLevel.namedLogs }
 }

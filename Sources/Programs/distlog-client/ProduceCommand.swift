@@ -1,5 +1,7 @@
 import ArgumentParser
 import ClientProgram
+import DistlogClient
+import LogAPI
 
 struct ProduceCommand: Verb {
   static let configuration = CommandConfiguration(
@@ -125,5 +127,13 @@ struct ProduceCommand: Verb {
       settings, client: try context.client(), output: context.output, notes: context.notes,
       interrupt: .shared)
     try await run.run(values: values, files: file)
+    // Other commands take the log as an argument.
+    if log == nil, values.count == 2, LogName.isValid(values[0]),
+      (try? await context.client().describeLog(values[0])) != nil
+    {
+      context.notes.warn(
+        "\"\(values[0])\" was written as a record to the log \"\(LogName.meant(by: settings.log))\"; to write to that log, use --log \(values[0])"
+      )
+    }
   }
 }

@@ -11,10 +11,17 @@ struct ReadingOptions: ParsableArguments {
       valueName: "name"))
   var log: String?
 
+  @Argument(
+    help: ArgumentHelp(
+      "Instead of --log: names of logs, or prefixes that end in *.", valueName: "log"))
+  var logs: [String] = []
+
+  private var named: String? { logs.isEmpty ? log : logs.joined(separator: ",") }
+
   /// The names and prefixes if several logs are read; otherwise empty.
   @MainActor
   func several(_ context: VerbContext) throws -> [String] {
-    let text = try context.log(log)
+    let text = try context.log(named)
     return text.contains { $0 == "," || $0 == "*" }
       ? text.split(separator: ",", omittingEmptySubsequences: false).map(String.init) : []
   }
@@ -50,6 +57,9 @@ struct ReadingOptions: ParsableArguments {
   }
 
   func validate() throws {
+    guard logs.isEmpty || log == nil else {
+      throw ValidationError("Name the logs once: as arguments or with --log.")
+    }
     guard frame == nil || format == nil else {
       throw ValidationError("Give --frame or --format, not both.")
     }
@@ -71,7 +81,7 @@ struct ReadingOptions: ParsableArguments {
     var options = ConsumeOptions()
     options.logs = try several(context)
     if options.logs.isEmpty {
-      options.log = try context.log(log)
+      options.log = try context.log(named)
     } else {
       try checkForSeveral(start, stop, hasCursor: cursor != nil)
     }

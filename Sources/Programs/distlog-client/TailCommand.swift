@@ -25,25 +25,16 @@ struct TailCommand: Verb {
 
   @OptionGroup var reading: ReadingOptions
 
-  @Argument(
-    help: ArgumentHelp(
-      "Instead of --log: names of logs, or prefixes that end in *.", valueName: "log"))
-  var logs: [String] = []
-
   func validate() throws {
     guard from == nil || reading.number == nil || !follow else {
       throw ValidationError(
         "With --from, -n is the number of records after which tail stops: leave out -f.")
-    }
-    guard logs.isEmpty || reading.log == nil else {
-      throw ValidationError("Name the logs once: as arguments or with --log.")
     }
   }
 
   @MainActor
   func run(_ context: VerbContext) async throws {
     var reading = reading
-    if !logs.isEmpty { reading.log = logs.joined(separator: ",") }
     let isSeveral = try !reading.several(context).isEmpty
     guard from != nil || !isSeveral || reading.number == nil else {
       throw ProgramFailure(

@@ -67,7 +67,7 @@ extension Simulation {
     let node = named.random.oneIn(5) ? named.random.below(nodes.count) : leader
     guard let node, let replica = nodes[node].replica, nodes[node].pausedUntil <= now,
       // Servers refuse requests for named logs before, without passing them to the replica.
-      replica.applied.featureLevel >= FrameKind.logs.featureLevel ?? 0
+      replica.applied.featureLevel >= FeatureLevel.namedLogs
     else { return }
     clock.set(now)
     switch named.random.below(hasStreams ? 24 : 20) {

@@ -151,7 +151,7 @@ extension Simulation {
   /// a consumer of several logs would not notice.
   func mayLack(_ offset: UInt64, of log: NamedLog, _ replica: Replica<SimulatedDisk>) -> Bool {
     let index = oracle.partsOfLog[log.id]?.first { $0.part.endOffset > offset }?.index ?? 0
-    return index < replica.engine.firstKept || offset < oracle.removedAlone[log.id] ?? 0
+    return index < replica.engine.firstKeptIndex || offset < oracle.removedAlone[log.id] ?? 0
   }
 
   /// Finds and repairs the damage that is left in a node's packs at the end of a run.

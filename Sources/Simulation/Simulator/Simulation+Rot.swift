@@ -70,8 +70,9 @@ extension Simulation {
           guard last.index <= max(removedIndex(except: node), packedIndex(except: node)) else {
             return note("n\(node + 1) waits for entries that replace \(faults)")
           }
-          try keepState(node, replica, behind: last)
-          if last.index > removedIndex(except: node) { replica.replaceByPack(last.index) }
+          if try keepState(node, replica, behind: last), last.index > removedIndex(except: node) {
+            replica.replaceByPack(last.index)
+          }
           return setTimer(node)
         }
         guard try replica.engine.repair(fault, frames) > 0 else {
@@ -86,14 +87,17 @@ extension Simulation {
   }
 
   /// Saves another node's state, so that retention can remove a segment whose damage no node can repair.
+  /// - Returns: whether this node has the state now.
   private mutating func keepState(
     _ node: Int, _ replica: Replica<SimulatedDisk>, behind fault: SegmentFault
-  ) throws(CommitLogError) {
-    guard let request = replica.disk.stateRequest(behind: fault.index) else { return }
+  ) throws(CommitLogError) -> Bool {
+    guard let request = replica.disk.stateRequest(behind: fault.index) else { return true }
     for other in others(node) {
-      guard let state = state(request, of: other) else { continue }
-      if try replica.disk.keep(state) { return verdict.removals += 1 }
+      guard let state = state(request, of: other), try replica.disk.keep(state) else { continue }
+      verdict.removals += 1
+      return true
     }
+    return false
   }
 
   private func state(_ request: StateRequest, of other: Int) -> ReplicatedState? {

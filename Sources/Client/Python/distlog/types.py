@@ -89,6 +89,8 @@ class DistlogError(Exception):
             reason = "UNREACHABLE"  # the request was not sent
             if "TSI_DATA_CORRUPTED" in details:
                 details = f"{server} refuses this client's certificate: is it from the CA that the servers trust?"
+            elif "CERTIFICATE_VERIFY_FAILED" in details:
+                details = f"the certificate of {server} is not from the CA that this client trusts: check `ca` or DISTLOG_CA"
         return cls(error.code(), reason, details if reason else f"{server}: {details}", metadata)
 
 

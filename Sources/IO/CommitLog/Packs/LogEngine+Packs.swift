@@ -24,7 +24,7 @@ extension LogEngine {
   package var lastPacked: UInt64 { currentView.packs.lastIndex }
 
   /// No records of earlier entries are on this disk, or to be fetched.
-  package var firstKept: UInt64 { currentView.firstKept }
+  package var firstKeptIndex: UInt64 { currentView.firstKeptIndex }
 
   /// Throws `incomplete` unless consumers may read the entry `index`, which is before the log's first.
   package func checkReadable(_ index: UInt64) throws(CommitLogError) {

@@ -30,7 +30,7 @@ extension LogView {
   }
 
   /// No records of earlier entries are on this disk, or to be fetched.
-  var firstKept: UInt64 {
+  var firstKeptIndex: UInt64 {
     guard let pack = packs.first(where: { !mayRead($0) || $0.header.count > 0 }) else {
       return firstIndex
     }

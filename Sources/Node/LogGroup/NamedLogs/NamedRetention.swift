@@ -135,7 +135,7 @@ extension ReplicaDisk {
     func first(
       _ isKept: (_ bytesAfter: UInt64, _ time: UInt64, _ index: UInt64) -> Bool
     ) throws(CommitLogError) -> UInt64 {
-      if let missing, isKept(missing.bytesAfter, missing.time, engine.firstKept - 1) {
+      if let missing, isKept(missing.bytesAfter, missing.time, engine.firstKeptIndex - 1) {
         return log.offsets.lowerBound
       }
       return try reader.first(of: log.parts, from: log.offsets.lowerBound) { part, index in
@@ -161,7 +161,7 @@ extension ReplicaDisk {
   private func missing(
     of log: NamedLog, _ reader: PartReader<D>
   ) throws(CommitLogError) -> (endOffset: UInt64, bytesAfter: UInt64, time: UInt64)? {
-    let firstIndex = engine.firstKept
+    let firstIndex = engine.firstKeptIndex
     guard log.start.index < firstIndex else { return nil }
     let first = try reader.first(of: log.parts, from: log.offsets.lowerBound) { _, _ in true }?
       .header

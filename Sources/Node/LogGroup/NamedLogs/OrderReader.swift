@@ -100,7 +100,7 @@ package final class OrderReader<D: Disk> {
     try forEachStart(logs, isWanted) { _, offsets, index in
       if !offsets.isEmpty { position.index = min(position.index, index) }
     }
-    position.index = max(position.index, engine.firstKept)
+    position.index = max(position.index, engine.firstKeptIndex)
     try noteStarts(in: &position, logs, isWanted)
     return position
   }
@@ -152,7 +152,7 @@ package final class OrderReader<D: Disk> {
   ) throws(CommitLogError) -> Bool {
     checked = nil
     guard position.index < engine.firstIndex else { return false }
-    let (first, isPacked) = (engine.firstKept, engine.lastPacked > 0)
+    let (first, isPacked) = (engine.firstKeptIndex, engine.lastPacked > 0)
     guard !isPacked || position.neededIndex <= logs.index else { return false }
     if isPacked { try engine.checkReadable(position.index) }
     // This server has installed a snapshot, and does not know yet that the records before it are deleted.
@@ -187,7 +187,7 @@ package final class OrderReader<D: Disk> {
   /// The entry with the last deleted record of a log that starts at `start`, or a later one.
   private func index(before start: UInt64, of log: NamedLog?) throws(CommitLogError) -> UInt64 {
     guard let log else {
-      guard start > engine.firstOffset else { return engine.firstKept - 1 }
+      guard start > engine.firstOffset else { return engine.firstKeptIndex - 1 }
       do throws(CommitLogError) {
         return try engine.lastIndex(before: start - 1) + 1
       } catch .offsetTruncated {
