@@ -4,12 +4,14 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s18_bursts.py 
 """
 
 import pathlib
+import ssl
 import sys
 import time
 
 import attack
 import checks
 import clusters
+import s6_tokens
 from attack import CONSUME, CONSUME_STREAM, DATA, END_HEADERS, END_STREAM, GET_SERVERS, HEADERS, MIB, PRODUCE, frame, u32
 from checks import equal, true
 from logclient import Client
@@ -129,6 +131,22 @@ def a_client_has_a_limit_of_open_calls(target):
     equal((status("root"), status("nobody")), (8, 0), "statuses of that client and of another one")
     peers[0].socket.close()
     checks.within(5, lambda: status("root") == 0, "calls that have ended make room")
+    server.kill()
+
+
+@check
+def anonymous_calls_leave_room_for_tokens_at_their_address(target):
+    server = s6_tokens.start(target, "anonymous", b"p, token:root, *, produce\n")
+    victim, tls = attack.Target(server, target.workspace), ssl.create_default_context(cafile=target.root.ca)
+    tls.set_alpn_protocols(["h2"])
+    victim.context = tls
+    peers = opened(victim, 4_096 // AT_ONCE + 1, headers("/grpc.health.v1.Health/Watch"), b"")
+    for peer in peers:
+        peer.settle(60)
+    with victim.connect(timeout=60) as connection:
+        equal(connection.reply(connection.start("/grpc.health.v1.Health/Check", b""), 60).status, 8, "status of another anonymous call")
+        one = log_pb2.ProduceRequest(record=log_pb2.Record(value=b"one")).SerializeToString()
+        equal(connection.reply(connection.start(PRODUCE, one, True, ("authorization", "Bearer " + s6_tokens.token())), 60).status, 0, "status")
     server.kill()
 
 

@@ -7,6 +7,7 @@ import base64
 import json
 import pathlib
 import resource
+import select
 import signal
 import socket
 import ssl
@@ -129,6 +130,26 @@ def abandoned_requests_for_metrics_leave_no_work_behind(target):
     begun = server.cpu_seconds()
     equal(web.ask(health, path="/metrics", timeout=120).status, 200, "status")
     true(server.cpu_seconds() - begun < 20 * one + 0.2, f"the next request came after {(server.cpu_seconds() - begun) / one:.0f} times its own work")
+    server.kill()
+
+
+@check
+def hundreds_of_requests_for_metrics_take_turns(target):
+    """The metrics have 400 kB, which each response copies."""
+    server, _, health = ports(target, "long-scrapes")
+    client = Client(server)
+    for call in [client.logs.CreateLog.future(log_pb2.CreateLogRequest(name=f"{number:0128}"), timeout=60) for number in range(800)]:
+        call.result()
+    before, connections = server.resident_bytes(), [socket.socket() for _ in range(400)]
+    for connection in connections:
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 2048)
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 536)
+        connection.connect(("127.0.0.1", health))
+    for connection in connections:
+        connection.sendall(head("GET", "/metrics"))
+    within(30, lambda: all(select.select([connection], [], [], 0)[0] for connection in connections), "all are answered or closed")
+    peak = 1024 * int(pathlib.Path(f"/proc/{server.pid}/status").read_text().partition("VmHWM:")[2].split()[0])
+    true(peak - before < 64 * MIB, f"memory grew by {(peak - before) >> 20} MiB")
     server.kill()
 
 

@@ -172,6 +172,36 @@ import Testing
     #expect(group[leader].latest.start.offset == 0)
   }
 
+  @Test func `a cursor that moves back while retention runs holds no more than its limit`() throws {
+    let (group, leader) = try group(retention: Retention(bytes: 8_000))
+    group.configure(leader, LogSettings(retainForCursors: 1))
+    for _ in 0..<40 { group.propose(leader, [UInt8](repeating: 7, count: 1_000)) }
+    _ = group.request(change(3), of: leader)
+    var run = group[leader].retentionRun(at: group.now)
+    run.hold = RetentionHold(offset: 3, maxBytes: 1_000)
+    let found = try group[leader].disk.applyRetention(run)
+    var rewind = CursorChange(name: "other", nextOffset: 2)
+    rewind.allowsRewind = true
+    _ = group.request(.changeCursor(rewind), of: leader)
+    _ = group[leader].retentionDone(.success(found), at: group.now)
+    #expect(group[leader].latest.start.offset > 20)
+  }
+
+  @Test func `an estimate of the free space stops appends, but frees no records from cursors`()
+    throws
+  {
+    let (group, leader) = try group(retention: Retention(bytes: 8_000))
+    group.configure(leader, LogSettings(retainForCursors: 1))
+    _ = group.request(change(2), of: leader)
+    var marks = FreeSpace()
+    marks.full = DiskMark(share: 1, maxBytes: 10_000)
+    let node = group[leader]
+    node.measured(DiskSpace(free: 15_000, used: 0), by: marks, after: node.appendedBytes)
+    for _ in 0..<10 { group.propose(leader, [UInt8](repeating: 7, count: 1_000)) }
+    #expect(node.committedEnd < 10)
+    #expect(node.retentionRun(at: group.now).hold != nil)
+  }
+
   @Test func `the leader does not remove records that a cursor needs`() throws {
     let (group, leader) = try group(retention: Retention(bytes: 8_000))
     group.configure(leader, LogSettings(retainForCursors: 1))

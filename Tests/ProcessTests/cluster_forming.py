@@ -104,6 +104,7 @@ def servers_with_the_same_name_do_not_form_a_cluster(workspace):
         node.begin()
     within(10, lambda: "two servers are called node2" in cluster.nodes[0].log(), "the log says why")
     for node in cluster.nodes:
+        within(10, node.log, f"{node.id} has started")
         true("ready" not in node.log(), f"{node.id} is ready")
         # They can still be stopped.
         equal(node.terminate(within=5), 0, "exit code")
@@ -119,6 +120,7 @@ def servers_that_refuse_each_other_log_the_reason(workspace):
     why = f'{second.address} refuses this server: the certificate name "node1" is not in tls.peerNames'
     within(10, lambda: why in first.log().replace("\\", ""), "the log names the reason")
     for node in cluster.nodes:
+        within(10, node.log, f"{node.id} has started")
         equal(node.terminate(within=5), 0, "exit code")
 
 

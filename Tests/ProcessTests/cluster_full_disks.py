@@ -232,7 +232,13 @@ def check_cursor_of_named_log(cluster, disks):
     # A server looks at its free space once a second.
     within(20, lambda: not any(alarm.kind == "DISK_FULL" for alarm in log_pb2_grpc.ClusterStub(client.channel).GetStatus(
         log_pb2.GetStatusRequest(), timeout=30).alarms), "the follower has noticed the free space")
-    cluster.client("cluster", "transfer", full.id)
+
+    def leads():
+        try:
+            return log_pb2_grpc.ClusterStub(client.channel).TransferLeadership(log_pb2.TransferLeadershipRequest(to_id=full.id), timeout=30)
+        except grpc.RpcError as error:  # while the follower fetches what it has dropped
+            checks.equal(stubs.Failure(error).info.reason, "TRANSFER_FAILED", "reason")
+    within(20, leads, "the follower leads")
     commit(10)
     client.produce("witness", b"1", b"2")
     within(20, lambda: client.offsets("witness") == (1, 2), "retention has run")

@@ -72,6 +72,21 @@ def a_restored_log_has_its_settings_and_cursors(workspace):
 
 
 @check
+def a_local_backup_saves_the_records_after_damage_in_deleted_ones(workspace):
+    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=["--storage-segment-bytes", "1MiB"]).start()
+    node = cluster.leader(60)
+    for value in b"deleted", b"kept", bytes(900_000), bytes(900_000):
+        Client(node).produce("", value)
+    Client(node).truncate("default", 1)
+    node.terminate()
+    store = min(node.data.glob("logs/*/*.store"))
+    store.write_bytes(store.read_bytes().replace(b"deleted", b"DELETED"))
+    node.start()
+    cluster.client("backup", "--local", str(workspace.path / "backup"))
+    true("3 records" in distlogd("restore", workspace.path / "backup", "--dry-run"), "the backup has the other records")
+
+
+@check
 def a_position_from_before_a_recovery_is_refused(workspace):
     cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
     node = cluster.leader(60)

@@ -145,7 +145,8 @@ public final class DistlogClient: Sendable {
   /// creates a data folder from the backup.
   ///
   /// - Parameters:
-  ///   - isLocal: takes what one server has, also without a leader. The newest records may be missing then.
+  ///   - isLocal: takes what one server has, also without a leader. The newest records may be missing then, and after
+  ///     damage the settings and cursors.
   ///   - actor: the actor that runs `progress` and `sink`; by default the caller's.
   ///   - progress: called after each piece with the bytes so far and the approximate total.
   ///   - sink: called with each piece, in order. An error that it throws ends the backup.
@@ -165,7 +166,9 @@ public final class DistlogClient: Sendable {
         let maxSilence = configuration.timeout / (asked < (await seeds.others) ? 2 : 1)
         return try await backup(
           request, on: channel, maxSilence: maxSilence, isolation: actor, &done, progress, sink)
-      } catch let error as DistlogError where done == 0 && error.mayRetryRead {
+      } catch let error as DistlogError
+        where done == 0 && (error.mayRetryRead || error.code == "DATA_LOSS")
+      {
         let others = await seeds.moveOn(from: channel, error)
         asked += 1
         guard asked <= others, .now < limit else { throw error }

@@ -247,7 +247,9 @@ extension LogWriter {
       try segment.index.reserve()
       try writer.reserve(upTo: end, in: segment)
       do throws(CommitLogError) {
-        try ZeroFill.write(after: start..<end, upTo: segment.reserved, to: segment.store)
+        try ZeroFill.write(
+          after: start..<end, upTo: segment.reserved, step: writer.options.reserveStep,
+          to: segment.store)
         try segment.store.write(pieces, at: start)
       } catch .diskFull(let file) {
         // The disk can get full during the write if the file system reserves no space. Remove what was written.

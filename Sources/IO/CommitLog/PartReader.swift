@@ -99,7 +99,7 @@ package final class PartReader<D: Disk> {
   }
 
   /// The offset after a named log's records from `start` on in these entries; nil if they have none. Reads only later entries.
-  /// If it cannot, the result is a later offset. May wait for the disk.
+  /// If it cannot, the result is `.max`. May wait for the disk.
   package func endOfRecords(
     of tree: PartTree, from start: UInt64, in indexes: ClosedRange<UInt64>
   ) -> UInt64? {
@@ -109,7 +109,7 @@ package final class PartReader<D: Disk> {
       guard let next = links.first(where: { $0.index > indexes.upperBound }) else { break }
       guard next.endOffset > start else { return nil }
       guard let slot = try? loadIfKept(next, of: tree.log, engine.currentView) else {
-        return next.endOffset
+        return .max
       }
       links = (0..<Int(slot.header.linkCount)).map { slot[link: $0] }
     }

@@ -2,19 +2,25 @@
 /// waits for the file system's journal. With zeros, that happens once for many writes, which then sync twice as fast.
 enum ZeroFill {
   private static let zeros = [UInt8](repeating: 0, count: 256 << 10)
-  /// Smaller writes rarely begin a block. For larger ones, writing each byte twice takes longer than the journal.
-  private static let sizes: ClosedRange<UInt64> = 2 << 10...64 << 10
 
   /// If the next write enters a new stretch of 256 KiB, fills the rest of that stretch.
-  /// - Parameter reserved: the end of the file's reserved space, which has only zeros after `next`.
+  /// - Parameters:
+  ///   - reserved: the end of the file's reserved space, which has only zeros after `next`.
+  ///   - step: in which the file grows; a stretch is never longer.
   static func write(
-    after next: Range<UInt64>, upTo reserved: UInt64, to file: some DiskFile
+    after next: Range<UInt64>, upTo reserved: UInt64, step: Int, to file: some DiskFile
   ) throws(CommitLogError) {
-    let (stretch, end) = (UInt64(zeros.count), next.upperBound)
-    guard sizes.contains(end - next.lowerBound), next.lowerBound / stretch < end / stretch else {
-      return
+    let (stretch, end) = (UInt64(min(zeros.count, step)), next.upperBound)
+    // Smaller writes rarely begin a block. For larger ones, writing each byte twice takes longer than the journal.
+    guard (stretch / 128...stretch / 4).contains(end - next.lowerBound),
+      next.lowerBound / stretch < end / stretch
+    else { return }
+    do throws(CommitLogError) {
+      try file.write(
+        Array(zeros.prefix(Int(min(stretch - end % stretch, reserved - end)))), at: end)
+    } catch {
+      // Some file systems reserve no space. The records may still fit.
+      guard case .diskFull = error else { throw error }
     }
-    let count = min(stretch - end % stretch, reserved - end)
-    try file.write(Array(zeros.prefix(Int(count))), at: end)
   }
 }

@@ -50,6 +50,8 @@ final class HTTPConnection: ChannelInboundHandler {
   var input: FairInput?
   /// The part of the current request's declared length that has not arrived.
   private var missingBytes = 0
+  /// Memory for the head of the current request.
+  private var headBytes = 0
   /// Whether the client has got as far as the head of a request.
   private(set) var hasAsked = false
   /// Whether the client asked for another protocol. The decoder then stops, so nothing may be read after this request.
@@ -171,7 +173,7 @@ final class HTTPConnection: ChannelInboundHandler {
       deadline = min(.now() + HTTPLimits.nextPart, requestEnd)
       if request.body.readableBytes > HTTPLimits.bodyBytes {
         refuse(413, "the request's body exceeds \(HTTPLimits.bodyBytes) bytes")
-      } else if !memory.hold(request.body.readableBytes) {
+      } else if !memory.hold(headBytes + request.body.readableBytes) {
         refuse(503, "the server has no memory left for this request: try again later")
       }
     case (.end, .receiving(let head, let request, let memory)):
@@ -202,10 +204,12 @@ final class HTTPConnection: ChannelInboundHandler {
     }
     phase = .receiving(head, request, memory: memory)
     // The head is kept as it came, and parsed.
-    let headBytes = head.headers.reduce(head.uri.utf8.count) {
-      $0 + $1.name.utf8.count + $1.value.utf8.count
-    }
-    guard memory.hold(4 * headBytes) else {
+    headBytes =
+      4
+      * head.headers.reduce(head.uri.utf8.count) {
+        $0 + $1.name.utf8.count + $1.value.utf8.count
+      }
+    guard memory.hold(headBytes) else {
       return refuse(503, "the server has no memory left for this request: try again later")
     }
     deadline = .now() + HTTPLimits.nextPart

@@ -23,6 +23,8 @@ package final class ServerCall {
 
   /// The caller that the access token of this call identifies; nil if the call has none.
   package var tokenAuthorization: (any CallAuthorization)?
+  /// Where this call is counted while it is open.
+  var counted: OpenCalls.Count?
 
   /// What the call is about, such as the names of logs; see `refusal(on:)`.
   package internal(set) var objects: [String] = []
@@ -301,6 +303,7 @@ package final class ServerCall {
   func closed(_ reason: CallEnd) {
     if state.isOpen { owner?.loop.countEnd(of: self, Status(.cancelled, "")) }
     let inbound = state.receivedReset()
+    if let counted = counted.take() { owner?.loop.openCalls.end(counted) }
     if queuedBytes > 0 { dropQueued() }
     releaseMemory(reservedBytes)
     if undeliveredBytes > 0 { uncountResponse() }

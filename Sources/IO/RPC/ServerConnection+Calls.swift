@@ -30,7 +30,6 @@ extension ServerConnection: HTTP2SessionDelegate {
     }
     guard let pointer = stream.context else { return }
     stream.context = nil
-    callsOfCaller?.count -= 1
     var call = Unmanaged<ServerCall>.fromOpaque(pointer).takeRetainedValue()
     call.closed(.cancelled)
     if spareCalls.count < Self.maxSpareCalls, isKnownUniquelyReferenced(&call) {
@@ -90,12 +89,6 @@ extension ServerConnection: HTTP2SessionDelegate {
       let status = Status(.deadlineExceeded, "the deadline passed before the call arrived")
       return refuse(loop.headers.trailersOnly(status), stream)
     }
-    if let callsOfCaller {
-      guard callsOfCaller.count < OpenCalls.limit else {
-        return refuse(loop.headers.trailersOnly(OpenCalls.refusal), stream)
-      }
-      callsOfCaller.count += 1
-    }
     let call = makeCall(route, on: stream)
     loop.statistics.began(route.position)
     if let metadata { call.metadata = metadata }
@@ -104,13 +97,14 @@ extension ServerConnection: HTTP2SessionDelegate {
       call.deadline = Self.deadline(readAt, timeout)
       armDeadline(call.deadline)
     }
-    let handler: any ServerCallHandler
-    if let refusal = call.refusal() {
-      handler = RejectedCall(refusal, call)
+    let refusal = call.refusal()
+    // A refused call stays open until its request has ended, so it counts, too.
+    if !isPeer, let excess = loop.openCalls.begin(call, on: self) {
+      call.finish(excess)
     } else {
-      handler = route.method.start(call)
+      let handler = refusal.map { RejectedCall($0, call) } ?? route.method.start(call)
+      if call.isOpen { call.handler = handler }
     }
-    if call.isOpen { call.handler = handler }
     if metadata != nil { call.metadata = Metadata() }
   }
 

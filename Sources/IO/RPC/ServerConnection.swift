@@ -24,8 +24,8 @@ final class ServerConnection: ChannelDuplexHandler {
   private(set) var isPeer = false
   /// The slot that this connection uses in `ConnectionLimit`. nil before admission, and for servers of the cluster.
   var slot: ConnectionLimit.Slot?
-  /// Set together with `slot`.
-  var callsOfCaller: OpenCalls?
+  /// Saves looking up the count for each call without a token.
+  var callsOfCaller: OpenCalls.Count?
   /// Whether the connection is in the loop's `HandshakeList`, a linked list. The next two properties are its links.
   var isHandshaking = false
   unowned(unsafe) var olderHandshake: ServerConnection?
@@ -332,7 +332,6 @@ final class ServerConnection: ChannelDuplexHandler {
     session.forEachStream { stream in
       guard let pointer = stream.context else { return }
       stream.context = nil
-      callsOfCaller?.count -= 1
       Unmanaged<ServerCall>.fromOpaque(pointer).takeRetainedValue().closed(.connectionLost)
     }
   }

@@ -37,8 +37,7 @@ final class ServerLoop {
   var isBusy = false
   let turns: LoopTurns
   let tasks: TaskLimit
-  /// By caller.
-  private var openCalls: [[UInt8]: OpenCalls] = [:]
+  var openCalls = OpenCalls()
   private var isTicking = false
   private var trimmer = MemoryTrimmer()
   /// Number of connections refused since the last tick.
@@ -107,9 +106,6 @@ final class ServerLoop {
       return false
     }
     connection.slot = slot
-    let calls = openCalls[Array(connection.info.caller.utf8)] ?? OpenCalls()
-    calls.connections += 1
-    (openCalls[Array(connection.info.caller.utf8)], connection.callsOfCaller) = (calls, calls)
     return true
   }
 
@@ -132,10 +128,6 @@ final class ServerLoop {
     handshakes.remove(connection)
     if let slot = connection.slot { limit.release(slot) }
     connection.slot = nil
-    if let calls = connection.callsOfCaller {
-      calls.connections -= 1
-      if calls.connections == 0 { openCalls[Array(connection.info.caller.utf8)] = nil }
-    }
     limit.close()
     let last = connections.removeLast()
     if last !== connection {

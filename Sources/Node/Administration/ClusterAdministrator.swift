@@ -314,15 +314,16 @@ package struct ClusterAdministrator: ClusterOperations {
           reason: "TRANSFER_FAILED", metadata: [("id", request.toID)])
       }
       target = member.id
-    } else if members.count(where: { !$0.isLearner }) == 1 {
-      return Status(
-        .failedPrecondition, "there is no other voter: add servers first", reason: "TRANSFER_FAILED"
-      )
     }
     if let refusal = await runner.transferLeadership(to: target, within: .seconds(2), by: rights) {
       return Status(.caller(refusal))
     }
     guard runner.status.role == .leader else { return nil }
+    guard members.count(where: { !$0.isLearner }) > 1 else {
+      return Status(
+        .failedPrecondition, "there is no other voter: add servers first", reason: "TRANSFER_FAILED"
+      )
+    }
     return Status(
       .unavailable, "leadership was not transferred: no other voter took over in time",
       reason: "TRANSFER_FAILED", retryAfter: .seconds(1))

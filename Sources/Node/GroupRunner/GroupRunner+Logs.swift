@@ -66,10 +66,22 @@ extension GroupRunner {
   }
 
   /// A backup of all committed entries, and of the state before them. May wait for the disk. Any thread.
-  package func backupStream() throws(CommitLogError) -> BackupStream {
+  /// - Parameter salvages: if the state or deleted records are damaged, sends only the default log's records, provided that
+  ///   there are no others.
+  package func backupStream(salvages: Bool) throws(CommitLogError) -> BackupStream {
     replica.engine.noteCommitted(logs.index)
-    return try replica.disk.withFirstState { (state) throws(CommitLogError) in
-      try log.backupStream(committedEnd: committedEnd, state: state)
+    let mayOmitState = salvages && !logs.named.wasUsed
+    do throws(CommitLogError) {
+      if mayOmitState, let first = log.segmentFiles.first { try log.check(first.path) }
+      return try replica.disk.withFirstState { (state) throws(CommitLogError) in
+        try log.backupStream(committedEnd: committedEnd, state: state)
+      }
+    } catch {
+      guard mayOmitState, error.isDamage else { throw error }
+      let records = try log.backupStream(committedEnd: committedEnd)
+      // Records of a named log would be useless without the state.
+      guard !logs.named.wasUsed else { throw error }
+      return records
     }
   }
 

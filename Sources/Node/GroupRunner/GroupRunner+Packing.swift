@@ -77,7 +77,8 @@ extension GroupRunner {
           ? "no other server that is up has sent them: start the others"
           : "it is getting them from other servers, and counts as down until then: remove no server"
     let lost = replica.lostRecords.map {
-      ". If no server has them, give them up: truncate the log \($0.log) before offset \($0.end)"
+      ". If no server has them, give them up: truncate the log \($0.log) "
+        + ($0.end == .max ? "past the records that no server can read" : "before offset \($0.end)")
     }
     return ServerAlarm(
       "INCOMPLETE", "this server lacks old records, or they are damaged; \(remedy)\(lost ?? "")")

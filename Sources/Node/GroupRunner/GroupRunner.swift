@@ -51,6 +51,8 @@ package final class GroupRunner: @unchecked Sendable {
   let committedLogs: Mutex<CommittedLogs>
   /// Incremented under the lock of `committedLogs`, so a thread that has read the new logs also reads the new count.
   let logsChanges = Atomic(0)
+  /// As in `Replica`, for the thread that measures the free space.
+  let appendedBytes = Atomic<UInt64>(0)
   /// Called after a commit has changed the named logs with these ids; nil: any may have changed.
   private(set) var onLogsChange: @Sendable ([UInt64]?) -> Void = { _ in }
   /// Called after each commit, when `committedEnd` has its new value.
@@ -372,6 +374,7 @@ package final class GroupRunner: @unchecked Sendable {
   private static let blankStatus = RaftStatus()
 
   func publish() {
+    appendedBytes.store(replica.appendedBytes, ordering: .relaxed)
     var now = Self.blankStatus
     now.role = replica.core.role
     now.term = replica.core.hard.term

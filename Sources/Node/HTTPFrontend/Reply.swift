@@ -71,9 +71,13 @@ final class Reply {
     let task = Task {
       let result = await body()
       bound.eventLoop.execute {
-        switch result {
-        case .success(let value): bound.value.done(value)
-        case .failure(let status): bound.value.reply.fail(status)
+        let (reply, done) = bound.value
+        // Hundreds of requests may share a result, and each copies it.
+        reply.exchange.runFairly(for: reply.subject) {
+          switch result {
+          case .success(let value): done(value)
+          case .failure(let status): reply.fail(status)
+          }
         }
       }
     }

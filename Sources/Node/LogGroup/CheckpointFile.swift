@@ -159,7 +159,7 @@ struct CheckpointFile<D: Disk> {
 
 extension CommitLogError {
   /// Whether this error means that data on disk is damaged: it cannot be read, or its content is invalid.
-  var isDamage: Bool {
+  package var isDamage: Bool {
     switch self {
     case .corrupt, .io: true
     default: false

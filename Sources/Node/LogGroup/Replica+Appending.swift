@@ -72,16 +72,17 @@ extension Replica {
     }
     // Free space is measured once a second, in which appends can use up all that `storage.full` reserves.
     appendedBytes += UInt64(frames.bytes)
-    if appendedBytes + UInt64(frames.bytes) > appendLimit { freeSpace = .full }
+    if appendedBytes + UInt64(frames.bytes) > appendLimit { mayBeFull = true }
     submit(frames)
   }
 
   /// Takes a measurement of the disk.
-  /// - Parameter appended: `appendedBytes` before the measurement.
+  /// - Parameter appended: `appendedBytes` at the measurement, or shortly before.
   package func measured(_ space: DiskSpace, by marks: FreeSpace, after appended: UInt64) {
     let mark = marks.full.bytes(of: space.total)
     appendLimit = mark == 0 ? .max : appended + space.free - min(space.free, mark)
-    freeSpace = appendedBytes > appendLimit ? .full : marks.level(space, before: freeSpace)
+    mayBeFull = appendedBytes > appendLimit
+    freeSpace = marks.level(space, before: freeSpace)
   }
 
   /// Builds the entries. The builder ends here: with its reference to the producer table, `extend` would copy the table.
@@ -125,7 +126,8 @@ extension Replica {
 
   var diskFullFailure: LogFailure {
     diskQueue.diskFullError.map { LogFailure(of: $0) }
-      ?? .diskFull(file: freeSpace == .full ? "free space is below storage.full" : "the log")
+      ?? .diskFull(
+        file: freeSpace == .full || mayBeFull ? "free space is below storage.full" : "the log")
   }
 
   // MARK: Answers

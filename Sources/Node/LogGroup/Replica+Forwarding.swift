@@ -35,7 +35,7 @@ extension Replica {
       return .refusal(leaderFailure ?? .fenced(reason: "\(error)"))
     }
     if core.role == .leader {
-      if isDiskFull || freeSpace == .full { return .refusal(diskFullFailure) }
+      if isDiskFull || freeSpace == .full || mayBeFull { return .refusal(diskFullFailure) }
       if core.canPropose { return .log }
     } else if !core.membership.contains(id) || leaderAbsence != nil {
       return .refusal(leaderFailure ?? .noLeader)

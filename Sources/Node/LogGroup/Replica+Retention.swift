@@ -159,15 +159,18 @@ extension Replica {
   /// Appends what a run has found, except for logs whose records a client has protected while it ran.
   private func propose(_ start: LogStart?, _ trims: [LogTrim], _ basis: RetentionBasis) {
     let needed = latest.cursors.firstNeeded
-    func isNewlyHeld(_ log: UInt64, _ settings: LogSettings) -> Bool {
-      retainsForCursors(settings) && needed[log] ?? .max < basis.firstNeeded[log] ?? .max
+    // A run that has passed a cursor did so because it may hold no more. That applies to newer positions, too.
+    func isNewlyHeld(_ log: UInt64, _ settings: LogSettings, before start: UInt64?) -> Bool {
+      guard let start, retainsForCursors(settings) else { return false }
+      return needed[log] ?? .max < start && start <= basis.firstNeeded[log] ?? .max
     }
     if let start, start.isBeyond(latest.start), latest.settings == basis.settings,
-      !isNewlyHeld(0, latest.settings)
+      !isNewlyHeld(0, latest.settings, before: start.offset)
     {
       proposeStart(start)
     }
-    propose(trims.filter { !isNewlyHeld($0.change.log, $0.settings) })
+    propose(
+      trims.filter { !isNewlyHeld($0.change.log, $0.settings, before: $0.change.start?.offset) })
   }
 
   /// Handles the result of a retention run.

@@ -79,6 +79,8 @@ package final class Replica<D: Disk> {
   package internal(set) var appendedBytes: UInt64 = 0
   /// The value of `appendedBytes` at which the free space reaches `storage.full`, by the last measurement.
   var appendLimit = UInt64.max
+  /// Whether the next append may pass that limit. Only an estimate: it stops appends, but nothing is deleted for it.
+  var mayBeFull = false
   /// When this server lost its leader, or last asked other servers for one; nil while a leader is known.
   var leaderlessSince: Instant?
   /// The leader's commit index, and since when a later entry has been waiting for a majority; nil: no entry is waiting.

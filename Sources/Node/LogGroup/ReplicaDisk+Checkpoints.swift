@@ -205,7 +205,9 @@ extension ReplicaDisk {
       guard state.position.index == first - 1 else {
         throw .corrupt(
           file: engine.folder, position: 0, offset: 0,
-          what: "the state before the log's first entry is damaged; ask another server")
+          what:
+            "the state before the log's first entry is damaged; ask another server, or use `backup --local`"
+        )
       }
       return try begin(state.serialized())
     }

@@ -37,21 +37,21 @@ final class BackupCall: ServerCallHandler, OpenCall {
     switch BackupRequest.decoded(message) {
     case .failure(let status): finish(status)
     case .success(let request):
-      guard !request.local else { return open() }
+      guard !request.local else { return open(salvages: true) }
       // A server that is cut off from the others would send the same old state again and again.
       loop.catchUp { [weak self] refusal in
-        refusal == nil ? self?.open() : self?.finish(.noLeaderForBackup)
+        refusal == nil ? self?.open(salvages: false) : self?.finish(.noLeaderForBackup)
       }
     }
   }
 
-  private func open() {
+  private func open(salvages: Bool) {
     guard !isOver else { return }
     if let refusal = namedLogsRefusal ?? call.reserveMemory(Self.blockBytes) {
       return finish(refusal)
     }
     read = service.coldReads.run(for: call) { [runner = service.runner] _ in
-      Result { () throws(CommitLogError) in try runner.backupStream() }
+      Result { () throws(CommitLogError) in try runner.backupStream(salvages: salvages) }
     } then: { [weak self] result in
       self?.begin(result)
     }

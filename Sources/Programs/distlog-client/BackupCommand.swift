@@ -34,7 +34,10 @@ struct BackupWriteCommand: Verb {
   @Argument(help: "The file to write; - is standard output.")
   var file: String
 
-  @Flag(help: "Take what one server has, also without a leader. The newest records may be missing.")
+  @Flag(
+    help:
+      "Take what one server has, also without a leader. The newest records may be missing, and after damage the settings and cursors."
+  )
   var local = false
 
   @Flag(help: "Replace the file if it exists.")

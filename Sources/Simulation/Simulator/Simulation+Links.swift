@@ -21,6 +21,8 @@ extension Simulation {
         !network.isCut(from: node, to: other), !network.isCut(from: other, to: node)
       else { continue }
       nodes[node].streams[other] = nodes[other].incarnation
+      // If a heartbeat of the ended leader arrives after the stream of its next process, the follower waits for its timeout.
+      if leaderEnded != nil, lastOfEndedLeader > now + 500_000 { mustBeQuick = false }
       tell(other, .opened(replica.core.incarnation), of: node, after: 500_000)
     }
   }
@@ -28,6 +30,7 @@ extension Simulation {
   /// Notes the end of a leader's process. The next election must be quick if all other nodes can notice it.
   mutating func leaderEnds(_ node: Int) {
     leaderEnded = now
+    lastOfEndedLeader = nodes[node].lastArrival.values.max() ?? 0
     mustBeQuick = others(node).allSatisfy {
       nodes[$0].isUp && nodes[node].streams[$0] == nodes[$0].incarnation
     }

@@ -42,6 +42,8 @@ package struct Simulation {
   var isForwardedAnswer = false
   /// When the process of the last leader ended; nil if it has not.
   var leaderEnded: UInt64?
+  /// When its last message arrives.
+  var lastOfEndedLeader: UInt64 = 0
   /// Whether the next leader must be elected soon after that.
   var mustBeQuick = false
   /// When the last node was started.
