@@ -53,6 +53,7 @@ def backups_and_cursors_pass_over_a_server_that_is_cut_off(workspace):
         equal(cluster.client("consume", "jobs", "--cursor", f"s{number}", "--follow", "-n", "1"), b"new\n", "what the program prints")
         with library(cluster, log="jobs") as jobs:
             equal([record.value for record in jobs.consume(cursor=f"p{number}", stop=1)], [b"new"], "what the library returns")
+    equal(cluster.client("cursor", "list", "--log", "*").count(b"\njobs "), 16, "cursors in the list of all")
 
 
 @check

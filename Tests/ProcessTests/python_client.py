@@ -88,6 +88,7 @@ def wrong_settings_are_reported_at_once(cluster):
     with client(cluster) as log:
         raises(ValueError, lambda: list(log.consume(stop="100")), "stop")
         raises(ValueError, lambda: list(log.consume("first")), "start")
+        raises(distlog.DistlogError, lambda: list(log.consume(10**9, stop="end")), "OFFSET_OUT_OF_RANGE")
     with distlog.Client("localhost:1", ca=cluster.root.ca, timeout=0.5) as log:
         raises(distlog.DistlogError, log.servers)
     true(time.monotonic() - begun < 30, "the errors take long")

@@ -24,7 +24,7 @@ final class BackupCall: ServerCallHandler, OpenCall {
   private var read: ReaderThread.Job?
   private var isOver = false
   private var hasBegun = false
-  private var blockedSince: NIODeadline?
+  private var backpressure = Backpressure()
 
   init(_ service: LogServiceCore, _ loop: ServiceLoop, _ call: ServerCall) {
     self.service = service
@@ -75,19 +75,13 @@ final class BackupCall: ServerCallHandler, OpenCall {
   }
 
   func readyToSend(on call: ServerCall) {
-    blockedSince = nil
+    backpressure.clientHasRead()
     pump()
   }
 
   private func pump() {
     while !isOver, read == nil, let stream {
-      guard call.bufferedBytes < Self.messageBytes / 2 else {
-        if blockedSince == nil {
-          blockedSince = .now()
-          loop.blocked(self)
-        }
-        return
-      }
+      guard backpressure.allows(self, call, messageBytes: Self.messageBytes, loop) else { return }
       guard !block.isEmpty else { return readNext(stream) }
       let data = block.prefix(Self.messageBytes)
       block = block.dropFirst(Self.messageBytes)
@@ -121,9 +115,10 @@ final class BackupCall: ServerCallHandler, OpenCall {
   func drain() { finish(.stopping) }
 
   func check(_ now: NIODeadline) {
-    let limit = service.limits.consumerStall
-    guard let blockedSince, now - blockedSince > TimeAmount(limit), release() else { return }
-    call.finish(.backupStalled(after: limit), orResetAfter: TimeAmount(min(limit, .seconds(30))))
+    backpressure.endIfStalled(call, at: now, after: service.limits.consumerStall, release: release)
+    {
+      .backupStalled(after: $0)
+    }
   }
 
   private func finish(_ status: Status) {

@@ -45,7 +45,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   /// Whether a timer ends this Consume call if no record arrives within `wait_ms`.
   private var hasWaitTimer = false
   private var hasWaited = false
-  private var blockedSince: NIODeadline?
+  private var backpressure = Backpressure()
   private var coldReads = 0
   /// The read in progress on the reader thread.
   private var read: ReaderThread.Job?
@@ -218,7 +218,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
 
   func readyToSend(on call: ServerCall) {
     several?.readyToSend()
-    blockedSince = nil
+    backpressure.clientHasRead()
     pump()
   }
 
@@ -254,13 +254,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
 
   private func hasCapacity() -> Bool {
     guard isStream else { return call.mayRespond() }
-    // Waits until half of the previous message was sent. Otherwise two messages of full size could be in memory.
-    if call.bufferedBytes < service.limits.streamMessageBytes / 2 { return true }
-    if blockedSince == nil {
-      blockedSince = .now()
-      loop.blocked(self)
-    }
-    return false
+    return backpressure.allows(self, call, messageBytes: service.limits.streamMessageBytes, loop)
   }
 
   private func wait(past offset: UInt64) {
@@ -280,7 +274,9 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     let position = position(end: end)
     let delivery = deliveryTracer()
     do throws(CommitLogError) {
-      let outcome = try loop.reader.read(&cursor, limits, mayBlock: coldReads > 4) { run in
+      let outcome = try loop.reader.read(
+        &cursor, limits, mayBlock: coldReads >= ReaderThread.maxWarmUps
+      ) { run in
         if reply.isSingle {
           reply.sendSingles(run, position, on: call)
         } else {
@@ -339,8 +335,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   }
 
   /// Reads records on the reader thread, only to bring them into the page cache: this event loop, which then reads them
-  /// again, must not wait for the disk. If it does not find them there five times in a row, the page cache is too
-  /// small, and the event loop reads from disk itself.
+  /// again, must not wait for the disk.
   private func readCold(limit: UInt64, _ reply: ConsumeReply) {
     phase = .reading
     coldReads += 1
@@ -375,11 +370,10 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
 
   func check(_ now: NIODeadline) {
     if let refusal = service.memberRefusal { return finish(refusal) }
-    let limit = service.limits.consumerStall
-    guard let blockedSince, now - blockedSince > TimeAmount(limit), release() else { return }
-    call.finish(
-      .consumerStalled(nextOffset: cursor.nextOffset, after: limit),
-      orResetAfter: TimeAmount(min(limit, .seconds(30))))
+    backpressure.endIfStalled(call, at: now, after: service.limits.consumerStall, release: release)
+    {
+      .consumerStalled(nextOffset: cursor.nextOffset, after: $0)
+    }
   }
 
   /// Ends the call when there is no record to send. This is an error for Consume, as in proglog, unless the request has

@@ -20,7 +20,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   private var last = UInt64.max
   private var read: ReaderThread.Job?
   private var heartbeat: HeartbeatTimer?
-  private var blockedSince: NIODeadline?
+  private var backpressure = Backpressure()
   /// Of the logs that the request names. A reader of a prefix would keep all logs with it from expiring.
   private var uses: [ReadReports.Use] = []
   private var isWaiting = false
@@ -129,7 +129,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   // MARK: - Sending
 
   func readyToSend() {
-    blockedSince = nil
+    backpressure.clientHasRead()
     pump()
   }
 
@@ -146,10 +146,8 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
       if heartbeat != nil { sendPosition() }
       return finish(.ok)
     }
-    guard call.bufferedBytes < service.limits.streamMessageBytes / 2 else {
-      if blockedSince == nil { loop.blocked(self) }
-      return blockedSince = blockedSince ?? .now()
-    }
+    guard backpressure.allows(self, call, messageBytes: service.limits.streamMessageBytes, loop)
+    else { return }
     let logs = service.runner.logs
     guard position.neededIndex <= logs.index else {
       guard position.index <= logs.index || !areAllClosed(in: logs.named) else {
@@ -191,13 +189,12 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
 
   func check(_ now: NIODeadline) {
     if let refusal = service.memberRefusal { return finish(refusal) }
-    let limit = service.limits.consumerStall
-    guard let blockedSince, now - blockedSince > TimeAmount(limit), release() else { return }
-    call.finish(
+    backpressure.endIfStalled(call, at: now, after: service.limits.consumerStall, release: release)
+    {
       Status(
-        .aborted, "the client read nothing for \(limit): resume at the last position",
-        reason: "CONSUMER_STALLED"),
-      orResetAfter: TimeAmount(min(limit, .seconds(30))))
+        .aborted, "the client read nothing for \($0): resume at the last position",
+        reason: "CONSUMER_STALLED")
+    }
   }
 
   private func finish(_ status: Status) {

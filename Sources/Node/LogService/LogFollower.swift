@@ -165,8 +165,9 @@ package final class LogFollower: TailWaiter, OpenCall {
       log: log?.parts, offset: end, records: maxRecords, bytes: maxBytes)
     let outcome: ReadOutcome
     do throws(CommitLogError) {
-      // As in `ConsumeCall`, the event loop waits for the disk itself if the page cache is too small.
-      outcome = try loop.reader.read(&cursor, limits, mayBlock: coldReads > 4) { run in
+      outcome = try loop.reader.read(
+        &cursor, limits, mayBlock: coldReads >= ReaderThread.maxWarmUps
+      ) { run in
         for (offset, stored) in zip(run.firstOffset..., StoredRecords(run)) {
           guard let record = RecordView(stored: stored.content) else {
             preconditionFailure("the verified record \(offset) of \(name) is malformed")

@@ -59,3 +59,9 @@ final class ReaderThread: Sendable {
     return job
   }
 }
+
+extension ReaderThread {
+  /// If an event loop misses records in the page cache although this thread has read them so many times in a row, the cache is
+  /// too small, and the event loop reads from disk itself.
+  static let maxWarmUps = 5
+}

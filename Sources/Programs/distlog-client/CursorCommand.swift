@@ -21,7 +21,9 @@ struct CursorCommand: ParsableCommand {
 struct CursorListCommand: Verb {
   static let configuration = CommandConfiguration(
     commandName: "list", abstract: "List the cursors, with positions and lag.",
-    discussion: "  distlog-client cursor list\n  distlog-client cursor list billing-")
+    discussion:
+      "  distlog-client cursor list\n  distlog-client cursor list billing-\n  distlog-client cursor list --log '*'"
+  )
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
@@ -32,17 +34,31 @@ struct CursorListCommand: Verb {
 
   @MainActor
   func run(_ context: VerbContext) async throws {
-    let cursors = try await context.client().cursors(in: log.name(context), prefix: prefix)
+    let (client, name) = (try context.client(), try log.name(context))
+    let isSeveral = name.hasSuffix("*")
+    var cursors: [Cursor] = []
+    for log in isSeveral
+      ? try await client.logs(prefix: String(name.dropLast())).map(\.name) : [name]
+    {
+      do {
+        cursors += try await client.cursors(in: log, prefix: prefix)
+      } catch {
+        // The log was deleted meanwhile.
+        guard isSeveral, error.reason == "LOG_NOT_FOUND" else { throw error }
+      }
+    }
     var object = JSONObject()
     object.set("cursors", cursors.map(\.json))
-    var table = Table([
-      ("NAME", .left), ("NEXT", .right), ("LAG", .right), ("LOST", .right), ("COMMITTED", .left),
-    ])
-    for cursor in cursors {
-      table.add([
-        cursor.name, String(cursor.nextOffset), DecimalText.grouped(cursor.lag),
-        DecimalText.grouped(cursor.lost), CalendarTime.format(cursor.updated),
+    var table = Table(
+      (isSeveral ? [("LOG", .left)] : []) + [
+        ("NAME", .left), ("NEXT", .right), ("LAG", .right), ("LOST", .right), ("COMMITTED", .left),
       ])
+    for cursor in cursors {
+      table.add(
+        (isSeveral ? [cursor.log] : []) + [
+          cursor.name, String(cursor.nextOffset), DecimalText.grouped(cursor.lag),
+          DecimalText.grouped(cursor.lost), CalendarTime.format(cursor.updated),
+        ])
     }
     try context.show(json: object.text, table: table.text)
   }

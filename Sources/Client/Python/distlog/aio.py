@@ -124,6 +124,8 @@ class Client:
                                   heartbeat_ms=500, on_truncated=int(on_lost != "fail"))
         if stop is not None:
             request.stop, request.stop_offset = _STOP_OFFSET, await self.offset("latest" if stop == "end" else stop)
+        if stop == "end" and offset > request.stop_offset:
+            raise DistlogError(grpc.StatusCode.OUT_OF_RANGE, "OFFSET_OUT_OF_RANGE", f"the log ends at offset {request.stop_offset}, before {offset}")
         heard, server = time.monotonic(), ""
         while True:
             server = await self._cluster.reader(failed=server)
