@@ -404,7 +404,9 @@ def main():
                 machine.mount.unmount()
         if code:
             cluster.print_logs()
-        return int(not code) if options.control else code
+        if options.control:  # The servers lack requests that they have acknowledged, or a read returns another record.
+            return int(not any("SEQUENCE_GAP" in error or "the record at" in error for error in run.errors))
+        return code
 
 
 if __name__ == "__main__":
