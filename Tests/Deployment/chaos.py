@@ -325,7 +325,9 @@ class Run:
     def sample(self):
         node = self.machines[0].node
         heap = int.from_bytes((self.cluster.workspace.path / "heap").read_bytes(), sys.byteorder)
-        self.samples.append((time.monotonic(), node.resident_bytes(), heap, node.open_descriptors(), len(os.listdir(f"/proc/{node.pid}/task"))))
+        # Each segment and pack is an open file, and the default log grows.
+        others = sum(not os.path.realpath(link).endswith((".store", ".pack")) for link in pathlib.Path(f"/proc/{node.pid}/fd").iterdir())
+        self.samples.append((time.monotonic(), node.resident_bytes(), heap, others, len(os.listdir(f"/proc/{node.pid}/task"))))
 
 
 @check

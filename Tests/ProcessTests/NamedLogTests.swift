@@ -25,7 +25,7 @@ extension RealProcesses {
 
   @Suite struct PackedLogTests {
     @Test func `nobody takes an old state for the current one`() async throws {
-      let report = try await PythonScript("ProcessTests/old_states.py").run([])
+      let report = try await PythonScript("ProcessTests/old_states.py").run(timeoutSeconds: 320)
       let faults = report.faults(expecting: [
         "backups_and_cursors_pass_over_a_server_that_is_cut_off",
         "a_restored_log_has_its_settings_and_cursors",
@@ -36,13 +36,14 @@ extension RealProcesses {
     }
 
     @Test func `a quiet log does not keep the dead records of a busy one on disk`() async throws {
-      let report = try await PythonScript("ProcessTests/packing.py").run([])
+      let report = try await PythonScript("ProcessTests/packing.py").run(timeoutSeconds: 420)
       let faults = report.faults(expecting: [
         "space_is_given_back_while_readers_and_backups_go_on",
         "a_server_that_was_away_fetches_what_is_live_and_counts_as_down_until_then",
         "damaged_and_missing_packs_are_fetched_again",
         "damage_that_nobody_reads_is_found_and_repaired",
         "recover_refuses_a_server_that_lacks_records_until_another_has_sent_them",
+        "a_consumer_of_many_small_packed_records_does_not_hold_up_others",
         "damage_without_a_copy_ends_when_its_records_are_deleted",
         "a_consumer_that_truncates_what_it_has_read_loses_nothing",
       ])

@@ -279,6 +279,17 @@ def fill_and_pack(node):
 
 
 @check
+def a_consumer_of_many_small_packed_records_does_not_hold_up_others(workspace):
+    cluster, node, client = alone(workspace)
+    # Each request is an entry of its own, and so a piece of its own in a pack.
+    cluster.client("produce", "--batch", "1", "--max-in-flight", "1", text=b"x\n" * 3000, timeout=200)
+    fill_and_pack(node)
+    sizes = [len(answer.records) for answer in client.stream(start=pb.START_EARLIEST, stop=pb.STOP_END, max_records=10_000, max_bytes=MIB)]
+    equal(sum(sizes), 3000, "records")
+    true(max(sizes) < 1500, f"the event loop has looked up {max(sizes)} pieces without a break")
+
+
+@check
 def damage_without_a_copy_ends_when_its_records_are_deleted(workspace):
     cluster, node, client = alone(workspace, "old", "junk", "quiet")
     client.produce("old", bytes(100_000))

@@ -7,6 +7,9 @@ package final class LogReader {
     reader = EngineReader(log.engine)
   }
 
+  /// Whether the log has packs, in which each small run takes a look-up of tens of microseconds.
+  package var hasPacks: Bool { reader.engine.lastPacked > 0 }
+
   /// Passes the next records to `body` and advances the cursor: at least one record, otherwise at most `maxRecords` and
   /// `maxBytes`, all of them below the offset `limit`. The bytes are valid only until `body` returns.
   ///

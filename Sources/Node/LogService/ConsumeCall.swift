@@ -239,6 +239,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
 
   private func pump() {
     guard let reply else { return }
+    let began = NIODeadline.now()
     while phase == .sending, hasCapacity() {
       do throws(Status) { try refresh() } catch { return finish(error) }
       let end = end
@@ -249,6 +250,10 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
       }
       guard cursor.nextOffset < limit else { return wait(past: max(end, cursor.nextOffset)) }
       step(reply, limit: limit, end: end)
+      if phase == .sending, loop.reader.hasTakenLong(since: began) {
+        phase = .reading
+        return call.runFairly { self.resume() }
+      }
     }
   }
 

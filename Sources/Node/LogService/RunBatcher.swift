@@ -1,4 +1,5 @@
 import CommitLog
+import NIOCore
 
 /// Reads as many consecutive records (a run) as fit into one message to a consumer. `LogReader` alone returns only
 /// records that were written together: after many small requests, consumers would get as many small messages.
@@ -56,10 +57,19 @@ final class RunBatcher {
     return .run
   }
 
+  /// Whether a consumer has to let others go on: thousands of packed records can take longer than an election timeout.
+  func hasTakenLong(since began: NIODeadline) -> Bool {
+    NIODeadline.now() - began > .milliseconds(2) && reader.hasPacks
+  }
+
   /// Adds records while they fit into the message. Stops before records that are damaged or not in memory: the message
   /// is sent first, and the next call of `read` reports the damage or waits for the disk.
   private func fill(_ cursor: inout LogCursor, _ limits: Limits) {
+    let began = NIODeadline.now()
+    var runs = 0
     while records < limits.records, used < limits.bytes {
+      runs += 1
+      if runs % 32 == 0, hasTakenLong(since: began) { return }
       let before = cursor
       var fits = false
       let outcome = try? reader.read(
