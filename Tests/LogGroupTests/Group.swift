@@ -56,6 +56,8 @@ final class Group {
   var mayPack = true
   /// Whether requests for packed records stay unanswered.
   var holdsFetches = false
+  /// The server whose answers to fetches are invalid.
+  var damagesPieces: Int?
   private var letters: [Letter] = []
   private var last: UInt64 = 0
   private var outcomes: [UInt64: CommandOutcome] = [:]
@@ -238,9 +240,10 @@ final class Group {
         }
         if !holdsFetches, let (indexes, other) = fetching.removeValue(forKey: number) {
           let donor = cutOff.isDisjoint(with: [number, other]) ? nodes[other - 1] : nil
-          let pieces = donor.flatMap {
+          var pieces = donor.flatMap {
             try? $0.disk.pieces(indexes, $0.liveness(at: now), maxBytes: 256)
           }
+          if other == damagesPieces { pieces?.bytes.append(0) }
           carryOut(number, node.fetched(pieces, at: now))
         }
         carryOut(number, node.endTurn(at: now))

@@ -311,6 +311,15 @@ import Testing
     for number in [leader, 6 - leader - away] { try expectWhole(group[number]) }
   }
 
+  @Test func `a server that sends invalid records is not the only one that is asked`() throws {
+    let (group, leader, away) = try filled(3, away: true)
+    try pack(group, leader, 6 - leader - away)
+    (group.damagesPieces, group.cutOff) = (6 - leader - away, [])
+    group.run(milliseconds: 5_000)
+    try #require(!group[away].isIncomplete)
+    try expectWhole(group[away])
+  }
+
   @Test func `a restored log starts after records that its packs lack`() throws {
     let (group, _, _) = try filled()
     try group.applyRetention(1)

@@ -46,6 +46,7 @@ extension RealProcesses {
         "a_consumer_of_many_small_packed_records_does_not_hold_up_others",
         "damage_without_a_copy_ends_when_its_records_are_deleted",
         "a_consumer_that_truncates_what_it_has_read_loses_nothing",
+        "the_packs_and_the_backup_of_a_released_version_are_read",
       ])
       #expect(faults == [])
     }

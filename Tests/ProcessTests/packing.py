@@ -5,11 +5,13 @@
 
 import base64
 import json
+import os
 import pathlib
 import signal
 import struct
 import subprocess
 import sys
+import tarfile
 import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
@@ -331,6 +333,42 @@ def a_consumer_that_truncates_what_it_has_read_loses_nothing(workspace):
         equal(client.in_order(*logs, position=responses[place].position)[0], records[place + 1:], f"what follows {log} {offset}")
         if place > 0:
             expect(lambda: client.in_order(*logs, position=responses[place - 1].position), Code.OUT_OF_RANGE)
+
+
+def write_fixture(workspace, path):
+    """Only for a format that is not released yet: see Tests/Fixtures/README.md."""
+    node = workspace.server(*FLAGS, data="written")
+    node.start()
+    writer = Writer(node)
+    writer.write(6)
+    await_packing([node])
+    with tarfile.open(path, "w:gz") as archive:
+        root = workspace.certificate("root")
+        subprocess.run([servers.program("distlog-client"), "--servers", node.address, "--ca", root.ca, "--cert", root.certificate,
+                        "--key", root.key, "backup", workspace.path / "written.backup"], check=True, timeout=60)
+        equal(node.terminate(), 0)
+        archive.add(node.data, "data")
+        archive.add(workspace.path / "written.backup", "backup")
+
+
+@check
+def the_packs_and_the_backup_of_a_released_version_are_read(workspace):
+    fixture = servers.REPOSITORY / "Tests/Fixtures/level-5.tar.gz"
+    if folder := os.environ.get("DISTLOG_WRITE_FIXTURES"):
+        write_fixture(workspace, fixture := pathlib.Path(folder, fixture.name))
+    with tarfile.open(fixture) as archive:
+        archive.extractall(workspace.path)
+    true(".pack" in distlogd("verify", workspace.path / "data"), "the folder has packs")
+    distlogd("restore", workspace.path / "backup", "--data-dir", workspace.path / "restored")
+    for data in "data", "restored":
+        node = workspace.server(*FLAGS, data=data)
+        node.start()
+        client = Client(node)
+        equal(client.in_order("quiet", "default")[0], [(name, number, value(number)) for number in range(24) for name in ("default", "quiet")])
+        for name in "quiet", "":
+            equal(client.read(name, start=pb.START_OFFSET, offset=7), [value(number) for number in range(7, 24)], f"the records of {name or 'default'} in {data}")
+            client.produce(name, b"new")
+        equal(client.describe("busy").config.retention_records, 1)
 
 
 if __name__ == "__main__":

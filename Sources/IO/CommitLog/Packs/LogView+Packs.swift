@@ -104,7 +104,7 @@ extension LogView {
   func expiredInPacks(
     _ retention: Retention, now: UInt64?, laterBytes: UInt64
   ) throws(CommitLogError) -> [ExpiredRecords] {
-    // What cannot be read expires with the first later records that do. What segments have, too, counts there.
+    // The records of a missing pack expire together with the next ones. Those that a segment still has are counted for it.
     let packs = defaultPacks.filter { $0.file != nil && $0.header.lastIndex < firstIndex }
     guard !packs.isEmpty else { return [] }
     var oldEnd: UInt64 = 0

@@ -164,9 +164,10 @@ extension Replica {
     effects.append(.fetch(indexes, from: others[packing.failures % others.count]))
   }
 
-  /// Handles the answer to the effect `fetch`; nil if there is none.
+  /// Handles the answer to the effect `fetch`; nil if there is none. An invalid one counts as none, so another server is asked.
   package func fetched(_ pieces: Pieces?, at now: Instant) -> [ReplicaEffect] {
     within(now) {
+      let pieces = pieces?.areValid == true ? pieces : nil
       (packing.isFetching, packing.fetched) = (false, pieces)
       packing.failuresInARow = pieces == nil ? packing.failuresInARow + 1 : 0
       if pieces == nil { packing.failures += 1 }

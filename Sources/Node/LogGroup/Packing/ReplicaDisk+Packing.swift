@@ -77,7 +77,8 @@ extension ReplicaDisk {
   package func pack(_ run: PackingRun) -> PackingResult {
     var result = PackingResult()
     do throws(CommitLogError) {
-      // The entries that have deleted what packing drops must count as committed after a restart.
+      // A pack is not read until the entries that have deleted what it lacks count as committed. This makes them count at
+      // once after a restart; if the disk is too full for it, they count when a leader has said so.
       try engine.saveCommitMark(run.liveness.index)
       if let fetched = run.fetched {
         try usingReserve { () throws(CommitLogError) in try store(fetched, run) }
@@ -130,7 +131,7 @@ extension ReplicaDisk {
         engine.segmentBytes.all > limit || size > limit && packing.keptInARow >= engine.packs.count
       let isDue =
         last <= run.goal ? true : try isDue(last, run, live: live, isForced)
-      // The first pack says that nothing before it is live. A follower that cannot tell fetches it.
+      // The first pack covers all entries from 1. A follower that may have dropped live records among them fetches it instead.
       guard isDue, run.leads || !lacksRecords(run.liveness) else { return }
       if run.lacksSpace { packing.tooLarge = last }
       guard last > run.goal || packing.tooLarge != last else { return }
@@ -176,9 +177,9 @@ extension ReplicaDisk {
     // A snapshot may have replaced the log meanwhile.
     let first = engine.firstIndex
     guard first <= last else { return false }
-    // While there is room, a long copy waits: it would slow down appends, and its records may die meanwhile.
-    let hasRoom = !run.lacksSpace && all <= spaceLimit(live: live, segments: Self.spareSegments - 1)
-    return try liveBytes(first...last, run) <= min(size / 2, hasRoom ? Self.shortCopyBytes : .max)
+    // While there is enough space, a long copy waits: it would slow down appends, and its records may die meanwhile.
+    let canWait = !run.lacksSpace && all <= spaceLimit(live: live, segments: Self.spareSegments - 1)
+    return try liveBytes(first...last, run) <= min(size / 2, canWait ? Self.shortCopyBytes : .max)
   }
 
   private func isPinned(through last: UInt64, _ liveness: Liveness) -> Bool {
