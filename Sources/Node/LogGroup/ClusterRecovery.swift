@@ -39,6 +39,44 @@ package final class ClusterRecovery<D: Disk> {
   /// every committed entry that any of them has (paper 5.4.1), unless its older records are damaged or missing.
   package var lastEntry: LogPosition { replica.latest.position }
 
+  /// The logs that lack records, and the offsets after those; the default log has the id 0. `run` deletes what precedes them.
+  ///
+  /// A pack from another server lacks what entries have deleted that this one may never have got. Only the oldest records of a
+  /// log can be deleted, so those before them were deleted, too.
+  package private(set) lazy var holes: [(id: UInt64, name: String, end: UInt64)] = {
+    let (engine, state) = (replica.engine, replica.latest)
+    guard engine.lastPacked > 0 else { return [] }
+    let start = min(max(state.start.offset, engine.offsets.lowerBound), state.tail.nextOffset)
+    let logs =
+      [(id: 0, name: "default", offsets: start..<state.tail.nextOffset)]
+      + state.logs.all.map { (id: $0.id, name: $0.name, offsets: $0.offsets) }
+    // For each log, the records after its last hole so far.
+    var runs = Dictionary(
+      uniqueKeysWithValues: logs.map { ($0.id, $0.offsets.lowerBound..<$0.offsets.lowerBound) })
+    let (reader, last) = (PieceReader(engine), state.position.index)
+    var next: UInt64 = 1
+    // Stops at damage: what is missing there may be live.
+    while next <= last,
+      let read = try? reader.read(
+        next...last,
+        where: { part in
+          if let run = runs[part.log], part.endOffset > run.upperBound {
+            let first = part.baseOffset > run.upperBound ? part.baseOffset : run.lowerBound
+            runs[part.log] = first..<part.endOffset
+          }
+          return false
+        })
+    {
+      next = read.indexes.upperBound + 1
+    }
+    return logs.compactMap { id, name, offsets in
+      guard let run = runs[id] else { return nil }
+      let lacksLast = next > last && run.upperBound < offsets.upperBound
+      let end = lacksLast ? offsets.upperBound : run.lowerBound
+      return end > offsets.lowerBound ? (id, name, end) : nil
+    }
+  }()
+
   /// Makes this server the only member of a new cluster, and returns the new cluster id; durable on return.
   ///
   /// If a crash interrupts this, the server may have the new id but the old members. Then it cannot lead, and the other
@@ -57,16 +95,29 @@ package final class ClusterRecovery<D: Disk> {
   private func becomeOnlyMember() throws(CommitLogError) {
     let engine = replica.engine
     let member = own?.asVoter ?? Member(replica.id, name: "", address: "", isLearner: false)
-    let tail = engine.tail
+    var tail = engine.tail
     // The term of the new entry must be higher than any term in which this server has voted.
     let term = max(replica.core.hard.term, tail.lastTerm) + 1
     guard case .saved = replica.disk.perform(.save(HardState(term: term, vote: replica.id))) else {
       throw .poisoned(why: "the vote cannot be written")
     }
-    let body = MembersEntry([member]).serialized()
-    let batch = FrameBatch(capacity: FrameHeader.size + body.count)
-    batch.append(
-      .configuration, body, behind: tail, term: term, clock: replica.settings.log.clock())
+    let batch = FrameBatch(capacity: 4096)
+    func append(_ kind: FrameKind, _ body: some ProtobufMessage) {
+      batch.append(
+        kind, body.serialized(), behind: tail, term: term, clock: replica.settings.log.clock())
+      (tail.nextIndex, tail.lastLogTime) = (tail.nextIndex + 1, batch.last.logTime)
+    }
+    for hole in holes {
+      var change = LogChange(of: hole.id)
+      change.start = NamedLogStart(roughly: hole.end)
+      if hole.id == 0 {
+        append(.logStart, LogStart(offset: hole.end, index: 0, cause: .request))
+      } else {
+        append(.logs, LogChanges([change]))
+      }
+    }
+    // Last, because it marks the recovery as complete.
+    append(.configuration, MembersEntry([member]))
     if let error = engine.write([batch]).error { throw error }
     try engine.confirmTail()
   }

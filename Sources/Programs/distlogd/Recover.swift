@@ -54,6 +54,11 @@ struct Recover: ParsableCommand {
       note("This server is already the only member; there is nothing to recover.")
       return
     }
+    for hole in recovery.holes {
+      note(
+        "deleted  \(hole.name): the old cluster has deleted the records before offset \(hole.end); the new one does so, too"
+      )
+    }
     guard damage.isEmpty || acceptDamage else {
       note(
         """
