@@ -8,10 +8,8 @@ import Testing
 
 /// Tests how connections share the time of their event loop.
 struct LoopTurnTests {
-  /// Maximum number of bytes sent in one turn of the loop. The last frame of each chunk may
-  /// exceed the chunk's limit.
-  private static let turnBytes =
-    LoopTurns.chunksPerTurn * (ServerLoop.turnBytes + HTTP2Settings().maxFrameSize)
+  /// Maximum size of a chunk, whose last frame may exceed the limit.
+  private static let chunkBytes = ServerLoop.turnBytes + HTTP2Settings().maxFrameSize
 
   /// The clock of the loop.
   private final class Clock: @unchecked Sendable {  // used by one test
@@ -47,11 +45,11 @@ struct LoopTurnTests {
     for _ in 0..<50 {
       loop.turns.takeTurn()
       let parts = try clients.map { try $0.takeBytes() }
-      #expect((1...Self.turnBytes).contains(parts.reduce(0, +)))
+      #expect((1...(readers == 1 ? 10 : 2) * Self.chunkBytes).contains(parts.reduce(0, +)))
       sums = zip(sums, parts).map(+)
     }
     let spread = (sums.max() ?? 0) - (sums.min() ?? 0)
-    #expect(spread <= 2 * Self.turnBytes / LoopTurns.chunksPerTurn)
+    #expect(spread <= 2 * Self.chunkBytes)
   }
 
   @Test func `a short response does not wait for long ones on other connections`() throws {

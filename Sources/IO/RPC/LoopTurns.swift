@@ -12,9 +12,11 @@ package import NIOCore
 ///
 /// Input and work are queued by caller, so that many connections of one caller get no more turns than one.
 package final class LoopTurns {
-  /// Number of chunks (`ServerLoop.turnBytes`) written per turn: some 500 KiB, or half a millisecond. With only one,
-  /// polling the sockets in between would slow down a client that reads the whole log.
-  static let chunksPerTurn = 10
+  /// Number of chunks (`ServerLoop.turnBytes`) written per turn: some 100 KiB, or 0.1 ms. A write needs three polls, and
+  /// waits for a turn before each.
+  static let chunksPerTurn = 2
+  /// The same if only one connection waits. More polls would slow down a client that reads the whole log.
+  static let chunksPerTurnAlone = 10
   /// Maximum time for client input between two polls of the sockets: about 1% of the election timeout.
   static let inputTime = TimeAmount.milliseconds(4)
 
@@ -94,7 +96,9 @@ package final class LoopTurns {
 
   /// Runs one turn: some output, some input, some work.
   func takeTurn() {
-    for _ in 0..<Self.chunksPerTurn { senders.popFirst()?.sendChunk() }
+    for _ in 0..<(senders.count > 1 ? Self.chunksPerTurn : Self.chunksPerTurnAlone) {
+      senders.popFirst()?.sendChunk()
+    }
     // Serves at least one connection, even if `inputTime` is already used up.
     while let connection = receivers.popFirst() {
       connection.receiveWaiting()
