@@ -7,12 +7,14 @@ import base64
 import json
 import os
 import pathlib
+import re
 import signal
 import struct
 import subprocess
 import sys
 import tarfile
 import threading
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
@@ -262,6 +264,75 @@ def recover_refuses_a_server_that_lacks_records_until_another_has_sent_them(work
     distlogd("recover", left[0].data, "--confirm", cluster_id)
     left[0].start()
     within(30, lambda: writer.has_all(left[0]), "the new cluster has all records")
+
+
+@check
+def recover_deletes_what_precedes_records_that_the_old_cluster_has_deleted(workspace):
+    cluster = clusters.Cluster(workspace, flags=FLAGS).start()
+    leader = cluster.leader(60)
+    kept = next(node for node in cluster.nodes if node is not leader)
+    client = Client(leader)
+    for name in "short", "empty", "whole":
+        client.create(name)
+    client.create("busy", retention_records=1)
+    # The first pack is too large to be merged with the second.
+    for size in 190_000, 30_000:
+        for _ in range(5):
+            client.produce_all(request("short", bytes(size)), *(request(name, b"x") for name in ("", "empty", "whole")))
+        for _ in range(20):
+            client.produce("busy", bytes(MIB // 4))
+        await_packing(cluster.nodes)
+    for _ in range(5):
+        client.produce_all(request("short", b"x"), request("", b"x"))
+    within(10, lambda: Client(kept).offsets("short") == (0, 15), "the follower has all records")
+    equal(kept.terminate(), 0)
+    for path in files(kept, "*.pack")[1:]:
+        path.unlink()
+    for name, before in ("short", 12), ("default", 12), ("empty", 10):
+        client.truncate(name, before)
+    cluster.client("produce", "after")
+    for node in cluster.nodes:
+        node.kill()
+    # Without an election, the server gets packs without the deleted records, but not the entries that have deleted them.
+    for node in leader, kept:
+        node.flags = [*FLAGS[:2], "--raft-election-timeout", "30s"]
+    cluster.start([leader, kept])
+    within(20, lambda: len(files(kept, "*.pack")) > 1 and "INCOMPLETE" not in alarms(kept), "the pack is fetched")
+    for node in leader, kept:
+        node.kill()
+    plan = distlogd("recover", kept.data, code=10)
+    equal(sorted(re.findall(r"deleted  (\w+): .* before offset (\d+)", plan)), [("default", "10"), ("empty", "10"), ("short", "10")])
+    distlogd("recover", kept.data, "--confirm", plan.split()[1])
+    kept.flags = FLAGS
+    kept.start()
+    client = Client(kept)
+    for name, offsets in ("short", range(10, 15)), ("default", range(10, 15)), ("empty", []), ("whole", range(10)):
+        equal([offset for _, offset, _ in client.in_order(name)[0]], list(offsets), f"the offsets of {name}")
+        equal(len(client.read(name)), len(offsets), f"records of {name}")
+    cluster.client("cluster", "verify", servers_at=kept.address)
+
+
+@check
+def a_server_that_returns_gets_its_snapshot_at_once_and_serves_no_deleted_record(workspace):
+    cluster = clusters.Cluster(workspace, flags=FLAGS).start()
+    leader = cluster.leader(60)
+    away, other = (node for node in cluster.nodes if node is not leader)
+    writer = Writer(leader)
+    writer.write(2)
+    away.kill()
+    writer.write(8)
+    await_packing([leader, other])
+    within(10, lambda: "sending it a snapshot" in leader.log(), "the leader sends a snapshot to the server that is down")
+    away.start()
+    began = time.monotonic()
+    within(10, lambda: "a snapshot has replaced its log" in away.log(), "the snapshot is installed")
+    true(time.monotonic() - began < 7, "the snapshot was sent again only after its timeout of 9 s")
+    within(10, lambda: writer.has_all(away), "the server has all records")
+    reader = Client(away)
+    for start in range(writer.count, writer.count + 500):
+        writer.client.produce("", b"x")
+        writer.client.truncate("default", start)
+        equal(reader.read("", consistency=pb.READ_LINEARIZABLE), [b"x"], f"the records from {start} on")
 
 
 def alone(workspace, *names):

@@ -9,7 +9,7 @@ package struct CommittedLogs: Sendable {
   package let named: LogTable
   /// Index of that entry.
   package let index: UInt64
-  /// The default log's start and end. This server may serve earlier records for a moment, or lack later ones.
+  /// The default log's start and end. This server may lack the oldest records.
   package let defaultStart: UInt64
   package let defaultEnd: UInt64
   package let featureLevel: UInt32
@@ -36,7 +36,7 @@ extension GroupRunner {
 
   /// The offsets that may be read of the default log: from its start to its last committed record. Any thread.
   package var available: Range<UInt64> {
-    let start = log.offsets.lowerBound
+    let start = max(log.offsets.lowerBound, committedStart)
     return start..<max(start, committedEnd)
   }
 

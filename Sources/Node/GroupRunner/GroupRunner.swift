@@ -41,6 +41,7 @@ package final class GroupRunner: @unchecked Sendable {
   private let published = Mutex(RaftStatus())
   private let membership = Atomic(true)
   private let leads = Atomic(false)
+  private let start: Atomic<UInt64>
   private let end: Atomic<UInt64>
   /// The offset after the last record that the leader has committed for a client of this server.
   let forwardedEnd = Atomic<UInt64>(0)
@@ -128,6 +129,7 @@ package final class GroupRunner: @unchecked Sendable {
     eventLoop: any EventLoop, notice: @escaping @Sendable (RaftEvent) -> Void
   ) {
     identity = replica.engine.identity
+    start = Atomic(replica.applied.start.offset)
     end = Atomic(replica.committedEnd)
     committedLogs = Mutex(CommittedLogs(replica.applied))
     log = CommitLog(replica.engine)
@@ -153,6 +155,9 @@ package final class GroupRunner: @unchecked Sendable {
 
   /// Whether this server leads. Any thread.
   package var isLeader: Bool { leads.load(ordering: .relaxed) }
+
+  /// Records before this offset are deleted, although the disk may still have them. Any thread.
+  package var committedStart: UInt64 { start.load(ordering: .acquiring) }
 
   /// The offset after the last committed record. Records below it may be served. Any thread.
   package var committedEnd: UInt64 { end.load(ordering: .acquiring) }
@@ -193,6 +198,7 @@ package final class GroupRunner: @unchecked Sendable {
       logsChanges.add(1, ordering: .sequentiallyConsistent)
       return exchange(&$0, with: new)
     }
+    start.store(new.defaultStart, ordering: .releasing)
     self.end.store(end, ordering: .sequentiallyConsistent)
     onCommit()
   }

@@ -82,6 +82,9 @@ final class PeerLink {
   /// The connection for requests that are not Raft messages. They must be small, because heartbeats use it, too.
   var requestChannel: RPCChannel { urgent.channel }
 
+  /// Whether entries or a snapshot were dropped since the last call.
+  func takeDropped() -> Bool { exchange(&bulk.hasDropped, with: false) }
+
   func keepOpen() { urgent.keepOpen() }
 
   var isConnected: Bool { urgent.isConnected }

@@ -24,6 +24,8 @@ final class PeerStream: ClientCallHandler {
   private var opensAt = NIODeadline.uptimeNanoseconds(0)
   private var nextPause = PeerStream.pause
   private var isClosed = false
+  /// Set when a message is dropped; the owner clears it.
+  var hasDropped = false
 
   init(
     _ channel: RPCChannel, _ hello: PeerHello, maxBuffered: Int,
@@ -38,7 +40,7 @@ final class PeerStream: ClientCallHandler {
   /// Sends one message, given in two pieces.
   func send(_ head: UnsafeRawBufferPointer, followedBy rest: [UInt8]) {
     guard !isClosed, let call = self.call ?? open(), call.bufferedBytes < maxBuffered else {
-      return
+      return hasDropped = true
     }
     call.send(capacity: head.count + rest.count) { target in
       target.copyMemory(from: head)

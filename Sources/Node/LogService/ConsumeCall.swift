@@ -245,7 +245,8 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
       let end = end
       let limit = min(end, stopOffset ?? end)
       if let stopOffset, cursor.nextOffset >= stopOffset { return finishEmpty() }
-      if let start = log?.offsets.lowerBound, cursor.nextOffset < start {
+      let start = log?.offsets.lowerBound ?? service.runner.committedStart
+      if cursor.nextOffset < start {
         return finish(.offsetTruncated(offset: cursor.nextOffset, start: start))
       }
       guard cursor.nextOffset < limit else { return wait(past: max(end, cursor.nextOffset)) }
