@@ -292,6 +292,46 @@ import Testing
     #expect(group[away].engine.segmentCount == 2)
   }
 
+  @Test func `a recovery closes the holes in packs, also after a power cut at any call`() throws {
+    let (group, _, kept) = try filled(3)
+    try pack(group, 1, 2, 3)
+    let engine = group[kept].engine
+    try #require(engine.lastPacked > 0)
+    // As another server sends it after the records before offset 5 were deleted.
+    let writer = try PackWriter(engine, from: 1, name: "fetched")
+    try writer.add(through: engine.lastPacked, of: PieceReader(engine), asOfIndex: 1 << 20) {
+      $0.log > 1 || !(3..<5).contains($0.baseOffset)
+    }
+    try writer.finish()
+    try #require(try engine.install(writer))
+    let (identity, settings) = (engine.identity, group[kept].settings)
+    group.cutPower(kept, .all)
+    let cluster = InitialCluster(
+      clusterID: "\(identity.clusterID)", logID: "\(identity.logInstanceID)",
+      members: (1...3).map {
+        Member(NodeID(low: $0), name: "n\($0)", address: "h:1", isLearner: false)
+      })
+    let before = group.disks[kept - 1]
+    try BootstrapFile(in: "/data", disk: before).write(.init(.member, identity.storageID, cluster))
+    var random = SeededRandom(seed: 1)
+    for calls in 0... {
+      let disk = before.afterPowerCut(.all, &random)
+      let first = try ClusterRecovery("/data", disk: disk, options: settings.log)
+      disk.faults.powerOffAfter = disk.calls + calls
+      let isDone = (try? first.run()) != nil
+      let after = disk.afterPowerCut(.coin, &random)
+      let again = try ClusterRecovery("/data", disk: after, options: settings.log)
+      if !again.isOnlyMember { _ = try again.run() }
+      try again.close()
+      let state = try Replica(
+        "/data", disk: after, settings: settings, initialMembers: [], isNew: false, random: random,
+        at: .zero
+      ).latest
+      #expect([state.start.offset, state.logs["quiet"]?.start.offset] == [5, 5], "\(calls) calls")
+      if isDone { return #expect(calls > 5) }
+    }
+  }
+
   @Test func `two servers repair each other's packs, which are damaged in different records`()
     throws
   {

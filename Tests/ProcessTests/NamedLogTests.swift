@@ -44,9 +44,11 @@ extension RealProcesses {
         "damage_that_nobody_reads_is_found_and_repaired",
         "recover_refuses_a_server_that_lacks_records_until_another_has_sent_them",
         "recover_deletes_what_precedes_records_that_the_old_cluster_has_deleted",
-        "a_server_that_returns_gets_its_snapshot_at_once_and_serves_no_deleted_record",
+        "a_server_that_returns_gets_its_snapshot_at_once",
+        "a_follower_serves_no_record_whose_deletion_was_acknowledged",
         "a_consumer_of_many_small_packed_records_does_not_hold_up_others",
         "damage_without_a_copy_ends_when_its_records_are_deleted",
+        "a_repair_that_cuts_off_a_truncation_leaves_no_hole",
         "a_consumer_that_truncates_what_it_has_read_loses_nothing",
         "the_packs_and_the_backup_of_a_released_version_are_read",
       ])

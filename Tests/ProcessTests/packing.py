@@ -313,7 +313,7 @@ def recover_deletes_what_precedes_records_that_the_old_cluster_has_deleted(works
 
 
 @check
-def a_server_that_returns_gets_its_snapshot_at_once_and_serves_no_deleted_record(workspace):
+def a_server_that_returns_gets_its_snapshot_at_once(workspace):
     cluster = clusters.Cluster(workspace, flags=FLAGS).start()
     leader = cluster.leader(60)
     away, other = (node for node in cluster.nodes if node is not leader)
@@ -328,11 +328,19 @@ def a_server_that_returns_gets_its_snapshot_at_once_and_serves_no_deleted_record
     within(10, lambda: "a snapshot has replaced its log" in away.log(), "the snapshot is installed")
     true(time.monotonic() - began < 7, "the snapshot was sent again only after its timeout of 9 s")
     within(10, lambda: writer.has_all(away), "the server has all records")
-    reader = Client(away)
-    for start in range(writer.count, writer.count + 500):
-        writer.client.produce("", b"x")
-        writer.client.truncate("default", start)
-        equal(reader.read("", consistency=pb.READ_LINEARIZABLE), [b"x"], f"the records from {start} on")
+
+
+@check
+def a_follower_serves_no_record_whose_deletion_was_acknowledged(workspace):
+    """The follower's disk moves its start a moment after the commit. Only some of the reads fall into that moment."""
+    cluster = clusters.Cluster(workspace, flags=FLAGS).start()
+    leader = cluster.leader(60)
+    writer, reader = Client(leader), Client(next(node for node in cluster.nodes if node is not leader))
+    for start in range(1000):
+        writer.produce("", b"x")
+        writer.truncate("default", start)
+        begin = {"start": pb.START_TIMESTAMP, "start_timestamp_unix_nano": 1} if start % 2 else {}
+        equal(reader.read("", consistency=pb.READ_LINEARIZABLE, **begin), [b"x"], f"the records from {start} on")
 
 
 def alone(workspace, *names):
@@ -389,6 +397,35 @@ def damage_without_a_copy_ends_when_its_records_are_deleted(workspace):
 
 
 @check
+def a_repair_that_cuts_off_a_truncation_leaves_no_hole(workspace):
+    _, node, client = alone(workspace, "short", "kept")
+
+    def close_segment():
+        store = files(node, "*.store")[-1]
+        while files(node, "*.store")[-1] == store:
+            client.produce("busy", bytes(MIB // 4))
+        return store
+    # The first pack is too large to be merged with the second.
+    for _ in range(5):
+        client.produce_all(request("short", b"x"), request("kept", bytes(190_000)))
+    fill_and_pack(node)
+    for _ in range(5):
+        client.produce_all(request("short", b"x"), request("kept", bytes(30_000)))
+    packed = close_segment()
+    client.produce("short", b"live")
+    client.produce("short", b"MARKMARK")
+    client.truncate("short", 10)
+    damaged = close_segment()
+    within(20, lambda: not packed.exists(), "the second five records are packed away")
+    equal(node.terminate(), 0)
+    damaged.write_bytes(damaged.read_bytes().replace(b"MARKMARK", b"MARKMARX"))
+    distlogd("verify", node.data, "--repair", "--confirm", damaged.parent.name)
+    node.start()
+    equal(Client(node).in_order("short")[0], [("short", 10, b"live")])
+    equal(len(Client(node).read("kept")), 10)
+
+
+@check
 def a_consumer_that_truncates_what_it_has_read_loses_nothing(workspace):
     _, node, client = alone(workspace, "a", "b")
     logs = "default", "a", "b"
@@ -413,7 +450,7 @@ def write_fixture(workspace, path):
     writer = Writer(node)
     writer.write(6)
     await_packing([node])
-    with tarfile.open(path, "w:gz") as archive:
+    with tarfile.open(path, "x:gz") as archive:
         root = workspace.certificate("root")
         subprocess.run([servers.program("distlog-client"), "--servers", node.address, "--ca", root.ca, "--cert", root.certificate,
                         "--key", root.key, "backup", workspace.path / "written.backup"], check=True, timeout=60)

@@ -93,13 +93,6 @@ public final class CommitLog: Sendable {
 extension CommitLog {
   package var identity: LogIdentity { engine.identity }
 
-  /// Like `offset(at:)`, but considers only records below the offset `end`.
-  package func offset(
-    at timestamp: UInt64, below end: UInt64
-  ) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)? {
-    try engine.offset(at: timestamp, below: end)
-  }
-
   package var retention: Retention { engine.options.retention }
   /// The durable end of the log. All fields belong to the same moment.
   package var tail: LogTail { engine.tail }

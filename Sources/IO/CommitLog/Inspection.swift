@@ -58,6 +58,10 @@ package struct Inspection: Sendable {
   package var segments: [SegmentReport] = []
   package var findings: [Finding] = []
   package var isSound: Bool { findings.isEmpty }
+  /// Whether a repair removes entries from the end of the log because of damage.
+  package var hasCut: Bool {
+    findings.contains { if case .cutLog = $0.remedy { true } else { false } }
+  }
 }
 
 /// Reads every byte of a data folder and checks ids, meta file, frames, records and indexes.

@@ -232,14 +232,14 @@ package final class LogEngine<D: Disk>: Sendable {
     }
   }
 
-  /// Finds a record by its timestamp, as `CommitLog.offset(at:)` does, but only below the offset `end`.
+  /// Finds a record by its timestamp, as `CommitLog.offset(at:)` does, but only from the offset `first` on, and below `end`.
   ///
   /// - Parameter end: end of the committed records. Later ones may still be replaced by records with other timestamps.
   package func offset(
-    at timestamp: UInt64, below end: UInt64
+    at timestamp: UInt64, from first: UInt64 = 0, below end: UInt64
   ) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)? {
     try consistently { (view) throws(CommitLogError) in
-      let start = view.startOffset
+      let start = max(first, view.startOffset)
       guard view.tail.maxTimestamp >= timestamp, start < min(end, view.tail.nextOffset),
         let batch = try view.firstBatch(reaching: timestamp), batch.lowerBound < end
       else { return nil }

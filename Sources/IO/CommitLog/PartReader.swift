@@ -132,7 +132,7 @@ package final class PartReader<D: Disk> {
     return nil
   }
 
-  /// Like `LogEngine.offset(at:below:)`, for the records of a named log from the offset `start` on.
+  /// Like `LogEngine.offset(at:from:below:)`, for the records of a named log from the offset `start` on.
   package func offset(
     at timestamp: UInt64, of tree: PartTree, from start: UInt64
   ) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)? {

@@ -46,10 +46,7 @@ struct Repair<D: Disk> {
     options.acknowledgesOnWrite = !folder.isReplicated(disk, logFolder: logFolder)
     // Opening the log removes torn writes and rebuilds indexes. Closing it updates the meta file.
     let engine = try LogEngine(folder.path, disk: disk, options: options)
-    let hasCut = inspection.findings.contains {
-      if case .cutLog = $0.remedy { true } else { false }
-    }
-    if hasCut { try engine.acceptPacks() }
+    if inspection.hasCut { try engine.acceptPacks() }
     try engine.close()
     return done
   }

@@ -12,7 +12,7 @@ package import NIOCore
 ///
 /// Input and work are queued by caller, so that many connections of one caller get no more turns than one.
 package final class LoopTurns {
-  /// Number of chunks (`ServerLoop.turnBytes`) written per turn: some 100 KiB, or 0.1 ms. A write needs three polls, and
+  /// Number of chunks (`ServerLoop.turnBytes`) written per turn: some 100 KiB, or 0.1 ms. An append needs three polls, and
   /// waits for a turn before each.
   static let chunksPerTurn = 2
   /// The same if only one connection waits. More polls would slow down a client that reads the whole log.

@@ -144,10 +144,6 @@ extension GroupRunner {
   func note(_ event: LinkEvent, of node: NodeID) {
     guard eventLoop.inEventLoop else { return eventLoop.execute { self.note(event, of: node) } }
     step { replica.note(event, of: node, at: $0) }
-    // The server is back. What it has missed is sent now, not after a timeout.
-    if case .opened = event, links[node]?.takeDropped() == true {
-      step { replica.handle(.disconnected(node), at: $0) }
-    }
   }
 
   /// Tries to connect to a server that has closed its connections, to find out whether its process has ended.

@@ -156,7 +156,7 @@ package final class GroupRunner: @unchecked Sendable {
   /// Whether this server leads. Any thread.
   package var isLeader: Bool { leads.load(ordering: .relaxed) }
 
-  /// Records before this offset are deleted, although the disk may still have them. Any thread.
+  /// `logs.defaultStart`, without a lock. The disk may still have earlier records, but they must not be served. Any thread.
   package var committedStart: UInt64 { start.load(ordering: .acquiring) }
 
   /// The offset after the last committed record. Records below it may be served. Any thread.

@@ -82,10 +82,12 @@ final class PeerLink {
   /// The connection for requests that are not Raft messages. They must be small, because heartbeats use it, too.
   var requestChannel: RPCChannel { urgent.channel }
 
-  /// Whether entries or a snapshot were dropped since the last call.
-  func takeDropped() -> Bool { exchange(&bulk.hasDropped, with: false) }
-
-  func keepOpen() { urgent.keepOpen() }
+  /// Reconnects. Once the server is reachable, reports the entries and snapshots that it has missed, so that Raft does not
+  /// wait for a timeout to send them again.
+  func keepOpen() {
+    urgent.keepOpen()
+    if isConnected { bulk.reportDropped() }
+  }
 
   var isConnected: Bool { urgent.isConnected }
 

@@ -24,8 +24,7 @@ final class PeerStream: ClientCallHandler {
   private var opensAt = NIODeadline.uptimeNanoseconds(0)
   private var nextPause = PeerStream.pause
   private var isClosed = false
-  /// Set when a message is dropped; the owner clears it.
-  var hasDropped = false
+  private var hasDropped = false
 
   init(
     _ channel: RPCChannel, _ hello: PeerHello, maxBuffered: Int,
@@ -49,6 +48,11 @@ final class PeerStream: ClientCallHandler {
       }
       return head.count + rest.count
     }
+  }
+
+  /// Reports messages that were dropped since the last call, like those that a broken stream has lost.
+  func reportDropped() {
+    if exchange(&hasDropped, with: false) { onEnd(nil) }
   }
 
   /// Sets the feature level to announce. The next message opens a new stream, which a server that does not support the

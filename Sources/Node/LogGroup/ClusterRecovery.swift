@@ -31,6 +31,7 @@ package final class ClusterRecovery<D: Disk> {
   /// The cluster's members according to this server's log.
   package var members: [Member] { replica.latest.members }
   package var own: Member? { members.first { $0.id == replica.id } }
+  package var isOnlyMember: Bool { members.map(\.id) == [replica.id] }
   package var offsets: Range<UInt64> { replica.engine.offsets }
   /// The offset after the last record that is known to be committed.
   package var committedEnd: UInt64 { replica.committedEnd }
@@ -39,11 +40,22 @@ package final class ClusterRecovery<D: Disk> {
   /// every committed entry that any of them has (paper 5.4.1), unless its older records are damaged or missing.
   package var lastEntry: LogPosition { replica.latest.position }
 
-  /// The logs that lack records, and the offsets after those; the default log has the id 0. `run` deletes what precedes them.
-  ///
-  /// A pack from another server lacks what entries have deleted that this one may never have got. Only the oldest records of a
-  /// log can be deleted, so those before them were deleted, too.
-  package private(set) lazy var holes: [(id: UInt64, name: String, end: UInt64)] = {
+  /// Records that were deleted by an entry that this server has not received, or has lost.
+  package struct MissedDeletion: CustomStringConvertible {
+    /// The log's id; 0 for the default log.
+    let log: UInt64
+    let name: String
+    /// The records before this offset were deleted.
+    let start: UInt64
+
+    package var description: String {
+      "\(name): the records before offset \(start) were deleted earlier, and some are gone; the others go, too"
+    }
+  }
+
+  /// Finds the deletions that `run` repeats. A pack omits deleted records, which leaves a hole in a log whose older
+  /// records are still here. Only the oldest records can be deleted, so all before the hole were deleted, too.
+  package func missedDeletions() throws(CommitLogError) -> [MissedDeletion] {
     let (engine, state) = (replica.engine, replica.latest)
     guard engine.lastPacked > 0 else { return [] }
     let start = min(max(state.start.offset, engine.offsets.lowerBound), state.tail.nextOffset)
@@ -55,44 +67,56 @@ package final class ClusterRecovery<D: Disk> {
       uniqueKeysWithValues: logs.map { ($0.id, $0.offsets.lowerBound..<$0.offsets.lowerBound) })
     let (reader, last) = (PieceReader(engine), state.position.index)
     var next: UInt64 = 1
-    // Stops at damage: what is missing there may be live.
-    while next <= last,
-      let read = try? reader.read(
-        next...last,
-        where: { part in
+    do throws(CommitLogError) {
+      while next <= last {
+        let read = try reader.read(next...last) { part in
           if let run = runs[part.log], part.endOffset > run.upperBound {
             let first = part.baseOffset > run.upperBound ? part.baseOffset : run.lowerBound
             runs[part.log] = first..<part.endOffset
           }
           return false
-        })
-    {
-      next = read.indexes.upperBound + 1
+        }
+        next = read.indexes.upperBound + 1
+      }
+    } catch {
+      switch error {
+      // Records that are missing from here on may be live.
+      case .corrupt, .incomplete: break
+      default: throw error
+      }
     }
     return logs.compactMap { id, name, offsets in
       guard let run = runs[id] else { return nil }
       let lacksLast = next > last && run.upperBound < offsets.upperBound
-      let end = lacksLast ? offsets.upperBound : run.lowerBound
-      return end > offsets.lowerBound ? (id, name, end) : nil
+      let start = lacksLast ? offsets.upperBound : run.lowerBound
+      return start > offsets.lowerBound ? MissedDeletion(log: id, name: name, start: start) : nil
     }
-  }()
+  }
 
   /// Makes this server the only member of a new cluster, and returns the new cluster id; durable on return.
   ///
   /// If a crash interrupts this, the server may have the new id but the old members. Then it cannot lead, and the other
   /// servers reject it, until this method is run again.
   package func run() throws(CommitLogError) -> String {
+    let deletions = try missedDeletions()
     try acceptLoss()
     let cluster = UniqueID.random()
     try replica.engine.writeIdentity(of: cluster)
     var state = state
     state.initialCluster?.clusterID = "\(cluster)"
     try BootstrapFile(in: path, disk: replica.engine.disk).write(state)
-    try becomeOnlyMember()
+    try becomeOnlyMember(after: deletions)
     return "\(cluster)"
   }
 
-  private func becomeOnlyMember() throws(CommitLogError) {
+  /// Repeats the missed deletions if this server is the only member, and returns them. Other servers get them from a leader.
+  package func repeatDeletions() throws(CommitLogError) -> [MissedDeletion] {
+    let deletions = isOnlyMember ? try missedDeletions() : []
+    if !deletions.isEmpty { try becomeOnlyMember(after: deletions) }
+    return deletions
+  }
+
+  private func becomeOnlyMember(after deletions: [MissedDeletion]) throws(CommitLogError) {
     let engine = replica.engine
     let member = own?.asVoter ?? Member(replica.id, name: "", address: "", isLearner: false)
     var tail = engine.tail
@@ -107,12 +131,12 @@ package final class ClusterRecovery<D: Disk> {
         kind, body.serialized(), behind: tail, term: term, clock: replica.settings.log.clock())
       (tail.nextIndex, tail.lastLogTime) = (tail.nextIndex + 1, batch.last.logTime)
     }
-    for hole in holes {
-      var change = LogChange(of: hole.id)
-      change.start = NamedLogStart(roughly: hole.end)
-      if hole.id == 0 {
-        append(.logStart, LogStart(offset: hole.end, index: 0, cause: .request))
+    for missed in deletions {
+      if missed.log == 0 {
+        append(.logStart, LogStart(offset: missed.start, index: 0, cause: .request))
       } else {
+        var change = LogChange(of: missed.log)
+        change.start = NamedLogStart(roughly: missed.start)
         append(.logs, LogChanges([change]))
       }
     }

@@ -60,7 +60,7 @@ extension LogServiceCore {
       if let log {
         try PartReader(runner.log.engine).offset(at: time, of: log.parts, from: offsets.lowerBound)
       } else {
-        try runner.log.offset(at: time, below: offsets.upperBound)
+        try runner.log.engine.offset(at: time, from: offsets.lowerBound, below: offsets.upperBound)
       }
     return (found?.offset ?? offsets.upperBound, found?.timestamp)
   }

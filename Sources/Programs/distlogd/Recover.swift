@@ -50,15 +50,11 @@ struct Recover: ParsableCommand {
     let last = recovery.lastEntry
     note("last entry  term \(last.term), index \(last.index)")
     for finding in damage { note("damaged  \(finding.file): \(finding.what)") }
-    guard recovery.members.map(\.id) != recovery.own.map({ [$0.id] }) else {
+    guard !recovery.isOnlyMember else {
       note("This server is already the only member; there is nothing to recover.")
       return
     }
-    for hole in recovery.holes {
-      note(
-        "deleted  \(hole.name): the old cluster has deleted the records before offset \(hole.end); the new one does so, too"
-      )
-    }
+    for missed in Exit.orLeave(recovery.missedDeletions) { note("deleted  \(missed)") }
     guard damage.isEmpty || acceptDamage else {
       note(
         """

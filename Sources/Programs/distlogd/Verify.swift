@@ -3,6 +3,7 @@ import ClientProgram
 import CommitLog
 import Foundation
 import JSON
+import LogGroup
 
 /// Checks every byte of a data folder whose server is stopped, and repairs the folder if asked to.
 struct Verify: ParsableCommand {
@@ -55,6 +56,14 @@ struct Verify: ParsableCommand {
       try CommitLog.repair(folder: folder, inspection, saved: "\(folder)/saved-\(time)")
     }
     for sentence in done { note(sentence) }
+    if inspection.hasCut, inspection.segments.contains(where: { $0.name.hasSuffix(".pack") }) {
+      // The entries that were cut off may have deleted records that the packs lack.
+      Exit.orLeave { () throws(CommitLogError) in
+        let recovery = try ClusterRecovery(folder, disk: LinuxDisk(), options: CommitLog.Options())
+        for missed in try recovery.repeatDeletions() { note("\(missed)") }
+        try recovery.close()
+      }
+    }
     let after = Exit.orLeave { () throws(CommitLogError) in try CommitLog.inspect(folder: folder) }
     let left = after.findings.filter { $0.remedy != .leave }
     note(

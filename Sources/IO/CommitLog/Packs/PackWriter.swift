@@ -25,11 +25,14 @@ package final class PackWriter<D: Disk> {
 
   /// Verifies and appends pieces. Returns false, and changes nothing, if they are invalid or do not come next.
   package func add(_ pieces: Pieces) throws(CommitLogError) -> Bool {
-    guard pieces.indexes.lowerBound == nextIndex, pieces.areValid else { return false }
     var (new, newRows, newDefaultRows) = (header, [UInt8](), [UInt8]())
-    let followOn = pieces.allSatisfy { piece, _ in
+    var last: (index: UInt64, position: UInt32) = (0, 0)
+    let areValid = pieces.allSatisfy { piece, bytes in
       let part = piece.part
-      guard part.log != 0 || part.baseOffset >= new.defaultEnd else { return false }
+      guard pieces.indexes.contains(piece.index), last < (piece.index, part.position),
+        part.log != 0 || part.baseOffset >= new.defaultEnd, piece.isWhole(in: bytes)
+      else { return false }
+      last = (piece.index, part.position)
       PackRow(key: piece.index, place: new.end, position: part.position).write(to: &newRows)
       if new.count == 0 { new.firstKept = piece.index }
       if part.log == 0 {
@@ -44,7 +47,9 @@ package final class PackWriter<D: Disk> {
       new.end += UInt64(piece.bytes)
       return true
     }
-    guard followOn else { return false }
+    guard areValid, pieces.indexes.lowerBound == nextIndex,
+      max(pieces.indexes.upperBound, pieces.asOfIndex) < CountLimit.end
+    else { return false }
     if !pieces.bytes.isEmpty { try file.write(pieces.bytes, at: header.end) }
     if new.end - synced >= Self.syncBytes {
       try file.sync()

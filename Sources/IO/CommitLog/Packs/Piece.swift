@@ -99,17 +99,6 @@ package struct Pieces: Sendable {
     self.bytes = bytes
   }
 
-  /// Whether all pieces are undamaged, in order, and of these entries.
-  package var areValid: Bool {
-    var last: (index: UInt64, position: UInt32) = (0, 0)
-    return max(indexes.upperBound, asOfIndex) < CountLimit.end
-      && allSatisfy { piece, bytes in
-        defer { last = (piece.index, piece.part.position) }
-        return indexes.contains(piece.index) && last < (piece.index, piece.part.position)
-          && piece.isWhole(in: bytes)
-      }
-  }
-
   /// Passes each piece and its bytes to `body`, until it returns false. Does not verify records.
   /// - Returns: whether all bytes were passed.
   package func allSatisfy(_ body: (Piece, UnsafeRawBufferPointer) -> Bool) -> Bool {

@@ -121,6 +121,9 @@ extension Replica {
         effects.append(.packed(through: removed.through, bytes: removed.bytes))
       }
       report(result.failure)
+      if result.failure == .invalidPieces {
+        (packing.failures, packing.failuresInARow) = (packing.failures + 1, 1)
+      }
       packing.lost = result.lost
       // Packing takes at most half of the time, unless the space is needed or a snapshot waits.
       packing.pauseEnd = self.now + (freeSpace == .enough && packing.snapshot == nil ? took : 0)
@@ -164,10 +167,9 @@ extension Replica {
     effects.append(.fetch(indexes, from: others[packing.failures % others.count]))
   }
 
-  /// Handles the answer to the effect `fetch`; nil if there is none. An invalid one counts as none, so another server is asked.
+  /// Handles the answer to the effect `fetch`; nil if there is none.
   package func fetched(_ pieces: Pieces?, at now: Instant) -> [ReplicaEffect] {
     within(now) {
-      let pieces = pieces?.areValid == true ? pieces : nil
       (packing.isFetching, packing.fetched) = (false, pieces)
       packing.failuresInARow = pieces == nil ? packing.failuresInARow + 1 : 0
       if pieces == nil { packing.failures += 1 }

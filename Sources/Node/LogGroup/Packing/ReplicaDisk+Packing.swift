@@ -54,6 +54,13 @@ package struct PackingResult: Sendable {
   package internal(set) var failure: CommitLogError?
 }
 
+extension CommitLogError {
+  /// The failure of a run that has rejected what another server has sent. The next request goes to another one.
+  static let invalidPieces = corrupt(
+    file: "the response of another server", position: 0, offset: 0,
+    what: "its packed records are invalid")
+}
+
 /// What packing remembers from one run to the next.
 struct PackingProgress<D: Disk> {
   /// The pack that is being fetched.
@@ -81,7 +88,9 @@ extension ReplicaDisk {
       // once after a restart; if the disk is too full for it, they count when a leader has said so.
       try engine.saveCommitMark(run.liveness.index)
       if let fetched = run.fetched {
-        try usingReserve { () throws(CommitLogError) in try store(fetched, run) }
+        try usingReserve { () throws(CommitLogError) in
+          guard try store(fetched, run) else { throw .invalidPieces }
+        }
       }
       try storeSoundRecords(run)
       if run.isStalled { result.lost = try closeDeadGaps(run) }
@@ -295,8 +304,11 @@ extension ReplicaDisk {
   }
 
   /// Adds what another server has sent to the pack that is being fetched, and installs that when it is complete.
-  private func store(_ fetched: Pieces, _ run: PackingRun) throws(CommitLogError) {
-    guard let wanted = wanted(run), fetched.indexes.upperBound <= wanted.upperBound else { return }
+  /// - Returns: false if the pieces are invalid. Those that are no longer needed are ignored.
+  private func store(_ fetched: Pieces, _ run: PackingRun) throws(CommitLogError) -> Bool {
+    guard let wanted = wanted(run), fetched.indexes.upperBound <= wanted.upperBound else {
+      return true
+    }
     if let draft = packing.draft, !fits(draft, wanted) { packing.draft.take()?.discard() }
     let draft =
       if let draft = packing.draft.take() { draft } else {
@@ -305,13 +317,15 @@ extension ReplicaDisk {
     defer { if packing.draft == nil { draft.discard() } }
     var fetched = fetched
     if mutant == .fetchedCountsAsCurrent { fetched.asOfIndex = 0 }
-    _ = try draft.add(fetched)
+    let isValid = fetched.indexes.lowerBound == draft.nextIndex ? try draft.add(fetched) : true
     // A damaged pack still serves its other records, so it is replaced in one step.
     let mayEnd = !engine.packs.contains { !$0.isGap && $0.indexes == wanted }
-    guard draft.nextIndex > wanted.upperBound || draft.isFull && mayEnd else {
-      return packing.draft = draft
+    if draft.nextIndex > wanted.upperBound || draft.isFull && mayEnd {
+      try install(draft)
+    } else {
+      packing.draft = draft
     }
-    try install(draft)
+    return isValid
   }
 
   /// Copies live records from a damaged pack to the one that replaces it, up to the next damage. The other servers' packs may be
@@ -329,7 +343,7 @@ extension ReplicaDisk {
         where: { !isKnown || run.liveness.isLive($0) })
     {
       previous = next
-      try store(pieces, run)
+      _ = try store(pieces, run)
     }
   }
 
