@@ -100,9 +100,10 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   /// Replaces the log with a snapshot. If a crash interrupts this, either the old log is still intact, or the next
   /// start of the server completes the replacement.
   private func install(_ snapshot: StateSnapshot) throws(CommitLogError) -> DiskResult {
-    // If the leader's snapshot is invalid, ignore it, as if it had been lost on the network.
+    // If the leader's snapshot is invalid, ignore it, as if it had been lost on the network. It may have no members: a log
+    // that the library has written names them after its records, and a leader that has joined later knows none before.
     guard let state = try? ReplicatedState(serialized: snapshot.bytes),
-      state.position == snapshot.position, !state.members.isEmpty
+      state.position == snapshot.position
     else { return .notInstalled }
     guard state.featureLevel <= featureLevel else {
       throw .laterVersion(what: "the leader's snapshot", level: state.featureLevel)
