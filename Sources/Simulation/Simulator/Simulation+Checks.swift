@@ -120,6 +120,7 @@ extension Simulation {
   /// Checks the whole cluster at the end, after 3.5 s without faults.
   mutating func checkEnd() {
     let leaders = nodes.indices.filter { nodes[$0].replica?.core.role == .leader }
+    if leaders.isEmpty, needsAcceptedLoss { return note("only an operator can end the doubt") }
     guard let leader = leaders.first, leaders.count == 1, let replica = nodes[leader].replica else {
       return oracle.fail("there are \(leaders.count) leaders after 3.5 s without faults")
     }

@@ -76,6 +76,14 @@ extension Simulation {
     nodes[node].doubtTerm = core.hard.term
   }
 
+  /// Whether a voter is lost for good, and the others cannot elect a leader until an operator runs `accept-loss` (rule 32).
+  var needsAcceptedLoss: Bool {
+    let membership = MembersEntry(oracle.state(at: oracle.lastCommitted).members).membership
+    let left = membership.voters.map(number).filter { !nodes[$0].isUnrepairable }
+    return (membership.quorum..<membership.voters.count).contains(left.count)
+      && left.allSatisfy { nodes[$0].isUp } && !canElect(left, quorum: membership.quorum)
+  }
+
   /// Whether enough of these nodes can vote for one of them. A node in doubt votes only for a candidate that led the
   /// node's last term and has been up since: such a candidate has all that the node can have acknowledged (rule 32).
   private func canElect(_ healthy: [Int], quorum: Int) -> Bool {
