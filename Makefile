@@ -21,7 +21,8 @@ LANES := '(ClusterTests|DurableStreamsTests)/' '(DiskFaultTests|OfflineToolTests
 	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Seeds whose runs of 60 s once found a bug. Those of shorter runs are in SimulationTests.
-FAILED_SEEDS := 411165 415994 500063 600058 606374 700983 701356 800046 800092 816318 1100197 1100653 1300660 2000949 2201295 2401802 2601084
+FAILED_SEEDS := 411165 415994 500063 600058 606374 700983 701356 800046 800092 816318 1100197 1100653 1300660 2000949 2201295 2401802 2601084 \
+	2602935 2603639
 # The same for runs of 20 s.
 FAILED_SHORT_SEEDS := 900016 900150 900325 900372 1001852 1003093 1003255 1003263
 

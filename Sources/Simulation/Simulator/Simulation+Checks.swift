@@ -117,6 +117,9 @@ extension Simulation {
     }
   }
 
+  /// By how many entries a member may lag at the end of a run.
+  static let maxLag: UInt64 = 200
+
   /// Checks the whole cluster at the end, after 3.5 s without faults.
   mutating func checkEnd() {
     let leaders = nodes.indices.filter { nodes[$0].replica?.core.role == .leader }
@@ -133,7 +136,7 @@ extension Simulation {
         oracle.fail("n\(node + 1) is down at the end of the run")
         continue
       }
-      if isMember, other.applied.tail.nextIndex + 200 < end.nextIndex {
+      if isMember, other.applied.tail.nextIndex + Self.maxLag < end.nextIndex {
         oracle.fail(
           "n\(node + 1) lags at the end of the run: log end \(other.core.log.last), durable \(other.core.durable), "
             + "commit \(other.core.commit), the leader has applied \(end.nextIndex - 1); the leader's progress record: "

@@ -65,8 +65,12 @@ extension Simulation {
     // Searches only committed records. Others may still be replaced by records with different timestamps.
     let limit = options.mutant == .startsAtUncommitted ? UInt64.max : end
     let offset = try replica.engine.offset(at: time, below: limit)?.offset ?? end
-    workload.timeLookUps.append(TimeLookUp(time: time, offset: offset, start: start))
-    note("a consumer starts at offset \(offset) of n\(node + 1), committed end \(end)")
+    // Fetched packs lack records that are deleted, even if this node does not know that yet.
+    let deleted = replica.engine.lastPacked > 0 ? max(start, oracle.start.offset) : start
+    workload.timeLookUps.append(TimeLookUp(time: time, offset: offset, start: deleted))
+    note(
+      "a consumer starts at offset \(offset) of n\(node + 1), which has \(start..<max(start, end)); committed start \(oracle.start.offset)"
+    )
     return offset
   }
 

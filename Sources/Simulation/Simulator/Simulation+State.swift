@@ -44,15 +44,19 @@ extension Simulation {
     nodes[node].allowedStart = max(nodes[node].allowedStart, start)
   }
 
-  /// Extends a run by up to 10 s while a snapshot is sent byte by byte. That takes seconds, in which retention may make
-  /// another one necessary.
+  /// Extends a run by up to 10 s while a snapshot is sent byte by byte, and the entries after it one by one. That takes
+  /// seconds, in which retention may make another one necessary.
   mutating func waitForSlowSnapshots() {
     guard plan.conditions.appendBytes == 1 else { return }
     let counted = (verdict.proposed, verdict.acknowledged)
     defer { (verdict.proposed, verdict.acknowledged) = counted }
     for second: UInt64 in 1...10 {
       let isSending = nodes.compactMap(\.replica).contains { leader in
-        leader.core.followers.contains { leader.core.snapshotSession(of: $0.node) != nil }
+        leader.core.followers.contains { follower in
+          let applied = nodes[number(follower.node)].replica?.applied.tail.nextIndex
+          return leader.core.snapshotSession(of: follower.node) != nil
+            || applied.map { $0 + Self.maxLag < leader.applied.tail.nextIndex } == true
+        }
       }
       guard isSending else { return }
       run(until: options.duration + second * 1_000_000_000)
