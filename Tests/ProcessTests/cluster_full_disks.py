@@ -118,7 +118,12 @@ def one_fill(cluster, disks, load, whom, chance):
         within(20, lambda before=load.count(): load.count() > before + 300, "the others accept writes")
     else:
         within(20, lambda: refuses_writes(cluster.leader(within=20)), "the leader refuses records")
-        health = json.loads(cluster.client("-o", "json", "cluster", "health", code=10))
+
+        def report():
+            """A write can meet the full disk up to a second before the server measures its free space."""
+            with contextlib.suppress(AssertionError):
+                return json.loads(cluster.client("-o", "json", "cluster", "health", code=10))
+        health = within(5, report, "the cluster is not healthy")
         true(any("DISK_FULL" in problem for problem in health["problems"]), f"health says why: {health}")
         for node in cluster.nodes:
             true(serves_reads(node), f"{node.id} serves reads")
