@@ -73,6 +73,21 @@ def a_restored_log_has_its_settings_and_cursors(workspace):
 
 
 @check
+def a_repair_does_not_make_a_founder_the_only_member_again(workspace):
+    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1).start()
+    node = cluster.leader(60)
+    Client(node).produce("", b"MARKMARK")
+    cluster.start([cluster.another()])
+    within(20, lambda: len(clusters.servers_of(node).servers) == 2, "the second server has joined")
+    Client(node).produce("", b"later")
+    equal(node.terminate(), 0)
+    store = next(node.data.glob("logs/*/*.store"))
+    store.write_bytes(damaged := store.read_bytes().replace(b"MARKMARK", b"MARKMARX"))
+    distlogd("verify", node.data, "--repair", "--confirm", store.parent.name, code=10)
+    equal(store.read_bytes(), damaged, "the log")
+
+
+@check
 def a_local_backup_saves_the_records_after_damage_in_deleted_ones(workspace):
     cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=["--storage-segment-bytes", "1MiB"]).start()
     node = cluster.leader(60)

@@ -419,7 +419,11 @@ def a_repair_that_cuts_off_a_truncation_leaves_no_hole(workspace):
     within(20, lambda: not packed.exists(), "the second five records are packed away")
     equal(node.terminate(), 0)
     damaged.write_bytes(damaged.read_bytes().replace(b"MARKMARK", b"MARKMARX"))
-    distlogd("verify", node.data, "--repair", "--confirm", damaged.parent.name)
+    words = ["verify", node.data, "--repair", "--confirm", damaged.parent.name]
+    with subprocess.Popen([servers.program("distlogd"), *words], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as interrupted:
+        interrupted.stderr.read1(1)  # The log is cut.
+        interrupted.kill()
+    distlogd(*words)
     node.start()
     equal(Client(node).in_order("short")[0], [("short", 10, b"live")])
     equal(len(Client(node).read("kept")), 10)

@@ -4,6 +4,7 @@ import CommitLog
 import Foundation
 import JSON
 import LogGroup
+import Raft
 
 /// Checks every byte of a data folder whose server is stopped, and repairs the folder if asked to.
 struct Verify: ParsableCommand {
@@ -39,13 +40,40 @@ struct Verify: ParsableCommand {
     Progress.clear()
     Exit.write(
       (output == .json ? InspectionText.json(inspection) : InspectionText.table(inspection)) + "\n")
-    guard !inspection.isSound else { return }
+    // An earlier repair may have been interrupted before its last step.
+    guard !inspection.isSound else { return repair ? repeatDeletions(inspection) : () }
     guard repair else { throw ExitCode(10) }
     try repair(inspection)
   }
 
+  /// Entries that were cut off may have deleted records that the packs lack.
+  private func repeatDeletions(_ inspection: Inspection) {
+    guard inspection.segments.contains(where: { $0.name.hasSuffix(".pack") }) else { return }
+    Exit.orLeave { () throws(CommitLogError) in
+      let recovery = try ClusterRecovery(folder, disk: LinuxDisk(), options: CommitLog.Options())
+      for missed in try recovery.repeatDeletions() { note("\(missed)") }
+      try recovery.close()
+    }
+  }
+
+  /// Whether this server has founded its cluster alone, and its latest checkpoint names other members.
+  private func hasGrown(log: String) -> Bool {
+    let cluster = ClusterFolder(folder, disk: LinuxDisk(), options: CommitLog.Options())
+    let founders = (try? BootstrapFile(in: folder, disk: LinuxDisk()).read())?.initialCluster?
+      .members
+    return founders?.count == 1 && cluster.membersFromCheckpoint(of: log).count > 1
+  }
+
   private func repair(_ inspection: Inspection) throws {
     guard let id = inspection.identity?.logInstanceID.description else { throw ExitCode(10) }
+    guard !inspection.hasCut || !hasGrown(log: id) else {
+      note(
+        """
+        Nothing was changed. This server began alone: without the entries that added the others, it would lead a second cluster. \
+        Start it without --repair, so that it gets the damaged records from them, or replace it.
+        """)
+      throw ExitCode(10)
+    }
     if inspection.findings.contains(where: { $0.remedy == .leave }) {
       note("Damaged records stay in the folder; reads of them fail with DATA_LOSS.")
     }
@@ -56,14 +84,7 @@ struct Verify: ParsableCommand {
       try CommitLog.repair(folder: folder, inspection, saved: "\(folder)/saved-\(time)")
     }
     for sentence in done { note(sentence) }
-    if inspection.hasCut, inspection.segments.contains(where: { $0.name.hasSuffix(".pack") }) {
-      // The entries that were cut off may have deleted records that the packs lack.
-      Exit.orLeave { () throws(CommitLogError) in
-        let recovery = try ClusterRecovery(folder, disk: LinuxDisk(), options: CommitLog.Options())
-        for missed in try recovery.repeatDeletions() { note("\(missed)") }
-        try recovery.close()
-      }
-    }
+    if inspection.hasCut { repeatDeletions(inspection) }
     let after = Exit.orLeave { () throws(CommitLogError) in try CommitLog.inspect(folder: folder) }
     let left = after.findings.filter { $0.remedy != .leave }
     note(
