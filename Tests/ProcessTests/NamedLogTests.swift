@@ -29,7 +29,7 @@ extension RealProcesses {
       let faults = report.faults(expecting: [
         "backups_and_cursors_pass_over_a_server_that_is_cut_off",
         "a_restored_log_has_its_settings_and_cursors",
-        "a_repair_does_not_make_a_founder_the_only_member_again",
+        "a_repair_does_not_make_the_first_server_the_only_member_again",
         "a_local_backup_saves_the_records_after_damage_in_deleted_ones",
         "a_position_from_before_a_recovery_is_refused",
       ])

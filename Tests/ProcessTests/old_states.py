@@ -73,7 +73,7 @@ def a_restored_log_has_its_settings_and_cursors(workspace):
 
 
 @check
-def a_repair_does_not_make_a_founder_the_only_member_again(workspace):
+def a_repair_does_not_make_the_first_server_the_only_member_again(workspace):
     cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1).start()
     node = cluster.leader(60)
     Client(node).produce("", b"MARKMARK")

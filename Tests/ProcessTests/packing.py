@@ -143,8 +143,7 @@ def space_is_given_back_while_readers_and_backups_go_on(workspace):
         copy.kill()
 
 
-@check
-def a_server_that_was_away_fetches_what_is_live_and_counts_as_down_until_then(workspace):
+def pack_while_one_is_down(workspace):
     cluster = clusters.Cluster(workspace, flags=FLAGS).start()
     leader = cluster.leader(60)
     away, other = (node for node in cluster.nodes if node is not leader)
@@ -153,6 +152,12 @@ def a_server_that_was_away_fetches_what_is_live_and_counts_as_down_until_then(wo
     away.kill()
     writer.write(12)
     await_packing([leader, other])
+    return cluster, writer, leader, away, other
+
+
+@check
+def a_server_that_was_away_fetches_what_is_live_and_counts_as_down_until_then(workspace):
+    cluster, writer, leader, away, other = pack_while_one_is_down(workspace)
     for node in leader, other:
         node.signal(signal.SIGSTOP)
     away.start()
@@ -314,14 +319,7 @@ def recover_deletes_what_precedes_records_that_the_old_cluster_has_deleted(works
 
 @check
 def a_server_that_returns_gets_its_snapshot_at_once(workspace):
-    cluster = clusters.Cluster(workspace, flags=FLAGS).start()
-    leader = cluster.leader(60)
-    away, other = (node for node in cluster.nodes if node is not leader)
-    writer = Writer(leader)
-    writer.write(2)
-    away.kill()
-    writer.write(8)
-    await_packing([leader, other])
+    _, writer, leader, away, _ = pack_while_one_is_down(workspace)
     within(10, lambda: "sending it a snapshot" in leader.log(), "the leader sends a snapshot to the server that is down")
     away.start()
     began = time.monotonic()
@@ -423,6 +421,7 @@ def a_repair_that_cuts_off_a_truncation_leaves_no_hole(workspace):
     with subprocess.Popen([servers.program("distlogd"), *words], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as interrupted:
         interrupted.stderr.read1(1)  # The log is cut.
         interrupted.kill()
+    distlogd(*words[:-1], "another id", code=10)
     distlogd(*words)
     node.start()
     equal(Client(node).in_order("short")[0], [("short", 10, b"live")])

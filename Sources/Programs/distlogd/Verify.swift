@@ -40,15 +40,20 @@ struct Verify: ParsableCommand {
     Progress.clear()
     Exit.write(
       (output == .json ? InspectionText.json(inspection) : InspectionText.table(inspection)) + "\n")
-    // An earlier repair may have been interrupted before its last step.
-    guard !inspection.isSound else { return repair ? repeatDeletions(inspection) : () }
+    guard !inspection.isSound else {
+      // An earlier repair may have been interrupted before its last step.
+      guard repair, inspection.hasPacks, let id = inspection.identity?.logInstanceID else { return }
+      try requireConfirmation(
+        "\(id)", typed: confirm, prompt: "To continue, type the log id, \(id):")
+      return repeatDeletions(inspection)
+    }
     guard repair else { throw ExitCode(10) }
     try repair(inspection)
   }
 
   /// Entries that were cut off may have deleted records that the packs lack.
   private func repeatDeletions(_ inspection: Inspection) {
-    guard inspection.segments.contains(where: { $0.name.hasSuffix(".pack") }) else { return }
+    guard inspection.hasPacks else { return }
     Exit.orLeave { () throws(CommitLogError) in
       let recovery = try ClusterRecovery(folder, disk: LinuxDisk(), options: CommitLog.Options())
       for missed in try recovery.repeatDeletions() { note("\(missed)") }
@@ -56,12 +61,12 @@ struct Verify: ParsableCommand {
     }
   }
 
-  /// Whether this server has founded its cluster alone, and its latest checkpoint names other members.
+  /// Whether this server was the only initial member, and its latest checkpoint names other members.
   private func hasGrown(log: String) -> Bool {
     let cluster = ClusterFolder(folder, disk: LinuxDisk(), options: CommitLog.Options())
-    let founders = (try? BootstrapFile(in: folder, disk: LinuxDisk()).read())?.initialCluster?
+    let initial = (try? BootstrapFile(in: folder, disk: LinuxDisk()).read())?.initialCluster?
       .members
-    return founders?.count == 1 && cluster.membersFromCheckpoint(of: log).count > 1
+    return initial?.count == 1 && cluster.membersFromCheckpoint(of: log).count > 1
   }
 
   private func repair(_ inspection: Inspection) throws {
@@ -93,6 +98,10 @@ struct Verify: ParsableCommand {
         : "Faults that remain: \(left.count).")
     if !left.isEmpty { throw ExitCode(10) }
   }
+}
+
+extension Inspection {
+  fileprivate var hasPacks: Bool { segments.contains { $0.name.hasSuffix(".pack") } }
 }
 
 enum OutputForm: String, ExpressibleByArgument, CaseIterable {
