@@ -22,16 +22,18 @@ LANES := '(ClusterTests|DurableStreamsTests)/' '(DiskFaultTests|OfflineToolTests
 
 # Seeds whose runs of 60 s once found a bug. Those of shorter runs are in SimulationTests.
 FAILED_SEEDS := 411165 415994 500063 600058 606374 700983 701356 800046 800092 816318 1100197 1100653 1300660 2000949 2201295 2401802 2601084 \
-	2602935 2603639
+	2602935 2603639 2303480 2204094 2901186 3000374 3004169 3004724 3034236
 # The same for runs of 20 s.
 FAILED_SHORT_SEEDS := 900016 900150 900325 900372 1001852 1003093 1003255 1003263
 
 # Where the simulator is built.
 SIM_BUILD := .build
-# FAST=1 is for campaigns: the same runs in a third less time. CI keeps the checks for overlapping accesses.
+# FAST=1 is for campaigns: the same runs, much faster. CI keeps the checks for overlapping accesses.
+# With -enable-cmo-everything, the compiler emits some functions twice.
 ifdef FAST
 SIM_BUILD := .build/campaigns
-SIM_FLAGS := --static-swift-stdlib -Xswiftc -enforce-exclusivity=unchecked -Xswiftc -Xfrontend -Xswiftc -assume-single-threaded
+SIM_FLAGS := --static-swift-stdlib -Xswiftc -enforce-exclusivity=unchecked -Xswiftc -Xfrontend -Xswiftc -assume-single-threaded \
+  -Xswiftc -enable-cmo-everything -Xlinker --allow-multiple-definition -debug-info-format none
 endif
 
 PREFIX := /usr/local

@@ -33,7 +33,7 @@ mkdir -p "$reports"
 quietly swiftc -O -g -sanitize="$kind" Tests/Sanitizers/control.swift -o "$scratch/control"
 
 options="log_path=$reports/report:exitcode=66"
-export TSAN_OPTIONS="$options:halt_on_error=0:history_size=4:suppressions=$PWD/Tests/Sanitizers/races.supp:print_suppressions=0"
+export TSAN_OPTIONS="$options:halt_on_error=0:history_size=4"
 # Leaks are not looked for here: Swift keeps addresses shifted in reference counts, and Foundation with other bits in them, so
 # that LeakSanitizer takes what is alive for lost, by the hundred. The attack tests watch the memory of a real server.
 export ASAN_OPTIONS="$options:detect_leaks=0:detect_stack_use_after_return=0"

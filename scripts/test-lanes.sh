@@ -29,6 +29,8 @@ for number in "${!lanes[@]}"; do
 done
 if [ "$code" -ne 0 ]; then
   echo 'What failed, from all lanes:'
-  grep -hE '✘|^FAIL |Fatal error|error: Exited' "$logs"/* | tail -n 40 || true
+  # A cause stands at the start or at the end of its line. CI shows only the last lines, so keep them few and short.
+  grep -hE -m 2 'recorded an issue|^FAIL |Fatal error|error: Exited' "$logs"/* |
+    sed -E 's/^(.{450}).+(.{450})$/\1 … \2/' || true
 fi
 exit "$code"

@@ -146,6 +146,44 @@ import Testing
     }
   }
 
+  @Test func `a log that was opened again and lost power opens on a disk that has filled since`()
+    throws
+  {
+    let clock = TestClock()
+    let options = CommitLog.Options.small(clock, entries: 64)
+    let disk = SimulatedDisk()
+    try SimulatedLog("/log", disk: disk, options: options).close()
+    let log = try SimulatedLog("/log", disk: disk, options: options)
+    var model = LogModel()
+    #expect(appendUntilFailure(log, &model, clock, most: 1) == nil)
+    var random = SeededRandom(seed: 1)
+    let copy = disk.afterPowerCut(.none, &random)
+    copy.faults.capacity = copy.used
+    #expect(try SimulatedLog("/log", disk: copy, options: options).allRecords() == model.records)
+  }
+
+  @Test func `a log that rebuilt its index and lost power opens on a disk that has filled since`()
+    throws
+  {
+    let clock = TestClock()
+    let options = CommitLog.Options.small(clock, entries: 4096)
+    var disk = SimulatedDisk()
+    let log = try SimulatedLog("/log", disk: disk, options: options)
+    var model = LogModel()
+    #expect(appendUntilFailure(log, &model, clock, most: 1) == nil)
+    var random = SeededRandom(seed: 1)
+    disk = disk.afterPowerCut(.none, &random)
+    try disk.remove(disk.path(ending: ".index"))
+    // The first start has space for the existing index entries only, the second has none.
+    for free in [4096, 0] {
+      disk.faults.capacity = disk.used + free
+      let reopened = try SimulatedLog("/log", disk: disk, options: options)
+      #expect(try reopened.allRecords() == model.records)
+      disk = disk.afterPowerCut(.none, &random)
+      withExtendedLifetime(reopened) {}
+    }
+  }
+
   @Test func `rule 38: if the disk is full in the middle of a batch, the whole batch is removed`()
     throws
   {

@@ -179,7 +179,7 @@ import Testing
         let error = #expect(throws: CommitLogError.self) {
           try LogEngine("/data", disk: disk, options: options())
         }
-        #expect("\(error as Any)".contains("empty data folder"))
+        #expect("\(error as Any)".contains("move its data folder aside"))
       } else {
         _ = try LogEngine("/data", disk: disk, options: options())
         #expect(disk.bytes(of: file) == good)

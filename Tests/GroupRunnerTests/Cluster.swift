@@ -160,7 +160,8 @@ final class Node {
     let about = ServerDescription(
       nodeID: member.name, clusterID: "\(identity.clusterID)", advertisedAddress: member.address,
       segmentBytes: 1 << 20, logCreated: 0)
-    let administrator = ClusterAdministrator(runner, about, started: 0, limits: [])
+    let administrator = ClusterAdministrator(
+      runner, about, started: 0, limits: [], dataFolder: path)
     let core = LogServiceCore(
       runner, limits: limits, about: about, cluster: administrator,
       coldReads: readers, scans: readers,

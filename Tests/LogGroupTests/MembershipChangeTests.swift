@@ -1,6 +1,7 @@
 import CommitLog
 import LogGroup
 import Raft
+import SimulatedDisk
 import Testing
 
 /// Membership changes that an operator requests, in a group of three voters.
@@ -95,6 +96,38 @@ import Testing
     group.run(milliseconds: 200)
     #expect(group.change(leader, .promote(name: "n4")) == .done)
     #expect(group[leader].core.membership.voters.count == 4)
+  }
+
+  @Test func `rule 31: the only voter's change is under the commit mark before anything commits`()
+    throws
+  {
+    var wasMarkedAtStart = false
+    for calls in 0..<100 {
+      let group = try Group(2, initialMembers: 1)
+      #expect(group.change(1, add(entry(2, name: "n2"))) == .done)
+      group.run(milliseconds: 2_000)
+      group.cutOff = [2]
+      group.hold(1, true)
+      #expect(group.change(1, .promote(name: "n2")) != .done)
+      let index = group[1].core.membershipIndex
+      group.cutPower(1, calls: calls)
+      var random = SeededRandom(seed: 1)
+      let copy = group.disks[0].afterPowerCut(.none, &random)
+      let saved = try LogEngine.ofReplica("/data", disk: copy, options: CommitLog.Options()).tail
+      guard saved.nextIndex > index else { continue }
+      try group.start(1)
+      group.hold(1, false)
+      #expect(group[1].engine.tail.commitMark == index)
+      group.cutOff = []
+      group.run(milliseconds: 5_000) { group[2].core.membershipIndex == index }
+      #expect(group[2].core.membership.voters.count == 2)
+      if saved.commitMark == index {
+        #expect(wasMarkedAtStart, "no power cut came between the entry and the mark")
+        return
+      }
+      wasMarkedAtStart = true
+    }
+    Issue.record("the write never saves the mark")
   }
 
   @Test func `a server that does not support the feature level is not added`() {

@@ -79,7 +79,9 @@ import Testing
     let isWanted: (NamedLog?) -> Bool = { names.contains($0?.name ?? "") }
     var (place, found) = (try position ?? reader.earliest(logs, isWanted), [String]())
     defer { position = place }
-    while place.index <= logs.index, found.count < most {
+    var before: OrderPosition?
+    while place != before, place.index <= logs.index, found.count < most {
+      before = place
       guard try !reader.skipRemoved(&place, logs, isWanted) else { return nil }
       try reader.read(&place, through: .max, logs, isWanted) { next in
         guard found.count < most else { return nil }
@@ -143,6 +145,22 @@ import Testing
     #expect(
       isOn ? group[1].engine.sizeBytes < 6 * 4_096 : group[1].engine.packs.map(\.bytes) == before)
     try expectWhole(group[1])
+  }
+
+  @Test(arguments: [false, true])
+  func `a server that lags gives a consumer no records from before its start`(
+    _ deletesLog: Bool
+  ) throws {
+    let (group, leader, away) = try filled(3, away: true)
+    if deletesLog { change(group, "busy", .delete) }
+    var (fresh, position): (OrderPosition?, OrderPosition?) = (nil, nil)
+    let all = try consume(group[leader], ["quiet", "busy"], from: &fresh)
+    var found: [String] = []
+    for (node, most) in [(leader, 0), (away, .max), (leader, .max)] {
+      found += try #require(
+        try consume(group[node], ["quiet", "busy"], from: &position, most: most))
+    }
+    #expect(found == all)
   }
 
   @Test
@@ -313,6 +331,7 @@ import Testing
       })
     let before = group.disks[kept - 1]
     try BootstrapFile(in: "/data", disk: before).write(.init(.member, identity.storageID, cluster))
+    _ = try before.create("/data/unfinished-repair")
     var random = SeededRandom(seed: 1)
     for calls in 0... {
       let disk = before.afterPowerCut(.all, &random)
@@ -321,8 +340,10 @@ import Testing
       let isDone = (try? first.run()) != nil
       let after = disk.afterPowerCut(.coin, &random)
       let again = try ClusterRecovery("/data", disk: after, options: settings.log)
-      if !again.isOnlyMember { _ = try again.run() }
+      if again.isNeeded { _ = try again.run() }
       try again.close()
+      // Otherwise `verify --repair` removes the file.
+      if isDone { #expect(!after.exists("/data/unfinished-repair")) }
       let state = try Replica(
         "/data", disk: after, settings: settings, initialMembers: [], isNew: false, random: random,
         at: .zero

@@ -29,9 +29,28 @@ extension RealProcesses {
       let faults = report.faults(expecting: [
         "backups_and_cursors_pass_over_a_server_that_is_cut_off",
         "a_restored_log_has_its_settings_and_cursors",
-        "a_repair_does_not_make_the_first_server_the_only_member_again",
         "a_local_backup_saves_the_records_after_damage_in_deleted_ones",
         "a_position_from_before_a_recovery_is_refused",
+        "a_server_that_has_just_joined_gives_no_final_refusal",
+        "a_server_without_a_leader_does_not_deny_a_log_that_it_has_missed",
+        "a_server_that_lags_does_not_take_a_position_for_one_in_an_older_log",
+      ])
+      #expect(faults == [])
+    }
+
+    @Test func `a log that has lost its end gives no second leader and no hole`() async throws {
+      let report = try await PythonScript("ProcessTests/repairs.py").run(timeoutSeconds: 320)
+      let faults = report.faults(expecting: [
+        "a_repair_does_not_make_the_first_server_the_only_member_again",
+        "the_advice_in_place_of_a_repair_keeps_all_records",
+        "the_first_advice_keeps_all_records_although_a_member_is_lost",
+        "after_a_forced_repair_a_server_is_still_ahead_of_a_voter_that_lags",
+        "after_a_forced_repair_a_learner_with_more_records_can_be_recovered",
+        "a_repair_that_undoes_a_recovery_asks_for_another",
+        "a_server_that_has_joined_gets_its_name_back_after_a_recovery",
+        "a_single_server_that_has_moved_or_refused_another_is_repaired_without_force",
+        "a_repair_that_rebuilds_the_meta_file_of_a_shortened_log_leaves_no_hole",
+        "a_repair_that_cuts_off_a_truncation_leaves_no_hole",
       ])
       #expect(faults == [])
     }
@@ -49,7 +68,6 @@ extension RealProcesses {
         "a_follower_serves_no_record_whose_deletion_was_acknowledged",
         "a_consumer_of_many_small_packed_records_does_not_hold_up_others",
         "damage_without_a_copy_ends_when_its_records_are_deleted",
-        "a_repair_that_cuts_off_a_truncation_leaves_no_hole",
         "a_consumer_that_truncates_what_it_has_read_loses_nothing",
         "the_packs_and_the_backup_of_a_released_version_are_read",
       ])

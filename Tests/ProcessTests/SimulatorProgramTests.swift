@@ -35,6 +35,11 @@ import Testing
     #expect(words(run.output).contains("voteNotPersisted 1 - NOT FOUND"), "\(run)")
   }
 
+  @Test func `a run that tested too little is named`() throws {
+    let run = try simulate("--seed", "7", "--seeds", "2", "--seconds", "5", "--profile", "calm")
+    #expect(run.output.contains("2 with too few requests or faults (seeds 7, 8);"), "\(run)")
+  }
+
   @Test func `an unknown mutant is a usage error`() throws {
     let run = try simulate("--mutant", "none")
     #expect(run.status == 64, "\(run)")

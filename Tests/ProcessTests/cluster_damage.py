@@ -89,8 +89,13 @@ def check_errors_of_lost_files(node):
             node.begin()
             checks.equal(node.wait(20), 74, f"exit code without a good {file.name}")
             told = node.log()[known:]
-            checks.true(file.name in told and "empty data folder" in told, f"{file.name}, {bad is None}: {told}")
+            checks.true(file.name in told and "have a leader, remove this server" in told, f"{file.name}, {bad is None}: {told}")
             checks.true("requesting the entries from" not in told, told)
+            if file.name in ("formation", "hardstate"):
+                checks.true("otherwise keep the folder" in told, told)
+                dumped = subprocess.run([servers.program("distlogd"), "dump", node.data], capture_output=True, timeout=120)
+                checks.equal(dumped.returncode, 0, f"exit code of dump without a good {file.name} ({dumped.stderr})")
+                checks.true(dumped.stdout, "dump prints records")
         file.write_bytes(good)
     node.start()
 
@@ -104,8 +109,9 @@ def main():
     chance = random.Random(options.seed)
     with servers.Workspace() as workspace:
         cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", "1MiB"]).start()
-        check_errors_of_lost_files(cluster.nodes[0])
         load = Load(cluster, 4, options.seed)
+        checks.within(20, lambda: clusters.first_offset(cluster.nodes[0]) is not None, "the first server has records")
+        check_errors_of_lost_files(cluster.nodes[0])
         for run in range(1, options.runs + 1):
             before = len(load.history.acknowledged)
             checks.within(60, lambda: len(load.history.acknowledged) > before + 500, "records are acknowledged")

@@ -156,7 +156,7 @@ def steady(options):
         try:
             begun, end = time.monotonic(), time.monotonic() + 60 * options.minutes
             told = begun
-            while time.monotonic() < end or sum(path.stat().st_size for path in leader.data.rglob("*.store")) < kept:
+            while time.monotonic() < end or leader.stored_bytes() < kept:
                 true(watch.problem is None, f"after {time.monotonic() - begun:.0f} s: {watch.problem}")
                 true(all(stream.client.poll() is None for stream in streams), "the producers run")
                 true(time.monotonic() < end + 600, f"the log grows to {kept} bytes")
@@ -176,7 +176,9 @@ def steady(options):
             print(f"  {whole.end_offset} records in {took:.0f} s, {whole.end_offset / took:.0f}/s, no election, longest "
                   f"wait for a status {watch.longest_wait:.2f} s", flush=True)
 
-            # The scan reads the oldest records while others are written.
+            # The scan reads the oldest records while others are written. Retention must not overtake it.
+            leader.call(lambda channel: log_pb2_grpc.LogsStub(channel).UpdateLog(
+                log_pb2.UpdateLogRequest(config=log_pb2.LogConfig(retention_bytes=-1)), timeout=clusters.LONG))
             drop_from_page_cache(leader.data)
             streams = [Stream(cluster, "y" * 128)]
             begun = time.monotonic()

@@ -42,12 +42,12 @@ def single(workspace, *flags):
 
 
 def follower_of(cluster):
+    """Returns a follower, when it knows that the cluster has named logs."""
     leader = cluster.leader(60)
-    return next(node for node in cluster.nodes if node is not leader)
-
-
-def stored_bytes(server):
-    return sum(path.stat().st_size for path in server.data.rglob("*.store") if path.exists())
+    node = next(node for node in cluster.nodes if node is not leader)
+    status = lambda channel: rpc.ClusterStub(channel).GetStatus(pb.GetStatusRequest(), timeout=30)
+    within(10, lambda: node.call(status).feature_level, "the follower knows the feature level")
+    return node
 
 
 def distlogd(*words, code=0):
@@ -58,10 +58,8 @@ def distlogd(*words, code=0):
 
 @check
 def logs_are_created_changed_closed_and_deleted(workspace, _):
-    cluster = clusters.Cluster(workspace).start()
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
     client = Client(follower_of(cluster))
-    status = rpc.ClusterStub(client.channel).GetStatus  # A new follower refuses named logs until it has applied the feature level.
-    within(10, lambda: status(pb.GetStatusRequest(), timeout=30).feature_level, "the follower knows the feature level")
     expect(lambda: client.produce("orders", b"a"), Code.NOT_FOUND, "LOG_NOT_FOUND", {"log": "orders"})
     first = client.create("orders", content_type="text/plain", labels={"team": "shop"})
     for name in "orders", "default":
@@ -105,7 +103,7 @@ def logs_are_created_changed_closed_and_deleted(workspace, _):
     equal(list(client.stream(logs=["orders"])), [], "a read of closed logs ends")
     client.delete("orders")
     expect(lambda: client.delete("default"), Code.INVALID_ARGUMENT)
-    client.create("brief", expires_unix_nano=time.time_ns() + 10**9)
+    client.create("brief", expires_unix_nano=time.time_ns() + 3 * 10**9)
     for name in "z", "b-2", "b-1", "e":
         client.create(name)
     within(20, lambda: client.names() == (["b-1", "b-2", "default", "e", "z"], False), "the log has expired")
@@ -116,7 +114,7 @@ def logs_are_created_changed_closed_and_deleted(workspace, _):
 
 @check
 def atomic_appends_are_written_whole_and_once(workspace, _):
-    cluster = clusters.Cluster(workspace).start()
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
     client = Client(follower_of(cluster))
     for name in "ab":
         client.create(name)
@@ -187,7 +185,7 @@ def rules_apply_to_each_log(workspace, _):
     everything = (servers.REPOSITORY / "certs" / "policy.csv").read_text()
     rules = "".join(f"p, nobody, mine-*, {action}\n" for action in "produce consume describe create configure truncate delete cursor".split())
     policy.write_text(everything + rules + "p, nobody, mine-secret, consume, deny\np, nobody, mine-secret, delete, deny\np, nobody, default, backup\n")
-    cluster = clusters.Cluster(workspace, flags=["--acl-policy", str(policy), "--logs-auto-create", "on"]).start()
+    cluster = clusters.Cluster(workspace, flags=["--acl-policy", str(policy), "--logs-auto-create", "on", *clusters.CALM]).start()
     node = follower_of(cluster)
     root, guest = Client(node), Client(node, "nobody")
     for name in "theirs", "mine-secret":
@@ -260,7 +258,7 @@ def each_log_has_its_own_retention(workspace, _):
     within(20, lambda: pinning() == ["held"], "and then the next one")
     equal(client.read("held"), [b"h"] * 40, "truncating the default log has removed nothing else")
     client.cursors.CommitCursor(pb.CommitCursorRequest(log="held", name="slow", next_offset=38), timeout=30)
-    within(20, lambda: stored_bytes(server) < 4 * MIB and not pinning(), "dead segments are removed")
+    within(20, lambda: server.stored_bytes() < 4 * MIB and not pinning(), "dead segments are removed")
     answers = client.in_order("age", position=position, on_truncated=pb.ON_TRUNCATED_EARLIEST)[1]
     true(answers[0].lost_records and not answers[0].log, "a consumer is told of records in removed segments")
     equal(client.in_order("quiet", position=position)[0], [], "a consumer that had read all has lost nothing")
@@ -318,7 +316,7 @@ def a_backup_has_all_logs_and_the_tools_know_them(workspace, _):
     cluster.client("log", "close", "late", "--yes")
     client.truncate("early", 2)
     client.truncate("", 14)
-    within(20, lambda: stored_bytes(server) < 5 * MIB, "the segments with the creation of the logs are removed")
+    within(20, lambda: server.stored_bytes() < 5 * MIB, "the segments with the creation of the logs are removed")
     equal(cluster.client("consume", "--log", "late", "--follow"), b"one\ntwo\n")
     equal(cluster.client("consume", "--log", "la*"), b"late\tone\nlate\ttwo\n")
     equal(json.loads(cluster.client("-o", "json", "cluster", "verify"))["otherLogs"], 2)
@@ -348,7 +346,7 @@ def a_backup_has_all_logs_and_the_tools_know_them(workspace, _):
 
 @check
 def damaged_records_are_repaired_and_a_new_server_gets_all_logs(workspace, _):
-    cluster = clusters.Cluster(workspace, flags=SMALL_SEGMENTS).start()
+    cluster = clusters.Cluster(workspace, flags=SMALL_SEGMENTS + clusters.CALM).start()
     node = follower_of(cluster)
     client = Client(cluster.leader())
     for name in "gone", "kept":
@@ -358,7 +356,8 @@ def damaged_records_are_repaired_and_a_new_server_gets_all_logs(workspace, _):
         for value in values:
             client.produce(name, value)
     client.delete("gone")
-    within(20, lambda: all(stored_bytes(each) < 5 * MIB for each in cluster.nodes), "dead segments are removed")
+    within(20, lambda: Client(node).names()[0] == ["default", "kept"] and Client(node).offsets("kept") == (0, 50), "the follower has all")
+    within(20, lambda: all(each.stored_bytes() < 5 * MIB for each in cluster.nodes), "dead segments are removed")
     for path in sorted(node.data.rglob("*.store"))[::-1]:
         place = path.read_bytes().find(b"value-0020")
         if place >= 0:

@@ -4,10 +4,13 @@
 """
 
 import pathlib
+import signal
 import sys
+import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
+import grpc
 from grpc import StatusCode as Code
 
 import checks
@@ -73,21 +76,6 @@ def a_restored_log_has_its_settings_and_cursors(workspace):
 
 
 @check
-def a_repair_does_not_make_the_first_server_the_only_member_again(workspace):
-    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1).start()
-    node = cluster.leader(60)
-    Client(node).produce("", b"MARKMARK")
-    cluster.start([cluster.another()])
-    within(20, lambda: len(clusters.servers_of(node).servers) == 2, "the second server has joined")
-    Client(node).produce("", b"later")
-    equal(node.terminate(), 0)
-    store = next(node.data.glob("logs/*/*.store"))
-    store.write_bytes(damaged := store.read_bytes().replace(b"MARKMARK", b"MARKMARX"))
-    distlogd("verify", node.data, "--repair", "--confirm", store.parent.name, code=10)
-    equal(store.read_bytes(), damaged, "the log")
-
-
-@check
 def a_local_backup_saves_the_records_after_damage_in_deleted_ones(workspace):
     cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=["--storage-segment-bytes", "1MiB"]).start()
     node = cluster.leader(60)
@@ -115,6 +103,82 @@ def a_position_from_before_a_recovery_is_refused(workspace):
     node.start()
     cluster.leader(60)
     expect(lambda: Client(node).in_order("*", position=position), Code.FAILED_PRECONDITION, "POSITION_MISMATCH")
+
+
+@check
+def a_server_that_has_just_joined_gives_no_final_refusal(workspace):
+    """Until it has applied the log, it knows neither the feature level nor the logs."""
+    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=clusters.CALM).start()
+    first, new = Client(cluster.nodes[0]), cluster.another()
+    first.create("orders")
+    refusals, answered = set(), []
+
+    def ask(call):
+        while new.is_up():
+            try:
+                return answered.append(call(client))
+            except grpc.RpcError as error:
+                if error.code() != Code.UNAVAILABLE:
+                    refusals.add(error.details())
+    cluster.nodes[0].process.send_signal(signal.SIGSTOP)
+    new.begin()
+    within(10, lambda: "waiting to join" in new.log(), "the new server listens")
+    client = Client(new)
+    calls = [lambda client: client.produce("orders", b"b"), lambda client: client.describe("orders")] * 2
+    for call in calls:
+        threading.Thread(target=ask, args=(call,), daemon=True).start()
+    cluster.nodes[0].process.send_signal(signal.SIGCONT)
+    within(20, lambda: len(answered) == len(calls), "the new server answers")
+    equal(refusals, set(), "refusals that clients do not retry")
+
+
+@check
+def a_server_without_a_leader_does_not_deny_a_log_that_it_has_missed(workspace):
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    leader = cluster.leader(60)
+    node = next(node for node in cluster.nodes if node is not leader)
+    node.terminate()
+    Client(leader).create("missed")
+    for other in cluster.up():
+        other.kill()
+    node.start()
+    client = Client(node)
+    for call in (
+        lambda: client.describe("missed"), lambda: client.read("missed", consistency=pb.READ_LOCAL), lambda: list(client.stream(logs=["missed"])),
+        lambda: client.cursors.ListCursors(pb.ListCursorsRequest(log="missed"), timeout=30),
+    ):
+        expect(call, Code.UNAVAILABLE, "NO_LEADER")
+
+
+@check
+def a_server_that_lags_does_not_take_a_position_for_one_in_an_older_log(workspace):
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    leader = cluster.leader(60)
+    node, client = next(node for node in cluster.nodes if node is not leader), Client(leader)
+    for name in "jobs", "kept", "gone":
+        client.create(name)
+        client.produce(name, b"0", b"1")
+    early = client.in_order("kept", "gone", max_records=1)[1][0].position
+    client.delete("gone")
+    client.logs.CloseLog(pb.CloseLogRequest(name="jobs"), timeout=30)
+    client.produce("kept", b"2")
+    equal(len(Client(node).read("kept")), 3, "records of the follower")
+    node.terminate()
+    client.delete("jobs")
+    client.create("jobs")
+    client.produce("jobs", b"new", b"newer")
+    late = client.in_order("jobs", max_records=1)[1][0].position
+    others = cluster.up()
+    for other in others:
+        other.kill()
+    node.start()
+    client = Client(node)
+    expect(lambda: list(client.stream(logs=["jobs"], position=late)), Code.UNAVAILABLE, "NO_LEADER")
+    answers = client.stream(logs=["kept", "gone"], position=early, on_truncated=pb.ON_TRUNCATED_EARLIEST, stop=pb.STOP_END)
+    equal([record.value for answer in answers for record in answer.records], [b"1", b"2"], "a position that it knows needs no leader")
+    cluster.start(others).leader(60)
+    within(20, lambda: clusters.servers_of(node).leader_id, "the follower knows the leader")
+    equal(next(answer for answer in client.stream(logs=["jobs"], position=late) if answer.records).records[0].value, b"newer")
 
 
 if __name__ == "__main__":

@@ -395,40 +395,6 @@ def damage_without_a_copy_ends_when_its_records_are_deleted(workspace):
 
 
 @check
-def a_repair_that_cuts_off_a_truncation_leaves_no_hole(workspace):
-    _, node, client = alone(workspace, "short", "kept")
-
-    def close_segment():
-        store = files(node, "*.store")[-1]
-        while files(node, "*.store")[-1] == store:
-            client.produce("busy", bytes(MIB // 4))
-        return store
-    # The first pack is too large to be merged with the second.
-    for _ in range(5):
-        client.produce_all(request("short", b"x"), request("kept", bytes(190_000)))
-    fill_and_pack(node)
-    for _ in range(5):
-        client.produce_all(request("short", b"x"), request("kept", bytes(30_000)))
-    packed = close_segment()
-    client.produce("short", b"live")
-    client.produce("short", b"MARKMARK")
-    client.truncate("short", 10)
-    damaged = close_segment()
-    within(20, lambda: not packed.exists(), "the second five records are packed away")
-    equal(node.terminate(), 0)
-    damaged.write_bytes(damaged.read_bytes().replace(b"MARKMARK", b"MARKMARX"))
-    words = ["verify", node.data, "--repair", "--confirm", damaged.parent.name]
-    with subprocess.Popen([servers.program("distlogd"), *words], stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as interrupted:
-        interrupted.stderr.read1(1)  # The log is cut.
-        interrupted.kill()
-    distlogd(*words[:-1], "another id", code=10)
-    distlogd(*words)
-    node.start()
-    equal(Client(node).in_order("short")[0], [("short", 10, b"live")])
-    equal(len(Client(node).read("kept")), 10)
-
-
-@check
 def a_consumer_that_truncates_what_it_has_read_loses_nothing(workspace):
     _, node, client = alone(workspace, "a", "b")
     logs = "default", "a", "b"

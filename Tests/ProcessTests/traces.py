@@ -268,7 +268,8 @@ def a_flood_of_traces_and_a_collector_that_hangs_cost_only_spans(workspace):
 @check
 def calls_that_are_begun_slowly_and_completed_at_once_are_limited_too(workspace):
     with Collector() as collector:
-        server = workspace.server("--trace-otlp", collector.url, *HEALTH, data="held")
+        # Each event loop has its own limit.
+        server = workspace.server("--trace-otlp", collector.url, "--node-event-loops", "1", *HEALTH, data="held")
         disk = faults.Faults(workspace, server)
         with contextlib.ExitStack() as stack:
             server.start()

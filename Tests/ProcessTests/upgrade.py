@@ -104,6 +104,13 @@ def upgrade_cluster(old, new, end):
                 node.terminate()
 
 
+def refusal_of(call):
+    try:
+        call()
+    except grpc.RpcError as error:
+        return stubs.Failure(error).info.reason
+
+
 @check
 def a_stopped_server_can_be_upgraded(old, new):
     upgrade_server(old, new, servers.Server.terminate)
@@ -211,6 +218,11 @@ def a_cluster_can_be_upgraded_and_downgraded_under_load(old, new):
         checks.equal(level(cluster), before, "the feature level before it is raised")
         if before < 3:
             cluster.client("log", "create", "orders", code=12)
+            # A follower says NOT_READY until it has asked the leader.
+            for node in cluster.nodes:
+                cluster.client("produce", "--log", "orders", "first", servers_at=node.address, code=12)
+                client = Client(node)
+                checks.within(10, lambda: refusal_of(lambda: client.produce("orders", b"first")) == "FEATURE_LEVEL", f"{node.id} refuses")
         checks.true(b"feature level %d" % before in cluster.client("cluster", "upgrade", "--dry-run"), "a dry run says how far it is")
         refused = cluster.nodes[0]
         refused.terminate()

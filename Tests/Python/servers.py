@@ -1,5 +1,6 @@
 """Starts, monitors and ends real `distlogd` processes."""
 
+import contextlib
 import os
 import pathlib
 import re
@@ -165,6 +166,14 @@ class Server:
         if self.process.stdout:
             self.process.stdout.close()
         return code
+
+    def stored_bytes(self):
+        """The size of all stores. The server may remove some meanwhile."""
+        total = 0
+        for path in self.data.rglob("*.store"):
+            with contextlib.suppress(FileNotFoundError):
+                total += path.stat().st_size
+        return total
 
     def log(self):
         return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""

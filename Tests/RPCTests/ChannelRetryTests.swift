@@ -96,14 +96,16 @@ import Testing
   }
 
   @Test func `calls are refused if too many are waiting for a connection`() async throws {
-    let server = try await ScriptedServer([])
+    let server = try await ScriptedServer([], accepts: false)
     let channel = channel(server) { $0.maxWaitingCalls = 10 }
-    let texts = await withTaskGroup(of: String.self, returning: [String].self) { group in
-      for _ in 0..<2000 { group.addTask { await self.errorOfCall(channel) } }
-      return await group.reduce(into: []) { $0.append($1) }
+    try await withThrowingTaskGroup(of: String.self) { group in
+      for _ in 0..<11 { group.addTask { await self.errorOfCall(channel) } }
+      let first = try await group.next()
+      #expect(
+        first == "RESOURCE_EXHAUSTED: 10 calls are already waiting for 127.0.0.1:\(server.port)")
+      try await server.startAccepting()
+      for try await text in group { #expect(text == "no error") }
     }
-    #expect(texts.contains { $0.hasPrefix("RESOURCE_EXHAUSTED") })
-    #expect(texts.contains("no error"))
     await channel.close()
     try await server.stop()
   }

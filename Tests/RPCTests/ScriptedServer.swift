@@ -26,10 +26,12 @@ final class ScriptedServer: Sendable {
   let port: Int
 
   /// After the last step, every request is answered.
-  init(_ steps: [Step]) async throws {
+  /// - Parameter accepts: if false, connections wait in the backlog until `startAccepting` is called.
+  init(_ steps: [Step], accepts: Bool = true) async throws {
     let script = Script(steps)
     self.script = script
     listener = try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+      .serverChannelOption(.autoRead, value: accepts)
       .childChannelInitializer { channel in
         channel.eventLoop.makeCompletedFuture {
           script.connections.add(1, ordering: .relaxed)
@@ -45,6 +47,8 @@ final class ScriptedServer: Sendable {
 
   /// The header `authorization` of each request; nil if it has none.
   var authorizations: [String?] { script.authorizations.withLock { $0 } }
+
+  func startAccepting() async throws { try await listener.setOption(.autoRead, value: true).get() }
 
   func stop() async throws { try await listener.close().get() }
 }

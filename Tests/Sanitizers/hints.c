@@ -12,6 +12,7 @@
 #include <dlfcn.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define SWIFT __attribute__((swiftcall))
@@ -57,56 +58,62 @@ SWIFT void unlock_slow(SELF void *mutex) {
 // Continuations. What a thread writes before it resumes a task, including the result, happens before the task continues.
 // Both sides know the task. (If the task is already waiting, the Swift library reports this itself.)
 #define SWIFT_ASYNC __attribute__((swiftasynccall))
+#define ASYNC_CONTEXT __attribute__((swift_async_context))
 
 typedef SWIFT void resume_function(void *task);
 typedef SWIFT void resume_error_function(void *task, void *error);
-typedef SWIFT_ASYNC void await_function(void *context);
+
+// The beginning of Swift's AsyncContext.
+struct context;
+typedef SWIFT_ASYNC void async_function(struct context *context ASYNC_CONTEXT);
+typedef SWIFT_ASYNC void await_function(struct context *context);
+struct context {
+  void *parent;
+  async_function *resume_parent;
+};
 
 extern SWIFT void *swift_task_getCurrent(void) __attribute__((weak));
 
-// Number of resumptions in progress, by task. A task that is about to wait first lets them finish.
-static unsigned char resuming[1 << 12];
-
-static unsigned char *resuming_of(void *task) {
-  return &resuming[((uintptr_t)task >> 4) * 0x9E3779B97F4A7C15u >> 52];
-}
-
-static void begin_resuming(void *task) {
-  __atomic_add_fetch(resuming_of(task), 1, __ATOMIC_SEQ_CST);
-  if (__tsan_release) __tsan_release(task);
-}
-
-static void end_resuming(void *task) { __atomic_sub_fetch(resuming_of(task), 1, __ATOMIC_SEQ_CST); }
-
 SWIFT void swift_continuation_resume(void *task) {
-  resume_function *resume = (resume_function *)real("swift_continuation_resume");
-  begin_resuming(task);
-  resume(task);
-  end_resuming(task);
+  if (__tsan_release) __tsan_release(task);
+  ((resume_function *)real("swift_continuation_resume"))(task);
 }
 
 SWIFT void swift_continuation_throwingResume(void *task) {
-  resume_function *resume = (resume_function *)real("swift_continuation_throwingResume");
-  begin_resuming(task);
-  resume(task);
-  end_resuming(task);
+  if (__tsan_release) __tsan_release(task);
+  ((resume_function *)real("swift_continuation_throwingResume"))(task);
 }
 
 SWIFT void swift_continuation_throwingResumeWithError(void *task, void *error) {
-  resume_error_function *resume = (resume_error_function *)real("swift_continuation_throwingResumeWithError");
-  begin_resuming(task);
-  resume(task, error);
-  end_resuming(task);
+  if (__tsan_release) __tsan_release(task);
+  ((resume_error_function *)real("swift_continuation_throwingResumeWithError"))(task, error);
 }
 
-SWIFT_ASYNC void swift_continuation_await(void *context) {
+// The context that this thread has last awaited, with its original function.
+static __thread struct {
+  struct context *context;
+  async_function *resume_parent;
+} awaited;
+
+// Runs if the task was resumed already. It then continues on the same thread, without a wait. An acquire before the
+// original await would be too early: the resumption can come between the two.
+static SWIFT_ASYNC void continue_at_once(struct context *context ASYNC_CONTEXT) {
+  if (awaited.context != context) {
+    fputs("hints.c: this Swift runtime continues tasks in another way than 6.3\n", stderr);
+    abort();
+  }
+  __tsan_acquire(swift_task_getCurrent());
+  __attribute__((musttail)) return awaited.resume_parent(context);
+}
+
+SWIFT_ASYNC void swift_continuation_await(struct context *context) {
   await_function *await = (await_function *)real("swift_continuation_await");
+  // This does not affect a task that has to wait: in Swift 6.3, swift_continuation_init has already copied the
+  // context's ResumeParent to the task's ResumeTask.
   if (__tsan_acquire && swift_task_getCurrent) {
-    void *task = swift_task_getCurrent();
-    do {
-      while (__atomic_load_n(resuming_of(task), __ATOMIC_SEQ_CST) != 0) {}
-      __tsan_acquire(task);
-    } while (__atomic_load_n(resuming_of(task), __ATOMIC_SEQ_CST) != 0);
+    awaited.context = context;
+    awaited.resume_parent = context->resume_parent;
+    context->resume_parent = continue_at_once;
   }
   __attribute__((musttail)) return await(context);
 }

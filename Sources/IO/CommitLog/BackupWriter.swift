@@ -187,7 +187,7 @@ struct BackupWriter<D: Disk> {
   }
 
   /// Throws if `truncateSuffix` may have removed entries of this backup. This happens only in a standalone log: the
-  /// backup of a replicated log contains only committed entries, which are never removed.
+  /// backup of a replicated log contains only entries that are never replaced (rule 31).
   private func checkNotTruncated() throws(CommitLogError) {
     guard !engine.options.acknowledgesOnWrite || engine.currentView.epoch == view.epoch else {
       throw .changedDuringBackup
@@ -213,7 +213,7 @@ struct BackupWriter<D: Disk> {
 }
 
 extension LogView {
-  /// The end of the committed part of the log: after the entry at the commit mark, or after the one with the last
+  /// The end of the entries that are never replaced: after the entry at the commit mark, or after the one with the last
   /// record below the offset `end`, whichever is later.
   fileprivate func committedTail(through end: UInt64) throws(CommitLogError) -> LogTail {
     var last = tail.commitMark
@@ -242,7 +242,7 @@ extension CommitLog {
   /// Like `backup`, but the caller pulls the pieces, from one thread at a time.
   ///
   /// - Parameter committedEnd: records below this offset are known to be committed. A backup of a replicated log
-  ///   contains only committed entries.
+  ///   contains only entries that are never replaced (rule 31).
   /// - Parameter state: see `BackupWriter`.
   package func backupStream(committedEnd: UInt64, state: [UInt8] = []) throws(CommitLogError)
     -> BackupStream

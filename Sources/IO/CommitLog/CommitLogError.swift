@@ -69,15 +69,17 @@ extension CommitLogError {
 extension CommitLogError {
   /// Advice to the user when a lost file cannot be rebuilt.
   package static var remedy: String {
-    "\(clusterRemedy); on a single server, restore a backup"
+    "\(clusterRemedy); otherwise keep the folder, which may have the only copy of records (`distlogd dump` prints them). "
+      + "On a single server, restore a backup. In a cluster, start the other servers; if a majority is lost for good, "
+      + "see `distlogd recover --help`"
   }
   /// Advice to the user when `distlogd verify --repair` can rebuild the lost file.
   static var repairRemedy: String {
-    "\(clusterRemedy); on a single server, `distlogd verify --repair` rebuilds it"
+    "\(clusterRemedy); otherwise, `distlogd verify --repair` rebuilds it"
   }
   /// Advice to the user for most damage in a cluster, where other servers have the data.
-  package static var clusterRemedy: String {
-    "in a cluster, remove this server and add it again with an empty data folder"
+  private static var clusterRemedy: String {
+    "if other servers of its cluster have a leader, remove this server, move its data folder aside and add it again"
   }
 
   /// Appends the advice `remedy` to the message of a `corrupt` error. Other errors stay unchanged.

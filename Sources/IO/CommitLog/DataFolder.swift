@@ -1,11 +1,15 @@
 /// The paths of the files in a data folder. Also reads and writes the file `identity`.
-struct DataFolder {
+package struct DataFolder {
   /// Format version of identity files that contain a feature level. Files without one have format 1.
   static let format = 2
   let path: String
 
+  package init(path: String) { self.path = path }
+
   var lockFile: String { path + "/lock" }
   var identityFile: String { path + "/identity" }
+  /// A repair creates this before it gives up entries of a server's log. The server does not start while it exists.
+  package var unfinishedRepairFile: String { path + "/unfinished-repair" }
   var logsFolder: String { path + "/logs" }
 
   func logFolder(_ id: UniqueID) -> String { "\(logsFolder)/\(id)" }

@@ -48,7 +48,7 @@ package struct FrameKind: RawRepresentable, Sendable, Hashable {
 ///       24     8  Raft index, counted from 1 without gaps
 ///       32     8  term; in a standalone log that of the previous entry, at first 1
 ///       40     8  base offset: offset of the first record; without records, of the next one in the log
-///       48     8  commit mark: highest index known to be committed at the time of writing
+///       48     8  commit mark: entries up to this index are never replaced (rule 31)
 ///       56     8  log time: time of the append, ns since 1970, never decreasing
 ///       64     8  highest record timestamp of the log up to this frame, ns since 1970
 ///       72     8  producer id, 0 = none

@@ -17,7 +17,7 @@ struct FrameScan<File: DiskFile> {
   private var term: UInt64
   /// Header of the last valid frame; nil if there was none.
   private(set) var last: FrameHeader?
-  /// Highest commit mark in the valid frames. Entries up to this index were committed.
+  /// Highest commit mark in the valid frames. Entries up to this index are never replaced.
   private(set) var commitMark: UInt64 = 0
 
   init(_ file: File, _ header: SegmentHeader) throws(CommitLogError) {

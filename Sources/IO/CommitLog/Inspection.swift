@@ -18,6 +18,8 @@ package struct Finding: Sendable, Equatable {
     case leave
     /// Rebuild the identity or meta file from the segments. The old file is saved in a new folder.
     case remake
+    /// Do the last steps of an earlier repair, which need the server's replica. Nothing more is lost.
+    case finishRepair
     /// Do nothing: this fault cannot be repaired, only a backup helps.
     case none
   }
@@ -32,7 +34,8 @@ package struct Finding: Sendable, Equatable {
   /// Whether acknowledged records are lost, or may be.
   package var isDamage: Bool {
     switch remedy {
-    case .rebuildIndex, .rebuildHeader, .cutTornTail, .cutExtraBytes, .moveAside: false
+    case .rebuildIndex, .rebuildHeader, .cutTornTail, .cutExtraBytes, .moveAside, .finishRepair:
+      false
     case .cutLog, .leave, .remake, .none: true
     }
   }
@@ -53,13 +56,20 @@ package struct Inspection: Sendable {
   /// Number of records of named logs, with removed ones whose segment is still on disk.
   package var namedRecords: UInt64 = 0
   package var wasClosed = false
+  /// Whether the folder belongs to a server, and not to a log of the library or a backup that was just restored.
+  var isReplicated = false
   /// The log's first index according to the meta file; nil if that file is unreadable.
   var firstIndex: UInt64?
   package var segments: [SegmentReport] = []
   package var findings: [Finding] = []
   package var isSound: Bool { findings.isEmpty }
+  /// Whether a repair removes entries of a server's log, or rebuilds the meta file, which would show that some are missing.
+  package var mayLoseReplicatedEntries: Bool {
+    isReplicated
+      && (hasCut || findings.contains { $0.remedy == .remake && $0.file.hasSuffix("/meta") })
+  }
   /// Whether a repair removes entries from the end of the log because of damage.
-  package var hasCut: Bool {
+  var hasCut: Bool {
     findings.contains { if case .cutLog = $0.remedy { true } else { false } }
   }
 }
@@ -68,7 +78,6 @@ package struct Inspection: Sendable {
 struct Inspector<D: Disk> {
   let disk: D
   let folder: DataFolder
-  private var isReplicated = false
   private(set) var result = Inspection()
   /// Called with the number of bytes checked so far, and the total.
   let progress: (UInt64, UInt64) -> Void
@@ -108,6 +117,9 @@ struct Inspector<D: Disk> {
     try findStores(logFolder, identity)
     try scanPacks(logFolder, identity)
     try scanAll(logFolder)
+    if disk.exists(folder.unfinishedRepairFile) {
+      note(folder.unfinishedRepairFile, 0, 0, "a repair is not finished", .finishRepair)
+    }
     return result
   }
 
@@ -197,7 +209,7 @@ struct Inspector<D: Disk> {
     _ logFolder: String, _ identity: LogIdentity
   ) throws(CommitLogError) {
     let path = DataFolder.metaFile(in: logFolder)
-    isReplicated = folder.isReplicated(disk, logFolder: logFolder)
+    result.isReplicated = folder.isReplicated(disk, logFolder: logFolder)
     var notes: [String] = []
     do throws(CommitLogError) {
       guard disk.exists(path) else {
@@ -389,7 +401,7 @@ struct Inspector<D: Disk> {
     guard let meta, !meta.isClean else { return false }
     let mark = max(meta.commitMark, scan.commitMark)
     guard mark < scan.nextIndex else { return false }
-    return try scan.laterWrite(isReplicated: isReplicated) == nil
+    return try scan.laterWrite(isReplicated: result.isReplicated) == nil
   }
 
   // MARK: Indexes

@@ -11,7 +11,8 @@ package struct LogTail: Sendable, Equatable {
   package var lastLogTime: UInt64 = 0
   /// Highest record timestamp in the log so far, ns since 1970.
   package var maxTimestamp: UInt64 = 0
-  /// Highest index known to be committed.
+  /// Entries up to this index are never replaced: they are committed, or lead up to the only voter's change of
+  /// members (rule 31).
   package var commitMark: UInt64 = 0
 
   package init() {}

@@ -42,7 +42,6 @@ extension LogWriter {
     let indexFile = try disk.create(folder + "/" + Segment<D.File>.indexName(name))
     let index = try SegmentIndex(indexFile, count: 0, maxBytes: options.indexBytes, disk: disk)
     try index.reserve()
-    try indexFile.sync()
     let path = folder + "/" + Segment<D.File>.storeName(name)
     let store = try disk.create(path + ".new", named: path)
     try store.write(header.encoded, at: 0)

@@ -48,7 +48,7 @@ struct LogWriter<D: Disk>: Sendable {
       storeEnd: active.end, tailDoubt: tailDoubt, hasPacks: !view.packs.isEmpty)
   }
 
-  /// Raises the commit mark, the highest index known to be committed. Damage up to it is never treated as a torn write.
+  /// Raises the commit mark, the highest index that is known never to be replaced. Damage up to it is never treated as a torn write.
   mutating func noteCommitted(_ index: UInt64) {
     if raiseCommitMark(to: index) { box.publish(view) }
   }

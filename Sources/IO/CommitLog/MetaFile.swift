@@ -14,7 +14,7 @@ struct LogMeta: Equatable, Sendable {
   var startOffset: UInt64 = 0
   /// First index of the log's first segment. Older segments on disk are left from an interrupted removal.
   var firstIndex: UInt64 = 1
-  /// Highest index known to be committed. Damage up to this index is never treated as a torn write.
+  /// Entries up to this index are never replaced. Damage up to this index is never treated as a torn write.
   var commitMark: UInt64 = 0
   var nextOffset: UInt64 = 0
   var nextIndex: UInt64 = 1

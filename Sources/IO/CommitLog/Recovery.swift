@@ -298,14 +298,19 @@ struct Recovery<D: Disk> {
     // An earlier process may have written frames without syncing them. Sync them before they are read.
     try found.store.sync()
     if let last = scan.last { tail.advance(past: last) }
+    try reserveIndex(of: segment)
+    try disk.syncFolder(folder)
+    return segment
+  }
+
+  /// Reserves disk space for new index entries. A full disk is no error.
+  private func reserveIndex(of segment: Segment<D.File>) throws(CommitLogError) {
     do throws(CommitLogError) {
       try segment.index.reserve()
     } catch {
       guard error.isRetryable else { throw error }
       // Start without disk space for new index entries: reads work, and the first append tries again to reserve it.
     }
-    try disk.syncFolder(folder)
-    return segment
   }
 
   /// Durably marks the log's end as in doubt: acknowledged entries may be lost. This must precede the removal of a torn
@@ -358,12 +363,7 @@ struct Recovery<D: Disk> {
       guard last.nextOffset == closed.nextOffset else { return nil }
       tail.advance(past: last)
     }
-    do throws(CommitLogError) {
-      try segment.index.reserve()
-    } catch {
-      guard error.isRetryable else { throw error }
-      // Start without disk space for new index entries: reads work, and the first append tries again to reserve it.
-    }
+    try reserveIndex(of: segment)
     return segment
   }
 

@@ -38,6 +38,10 @@ struct Repair<D: Disk> {
       try folder.writeIdentity(identity, disk)
       done.append("\(folder.identityFile) was rebuilt from the ids in the segments")
     }
+    if inspection.mayLoseReplicatedEntries {
+      _ = try disk.create(folder.unfinishedRepairFile)
+      try disk.syncFolder(folder.path)
+    }
     done += try cutEnds()
     done += try cut(logFolder, identity)
     try disk.syncFolder(logFolder)
@@ -46,7 +50,8 @@ struct Repair<D: Disk> {
     options.acknowledgesOnWrite = !folder.isReplicated(disk, logFolder: logFolder)
     // Opening the log removes torn writes and rebuilds indexes. Closing it updates the meta file.
     let engine = try LogEngine(folder.path, disk: disk, options: options)
-    if inspection.hasCut { try engine.acceptPacks() }
+    // An earlier repair may have been interrupted after its cut.
+    if inspection.hasCut || disk.exists(folder.unfinishedRepairFile) { try engine.acceptPacks() }
     try engine.close()
     return done
   }
@@ -100,9 +105,6 @@ struct Repair<D: Disk> {
     }
     try rebuildMeta(logFolder, identity, stores, end: first.map { ($0.index, $0.offset) })
     done.append("the meta file was rebuilt")
-    if first != nil, folder.isReplicated(disk, logFolder: logFolder) {
-      done.append("before this server votes, it asks the other members for the missing entries")
-    }
     return done
   }
 

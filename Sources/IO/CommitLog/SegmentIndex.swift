@@ -30,7 +30,8 @@ final class SegmentIndex<File: DiskFile>: Sendable {
   /// Maximum number of entries.
   let capacity: Int
   private let published: Atomic<Int>
-  /// Whether the file is readable; nil if not checked yet. Locked while the file is truncated or its mapping is read.
+  /// Whether the file is readable; nil if not checked yet. Locked while the file is truncated, entries are removed,
+  /// or the mapping is read.
   private let readability: Mutex<Bool?>
   /// Size of the file's reserved disk space in bytes.
   private let reservedBytes: Atomic<Int>
@@ -75,7 +76,10 @@ final class SegmentIndex<File: DiskFile>: Sendable {
     let whole = (entries ?? capacity) * SegmentIndex.entryBytes
     guard reserved < whole else { return }
     // Leave no hole in the file: writing to one through the mapping kills the process if the disk is full.
-    try openFile().allocate(from: UInt64(reserved), to: UInt64(whole))
+    let file = try openFile()
+    try file.allocate(from: UInt64(reserved), to: UInt64(whole))
+    // The space must survive a power cut: the next start needs it, and the disk may be full by then.
+    try file.sync()
     reservedBytes.store(whole, ordering: .relaxed)
   }
 
@@ -131,8 +135,9 @@ final class SegmentIndex<File: DiskFile>: Sendable {
     }
   }
 
+  /// Waits for readers that have seen the old `count`, because `append` will overwrite these entries.
   func removeEntries(from count: Int) {
-    published.store(min(count, self.count), ordering: .releasing)
+    readability.withLock { _ in published.store(min(count, self.count), ordering: .releasing) }
   }
 
   /// Number of the last entry whose relative offset is at most `relativeOffset`; nil if there is none or the file is

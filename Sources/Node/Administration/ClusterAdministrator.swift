@@ -13,17 +13,20 @@ package struct ClusterAdministrator: ClusterOperations {
   private let about: ServerDescription
   private let started: UInt64
   private let limits: [(String, UInt64)]
+  private let dataFolder: String
 
   /// - Parameters:
   ///   - started: time at which this server started, in nanoseconds since 1970.
   ///   - limits: this server's configured limits, each with the key of its setting.
   package init(
-    _ runner: GroupRunner, _ about: ServerDescription, started: UInt64, limits: [(String, UInt64)]
+    _ runner: GroupRunner, _ about: ServerDescription, started: UInt64, limits: [(String, UInt64)],
+    dataFolder: String
   ) {
     self.runner = runner
     self.about = about
     self.started = started
     self.limits = limits
+    self.dataFolder = dataFolder
   }
 
   // MARK: - Status
@@ -81,7 +84,7 @@ package struct ClusterAdministrator: ClusterOperations {
       Alarm(
         $0.name, "OTHER_CLUSTER",
         "the server at \($0.address) belongs to another cluster than \(about.nodeID): after `distlogd recover`, stop the "
-          + "servers of the old cluster, and add them to the new one with empty data folders",
+          + "servers of the old cluster, move their data folders aside, and add them to the new one",
         since: 0)
     }
     return response
@@ -185,6 +188,18 @@ package struct ClusterAdministrator: ClusterOperations {
         .failedPrecondition,
         "\(entry.name) has not joined this cluster: start it with --join and an empty data folder",
         reason: "CLUSTER_MISMATCH", metadata: [("expected", about.clusterID)])
+    }
+    // `Replica.members(after:)` adds no server that is too old, or has the id or name of a member. An old status errs on
+    // the safe side: the level only rises, and an only member keeps its id and name.
+    let status = runner.status
+    let mayGrow =
+      introduction.featureLevel >= status.featureLevel
+      && !status.members.contains { $0.id == entry.id || $0.hasName(entry.name) }
+    do {
+      if mayGrow { try ClusterFolder(dataFolder).prepareForOtherMembers() }
+    } catch {
+      return Status(
+        .unavailable, "\(entry.name) was not added: \(error)", reason: "STORAGE_FAILED")
     }
     let add = MembershipChange.add(entry, featureLevel: introduction.featureLevel)
     return refusal(await runner.request(.changeMembers(add), by: rights), entry.name)

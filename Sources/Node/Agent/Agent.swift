@@ -173,7 +173,8 @@ package final class Agent: Sendable {
       advertisedAddress: "\(ports.advertised)", segmentBytes: configuration.segmentBytes,
       logCreated: Self.creationTime(of: configuration.dataFolder))
     let administrator = ClusterAdministrator(
-      runner, about, started: wallClock(), limits: configuration.limits)
+      runner, about, started: wallClock(), limits: configuration.limits,
+      dataFolder: configuration.dataFolder)
     let core = LogServiceCore(
       runner, limits: limits, about: about, cluster: administrator,
       coldReads: coldReads, scans: scans, clock: wallClock, onWrite: noteWrite)

@@ -65,7 +65,7 @@ extension GroupRunner {
     (replica.disk.retention(settings), replica.retainsForCursors(settings))
   }
 
-  /// A backup of all committed entries, and of the state before them. May wait for the disk. Any thread.
+  /// A backup of the entries that are never replaced, and of the state before them. May wait for the disk. Any thread.
   /// - Parameter salvages: if the state or deleted records are damaged, sends only the default log's records, provided that
   ///   there are no others.
   package func backupStream(salvages: Bool) throws(CommitLogError) -> BackupStream {

@@ -32,7 +32,7 @@ package struct MembershipKeeper: Sendable {
     self.logger = logger
     own = configuration.member(runner.id, at: address)
     seeds = configuration.seeds
-    folder = ClusterFolder(configuration.dataFolder, disk: LinuxDisk(), options: .init())
+    folder = ClusterFolder(configuration.dataFolder)
   }
 
   /// Runs until the task is cancelled.
@@ -66,7 +66,7 @@ package struct MembershipKeeper: Sendable {
         let cluster = other.initialCluster?.clusterID, cluster != "\(runner.identity.clusterID)"
       else { continue }
       return logger.error(
-        "the seeds belong to another cluster: to join it, stop this server and empty its data folder",
+        "the seeds belong to another cluster: to join it, stop this server and move its data folder aside",
         metadata: [
           "seed": "\(seed)", "cluster": "\(cluster)", "own": "\(runner.identity.clusterID)",
         ])

@@ -26,6 +26,11 @@ package struct ClusterFolder<D: Disk> {
     of own: (_ id: NodeID) -> Member
   ) throws(CommitLogError) -> BootstrapState {
     try disk.makeFolder(path)
+    guard !hasUnfinishedRepair else {
+      throw .notADataFolder(
+        folder: path,
+        why: "a repair is not finished; `distlogd verify --repair` finishes it, or says how to")
+    }
     if let state = try recorded() { return state }
     if disk.exists(path + "/identity") { return try adopt(own) }
     let lock = try lock()
@@ -54,6 +59,38 @@ package struct ClusterFolder<D: Disk> {
     try disk.syncFolder(path)
   }
 
+  /// Whether this server has been the only member since the cluster got its id. False if unknown, as in a folder of an earlier version.
+  ///
+  /// The log cannot answer this after damage, because the entries that added other servers may be the damaged ones.
+  package var wasAlwaysOnlyMember: Bool { disk.exists(onlyMemberMark) }
+
+  private var onlyMemberMark: String { path + "/always-only-member" }
+
+  /// Makes `wasAlwaysOnlyMember` true, for a cluster with a new id; durable on return.
+  func beginAsOnlyMember(featureLevel: UInt32) throws(CommitLogError) {
+    // Below this level, version 0.12 can open the folder. It would add servers without removing the mark.
+    guard featureLevel >= FeatureLevel.packs else { return }
+    _ = try disk.create(onlyMemberMark)
+    try disk.syncFolder(path)
+  }
+
+  /// Makes `wasAlwaysOnlyMember` false; durable on return. Call this before a server is added.
+  package func prepareForOtherMembers() throws(CommitLogError) {
+    // The mark may be gone already, or another call may remove it at the same time.
+    do { try disk.remove(onlyMemberMark) } catch { if wasAlwaysOnlyMember { throw error } }
+    try disk.syncFolder(path)
+  }
+
+  /// Whether `verify --repair` has given up entries, and the server must not start yet. See `ClusterRecovery.finishRepair`.
+  package var hasUnfinishedRepair: Bool { disk.exists(DataFolder(path: path).unfinishedRepairFile) }
+
+  /// Lets the server start again; durable on return.
+  package func noteRepairFinished() throws(CommitLogError) {
+    guard hasUnfinishedRepair else { return }
+    try disk.remove(DataFolder(path: path).unfinishedRepairFile)
+    try disk.syncFolder(path)
+  }
+
   /// Locks the folder against other processes. The log takes the same lock when it is opened.
   package func lock() throws(CommitLogError) -> D.Lock {
     try disk.lock(path + "/lock", folder: path)
@@ -78,8 +115,8 @@ package struct ClusterFolder<D: Disk> {
       throw .corrupt(
         file: path + "/formation", position: 0, offset: 0,
         what:
-          "the file is missing, but the folder belongs to a cluster member; remove the server from the "
-          + "cluster and add it again with an empty data folder")
+          "the file is missing, but the folder belongs to a cluster member; "
+          + CommitLogError.remedy)
     }
     let initialCluster = InitialCluster(
       clusterID: "\(identity.clusterID)", logID: "\(identity.logInstanceID)",
@@ -116,6 +153,9 @@ package struct ClusterFolder<D: Disk> {
       throw error
     }
     try engine.close()
+    if state.phase == .forming, initialCluster.members.count == 1 {
+      try beginAsOnlyMember(featureLevel: engine.featureLevel)
+    }
     var done = state
     done.phase = .member
     try file.write(done)
@@ -164,4 +204,9 @@ package struct ClusterFolder<D: Disk> {
     // not acknowledged any entry in this cluster yet.
     try engine.confirmTail()
   }
+}
+
+extension ClusterFolder where D == LinuxDisk {
+  /// For the files beside the log, which do not depend on the log's options.
+  package init(_ path: String) { self.init(path, disk: LinuxDisk(), options: CommitLog.Options()) }
 }

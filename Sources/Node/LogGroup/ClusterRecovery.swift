@@ -9,7 +9,7 @@ import Protobuf
 /// servers reject each other.
 package final class ClusterRecovery<D: Disk> {
   private let replica: Replica<D>
-  private let path: String
+  private let folder: ClusterFolder<D>
   private let state: BootstrapState
 
   /// Opens the data folder `path`, which must belong to a cluster member.
@@ -19,7 +19,7 @@ package final class ClusterRecovery<D: Disk> {
     guard let state = try BootstrapFile(in: path, disk: disk).read(), state.phase == .member else {
       throw .notADataFolder(folder: path, why: "it does not belong to a cluster member")
     }
-    self.path = path
+    folder = ClusterFolder(path, disk: disk, options: options)
     self.state = state
     replica = try Replica(
       path, disk: disk, settings: settings, initialMembers: state.initialCluster?.members ?? [],
@@ -31,7 +31,11 @@ package final class ClusterRecovery<D: Disk> {
   /// The cluster's members according to this server's log.
   package var members: [Member] { replica.latest.members }
   package var own: Member? { members.first { $0.id == replica.id } }
-  package var isOnlyMember: Bool { members.map(\.id) == [replica.id] }
+  private var isOnlyMember: Bool { members.map(\.id) == [replica.id] }
+  /// Whether there are other members, or a repair may have cut off the entries that added them.
+  package var isNeeded: Bool {
+    !isOnlyMember || (folder.hasUnfinishedRepair && !folder.wasAlwaysOnlyMember)
+  }
   package var offsets: Range<UInt64> { replica.engine.offsets }
   /// The offset after the last record that is known to be committed.
   package var committedEnd: UInt64 { replica.committedEnd }
@@ -104,15 +108,20 @@ package final class ClusterRecovery<D: Disk> {
     try replica.engine.writeIdentity(of: cluster)
     var state = state
     state.initialCluster?.clusterID = "\(cluster)"
-    try BootstrapFile(in: path, disk: replica.engine.disk).write(state)
+    try folder.file.write(state)
     try becomeOnlyMember(after: deletions)
+    try folder.beginAsOnlyMember(featureLevel: replica.engine.featureLevel)
+    try folder.noteRepairFinished()
     return "\(cluster)"
   }
 
-  /// Repeats the missed deletions if this server is the only member, and returns them. Other servers get them from a leader.
-  package func repeatDeletions() throws(CommitLogError) -> [MissedDeletion] {
-    let deletions = isOnlyMember ? try missedDeletions() : []
+  /// The last step of `verify --repair` if no recovery `isNeeded`. The repair may have cut off truncations that packs have
+  /// already applied. Appends them again, and returns them.
+  package func finishRepair() throws(CommitLogError) -> [MissedDeletion] {
+    precondition(!isNeeded, "only a recovery finishes this repair")
+    let deletions = try missedDeletions()
     if !deletions.isEmpty { try becomeOnlyMember(after: deletions) }
+    try folder.noteRepairFinished()
     return deletions
   }
 
@@ -140,7 +149,7 @@ package final class ClusterRecovery<D: Disk> {
         append(.logs, LogChanges([change]))
       }
     }
-    // Last, because it marks the recovery as complete.
+    // Last, so that the server does not lead before the deletions are in its log.
     append(.configuration, MembersEntry([member]))
     if let error = engine.write([batch]).error { throw error }
     try engine.confirmTail()

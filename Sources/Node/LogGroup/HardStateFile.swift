@@ -42,8 +42,7 @@ package struct HardStateFile<File: DiskFile>: Sendable {
       guard disk.exists(path) else {
         throw .corrupt(
           file: path, position: 0, offset: 0,
-          what: "the file with the vote is missing; remove the server from the cluster and "
-            + "add it again with an empty data folder")
+          what: "the file with the vote is missing; \(CommitLogError.remedy)")
       }
       self.init(try disk.open(path), node)
       try read(path)
@@ -75,8 +74,8 @@ package struct HardStateFile<File: DiskFile>: Sendable {
       throw .corrupt(
         file: path, position: 0, offset: 0,
         what:
-          "both copies of this server's vote are damaged, so it could vote twice in a term; remove the server from the "
-          + "cluster and add it again with an empty data folder")
+          "both copies of this server's vote are damaged, so it could vote twice in a term; "
+          + CommitLogError.remedy)
     }
     (current, loss) = newest
   }

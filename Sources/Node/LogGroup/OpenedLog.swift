@@ -1,5 +1,5 @@
 import Raft
-import CommitLog
+package import CommitLog
 import Protobuf
 
 /// What a starting replica reads from its log: the state as of the last entry known to be committed, and later entries.
@@ -32,6 +32,7 @@ struct OpenedLog {
       StoredMembership(
         index: start - 1, membership: MembersEntry(applied.members).membership)
     ]
+    // The mark may include `RaftCore.changeByOnlyVoter`, which no majority has yet. Every later leader commits it.
     let commit = max(tail.commitMark, start - 1)
     var pending: [PendingEntry] = []
     try engine.entries(from: start, through: tail.nextIndex - 1) {
@@ -99,7 +100,7 @@ extension LogEngine {
   }
 
   /// Reads entries and passes each to `body`: the header, and if the entry has no client records also the body.
-  func entries(
+  package func entries(
     from first: UInt64, through last: UInt64,
     _ body: (PendingEntry) throws(CommitLogError) -> Void
   ) throws(CommitLogError) {

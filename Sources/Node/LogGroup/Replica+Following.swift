@@ -99,7 +99,7 @@ extension Replica {
     extend(entries)
     let batch = incoming.batch(from: first, into: diskQueue.spareBatch())
     diskQueue.jobs.append(
-      .write(batch, ticket: ticket, committed: committedIndex))
+      .write(batch, ticket: ticket, mark: committedIndex))
   }
 
   var committedIndex: UInt64 { applied.tail.nextIndex - 1 }

@@ -14,7 +14,7 @@ extension Replica {
     outgoing = batch
     pump()
     outgoing = nil
-    diskQueue.jobs.append(.write(batch, ticket: ticket, committed: committedIndex))
+    diskQueue.jobs.append(.write(batch, ticket: ticket, mark: committedIndex))
   }
 
   /// Creates a batch with one control entry, and applies the entry to `latest`, the state at the log's end.
@@ -37,7 +37,9 @@ extension Replica {
         .proposed(count: UInt64(batch.frames), memberships: memberships), at: now))
     pump()
     outgoing = nil
-    diskQueue.jobs.append(.write(batch, ticket: core.lastTicket, committed: committedIndex))
+    // Rule 31: losing the only voter's change must count as damage. After a torn write, it would lead alone again.
+    let mark = core.changeByOnlyVoter ?? committedIndex
+    diskQueue.jobs.append(.write(batch, ticket: core.lastTicket, mark: mark))
   }
 
   // MARK: Committing

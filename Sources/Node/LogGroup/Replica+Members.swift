@@ -75,10 +75,13 @@ extension Replica {
     switch change {
     case .set(let new): members = new
     case .add(let server, let level):
+      // `ClusterAdministrator.add` relies on these refusals when it calls `ClusterFolder.prepareForOtherMembers`.
       guard level >= latest.featureLevel else { throw .tooOld(level: latest.featureLevel) }
       if let place = members.firstIndex(where: { $0.id == server.id }) {
         var member = members[place]
         member.address = server.address
+        // `distlogd recover` knows no name for a server that its log does not list.
+        if member.name.isEmpty { member.name = server.name }
         // An operator may add a learner that has joined by itself, to make it a voter soon or never.
         if member.isLearner, !server.mayVote {
           member.wantsVote = server.wantsVote

@@ -171,6 +171,8 @@ package final class Replica<D: Disk> {
     try engine.raiseFeatureLevel(to: latest.featureLevel)
     core = RaftCore(id, settings: settings.raft, start: opened.start, random: random, at: now)
     core.mutant = mutant
+    // The last process may have ended between writing such a change and saving the mark.
+    if let change = core.changeByOnlyVoter { try engine.saveCommitMark(change) }
     retention = RetentionSchedule(
       every: settings.retentionInterval, from: now, lastIndex: latest.position.index)
     self.now = now

@@ -72,11 +72,11 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   private func write(_ jobs: [DiskJob], _ turn: inout DiskTurn) -> Int {
     var batches: [FrameBatch] = []
     var mark: UInt64 = 0
-    for case .write(let batch, _, let committed) in jobs {
-      mark = max(mark, committed)
+    for case .write(let batch, _, let own) in jobs {
+      mark = max(mark, own)
       batches.append(batch)
     }
-    let (written, error) = engine.write(batches, committed: mark)
+    let (written, error) = write(batches, mark: mark)
     for case .write(let batch, let ticket, _) in jobs[..<written] {
       turn.results.append(.written(ticket: ticket, batch))
     }
@@ -84,6 +84,16 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
     lastError = error
     turn.results.append(error.isRetryable ? .full : .failed(error))
     return written + 1
+  }
+
+  /// Writes entries. If `mark` includes one of them, saves the commit mark, too.
+  private func write(
+    _ batches: [FrameBatch], mark: UInt64
+  ) -> (written: Int, error: CommitLogError?) {
+    let result = engine.write(batches, committed: mark)
+    guard result.written > 0, mark >= batches[0].firstIndex ?? .max else { return result }
+    do { try engine.saveCommitMark(mark) } catch { return (0, error) }
+    return result
   }
 
   /// A snapshot for a follower: the state before the log's first entry. Any thread may call this.
@@ -139,8 +149,8 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
       case .truncate(let index):
         try engine.truncateSuffix(fromIndex: index)
         return .truncated
-      case .write(let batch, let ticket, let committed):
-        let (_, error) = engine.write([batch], committed: committed)
+      case .write(let batch, let ticket, let mark):
+        let (_, error) = write([batch], mark: mark)
         guard let error else { return .written(ticket: ticket, batch) }
         lastError = error
         guard error.isRetryable else { throw error }

@@ -29,8 +29,9 @@ package struct Packet: Sendable, Equatable {
 package enum DiskJob {
   case save(HardState)
   case truncate(from: UInt64)
-  /// Write entries. `committed` is the commit index when the job is created.
-  case write(FrameBatch, ticket: UInt64, committed: UInt64)
+  /// Write entries, and raise the commit mark to `mark`. That is the last applied index, or `RaftCore.changeByOnlyVoter`.
+  /// Only the latter can lie among these entries, and then the mark is saved at once.
+  case write(FrameBatch, ticket: UInt64, mark: UInt64)
   case confirmTail
   /// Record a feature level in the data folder, so that versions with a lower level refuse to open it.
   case raiseLevel(UInt32)

@@ -78,14 +78,14 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     }
     // A cursor must not be older than the last commit of its consumer.
     let mustBeCurrent = request.consistency == .linearizable || request.start == .cursor
+    let needsLeader =
+      mustBeCurrent || service.mayBeNew(request.log)
+      || request.logID > service.runner.logs.named.lastID
     // A client that has written through this server expects to find its records here.
-    guard
-      mustBeCurrent || service.runner.lacksAcknowledged && dependsOnEnd(request)
-        || service.mayBeNew(request.log) || request.logID > service.runner.logs.named.lastID
-    else {
+    guard needsLeader || service.runner.lacksAcknowledged && dependsOnEnd(request) else {
       return plan(request)
     }
-    loop.catchUp { [weak self] refusal in self?.caughtUp(request, mustBeCurrent ? refusal : nil) }
+    loop.catchUp { [weak self] refusal in self?.caughtUp(request, needsLeader ? refusal : nil) }
   }
 
   private func handOver(_ request: ConsumeRequest) {

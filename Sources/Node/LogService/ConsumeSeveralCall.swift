@@ -72,15 +72,28 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
 
   func begin() {
     loop.opened(self)
-    let mustBeCurrent = scan.request.consistency == .linearizable
-    guard
-      mustBeCurrent || service.runner.lacksAcknowledged
-        || scan.selection.names.contains(where: service.mayBeNew)
-    else { return findStart() }
+    let hasUnknownLog = scan.selection.names.contains(where: service.mayBeNew)
+    let needsLeader =
+      scan.request.consistency == .linearizable || isBehindPosition || hasUnknownLog && !skips
+    guard needsLeader || hasUnknownLog || service.runner.lacksAcknowledged else {
+      return findStart()
+    }
     loop.catchUp { [weak self] refusal in
       guard let self, !self.isOver else { return }
-      if let refusal, mustBeCurrent { self.finish(refusal) } else { self.findStart() }
+      if let refusal, needsLeader { self.finish(refusal) } else { self.findStart() }
     }
+  }
+
+  /// A consumer that goes on, and skips what is deleted, may name a log that no longer exists.
+  private var skips: Bool { !scan.request.position.isEmpty && scan.request.onTruncated != .fail }
+
+  /// Whether the consumer has seen entries that this server has not applied. Its names may then mean newer logs.
+  private var isBehindPosition: Bool {
+    guard let position = try? OrderPosition(scan.request.position, service.runner.identity) else {
+      return false
+    }
+    let seen = position.record > 0 ? position.index : position.index - 1
+    return max(seen, position.deletedAsOf) > service.runner.logs.index
   }
 
   /// Which logs the caller may consume by the current rules. The result may be used on any thread.
@@ -88,8 +101,6 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
 
   private func findStart() {
     do throws(Status) {
-      // A consumer that goes on, and skips what is deleted, may name a log that no longer exists.
-      let skips = !scan.request.position.isEmpty && scan.request.onTruncated != .fail
       for name in scan.selection.names.sorted()
       where !skips || service.runner.logs.named[name] != nil {
         if let log = try service.log(named: name, field: "logs") {

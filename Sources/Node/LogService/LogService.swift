@@ -129,8 +129,9 @@ package final class LogService: Sendable {
       }
       var job: ReaderThread.Job?
       var isOver = false
-      func begin(_: Status? = nil) {
+      func begin(_ refusal: Status? = nil) {
         guard !isOver else { return }
+        if let refusal { return done(.failure(refusal)) }
         job = core.coldReads.run(
           for: call, { _ in Result { () throws(Status) in try body(request) } }, then: done)
       }

@@ -77,7 +77,9 @@ extension LogServiceCore {
   }
 
   func listCursors(_ request: ListCursorsRequest) async -> Result<ListCursorsResponse, Status> {
-    if mayBeNew(request.log) { _ = await runner.linearizableEnd() }
+    if mayBeNew(request.log), await runner.linearizableEnd() == nil {
+      return .failure(.noLeaderToAsk)
+    }
     let log: NamedLog?
     do throws(Status) { log = try self.log(named: request.log) } catch { return .failure(error) }
     for (field, name) in [("prefix", request.prefix), ("after", request.after)] {

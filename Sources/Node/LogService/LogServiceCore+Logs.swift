@@ -19,11 +19,9 @@ extension LogServiceCore {
   }
 
   /// Whether a log may exist although this server does not know it: it may have been created a moment ago.
+  /// Only a leader can tell. If none is reached, the caller must not be told that the log does not exist.
   func mayBeNew(_ name: String) -> Bool {
-    guard !LogName.isDefault(name), LogName.isValid(name), case let logs = runner.logs else {
-      return false
-    }
-    return logs.hasNamedLogs && logs.named[name] == nil
+    !LogName.isDefault(name) && LogName.isValid(name) && runner.logs.named[name] == nil
   }
 
   /// The offsets that may be read: from the start of the log to its last committed record.

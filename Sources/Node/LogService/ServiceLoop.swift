@@ -21,6 +21,8 @@ package final class ServiceLoop: @unchecked Sendable {
   let requests: ProduceRequestReader
   /// The last valid name of a named log in a produce request.
   private var lastLog: String?
+  /// Whether this server has caught up with a leader for `refusalOfNamedLogs`.
+  private var hasCaughtUp = false
   /// Produce requests received in this iteration of the event loop.
   private var batch: AppendBatch?
   /// Requests of ProduceStream calls received in this iteration of the event loop. They have a batch of their own,
@@ -190,11 +192,21 @@ package final class ServiceLoop: @unchecked Sendable {
     let name = String(decoding: bytes.prefix(129), as: UTF8.self)
     guard LogName.isValid(name) else { throw .noSuchLog(name) }
     // A leader of an earlier version would append the records of a forwarded request to the default log.
-    guard lastLog != nil || core.runner.logs.hasNamedLogs else {
-      throw core.runner.status.leader == nil ? Status(.noLeader) : core.needsLevel(.logs)
-    }
+    guard lastLog != nil || core.runner.logs.hasNamedLogs else { throw refusalOfNamedLogs() }
     lastLog = name
     return name
+  }
+
+  /// Clients do not retry after `FEATURE_LEVEL`. So a follower answers it only after it has caught up with a leader once:
+  /// until then, the entry that raises the level may be on its way.
+  private func refusalOfNamedLogs() -> Status {
+    let status = core.runner.status
+    guard status.leader != nil else { return Status(.noLeader) }
+    if status.isReady || hasCaughtUp, !core.runner.logs.hasNamedLogs {
+      return core.needsLevel(.logs)
+    }
+    catchUp { [weak self] refusal in if refusal == nil { self?.hasCaughtUp = true } }
+    return .notReady
   }
 
   @inline(__always)

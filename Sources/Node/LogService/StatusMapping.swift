@@ -19,7 +19,9 @@ extension Status {
     reason: "OUTCOME_UNKNOWN")
 
   static let noLeaderToAsk = Status(
-    .unavailable, "a linearizable read needs a leader, and none was reached", reason: "NO_LEADER",
+    .unavailable,
+    "a linearizable read, or one of a log or position that this server does not know, needs a leader, and none was reached",
+    reason: "NO_LEADER",
     retryAfter: .milliseconds(200))
 
   static let noLeaderForBackup = Status(

@@ -71,7 +71,7 @@ package final class ClusterReporter: Sendable {
         metadata: ["file": "\(file)", "removedThrough": .stringConvertible(index)])
     case .repaired(let file, .doesNotFit(let fault)):
       logger.critical(
-        "the log cannot be repaired: the other servers' entries do not fit; remove this server, empty its data folder and add it again",
+        "the log cannot be repaired: the other servers' entries do not fit; if they have a leader, remove this server, move its data folder aside and add it again",
         metadata: [
           "file": "\(file)", "byte": .stringConvertible(fault.position),
           "entry": .stringConvertible(fault.index),

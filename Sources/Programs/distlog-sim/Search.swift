@@ -32,7 +32,7 @@ extension DistlogSim {
     }
     // With `syncLies`, at least one run must fail.
     guard (done.total.breaches > 0) == syncLies else { throw ExitCode(10) }
-    guard done.total.uncounted == 0 || profile == "calm" || syncLies else { throw ExitCode(10) }
+    guard done.total.uncounted.isEmpty || profile == "calm" || syncLies else { throw ExitCode(10) }
   }
 
   /// Calls `body` with each number below `count`, on `jobs` threads. Stops at an error, and throws it.

@@ -6,8 +6,8 @@ struct Total {
 
   var runs = 0
   var breaches = 0
-  /// Number of runs that tested too little: without faults or acknowledgements, or with too few requests.
-  var uncounted = 0
+  /// Seeds of the runs that tested too little: without faults or acknowledgements, or with too few requests.
+  var uncounted: [UInt64] = []
   var events = 0
   var proposed = 0
   var acknowledged = 0
@@ -36,7 +36,7 @@ struct Total {
     } else if report.faults == 0 || report.acknowledged == 0
       || report.proposed < Self.minProduces * Int(seconds)
     {
-      uncounted += 1
+      uncounted.append(report.seed)
     }
   }
 
@@ -44,8 +44,10 @@ struct Total {
     let wall = Double(took.components.seconds) + Double(took.components.attoseconds) / 1e18
     let hours = Double(runs) * Double(seconds) / 3600
     let rate = cpuSeconds > 0 ? Double(events) / cpuSeconds : 0
+    let seeds = uncounted.sorted().prefix(10).map { "\($0)" }.joined(separator: ", ")
+    let examples = seeds.isEmpty ? "" : " (seeds \(seeds)\(uncounted.count > 10 ? ", ..." : ""))"
     return
-      "\(runs) runs, \(breaches) with a breach, \(uncounted) with too few requests or faults; \(acknowledged) of \(proposed) requests acknowledged, "
+      "\(runs) runs, \(breaches) with a breach, \(uncounted.count) with too few requests or faults\(examples); \(acknowledged) of \(proposed) requests acknowledged, "
       + "\(faults) faults, \(changes) membership changes, \(trims) log start moves, \(snapshots) snapshots, \(packed) segments packed, \(fetches) fetches, \(events) events, \(Int(rate)) per CPU second; "
       + "\(rounded(hours)) cluster-hours in \(Int(wall.rounded())) s, "
       + "\(rounded(cpuSeconds / Double(max(1, runs)))) s of CPU time per run"

@@ -11,13 +11,13 @@ struct Recover: ParsableCommand {
     discussion: """
         distlogd recover ./distlog-data
 
-      Use this only if a majority of the servers can never be started again. Run it on each server that is left: it \
+      Use this only if a majority of the servers can never be started again, or if `verify --repair` asks for it. Run it on each server that is left: it \
       changes nothing before you type the cluster id. Type the id only on the server whose last entry has the highest term; \
       if several have it, on the one with the highest index.
 
       Records that only the lost servers had are gone, even if they were acknowledged. The new cluster has a new id, so servers \
-      of the old cluster cannot interfere. To add them, empty their data folders, start them, and run \
-      `distlog-client cluster add`.
+      of the old cluster cannot interfere. To add them, move their data folders aside, start them, and run \
+      `distlog-client cluster add`. Keep those folders until you have checked the records of each log.
 
       Stop the server first. Verifies the folder, shows what the server has, and asks for the cluster id. Exits 0 if the cluster was recovered, 10 if \
       nothing was changed, 74 if the folder cannot be read or written.
@@ -50,7 +50,7 @@ struct Recover: ParsableCommand {
     let last = recovery.lastEntry
     note("last entry  term \(last.term), index \(last.index)")
     for finding in damage { note("damaged  \(finding.file): \(finding.what)") }
-    guard !recovery.isOnlyMember else {
+    guard recovery.isNeeded else {
       note("This server is already the only member; there is nothing to recover.")
       return
     }
@@ -74,6 +74,8 @@ struct Recover: ParsableCommand {
       return new
     }
     note("Cluster \(old) is now cluster \(new), with this server as the only member.")
-    note("Start this server. Empty the data folders of the others, start them, and add them again.")
+    note(
+      "Start this server. Move the data folders of the others aside, start them, and add them again."
+    )
   }
 }

@@ -4,7 +4,6 @@ import CommitLog
 import Foundation
 import JSON
 import LogGroup
-import Raft
 
 /// Checks every byte of a data folder whose server is stopped, and repairs the folder if asked to.
 struct Verify: ParsableCommand {
@@ -18,7 +17,7 @@ struct Verify: ParsableCommand {
       --repair: when it starts, it gets damaged records from the others. --repair asks for the log id first, and moves \
       removed data to the folder saved-<time> in the data folder.
 
-      Exits 0 if there are no faults or --repair has made the folder ready for use, otherwise 10; 74 if the folder cannot \
+      Exits 0 if there are no faults or --repair has made the folder ready for use, otherwise 10, also if `recover` must follow; 74 if the folder cannot \
       be read.
       """)
 
@@ -28,6 +27,8 @@ struct Verify: ParsableCommand {
   var repair = false
   @Option(help: "The log id, to confirm without a prompt.")
   var confirm: String?
+  @Flag(help: "Repair a server that may have had other members. Stop them all first.")
+  var force = false
   @Option(name: [.short, .long], help: "table or json.")
   var output = OutputForm.table
 
@@ -40,43 +41,15 @@ struct Verify: ParsableCommand {
     Progress.clear()
     Exit.write(
       (output == .json ? InspectionText.json(inspection) : InspectionText.table(inspection)) + "\n")
-    guard !inspection.isSound else {
-      // An earlier repair may have been interrupted before its last step.
-      guard repair, inspection.hasPacks, let id = inspection.identity?.logInstanceID else { return }
-      try requireConfirmation(
-        "\(id)", typed: confirm, prompt: "To continue, type the log id, \(id):")
-      return repeatDeletions(inspection)
-    }
+    if inspection.isSound { return }
     guard repair else { throw ExitCode(10) }
     try repair(inspection)
   }
 
-  /// Entries that were cut off may have deleted records that the packs lack.
-  private func repeatDeletions(_ inspection: Inspection) {
-    guard inspection.hasPacks else { return }
-    Exit.orLeave { () throws(CommitLogError) in
-      let recovery = try ClusterRecovery(folder, disk: LinuxDisk(), options: CommitLog.Options())
-      for missed in try recovery.repeatDeletions() { note("\(missed)") }
-      try recovery.close()
-    }
-  }
-
-  /// Whether this server was the only initial member, and its latest checkpoint names other members.
-  private func hasGrown(log: String) -> Bool {
-    let cluster = ClusterFolder(folder, disk: LinuxDisk(), options: CommitLog.Options())
-    let initial = (try? BootstrapFile(in: folder, disk: LinuxDisk()).read())?.initialCluster?
-      .members
-    return initial?.count == 1 && cluster.membersFromCheckpoint(of: log).count > 1
-  }
-
   private func repair(_ inspection: Inspection) throws {
     guard let id = inspection.identity?.logInstanceID.description else { throw ExitCode(10) }
-    guard !inspection.hasCut || !hasGrown(log: id) else {
-      note(
-        """
-        Nothing was changed. This server began alone: without the entries that added the others, it would lead a second cluster. \
-        Start it without --repair, so that it gets the damaged records from them, or replace it.
-        """)
+    if let refusal = Exit.orLeave({ () throws(CommitLogError) in try refusal(inspection) }) {
+      note("Nothing was changed, because \(refusal)")
       throw ExitCode(10)
     }
     if inspection.findings.contains(where: { $0.remedy == .leave }) {
@@ -89,7 +62,14 @@ struct Verify: ParsableCommand {
       try CommitLog.repair(folder: folder, inspection, saved: "\(folder)/saved-\(time)")
     }
     for sentence in done { note(sentence) }
-    if inspection.hasCut { repeatDeletions(inspection) }
+    guard Exit.orLeave(finishRepair) else {
+      note(
+        """
+        The server cannot start yet. Run `distlogd recover` on each member that is left, and confirm it on only one; its \
+        --help says on which. On this server: `distlogd recover \(folder)`.
+        """)
+      throw ExitCode(10)
+    }
     let after = Exit.orLeave { () throws(CommitLogError) in try CommitLog.inspect(folder: folder) }
     let left = after.findings.filter { $0.remedy != .leave }
     note(
@@ -98,10 +78,46 @@ struct Verify: ParsableCommand {
         : "Faults that remain: \(left.count).")
     if !left.isEmpty { throw ExitCode(10) }
   }
-}
 
-extension Inspection {
-  fileprivate var hasPacks: Bool { segments.contains { $0.name.hasSuffix(".pack") } }
+  /// Why the folder must stay as it is; nil if it may be repaired.
+  private func refusal(_ inspection: Inspection) throws(CommitLogError) -> String? {
+    let cluster = ClusterFolder(folder)
+    guard inspection.mayLoseReplicatedEntries || cluster.hasUnfinishedRepair else { return nil }
+    guard try cluster.file.read() != nil else {
+      return
+        "the file formation is missing, and the server cannot start without it: \(CommitLogError.remedy)."
+    }
+    guard inspection.mayLoseReplicatedEntries, !cluster.wasAlwaysOnlyMember, !force else {
+      return nil
+    }
+    return """
+      this server may have had other members. If it loses the entries that added them, it leads a second cluster beside theirs. \
+      If you are sure that it was always alone (logs from before 0.13 or from the library do not record that), copy its data \
+      folder, add --force, and then run `distlogd recover`. Otherwise take the first way that works:
+      1. Start all other members that are left, even without a majority. Start this server with --join and their addresses: \
+      it gets damaged records from them, but not a lost meta file. If it is repaired but no leader follows, see `distlogd recover --help`.
+      2. If the others have a leader without this server, move its data folder aside and replace the server.
+      3. Stop all members, and copy their data folders: this way can lose acknowledged records. Repeat this command with \
+      --force. Then choose one of the members that are left, this one and learners included, as `distlogd recover --help` says.
+      """
+  }
+
+  /// - Returns: false if only `distlogd recover` can finish the repair.
+  private func finishRepair() throws(CommitLogError) -> Bool {
+    let cluster = ClusterFolder(folder)
+    guard cluster.hasUnfinishedRepair else { return true }
+    // `refusal` has made sure that the file exists.
+    if let phase = try cluster.file.read()?.phase, phase != .member {
+      // The server has never taken part in a cluster with this log.
+      try cluster.noteRepairFinished()
+      return true
+    }
+    let recovery = try ClusterRecovery(folder, disk: LinuxDisk(), options: CommitLog.Options())
+    let needsRecovery = recovery.isNeeded
+    if !needsRecovery { for missed in try recovery.finishRepair() { note("\(missed)") } }
+    try recovery.close()
+    return !needsRecovery
+  }
 }
 
 enum OutputForm: String, ExpressibleByArgument, CaseIterable {
@@ -179,6 +195,7 @@ enum InspectionText {
     case .leave:
       "reads of these records fail with DATA_LOSS, all others work; --repair does not change them"
     case .remake: "--repair rebuilds this file from the segments"
+    case .finishRepair: "no more records are lost: --repair finishes it, or says how to"
     case .none: "cannot be repaired: restore from a backup"
     }
   }

@@ -45,10 +45,13 @@ extension Simulation {
 
   // MARK: Backups
 
-  /// Backs up the log of a node, restores the backup and checks that it has only committed, correct records.
+  private mutating func committedEnd() -> UInt64 {
+    oracle.lastCommitted > 0 ? oracle.state(at: oracle.lastCommitted).nextOffset : 0
+  }
+
+  /// Backs up the log of a node, restores the backup and checks that its records are correct and never replaced.
   mutating func backUp(_ node: Int) {
     guard let replica = nodes[node].replica else { return }
-    let end = oracle.lastCommitted > 0 ? oracle.state(at: oracle.lastCommitted).nextOffset : 0
     do {
       var backup: [UInt8] = []
       _ = try replica.engine.backup(committedEnd: replica.committedEnd) { backup += $0 }
@@ -64,6 +67,10 @@ extension Simulation {
       }
       let engine = try LogEngine("/restored", disk: disk, options: settings(node).log)
       verdict.backups += 1
+      if engine.tail.nextOffset > committedEnd() {
+        commitChangeByOnlyVoter(node, replica, through: replica.engine.tail.commitMark)
+      }
+      let end = committedEnd()
       guard engine.tail.nextOffset <= end else {
         return oracle.fail(
           "a backup of n\(node + 1) ends at \(engine.tail.nextOffset), committed end is \(end)")

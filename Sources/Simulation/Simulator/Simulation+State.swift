@@ -14,6 +14,7 @@ extension Simulation {
       return oracle.fail("the log of n\(node + 1) starts after uncommitted entry \(before)")
     }
     let index = replica.applied.tail.nextIndex - 1
+    commitChangeByOnlyVoter(node, replica, through: index)
     guard index <= oracle.lastCommitted else {
       return oracle.fail("n\(node + 1) applied entry \(index), which is not committed")
     }
@@ -25,6 +26,20 @@ extension Simulation {
       oracle.fail("n\(node + 1) does not use the latest membership in its log")
     }
     checkStart(node)
+  }
+
+  /// A restart applies the entries under the commit mark, and a backup has them. The only voter has marked its change of
+  /// members early (rule 31). The oracle takes these entries for committed, so it fails if a later leader lacks one.
+  mutating func commitChangeByOnlyVoter(
+    _ node: Int, _ replica: Replica<SimulatedDisk>, through index: UInt64
+  ) {
+    guard index > oracle.lastCommitted, index == replica.core.membershipIndex else { return }
+    let own = id(node)
+    try? replica.engine.entries(from: oracle.lastCommitted + 1, through: index) { entry in
+      guard MembersEntry(oracle.state(at: oracle.lastCommitted).members).membership.voters == [own]
+      else { return }
+      oracle.noteApplied(node, entry, in: entry.header.term)
+    }
   }
 
   /// A node that has lost its checkpoints computes states from the first entry, and with its log's present start. That
@@ -53,9 +68,11 @@ extension Simulation {
     for second: UInt64 in 1...10 {
       let isSending = nodes.compactMap(\.replica).contains { leader in
         leader.core.followers.contains { follower in
-          let applied = nodes[number(follower.node)].replica?.applied.tail.nextIndex
-          return leader.core.snapshotSession(of: follower.node) != nil
-            || applied.map { $0 + Self.maxLag < leader.applied.tail.nextIndex } == true
+          if leader.core.snapshotSession(of: follower.node) != nil { return true }
+          guard let other = nodes[number(follower.node)].replica else { return false }
+          // Fetched packs can be read only after the entries by which their records were judged.
+          return other.applied.tail.nextIndex + Self.maxLag < leader.applied.tail.nextIndex
+            || (try? other.engine.checkPacksReadable()) == nil
         }
       }
       guard isSending else { return }

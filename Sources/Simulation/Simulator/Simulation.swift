@@ -97,9 +97,12 @@ package struct Simulation {
     queue.add(.cursor(isSecond: false), at: 1_000_000_000)
     if hasNamedLogs { queue.add(.namedLogs, at: 1_000_000_000) }
     queue.add(.progressCheck, at: Simulation.progressInterval)
+    // A member that accepts its leader only in the last second has no time left to catch up.
+    run(until: options.duration - Plan.second)
+    let hadMemberIgnoringLeader = hasMemberIgnoringLeader
     run(until: options.duration)
     waitForSlowSnapshots()
-    if hasMemberIgnoringLeader {
+    if hadMemberIgnoringLeader || hasMemberIgnoringLeader {
       // Requests of this extra time do not count toward the minimum load of a run.
       let counted = (verdict.proposed, verdict.acknowledged)
       run(
@@ -211,6 +214,8 @@ package struct Simulation {
   mutating func start(_ node: Int) {
     clock.set(now)
     lastStart = now
+    // The node was down, although perhaps at none of the checks.
+    progress.healthy.removeAll { $0 == node }
     chooseVersion(node)
     nodes[node].disk.faults.ignoresSync = options.ignoresSync
     nodes[node].disk.clock = settings(node).log.clock

@@ -14,8 +14,8 @@ package struct OrderPosition: Sendable, Equatable {
   package var starts: [Start] = []
   /// Stands for the starts of further logs, if there are too many: deleted records up to this entry do not count as lost.
   package var excusedThrough: UInt64 = 0
-  /// The consumer has skipped records of a log that was deleted as of this entry. A server that has not applied the entry
-  /// would go on in that log, after a gap.
+  /// The consumer skips records that were deleted as of this entry, alone or with their log. A server that has not
+  /// applied the entry would send some of them, and leave a gap.
   package var deletedAsOf: UInt64 = 0
 
   /// The entry that a server must have applied to read from here.
@@ -101,6 +101,7 @@ package final class OrderReader<D: Disk> {
       if !offsets.isEmpty { position.index = min(position.index, index) }
     }
     position.index = max(position.index, engine.firstKeptIndex)
+    position.deletedAsOf = logs.index
     try noteStarts(in: &position, logs, isWanted)
     return position
   }
