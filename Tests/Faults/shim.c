@@ -175,10 +175,11 @@ void *mmap(void *address, size_t length, int protection, int flags, int fd, off_
 static int sync_file(int fd, const char *call, long number) {
   struct file *file = file_of(fd);
   if (file == NULL) return (int)syscall(number, fd);
-  uint64_t delay = control->delay;
-  if (delay > 0) {
-    struct timespec time = {(time_t)(delay / 1000000000u), (long)(delay % 1000000000u)};
-    nanosleep(&time, NULL);
+  // In steps of a second at most, so that a test can end a long delay.
+  for (uint64_t waited = 0, delay; waited < (delay = control->delay);) {
+    uint64_t step = delay - waited < 999999999u ? delay - waited : 999999999u;
+    nanosleep(&(struct timespec){0, (long)step}, NULL);
+    waited += step;
   }
   if (file->is_mapped && journal_is_open()) journal_add_content(file, fd);
   uint64_t before = journal_end();

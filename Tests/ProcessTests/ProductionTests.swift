@@ -13,6 +13,7 @@ extension RealProcesses {
           "reading_old_records_leaves_the_traces_of_writes_alone",
           "failures_stand_in_spans_and_slow_calls_name_their_trace",
           "spans_wait_for_a_collector_that_is_down_and_drops_are_counted",
+          "a_stop_does_not_repeat_an_export_that_is_on_its_way",
           "a_flood_of_traces_and_a_collector_that_hangs_cost_only_spans",
           "calls_that_are_begun_slowly_and_completed_at_once_are_limited_too",
           "wrong_settings_are_named",

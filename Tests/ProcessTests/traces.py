@@ -181,8 +181,11 @@ def only_what_is_sampled_and_allowed_is_traced(workspace):
             connect(workspace, server, "nobody").GetServers(log_pb2.GetServersRequest(), metadata=[("traceparent", on)], timeout=30)
             for invalid in [None, "nonsense", on.upper(), f"00-{'0' * 32}-{PARENT}-01"] * 25:
                 produce(log, invalid)
-            equal(server.terminate(), 0, "exit code")  # which exports the last spans
-            traces = collections.Counter(span.trace for span in collector.spans)
+            last, traceparent = new_trace()
+            produce(log, traceparent)
+            collector.trace(last, 6)  # spans are exported in order
+            server.kill()
+            traces = collections.Counter(span.trace for span in collector.spans if span.trace != last)
             true(least <= len(traces) <= most and set(traces.values()) <= {6}, f"ratio {ratio}: {traces}")
             equal(sum(not span.parent for span in collector.spans), len(traces), "number of root spans")
             equal({unsampled, denied} & set(traces), set(), "traces that were not asked for")
@@ -235,6 +238,7 @@ def spans_wait_for_a_collector_that_is_down_and_drops_are_counted(workspace):
     with Collector(port, workspace.certificate("node2")) as collector:
         collector.trace(trace, 6)
         within(5, lambda: "traces are exported again" in server.log(), "a notice")
+        within(5, lambda: counted(server, "exported") == 6, "the collector has answered")
         collector.rejects = 2
         log.Consume(log_pb2.ConsumeRequest(), metadata=[("traceparent", traceparent)], timeout=30)
         within(5, lambda: counted(server, "rejected") == 1, "a partial success is counted")
@@ -243,6 +247,17 @@ def spans_wait_for_a_collector_that_is_down_and_drops_are_counted(workspace):
         within(10, lambda: counted(server, "rejected") == 7, "spans that the collector refuses are dropped")
         equal(counted(server, "exported"), 6, "exported spans")
     server.kill()
+
+
+@check
+def a_stop_does_not_repeat_an_export_that_is_on_its_way(workspace):
+    with Collector() as collector:
+        collector.open.clear()
+        server = workspace.server("--trace-otlp", collector.url, data="stop").start()
+        produce(connect(workspace, server), new_trace()[1])
+        within(5, lambda: collector.requests, "an export")
+        equal(server.terminate(), 0, "exit code")
+        equal(collector.requests, 1, "number of exports")
 
 
 @check
@@ -271,6 +286,9 @@ def calls_that_are_begun_slowly_and_completed_at_once_are_limited_too(workspace)
         # Each event loop has its own limit.
         server = workspace.server("--trace-otlp", collector.url, "--node-event-loops", "1", *HEALTH, data="held")
         disk = faults.Faults(workspace, server)
+
+        def limited():
+            return value(samples(server), "distlog_trace_rate_limited_total", work="request")
         with contextlib.ExitStack() as stack:
             server.start()
             streams = {}
@@ -279,13 +297,14 @@ def calls_that_are_begun_slowly_and_completed_at_once_are_limited_too(workspace)
                 streams[connection] = [connection.open("/log.v1.Log/Produce", ("traceparent", new_trace()[1])) for _ in range(100)]
                 connection.settle()
                 time.sleep(1)  # stays below the limit of the rate
-            disk["delay"] = 1_000_000_000
+            disk["delay"] = 60_000_000_000
             body = rawgrpc.message(log_pb2.ProduceRequest(record=record()).SerializeToString())
             for connection, own in streams.items():
                 connection.write(b"".join(rawgrpc.frame(0, 1, stream, body) for stream in own))
-            equal({connection.reply(stream).status for connection, own in streams.items() for stream in own}, {0}, "statuses")
+            within(10, lambda: limited() >= 400 - 256, "the server has read all requests")
             disk["delay"] = 0
-        equal(value(samples(server), "distlog_trace_rate_limited_total", work="request"), 400 - 256, "requests without their stages")
+            equal({connection.reply(stream).status for connection, own in streams.items() for stream in own}, {0}, "statuses")
+        equal(limited(), 400 - 256, "requests without their stages")
         trace, traceparent = new_trace()
         produce(connect(workspace, server), traceparent)
         collector.trace(trace, 6)

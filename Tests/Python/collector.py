@@ -28,6 +28,7 @@ class Collector(trace_service_pb2_grpc.TraceServiceServicer):
 
     def __init__(self, port=0, credentials=None, keeps=True):
         self.spans, self.count, self.keeps = [], 0, keeps
+        self.requests = 0    # that have arrived
         self.refusal = None  # a status code for all requests
         self.rejects = 0     # spans of each request that are reported as rejected
         self.open = threading.Event()  # while clear, requests hang
@@ -52,6 +53,7 @@ class Collector(trace_service_pb2_grpc.TraceServiceServicer):
         self._server.stop(0).wait(10)
 
     def Export(self, request, context):
+        self.requests += 1
         self.open.wait(120)
         if self.refusal:
             context.abort(self.refusal, "refused by the test")

@@ -25,6 +25,8 @@ package actor SpanExporter {
   private let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
   private var channel: RPCChannel?
   private var task: Task<Void, Never>?
+  /// The current round of exports. Cancelling `task` does not cancel it.
+  private var round: Task<Void, Never>?
   /// Number of exports in a row that have failed.
   private var failures = 0
 
@@ -48,7 +50,8 @@ package actor SpanExporter {
       // After failures, the pause doubles up to 8 s.
       while (try? await Task.sleep(for: Self.interval * (1 << min(failures, 3)))) != nil {
         tracer.readClocks()
-        await exportQueued(before: .now + Self.timeout)
+        round = Task { await exportQueued(before: .now + Self.timeout) }
+        await round?.value
       }
     }
   }
@@ -61,9 +64,16 @@ package actor SpanExporter {
 
   /// Exports the remaining spans, unless the collector fails.
   package func stop() async {
+    let limit = ContinuousClock.now + Self.lastTimeout
     task?.cancel()
+    // Wait for the current round: the collector may have its spans already, and would get them twice.
+    let timer = Task {
+      try await Task.sleep(until: limit)
+      round?.cancel()
+    }
     await task?.value
-    if failures == 0 { await exportQueued(before: .now + Self.lastTimeout) }
+    timer.cancel()
+    if failures == 0 { await exportQueued(before: limit) }
     await channel.take()?.close()
     try? await group.shutdownGracefully()
   }
