@@ -30,7 +30,8 @@ done
 if [ "$code" -ne 0 ]; then
   echo 'What failed, from all lanes:'
   # A cause stands at the start or at the end of its line. CI shows only the last lines, so keep them few and short.
-  grep -hE -m 2 'recorded an issue|^FAIL |Fatal error|error: Exited' "$logs"/* |
+  # If an expectation has several lines, its values follow an arrow in a later one.
+  grep -hE -m 2 'recorded an issue|\) → |Fatal error|error: Exited' "$logs"/* |
     sed -E 's/^(.{450}).+(.{450})$/\1 … \2/' || true
 fi
 exit "$code"
