@@ -168,12 +168,17 @@ def a_server_that_lags_does_not_take_a_position_for_one_in_an_older_log(workspac
     client.create("jobs")
     client.produce("jobs", b"new", b"newer")
     late = client.in_order("jobs", max_records=1)[1][0].position
+    resumed = client.in_order("kept", "jobs", position=early, max_records=1)[1][0].position  # far back, but for the new log
     others = cluster.up()
     for other in others:
         other.kill()
     node.start()
     client = Client(node)
-    expect(lambda: list(client.stream(logs=["jobs"], position=late)), Code.UNAVAILABLE, "NO_LEADER")
+    for position in late, resumed:
+        expect(lambda: list(client.stream(logs=["jobs"], position=position)), Code.UNAVAILABLE, "NO_LEADER")
+    true(next(client.stream(logs=["job*", "default"], position=late, heartbeat_ms=100)).heartbeat, "a prefix needs no leader")
+    end = next(client.stream(logs=["kept"], start=pb.START_NEXT, heartbeat_ms=100)).position
+    true(next(client.stream(logs=["kept"], position=end, heartbeat_ms=100)).heartbeat, "nor does the server's own end")
     answers = client.stream(logs=["kept", "gone"], position=early, on_truncated=pb.ON_TRUNCATED_EARLIEST, stop=pb.STOP_END)
     equal([record.value for answer in answers for record in answer.records], [b"1", b"2"], "a position that it knows needs no leader")
     cluster.start(others).leader(60)

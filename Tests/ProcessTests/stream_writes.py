@@ -236,7 +236,11 @@ def the_default_log_is_a_stream_of_bytes(node):
 @check
 def a_stream_expires_unless_it_is_used(node):
     client = logclient.Client(node)
-    idle, written, read, followed, consumed, in_order = all_ = [Stream(node) for _ in range(6)]
+    idle, written, read, followed, consumed, in_order, recreated = all_ = [Stream(node) for _ in range(7)]
+    recreated.put()
+    skipping = client.stream(logs=[recreated.name], on_truncated=logclient.pb.ON_TRUNCATED_EARLIEST, heartbeat_ms=1000)
+    next(skipping)
+    recreated.ask("DELETE", 204)
     for stream in all_:
         stream.put(stream_ttl=3)
     has(idle.head(), stream_ttl="3")
@@ -246,7 +250,7 @@ def a_stream_expires_unless_it_is_used(node):
     true(b"after 3 s without a read or write" in node.cluster.client("log", "show", kept.name), "the operator sees it")
     node.cluster.client("log", "set", kept.name, "--expires-in", "none")
     events = followed.events("offset=now")
-    calls = [client.stream(log=consumed.name), client.stream(logs=[in_order.name])]
+    calls = [client.stream(log=consumed.name), client.stream(logs=[in_order.name]), skipping]
     began = time.monotonic()
 
     def use():

@@ -22,7 +22,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   private var heartbeat: HeartbeatTimer?
   private var backpressure = Backpressure()
   /// Of the logs that the request names. A reader of a prefix would keep all logs with it from expiring.
-  private var uses: [ReadReports.Use] = []
+  private var uses: [String: ReadReports.Use] = [:]
   private var isWaiting = false
   private var isOver = false
 
@@ -39,6 +39,9 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
       selection: try LogSelection(request.logs), subject: call.subject,
       address: call.connection.remoteAddress)
     if let refusal = call.refusal(on: scan.selection.names.sorted()) { throw refusal }
+    if !request.position.isEmpty {
+      scan.resumed = try OrderPosition(request.position, service.runner.identity)
+    }
   }
 
   private static func validate(_ request: ConsumeRequest, isStream: Bool) throws(Status) {
@@ -74,7 +77,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
     loop.opened(self)
     let hasUnknownLog = scan.selection.names.contains(where: service.mayBeNew)
     let needsLeader =
-      scan.request.consistency == .linearizable || isBehindPosition || hasUnknownLog && !skips
+      scan.request.consistency == .linearizable || mayKnowOlderLogs || hasUnknownLog && !skips
     guard needsLeader || hasUnknownLog || service.runner.lacksAcknowledged else {
       return findStart()
     }
@@ -85,13 +88,11 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   }
 
   /// A consumer that goes on, and skips what is deleted, may name a log that no longer exists.
-  private var skips: Bool { !scan.request.position.isEmpty && scan.request.onTruncated != .fail }
+  private var skips: Bool { scan.resumed != nil && scan.request.onTruncated != .fail }
 
-  /// Whether the consumer has seen entries that this server has not applied. Its names may then mean newer logs.
-  private var isBehindPosition: Bool {
-    guard let position = try? OrderPosition(scan.request.position, service.runner.identity) else {
-      return false
-    }
+  /// Whether the consumer's names may mean newer logs than here, because it has seen entries that this server lacks.
+  private var mayKnowOlderLogs: Bool {
+    guard scan.selection.hasNamedLog, let position = scan.resumed else { return false }
     let seen = position.record > 0 ? position.index : position.index - 1
     return max(seen, position.deletedAsOf) > service.runner.logs.index
   }
@@ -100,18 +101,16 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   private var permits: @Sendable (String) -> Bool { call.permittedObjects }
 
   private func findStart() {
-    do throws(Status) {
-      for name in scan.selection.names.sorted()
-      where !skips || service.runner.logs.named[name] != nil {
-        if let log = try service.log(named: name, field: "logs") {
-          scan.required.append((log.id, name))
-          if let use = loop.readReports.begin(log, by: call.subject) { uses.append(use) }
-        }
+    let logs = service.runner.logs
+    for name in scan.selection.names.sorted() where !LogName.isDefault(name) {
+      if let log = logs.named[name] {
+        scan.required.append((log.id, name))
+      } else if !skips {
+        return finish(.noSuchLog(name, field: "logs"))
       }
-    } catch {
-      return finish(error)
     }
-    if scan.request.stop == .end { last = service.runner.logs.index }
+    noteUses(of: logs.named)
+    if scan.request.stop == .end { last = logs.index }
     read = service.scans.inOrder(for: call) { [scan, permits] reader in
       Result { () throws(Status) in try scan.start(reader, permits) }
     } then: { [weak self] result in
@@ -119,8 +118,21 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
       self.read = nil
       switch result {
       case .failure(let status): self.finish(status)
-      case .success(let position): self.start(at: position)
+      case .success(var position):
+        // The next server must not take the names for those of logs that were deleted by now.
+        if self.scan.selection.hasNamedLog {
+          position.deletedAsOf = max(position.deletedAsOf, logs.index)
+        }
+        self.start(at: position)
       }
+    }
+  }
+
+  /// Keeps the logs from expiring, also those that were created, or made to expire, since the call began.
+  private func noteUses(of logs: LogTable) {
+    for name in scan.selection.names {
+      guard let log = logs[name], log.idleMs > 0, uses[name]?.log != log.id else { continue }
+      uses[name] = loop.readReports.begin(log, by: call.subject)
     }
   }
 
@@ -160,6 +172,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
     guard backpressure.allows(self, call, messageBytes: service.limits.streamMessageBytes, loop)
     else { return }
     let logs = service.runner.logs
+    noteUses(of: logs.named)
     guard position.neededIndex <= logs.index else {
       guard position.index <= logs.index || !areAllClosed(in: logs.named) else {
         last = logs.index
@@ -217,7 +230,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   func release() -> Bool {
     if isOver { return false }
     isOver = true
-    uses = []
+    uses = [:]
     read?.cancel()
     heartbeat.take()?.stop()
     loop.logWaiters.stopWaiting(self, for: LogWaiters.anyLog)

@@ -31,6 +31,9 @@ struct LogSelection: Sendable {
     }
   }
 
+  /// Whether it has the full name of a log that can be deleted and created again.
+  var hasNamedLog: Bool { names.contains { !LogName.isDefault($0) } }
+
   func contains(_ name: String) -> Bool {
     prefixes.contains { name.hasPrefix($0) } || names.contains(name)
   }
@@ -57,14 +60,14 @@ struct OrderScan: Sendable {
   let address: String
   /// The named logs that the consumer has asked for by their full names.
   var required: [(id: UInt64, name: String)] = []
+  /// The position in the request, if it has one.
+  var resumed: OrderPosition?
 
   /// Where the consumer starts.
   func start(_ reader: OrderReader<LinuxDisk>, _ permits: @escaping (String) -> Bool) throws(Status)
     -> OrderPosition
   {
-    guard request.position.isEmpty else {
-      return try OrderPosition(request.position, core.runner.identity)
-    }
+    if let resumed { return resumed }
     let (logs, index) = committed()
     if request.start == .next { return OrderPosition(index: index + 1) }
     do throws(CommitLogError) {

@@ -9,7 +9,7 @@ final class ReadReports {
   /// One reader's use of a log. It ends when the reader drops this object.
   final class Use {
     private let reports: ReadReports
-    private let log: UInt64
+    let log: UInt64
 
     fileprivate init(_ reports: ReadReports, _ log: UInt64) {
       self.reports = reports
