@@ -47,6 +47,7 @@ extension RealProcesses {
         "after_a_forced_repair_a_server_is_still_ahead_of_a_voter_that_lags",
         "after_a_forced_repair_a_learner_with_more_records_can_be_recovered",
         "a_repair_that_undoes_a_recovery_asks_for_another",
+        "a_repair_says_that_it_cuts_named_logs",
         "a_server_that_has_joined_gets_its_name_back_after_a_recovery",
         "a_single_server_that_has_moved_or_refused_another_is_repaired_without_force",
         "a_repair_that_rebuilds_the_meta_file_of_a_shortened_log_leaves_no_hole",

@@ -80,7 +80,7 @@ def the_advice_in_place_of_a_repair_keeps_all_records(workspace):
 
 @check
 def the_first_advice_keeps_all_records_although_a_member_is_lost(workspace):
-    cluster = clusters.Cluster(workspace).start()
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
     node = cluster.leader(60)
     lost, lagging = [server for server in cluster.nodes if server is not node]
     Client(node).produce("", b"MARKMARK")
@@ -114,7 +114,7 @@ def follow_the_last_advice(cluster, damaged, other):
 
 @check
 def after_a_forced_repair_a_server_is_still_ahead_of_a_voter_that_lags(workspace):
-    cluster = clusters.Cluster(workspace).start()
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
     node = cluster.leader(60)
     lost, lagging = [server for server in cluster.nodes if server is not node]
     lagging.kill()
@@ -146,7 +146,7 @@ def after_a_forced_repair_a_learner_with_more_records_can_be_recovered(workspace
 
 @check
 def a_repair_that_undoes_a_recovery_asks_for_another(workspace):
-    cluster = clusters.Cluster(workspace).start()
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
     node = cluster.leader(60)
     Client(node).produce("", b"early")
     Client(node).produce("", b"MARKMARK")
@@ -203,6 +203,21 @@ def a_single_server_that_has_moved_or_refused_another_is_repaired_without_force(
     store = next(node.data.glob("logs/*/*.store"))
     store.write_bytes(store.read_bytes().replace(b"MARKMARK", b"MARKMARX"))
     distlogd("verify", node.data, "--repair", "--confirm", store.parent.name)
+
+
+@check
+def a_repair_says_that_it_cuts_named_logs(workspace):
+    _, node, client = alone(workspace, "orders")
+    for value in b"kept", b"MARKMARK", b"later":
+        client.produce("orders", value)
+    equal(node.terminate(), 0)
+    store = next(node.data.glob("logs/*/*.store"))
+    store.write_bytes(store.read_bytes().replace(b"MARKMARK", b"MARKMARX"))
+    true("--repair ends all logs here" in (told := distlogd("verify", node.data, code=10)), told)
+    distlogd("verify", node.data, "--force", code=64)
+    told = subprocess.check_output([servers.program("distlogd"), "verify", node.data, "--repair", "--confirm", store.parent.name],
+                                   stderr=subprocess.STDOUT, text=True, timeout=120)
+    true("It holds 1 record in named logs" in told, told)
 
 
 def packed_before_a_truncation(workspace):

@@ -45,7 +45,7 @@ struct Recover: ParsableCommand {
     note("server   \(recovery.own?.name ?? "not a member")")
     note("members  \(names)")
     note(
-      "records  \(RecordsText.format(recovery.offsets)); known to be committed: all before offset \(recovery.committedEnd)"
+      "records  in default: \(RecordsText.format(recovery.offsets)); known to be committed: all before offset \(recovery.committedEnd)"
     )
     let last = recovery.lastEntry
     note("last entry  term \(last.term), index \(last.index)")

@@ -32,6 +32,10 @@ struct Verify: ParsableCommand {
   @Option(name: [.short, .long], help: "table or json.")
   var output = OutputForm.table
 
+  func validate() throws {
+    if force, !repair { throw ValidationError("--force needs --repair") }
+  }
+
   func run() throws {
     OpenFiles.raiseLimit()
     if repair { FolderOwner(of: folder)?.become() }
@@ -65,7 +69,8 @@ struct Verify: ParsableCommand {
     guard Exit.orLeave(finishRepair) else {
       note(
         """
-        The server cannot start yet. Run `distlogd recover` on each member that is left, and confirm it on only one; its \
+        The server cannot start yet. If other members have a leader, move this data folder aside and replace the server. \
+        Otherwise run `distlogd recover` on each member that is left, and confirm it on only one; its \
         --help says on which. On this server: `distlogd recover \(folder)`.
         """)
       throw ExitCode(10)
@@ -74,7 +79,7 @@ struct Verify: ParsableCommand {
     let left = after.findings.filter { $0.remedy != .leave }
     note(
       left.isEmpty
-        ? "The folder is ready for use. It holds \(RecordsText.format(after.offsets))."
+        ? "The folder is ready for use. It holds \(RecordsText.format(after.offsets, named: after.namedRecords))."
         : "Faults that remain: \(left.count).")
     if !left.isEmpty { throw ExitCode(10) }
   }
@@ -92,13 +97,13 @@ struct Verify: ParsableCommand {
     }
     return """
       this server may have had other members. If it loses the entries that added them, it leads a second cluster beside theirs. \
-      If you are sure that it was always alone (logs from before 0.13 or from the library do not record that), copy its data \
-      folder, add --force, and then run `distlogd recover`. Otherwise take the first way that works:
+      Take the first way that works:
       1. Start all other members that are left, even without a majority. Start this server with --join and their addresses: \
       it gets damaged records from them, but not a lost meta file. If it is repaired but no leader follows, see `distlogd recover --help`.
       2. If the others have a leader without this server, move its data folder aside and replace the server.
       3. Stop all members, and copy their data folders: this way can lose acknowledged records. Repeat this command with \
       --force. Then choose one of the members that are left, this one and learners included, as `distlogd recover --help` says.
+      A server that was always alone needs way 3 if its log is from before 0.13 or from the library, which do not record that.
       """
   }
 
@@ -191,7 +196,8 @@ enum InspectionText {
     case .cutExtraBytes: "no records are lost: --repair moves these bytes to saved-<time>"
     case .moveAside: "an unexpected file: --repair moves it to saved-<time>"
     case .cutLog(_, let offset):
-      "--repair ends the log before offset \(offset) and moves the rest to saved-<time>; restore from a backup if there is one"
+      "--repair ends all logs here (default before offset \(offset)), drops logs that were created later, and moves the rest to "
+        + "saved-<time>. Better: in a cluster, start this server, and it gets the records from the others; otherwise restore a backup"
     case .leave:
       "reads of these records fail with DATA_LOSS, all others work; --repair does not change them"
     case .remake: "--repair rebuilds this file from the segments"
