@@ -17,6 +17,7 @@ extension RealProcesses {
           "there_are_no_forks_and_no_subscriptions",
           "the_access_rules_apply_and_no_shared_cache_may_store_a_response",
           "the_default_log_is_a_stream_of_bytes", "a_stream_expires_unless_it_is_used",
+          "a_reader_keeps_a_log_that_begins_to_expire_later",
         ]) == [])
     }
 

@@ -34,6 +34,7 @@ extension RealProcesses {
         "a_server_that_has_just_joined_gives_no_final_refusal",
         "a_server_without_a_leader_does_not_deny_a_log_that_it_has_missed",
         "a_server_that_lags_does_not_take_a_position_for_one_in_an_older_log",
+        "a_read_that_ends_while_it_waits_for_the_leader_frees_its_request",
       ])
       #expect(faults == [])
     }

@@ -15,6 +15,7 @@ from grpc import StatusCode as Code
 
 import checks
 import clusters
+import rawgrpc
 import servers
 from checks import equal, true, within
 from logclient import Client
@@ -176,7 +177,8 @@ def a_server_that_lags_does_not_take_a_position_for_one_in_an_older_log(workspac
     client = Client(node)
     for position in late, resumed:
         expect(lambda: list(client.stream(logs=["jobs"], position=position)), Code.UNAVAILABLE, "NO_LEADER")
-    true(next(client.stream(logs=["job*", "default"], position=late, heartbeat_ms=100)).heartbeat, "a prefix needs no leader")
+    expect(lambda: list(client.stream(logs=["job*"], position=late, stop=pb.STOP_END)), Code.UNAVAILABLE, "NO_LEADER")
+    true(next(client.stream(logs=["job*", "default"], position=late, heartbeat_ms=100)).heartbeat, "following a prefix needs no leader")
     end = next(client.stream(logs=["kept"], start=pb.START_NEXT, heartbeat_ms=100)).position
     true(next(client.stream(logs=["kept"], position=end, heartbeat_ms=100)).heartbeat, "nor does the server's own end")
     answers = client.stream(logs=["kept", "gone"], position=early, on_truncated=pb.ON_TRUNCATED_EARLIEST, stop=pb.STOP_END)
@@ -184,6 +186,26 @@ def a_server_that_lags_does_not_take_a_position_for_one_in_an_older_log(workspac
     cluster.start(others).leader(60)
     within(20, lambda: clusters.servers_of(node).leader_id, "the follower knows the leader")
     equal(next(answer for answer in client.stream(logs=["jobs"], position=late) if answer.records).records[0].value, b"newer")
+
+
+@check
+def a_read_that_ends_while_it_waits_for_the_leader_frees_its_request(workspace):
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    leader = cluster.leader(60)
+    node = next(node for node in cluster.nodes if node is not leader)
+    request = pb.ConsumeRequest(log="unknown", cursor="a" * 60_000).SerializeToString()
+    with rawgrpc.Connection(node.address, cluster.root, timeout=30) as connection:
+        before = most = node.resident_bytes()
+        statuses = set()
+        for other in cluster.nodes:
+            if other is not node:
+                other.freeze()
+        for _ in range(30):
+            streams = [connection.start("/log.v1.Log/Consume", request, True, ("grpc-timeout", "20m")) for _ in range(20)]
+            statuses |= {connection.reply(stream).status for stream in streams}
+            most = max(most, node.resident_bytes())
+    true(4 in statuses and statuses <= {4, 14}, f"the calls end at their deadline or without a leader, not with {statuses}")
+    true(most - before < 10 << 20, f"the server has grown by {most - before >> 20} MiB")
 
 
 if __name__ == "__main__":

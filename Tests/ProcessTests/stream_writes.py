@@ -15,9 +15,11 @@ import checks
 import logclient
 import servers
 import streams
+import stubs
 import web
 from checks import equal, true
 from streams import BYTES, JSON, Stream, has, must, offset
+from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 check = checks.Checks()
 
@@ -236,24 +238,29 @@ def the_default_log_is_a_stream_of_bytes(node):
 @check
 def a_stream_expires_unless_it_is_used(node):
     client = logclient.Client(node)
-    idle, written, read, followed, consumed, in_order, recreated = all_ = [Stream(node) for _ in range(7)]
-    recreated.put()
-    skipping = client.stream(logs=[recreated.name], on_truncated=logclient.pb.ON_TRUNCATED_EARLIEST, heartbeat_ms=1000)
-    next(skipping)
-    recreated.ask("DELETE", 204)
-    for stream in all_:
-        stream.put(stream_ttl=3)
-    has(idle.head(), stream_ttl="3")
-    equal(client.describe(idle.name).config.expire_idle_ms, 3000)
     kept = Stream(node)
     kept.put(stream_ttl=3)
+    reader = client.stream(log=kept.name, heartbeat_ms=1000)
     true(b"after 3 s without a read or write" in node.cluster.client("log", "show", kept.name), "the operator sees it")
     node.cluster.client("log", "set", kept.name, "--expires-in", "none")
+    reader.cancel()
+    idle, written, read, followed, consumed, in_order = all_ = [Stream(node) for _ in range(6)]
+    followed.put(stream_ttl=3)
     events = followed.events("offset=now")
-    calls = [client.stream(log=consumed.name), client.stream(logs=[in_order.name]), skipping]
-    began = time.monotonic()
+    consumed.put(stream_ttl=3)
+    calls = [client.stream(log=consumed.name)]
+    in_order.put(stream_ttl=3)
+    calls.append(client.stream(logs=[in_order.name]))
+    idle.put(stream_ttl=3)
+    has(idle.head(), stream_ttl="3")
+    equal(client.describe(idle.name).config.expire_idle_ms, 3000)
+    for stream in written, read:
+        stream.put(stream_ttl=3)
+    began = left = time.monotonic()
 
     def use():
+        nonlocal left
+        left = time.monotonic()
         written.post(b"x")
         read.get()
         return idle.head(None).status == 404 and time.monotonic() - began > 9
@@ -264,11 +271,37 @@ def a_stream_expires_unless_it_is_used(node):
     events.response.close()
     for call in calls:
         call.cancel()
-    left = time.monotonic()
     checks.within(10, lambda: any(stream.head(None).status == 404 for stream in all_[1:]), "a stream expires after its use")
     true(time.monotonic() - left > 2.5, "no stream expires early")
     checks.within(10, lambda: all(stream.head(None).status == 404 for stream in all_), "all expire")
     kept.head()
+
+
+@check
+def a_reader_keeps_a_log_that_begins_to_expire_later(node):
+    client = logclient.Client(node)
+    followed, consumed, in_order, behind, recreated, large, idle = all_ = [Stream(node, BYTES) for _ in range(7)]
+    for stream in all_:
+        stream.put()
+    for _ in range(16):
+        client.produce(large.name, bytes(500_000))
+    events = followed.events("offset=now")
+    small_window = stubs.channel(node.address, node.cluster.root, **{"grpc.http2.bdp_probe": 0})
+    calls = [client.stream(log=consumed.name, heartbeat_ms=1000), client.stream(logs=[in_order.name], heartbeat_ms=1000),
+             client.stream(logs=[recreated.name], on_truncated=pb.ON_TRUNCATED_EARLIEST, heartbeat_ms=1000),
+             rpc.LogStub(small_window).ConsumeStream(pb.ConsumeRequest(logs=[large.name, behind.name], start=pb.START_EARLIEST), timeout=60)]
+    for call in calls:
+        next(call)
+    recreated.ask("DELETE", 204)
+    recreated.put(stream_ttl=3)
+    for stream in followed, consumed, in_order, behind:
+        client.update(stream.name, expire_idle_ms=3000)
+    client.update(idle.name, expire_idle_ms=5000)
+    checks.within(15, lambda: idle.head(None).status == 404, "the log without a reader expires")
+    equal([stream.head(None).status for stream in all_[:5]], [200] * 5, "statuses")
+    events.response.close()
+    for call in calls:
+        call.cancel()
 
 
 if __name__ == "__main__":

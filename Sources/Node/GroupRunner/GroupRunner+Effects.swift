@@ -39,7 +39,9 @@ extension GroupRunner {
     case .resolved(let id, let outcome):
       runningCommands.removeValue(forKey: id)?.resume(returning: outcome)
     case .committed(_, let end): committed(end: end)
-    case .logsChanged(let logs): onLogsChange(logs)
+    case .logsChanged(let logs):
+      noteExpiring(among: logs)
+      onLogsChange(logs)
     case .logDeleted(let name, let offsets, let hasExpired):
       notice(.logDeleted(name, offsets: offsets, hasExpired: hasExpired))
     case .read(let id, let end): pendingReads.removeValue(forKey: id)?.resume(returning: end)

@@ -31,6 +31,23 @@ extension GroupRunner {
   /// Grows whenever `logs` changes. Any thread.
   package var logsVersion: Int { logsChanges.load(ordering: .sequentiallyConsistent) }
 
+  /// Grows when a log begins to expire when idle, after `logs` shows that. Any thread.
+  package var expiryVersion: Int { expiringLogsAdded.load(ordering: .acquiring) }
+
+  /// - Parameter ids: of the logs that have changed; nil if any may have.
+  func noteExpiring(among ids: [UInt64]?) {
+    var hasNew = ids == nil
+    if ids == nil { expiringLogs = [] }
+    for id in ids ?? [] {
+      if replica.applied.logs[id: id]?.idleMs ?? 0 > 0 {
+        if expiringLogs.insert(id).inserted { hasNew = true }
+      } else if !expiringLogs.isEmpty {
+        expiringLogs.remove(id)
+      }
+    }
+    if hasNew { expiringLogsAdded.add(1, ordering: .releasing) }
+  }
+
   /// A named log as of the last applied entry. Any thread.
   package func log(id: UInt64) -> NamedLog? { committedLogs.withLock { $0.named[id: id] } }
 

@@ -52,6 +52,9 @@ package final class GroupRunner: @unchecked Sendable {
   let committedLogs: Mutex<CommittedLogs>
   /// Incremented under the lock of `committedLogs`, so a thread that has read the new logs also reads the new count.
   let logsChanges = Atomic(0)
+  /// The ids of logs that were seen to expire when idle, and how often one was added.
+  var expiringLogs: Set<UInt64> = []
+  let expiringLogsAdded = Atomic(0)
   /// As in `Replica`, for the thread that measures the free space.
   let appendedBytes = Atomic<UInt64>(0)
   /// Called after a commit has changed the named logs with these ids; nil: any may have changed.

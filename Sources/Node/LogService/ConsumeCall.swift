@@ -33,6 +33,8 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   /// The runner's `logsVersion` at that look, and the offsets that could be read then.
   private var look: (version: Int, available: Range<UInt64>)?
   private var use: ReadReports.Use?
+  /// Runs when this server has caught up. It has the request, whose memory must be freed when the call ends.
+  private var afterCatchUp: ((Status?) -> Void)?
   /// Takes over if the request is for several logs.
   private var several: ConsumeSeveralCall?
   private var cursor = LogCursor(nextOffset: 0)
@@ -85,7 +87,8 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     guard needsLeader || service.runner.lacksAcknowledged && dependsOnEnd(request) else {
       return plan(request)
     }
-    loop.catchUp { [weak self] refusal in self?.caughtUp(request, needsLeader ? refusal : nil) }
+    afterCatchUp = { [weak self] refusal in self?.caughtUp(request, needsLeader ? refusal : nil) }
+    loop.catchUp { [weak self] refusal in self?.afterCatchUp.take()?(refusal) }
   }
 
   private func handOver(_ request: ConsumeRequest) {
@@ -191,9 +194,12 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     log = new
     let hasSameStart = look?.available.lowerBound == new.offsets.lowerBound
     look = (version, hasSameStart ? new.offsets : service.available(new))
-    if use == nil, new.idleMs > 0, phase != .over {
-      use = loop.readReports.begin(new, by: call.subject)
-    }
+    if phase != .over { loop.readReports.keep(new, with: &use, by: call.subject) }
+  }
+
+  func keepLogs() {
+    guard phase != .over, let id = log?.id else { return }
+    loop.readReports.keep(service.runner.log(id: id), with: &use, by: call.subject)
   }
 
   private func begin(at offset: UInt64) {
@@ -408,7 +414,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   private func release() -> Bool {
     if phase == .over { return false }
     phase = .over
-    use = nil
+    (use, afterCatchUp) = (nil, nil)
     read?.cancel()
     if hasWaitTimer { loop.timers.cancel(for: call) }
     heartbeat?.stop()

@@ -76,8 +76,11 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   func begin() {
     loop.opened(self)
     let hasUnknownLog = scan.selection.names.contains(where: service.mayBeNew)
+    // A server that is behind would find the wrong end, or a log that has been created again since.
+    let mustReachPosition = scan.request.stop == .end || scan.selection.hasExactName
     let needsLeader =
-      scan.request.consistency == .linearizable || mayKnowOlderLogs || hasUnknownLog && !skips
+      scan.request.consistency == .linearizable || mustReachPosition && isBehindPosition
+      || hasUnknownLog && !skips
     guard needsLeader || hasUnknownLog || service.runner.lacksAcknowledged else {
       return findStart()
     }
@@ -90,9 +93,9 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   /// A consumer that goes on, and skips what is deleted, may name a log that no longer exists.
   private var skips: Bool { scan.resumed != nil && scan.request.onTruncated != .fail }
 
-  /// Whether the consumer's names may mean newer logs than here, because it has seen entries that this server lacks.
-  private var mayKnowOlderLogs: Bool {
-    guard scan.selection.hasNamedLog, let position = scan.resumed else { return false }
+  /// Whether the consumer has seen entries that this server has not applied.
+  private var isBehindPosition: Bool {
+    guard let position = scan.resumed else { return false }
     let seen = position.record > 0 ? position.index : position.index - 1
     return max(seen, position.deletedAsOf) > service.runner.logs.index
   }
@@ -105,11 +108,11 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
     for name in scan.selection.names.sorted() where !LogName.isDefault(name) {
       if let log = logs.named[name] {
         scan.required.append((log.id, name))
+        loop.readReports.keep(log, with: &uses[name], by: call.subject)
       } else if !skips {
         return finish(.noSuchLog(name, field: "logs"))
       }
     }
-    noteUses(of: logs.named)
     if scan.request.stop == .end { last = logs.index }
     read = service.scans.inOrder(for: call) { [scan, permits] reader in
       Result { () throws(Status) in try scan.start(reader, permits) }
@@ -118,21 +121,18 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
       self.read = nil
       switch result {
       case .failure(let status): self.finish(status)
-      case .success(var position):
-        // The next server must not take the names for those of logs that were deleted by now.
-        if self.scan.selection.hasNamedLog {
-          position.deletedAsOf = max(position.deletedAsOf, logs.index)
-        }
-        self.start(at: position)
+      case .success(let position): self.start(at: position)
       }
     }
   }
 
-  /// Keeps the logs from expiring, also those that were created, or made to expire, since the call began.
-  private func noteUses(of logs: LogTable) {
-    for name in scan.selection.names {
-      guard let log = logs[name], log.idleMs > 0, uses[name]?.log != log.id else { continue }
-      uses[name] = loop.readReports.begin(log, by: call.subject)
+  func keepLogs() {
+    call.runFairly { [self] in
+      guard !isOver else { return }
+      let logs = service.runner.logs.named
+      for name in scan.selection.names {
+        loop.readReports.keep(logs[name], with: &uses[name], by: call.subject)
+      }
     }
   }
 
@@ -172,7 +172,6 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
     guard backpressure.allows(self, call, messageBytes: service.limits.streamMessageBytes, loop)
     else { return }
     let logs = service.runner.logs
-    noteUses(of: logs.named)
     guard position.neededIndex <= logs.index else {
       guard position.index <= logs.index || !areAllClosed(in: logs.named) else {
         last = logs.index

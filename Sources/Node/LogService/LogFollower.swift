@@ -109,7 +109,7 @@ package final class LogFollower: TailWaiter, OpenCall {
     guard onEvent != nil else { return }
     do throws(Status) { try look(first: true) } catch { return fail(error) }
     guard let start else { return ready(at: offsets.upperBound) }
-    use = loop.readReports.begin(log, by: client.subject)
+    loop.readReports.keep(log, with: &use, by: client.subject)
     loop.opened(self)
     loop.blocked(self)
     isAtEarliest = start == .earliest
@@ -143,7 +143,7 @@ package final class LogFollower: TailWaiter, OpenCall {
     } else if let id = log?.id {
       guard let new = core.runner.log(id: id) else { throw .logDeleted(name) }
       log = new
-      if use == nil, new.idleMs > 0 { use = loop.readReports.begin(new, by: client.subject) }
+      loop.readReports.keep(new, with: &use, by: client.subject)
     }
     offsets = core.available(log)
   }
@@ -238,6 +238,11 @@ package final class LogFollower: TailWaiter, OpenCall {
   // MARK: Called by the service
 
   package func recordsCommitted() { onEvent?(.ready) }
+
+  package func keepLogs() {
+    guard onEvent != nil, let id = log?.id else { return }
+    loop.readReports.keep(core.runner.log(id: id), with: &use, by: client.subject)
+  }
 
   package func drain() { fail(.stopping) }
 

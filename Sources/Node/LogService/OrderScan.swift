@@ -5,40 +5,6 @@ import LogAPI
 import LogGroup
 import Protobuf
 
-/// The logs that a consumer of several logs asks for: names, and prefixes that end in a star.
-struct LogSelection: Sendable {
-  /// Maximum number of names and prefixes.
-  private static let limit = 100
-
-  private(set) var names: Set<String> = []
-  private(set) var prefixes: [String] = []
-
-  init(_ patterns: [String]) throws(Status) {
-    guard patterns.count <= Self.limit else {
-      throw .invalid("logs", "more than \(Self.limit) names: use a prefix such as orders-*")
-    }
-    for pattern in patterns {
-      if pattern.utf8.last == UInt8(ascii: "*"),
-        case let prefix = String(Substring(pattern.utf8.dropLast())),
-        LogName.isPrefix(prefix)
-      {
-        prefixes.append(prefix)
-      } else if LogName.isValid(pattern) {
-        names.insert(pattern)
-      } else {
-        throw .invalid("logs", "a log name has \(LogName.rule); a prefix ends in *")
-      }
-    }
-  }
-
-  /// Whether it has the full name of a log that can be deleted and created again.
-  var hasNamedLog: Bool { names.contains { !LogName.isDefault($0) } }
-
-  func contains(_ name: String) -> Bool {
-    prefixes.contains { name.hasPrefix($0) } || names.contains(name)
-  }
-}
-
 /// Makes the messages for one consumer of several logs. Used on the scan thread, one step at a time.
 struct OrderScan: Sendable {
   /// The result of one step.
@@ -67,8 +33,11 @@ struct OrderScan: Sendable {
   func start(_ reader: OrderReader<LinuxDisk>, _ permits: @escaping (String) -> Bool) throws(Status)
     -> OrderPosition
   {
-    if let resumed { return resumed }
     let (logs, index) = committed()
+    if var resumed {
+      if selection.hasExactName { resumed.deletedAsOf = max(resumed.deletedAsOf, index) }
+      return resumed
+    }
     if request.start == .next { return OrderPosition(index: index + 1) }
     do throws(CommitLogError) {
       var position = try reader.earliest(logs, wanted(permits))
@@ -182,62 +151,4 @@ struct OrderScan: Sendable {
     if reply.isSingle, run.count == 1 { bytes[0] = ConsumeReply.recordTag }
     return (bytes, response)
   }
-}
-
-/// Positions as clients get them: a format number, `LogIdentity.history`, the numbers, and a checksum.
-/// Only format 2 has `part`.
-extension OrderPosition {
-  /// Without `part`, and without `starts`, which take 16 bytes each.
-  private static let tokenBytes = 1 + 8 + 8 + 4 + 8 + 8 + 4
-
-  func token(_ runner: GroupRunner) -> [UInt8] {
-    // Servers that do not know packs do not know format 2.
-    let knowsPacks = runner.log.engine.featureLevel >= FeatureLevel.packs
-    let part = knowsPacks ? part : 0
-    var writer = LittleEndianWriter()
-    writer.bytes.reserveCapacity(Self.tokenBytes + 4)
-    writer.add(UInt8(part == 0 ? 1 : 2))
-    writer.add(knowsPacks ? runner.identity.history : runner.identity.logInstanceID.high)
-    writer.add(index)
-    writer.add(record)
-    writer.add(index > excusedThrough ? 0 : excusedThrough)
-    writer.add(deletedAsOf)
-    if part > 0 { writer.add(part) }
-    for start in starts {
-      writer.add(start.log)
-      writer.add(start.offset)
-    }
-    writer.add(CRC32C.checksum(writer.bytes))
-    return writer.bytes
-  }
-
-  init(_ token: [UInt8], _ identity: LogIdentity) throws(Status) {
-    var reader = LittleEndianReader(token.dropFirst())
-    let instance: UInt64 = reader.number()
-    self.init(index: reader.number())
-    record = reader.number()
-    excusedThrough = reader.number()
-    deletedAsOf = reader.number()
-    if token.first == 2 { part = reader.number() }
-    for _ in 0..<min(Self.maxStarts, max(0, token.count - Self.tokenBytes) / 16) {
-      starts.append(Start(log: reader.number(), offset: reader.number()))
-    }
-    guard token.count == Self.tokenBytes + 16 * starts.count + (part == 0 ? 0 : 4),
-      token[0] == (part == 0 ? 1 : 2),
-      (1..<1 << 62).contains(neededIndex), index > 0,
-      record < 1 << 30,
-      reader.number() == CRC32C.checksum(Array(token.dropLast(4)))
-    else { throw .invalid("position", "it is damaged, or not the `position` of a response") }
-    guard instance == identity.history || instance == identity.logInstanceID.high else {
-      throw Status(
-        .failedPrecondition,
-        "the position is from another cluster, or from before a restore or a recovery: start without it",
-        reason: "POSITION_MISMATCH")
-    }
-  }
-}
-
-extension LogIdentity {
-  /// Changes when indexes and offsets may be used again for other records: with `distlogd restore` and `distlogd recover`.
-  var history: UInt64 { logInstanceID.high ^ clusterID.high }
 }

@@ -9,7 +9,7 @@ final class ReadReports {
   /// One reader's use of a log. It ends when the reader drops this object.
   final class Use {
     private let reports: ReadReports
-    let log: UInt64
+    fileprivate let log: UInt64
 
     fileprivate init(_ reports: ReadReports, _ log: UInt64) {
       self.reports = reports
@@ -52,9 +52,13 @@ final class ReadReports {
     self.core = core
   }
 
-  /// Keeps a log from expiring while the result is kept. Returns nil if it does not expire that way.
-  func begin(_ log: NamedLog?, by subject: String) -> Use? {
-    guard let log, log.idleMs > 0 else { return nil }
+  /// If the log expires when idle, makes `use` a use of it. It does not expire while that is kept.
+  @inline(__always)
+  func keep(_ log: NamedLog?, with use: inout Use?, by subject: @autoclosure () -> String) {
+    if let log, log.idleMs > 0, use?.log != log.id { use = begin(log, by: subject()) }
+  }
+
+  private func begin(_ log: NamedLog, by subject: String) -> Use {
     let read = logs[log.id] ?? ReadLog()
     logs[log.id] = read
     let use = Use(self, log.id)

@@ -46,6 +46,8 @@ package final class ServiceLoop: @unchecked Sendable {
   /// Those of `calls` that have had to wait for their client to read.
   private var blockedCalls: [ObjectIdentifier: any OpenCall] = [:]
   private var sweep: RepeatedTask?
+  /// `GroupRunner.expiryVersion` at the last check of open calls.
+  private var expiryVersion = 0
   /// Whether this server got no new records at the last check of open calls, and whether at the one before, too.
   private var wasStalled = false
   private(set) var isStalled = false
@@ -293,6 +295,10 @@ package final class ServiceLoop: @unchecked Sendable {
       self.isStalled = wasStalled && self.wasStalled
       let calls = self.core.runner.isMember ? self.blockedCalls : self.calls
       for call in calls.values { call.check(now) }
+      let version = self.core.runner.expiryVersion
+      if exchange(&self.expiryVersion, with: version) != version {
+        for call in Array(self.calls.values) { call.keepLogs() }
+      }
     }
   }
 
@@ -327,4 +333,10 @@ package protocol OpenCall: AnyObject {
   func drain()
   /// Ends the call if it must not go on. Called every second once it was blocked, and while this server is not a member.
   func check(_ now: NIODeadline)
+  /// Keeps the logs that the call reads from expiring. Called within a second after any log has begun to expire when idle.
+  func keepLogs()
+}
+
+extension OpenCall {
+  package func keepLogs() {}
 }

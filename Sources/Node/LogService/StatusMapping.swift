@@ -20,7 +20,7 @@ extension Status {
 
   static let noLeaderToAsk = Status(
     .unavailable,
-    "a linearizable read, or one of a log or position that this server does not know, needs a leader, and none was reached",
+    "no leader was reached. A read needs one if it is linearizable, or if this server does not know its log or position",
     reason: "NO_LEADER",
     retryAfter: .milliseconds(200))
 

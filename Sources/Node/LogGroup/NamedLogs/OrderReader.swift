@@ -15,7 +15,7 @@ package struct OrderPosition: Sendable, Equatable {
   /// Stands for the starts of further logs, if there are too many: deleted records up to this entry do not count as lost.
   package var excusedThrough: UInt64 = 0
   /// The consumer skips records that were deleted as of this entry, alone or with their log. A server that has not
-  /// applied the entry would send some of them, and leave a gap.
+  /// applied the entry would send some of them and leave a gap, or take a name for that of a deleted log.
   package var deletedAsOf: UInt64 = 0
 
   /// The entry that a server must have applied to read from here.

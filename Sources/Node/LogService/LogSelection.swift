@@ -1,0 +1,37 @@
+import GRPCWire
+import LogAPI
+import LogGroup
+
+/// The logs that a consumer of several logs asks for: names, and prefixes that end in a star.
+struct LogSelection: Sendable {
+  /// Maximum number of names and prefixes.
+  private static let limit = 100
+
+  private(set) var names: Set<String> = []
+  private(set) var prefixes: [String] = []
+
+  init(_ patterns: [String]) throws(Status) {
+    guard patterns.count <= Self.limit else {
+      throw .invalid("logs", "more than \(Self.limit) names: use a prefix such as orders-*")
+    }
+    for pattern in patterns {
+      if pattern.utf8.last == UInt8(ascii: "*"),
+        case let prefix = String(Substring(pattern.utf8.dropLast())),
+        LogName.isPrefix(prefix)
+      {
+        prefixes.append(prefix)
+      } else if LogName.isValid(pattern) {
+        names.insert(pattern)
+      } else {
+        throw .invalid("logs", "a log name has \(LogName.rule); a prefix ends in *")
+      }
+    }
+  }
+
+  /// Whether it has the full name of a log that can be deleted and created again.
+  var hasExactName: Bool { names.contains { !LogName.isDefault($0) } }
+
+  func contains(_ name: String) -> Bool {
+    prefixes.contains { name.hasPrefix($0) } || names.contains(name)
+  }
+}
