@@ -73,6 +73,7 @@ def status(node):
 @check
 def all_servers_report_the_same_cluster_leader_and_members(cluster):
     leader = cluster.leader()
+    within(10, lambda: all(servers_of(node).leader_id for node in cluster.nodes), "every server knows a leader")
     answers = [servers_of(node) for node in cluster.nodes]
     equal({answer.cluster_id for answer in answers}, {answers[0].cluster_id})
     equal({answer.leader_id for answer in answers}, {leader.id})

@@ -97,6 +97,7 @@ def a_reader_continues_at_another_server_when_its_server_is_removed(cluster):
     gone = next(node for node in cluster.nodes if node is not leader)
     others = [node for node in cluster.nodes if node is not gone]
     write(cluster, "a", "b")
+    cluster.await_same_end()
     # The second reader learns the addresses of the other servers from the first one.
     readers = [Reader(cluster, "tail", "--from", "tail:2", first=first) for first in ([gone, *others], [gone])]
     for reader in readers:
@@ -202,6 +203,7 @@ def a_reader_continues_at_another_server_when_its_server_hangs(cluster):
         hangs = leader if leads else next(node for node in cluster.nodes if node is not leader)
         others = [node for node in cluster.nodes if node is not hangs]
         write(cluster, "a", "b")
+        cluster.await_same_end()
         end = end_of(hangs)
         # One reader never ends, the other one ends after the next two records.
         reads = {2: ("tail", "--from", "tail:2"), 1: ("consume", "--from", "tail:1", "--to", str(end + 2))}

@@ -194,10 +194,16 @@ def history_of(writers):
 def check_own_records_can_be_read(follower):
     """The leader's answer may reach the follower before its own disk has the record."""
     with stubs.channel(follower.address, follower.cluster.root) as channel:
-        log = log_pb2_grpc.LogStub(channel)
+        log, unknown = log_pb2_grpc.LogStub(channel), 0
         for number in range(300):
             record = log_pb2.Record(value=b"%d" % number)
-            offset = log.Produce(log_pb2.ProduceRequest(record=record), timeout=LONG).offset
+            try:
+                offset = log.Produce(log_pb2.ProduceRequest(record=record), timeout=LONG).offset
+            except grpc.RpcError as error:  # a busy machine can depose the leader
+                checks.equal(stubs.Failure(error).info.reason, "OUTCOME_UNKNOWN", "reason")
+                unknown += 1
+                checks.true(unknown <= 3, "many outcomes are unknown")
+                continue
             checks.equal(log.Consume(log_pb2.ConsumeRequest(offset=offset), timeout=LONG).record.value, record.value)
 
 

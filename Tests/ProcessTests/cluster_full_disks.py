@@ -263,7 +263,7 @@ def check_fast_producer(cluster):
 
 @contextlib.contextmanager
 def cluster_on_small_disks(workspace, segment="1MiB"):
-    cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", segment])
+    cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", segment, *clusters.CALM])
     disks, mounts = {}, []
     for node in cluster.nodes:
         mount = ext4.Tmpfs(workspace.path / f"disk{node.number}", 64)

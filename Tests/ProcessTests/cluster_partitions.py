@@ -165,12 +165,11 @@ def main():
             leader, before = cluster.leader(within=30), term(cluster)
             has_majority = cut(kind, cluster.nodes, leader, chance)
             took = seconds_to_acknowledgement(load, f"while cut ({kind}, round {round})") if has_majority else 0
-            if not has_majority:
-                time.sleep(0.2)  # for acknowledgements of followers that were already on their way
-            settled = len(load.history.acknowledged)
+            sent = len(load.history.requests)
             time.sleep(chance.random() * 3)  # duration of the partition, not a wait for an event
             if not has_majority:  # shows that the cuts work
-                equal(len(load.history.acknowledged), settled, "acknowledged without a majority")
+                equal([values for values in load.history.requests[sent:] if values[0] in load.history.acknowledged], [],
+                      "sent and acknowledged without a majority")
             for place in places:
                 place.heal()
             after = seconds_to_acknowledgement(load, f"after it was healed ({kind}, round {round})")

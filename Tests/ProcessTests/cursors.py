@@ -28,8 +28,6 @@ from stubs import log_pb2, log_pb2_grpc
 
 check = checks.Checks()
 EVERY = 0.2      # seconds between two commits
-LATE = 0.5       # how much later a commit may be, on a busy machine
-FAILOVER = 2.5   # how much later while the leader is down
 
 
 class Load:
@@ -72,18 +70,18 @@ def library(cluster):
 
 
 class Consumer:
-    """A process that prints what it reads. Notes when each offset was printed."""
+    """A process that prints what it reads."""
 
     def __init__(self, cluster, command):
         self.process = subprocess.Popen(command, env=environment(cluster), stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        self.printed = []  # (offset, time)
+        self.printed = []  # offsets
         self.reader = threading.Thread(target=self._read, daemon=True)
         self.reader.start()
 
     def _read(self):
         for line in self.process.stdout:
             if line.endswith(b"\n"):
-                self.printed.append((int(line.split()[0]), time.monotonic()))
+                self.printed.append(int(line.split()[0]))
 
     def kill(self):
         self.process.kill()
@@ -122,6 +120,11 @@ def shown(cluster, name):
     return answer.stdout
 
 
+def next_offset(cluster, name):
+    """0 if there is no such cursor yet, or no answer."""
+    return json.loads(client(cluster, "cursor", "show", name, "-o", "json").stdout or "{}").get("nextOffset", 0)
+
+
 def kill_consumers(cluster, options, language, command):
     """Kills a consumer again and again, and the leader in every fifth round."""
     chance = random.Random(options.seed)
@@ -131,13 +134,14 @@ def kill_consumers(cluster, options, language, command):
         within(30, lambda: consumer.printed or consumer.failure(), f"{language} consumer {number} reads")
         equal(consumer.failure(), None, f"{language} consumer {number}")
         if before:
-            first = consumer.printed[0][0]
-            true(first <= before[-1][0] + 1, f"{language} consumer {number} skips offsets {before[-1][0] + 1} to {first}")
-            # What was printed so long before the kill was committed.
-            slack = EVERY + LATE + (FAILOVER if number % 5 == 0 else 0)
-            old = [offset for offset, moment in before if moment < before[-1][1] - slack]
-            true(not old or first > old[-1], f"{language} consumer {number} repeats {old[-1:]} and later, from {first}")
-            repeated += before[-1][0] + 1 - first
+            first = consumer.printed[0]
+            true(first <= before[-1] + 1, f"{language} consumer {number} skips offsets {before[-1] + 1} to {first}")
+            true(first >= moved, f"{language} consumer {number} begins at {first}, before its cursor at {moved}")
+            repeated += before[-1] + 1 - first
+        # Twice: a consumer must commit again and again.
+        for _ in range(2):
+            mark = consumer.printed[-1]
+            within(10 * EVERY, lambda: next_offset(cluster, language) > mark, f"{language} consumer {number} commits")
         dies = number % 5 == 4
         if dies:
             node = cluster.leader(60)
@@ -145,13 +149,13 @@ def kill_consumers(cluster, options, language, command):
             leaders += 1
         time.sleep(chance.uniform(0.1, 1.5))
         consumer.kill()
-        offsets = [offset for offset, _ in consumer.printed]
+        offsets = consumer.printed
         equal(offsets, list(range(offsets[0], offsets[0] + len(offsets))), f"offsets of {language} consumer {number}")
-        before = consumer.printed
+        before = offsets
         if dies:
             node.start()
         position = json.loads(within(30, lambda: shown(cluster, language), "a server shows the cursor")).get("nextOffset", 0)
-        true(moved <= position <= before[-1][0] + 1, f"the cursor moved from {moved} to {position}, read up to {before[-1][0]}")
+        true(moved <= position <= before[-1] + 1, f"the cursor moved from {moved} to {position}, read up to {before[-1]}")
         moved = position
     print(f"  {language}: {options.kills} kills, {leaders} of the leader, {moved} records, {repeated} repeated", flush=True)
 
@@ -192,7 +196,7 @@ def of_two_consumers_with_one_cursor_one_ends(workspace, options):
 def retention_waits_for_the_slowest_cursor_up_to_a_limit(workspace, options):
     cluster = clusters.Cluster(
         workspace, flags=["--storage-segment-bytes", "1MiB", "--logs-retention-bytes", "2MiB", "--logs-retain-for-cursors",
-                          "on", "--logs-retain-for-cursors-bytes", "6MiB",
+                          "on", "--logs-retain-for-cursors-bytes", "6MiB", *clusters.CALM,
                           "--storage-low", "100000GiB"]).start()  # a mere warning changes nothing
     leader = cluster.leader(60)
 

@@ -17,6 +17,7 @@ import checks
 import clusters
 import datafolder
 import faults
+import rawgrpc
 import servers
 import stubs
 import web
@@ -107,15 +108,16 @@ def a_restarted_server_is_not_ready_before_it_has_caught_up(workspace):
 @check
 def a_server_that_stops_is_no_longer_ready(workspace):
     made = cluster(workspace, "--shutdown-drain", "20s").start()
-    node = made.leader()
-    with stubs.channel(node.address, made.root) as channel:
-        # A read that waits for a record keeps the server from ending at once.
-        waiting = log_pb2_grpc.LogStub(channel).Consume.future(
-            log_pb2.ConsumeRequest(start=log_pb2.START_NEXT, wait_ms=5000), timeout=30)
-        within(10, lambda: "Consume" in page(node, "/metrics")[1], "the call has begun")
+    leader = made.leader()
+    node = next(node for node in made.nodes if node is not leader)
+    within(20, lambda: page(node, "/readyz")[0] == 200, "it is ready")
+    with rawgrpc.Connection(node.address, made.root, timeout=30) as connection:
+        # A call whose request has not arrived keeps the server from ending at once.
+        held = connection.open("/log.v1.Logs/ListLogs")
+        connection.settle()
         node.signal()
         within(10, lambda: page(node, "/readyz") == (503, "[-]draining: this server is stopping\nnot ready\n"), "it is not ready")
-        waiting.exception()
+        connection.data(held, rawgrpc.message(b""), end=True)
     equal(node.wait(30), 0, "exit code")
     made.discard()
 

@@ -162,7 +162,7 @@ def slow_and_idle_connections_make_room(workspace):
     port, tls = web.port(one), web.context(workspace.certificate("root"))
     idle = [socket.create_connection(("127.0.0.1", port)) for _ in range(1100)]
     for _ in range(5):
-        equal(web.ask(port, path="/livez", tls=tls, timeout=5).status, 200)
+        equal(web.ask(port, path="/livez", tls=tls).status, 200)
     for connection in idle:
         connection.close()
     equal(one.terminate(), 0, "exit code")

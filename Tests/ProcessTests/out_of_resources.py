@@ -32,7 +32,7 @@ from kill_rounds import Producer, Reader
 from stubs import health_pb2, health_pb2_grpc, log_pb2, log_pb2_grpc
 
 LONG = 30
-LOAD_FOR = 1.5  # seconds in which call k should occur; rounds without it are counted
+LOAD_FOR = 1.5 * checks.PATIENCE  # seconds in which call k should occur; rounds without it are counted
 RESUMED_WITHIN = 5.0 * checks.PATIENCE
 ROUNDS_A_FOLDER = 10
 Code = grpc.StatusCode

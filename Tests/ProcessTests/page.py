@@ -55,7 +55,7 @@ class Dev:
         self.certificates, self.folder = workspace.path / "dev" / "certs", workspace.path / "dev"
         self.process = subprocess.Popen(
             [servers.program("distlogd"), "dev", "--data", self.folder, "--port", str(free_range())],
-            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True)
+            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, env=os.environ | {"DISTLOG_RAFT_ELECTION_TIMEOUT": clusters.CALM[1]})
         text = ""
         while "\nready " not in text:
             text += self.process.stdout.readline() or sys.exit(f"dev has ended: {text}")

@@ -99,15 +99,21 @@ def an_interrupted_consumer_ends_with_keyboard_interrupt(cluster):
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell starts background jobs without this handler
     signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT])  # the threads of `swift test` pass on their mask
     with client(cluster) as log:
-        timer = threading.Timer(1, os.kill, (os.getpid(), signal.SIGINT))
-        timer.start()
-        seen = 0
+        end, seen = log.produce(b"last") + 1, 0
+
+        def interrupt():
+            try:
+                checks.within(30, lambda: seen == end and sys._current_frames()[threading.main_thread().ident].f_code.co_name == "wait",
+                              "the consumer waits for the next record")
+            finally:
+                os.kill(os.getpid(), signal.SIGINT)
+        threading.Thread(target=interrupt).start()
         try:
-            for _ in log.consume(cursor="interrupted"):
-                seen += 1
+            for record in log.consume(cursor="interrupted", commit_every=3600):
+                seen = record.offset + 1
         except KeyboardInterrupt:
             pass
-        equal(log.cursor("interrupted").next_offset, seen, "committed position")
+        equal(log.cursor("interrupted").next_offset, end, "committed position")
 
 
 @check

@@ -146,6 +146,7 @@ def certificate_rotations_under_load_fail_no_request(workspace):
             begun = time.monotonic()
             within(5, lambda: site.served_serial() == site.node.serial, "the new certificate is in use")
             longest = max(longest, time.monotonic() - begun)
+            within(10, lambda: load.failures or load.produced > 20 * (turn + 1) and load.followed, "the load goes on")
     finally:
         load.stop()
     equal(load.failures, [], "failures")

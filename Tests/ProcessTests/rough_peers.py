@@ -18,6 +18,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 import checks
 import rawgrpc
 import servers
+import web
 from checks import equal, true, within
 from rawgrpc import Connection, frame
 from stubs import log_pb2
@@ -217,7 +218,7 @@ def a_stalled_consumer_does_not_stall_its_connection(c):
 
 @check
 def a_stalled_consumer_gets_an_error_with_its_next_offset(c):
-    server = c.workspace.server("--limits-consumer-stall", "3s", data="stall").start()
+    server = c.workspace.server("--limits-consumer-stall", "3s", "--listen-health", "127.0.0.1:0", data="stall").start()
     with Connection(server.address, c.root) as connection:
         request = log_pb2.ProduceRequest(records=[log_pb2.Record(value=bytes(1000))] * 50).SerializeToString()
         for _ in range(8):
@@ -228,7 +229,8 @@ def a_stalled_consumer_gets_an_error_with_its_next_offset(c):
         streams = [connection.start(CONSUME_STREAM, request) for connection in (late, deaf)]
         reply, deaf_reply = late.replies[streams[0]], deaf.replies[streams[1]]
         # The stream ends after 3 to 4 s, and is reset 3 s later. In between, the client gets the status if it reads all data.
-        late.until(lambda: reply.ended, 4.8)
+        aborted = 'method="ConsumeStream",code="ABORTED"} 2'
+        within(10, lambda: aborted in web.ask(web.port(server, "health"), path="/metrics").body.decode(), "both streams are ended")
         late.gives_back = True
         late.update_window(0, 1 << 20)
         late.update_window(streams[0], 1 << 20)

@@ -37,7 +37,7 @@ def kill_leader(cluster):
 
 @check
 def the_python_client_writes_reads_and_follows_through_kills(workspace):
-    cluster = streams.cluster(workspace, calm=False)
+    cluster = streams.cluster(workspace)
     client = httpx.Client(verify=web.context(cluster.root), timeout=30)
     urls = [f"https://localhost:{web.port(node)}/v1/stream/numbers" for node in cluster.nodes]
     handle = durable_streams.DurableStream.create(urls[0] + "-first", content_type=JSON, client=client)
@@ -97,7 +97,7 @@ def the_example_page_follows_through_kills(workspace):
     rules = workspace.path / "anonymous.csv"
     rules.write_text((servers.REPOSITORY / "certs" / "policy.csv").read_text()
                      + "".join(f"p, anonymous, *, {action}\n" for action in ["create", "produce", "consume", "configure"]))
-    cluster = streams.cluster(workspace, "--http-tls", "off", "--http-origins", origin, "--acl-policy", str(rules), calm=False)
+    cluster = streams.cluster(workspace, "--http-tls", "off", "--http-origins", origin, "--acl-policy", str(rules))
     stream = Stream(cluster.nodes[0], JSON, who=None).having()
     with browser.opened() as context:
         # One page for each server, so that each kill ends the connection of one.
@@ -124,7 +124,7 @@ def the_example_page_follows_through_kills(workspace):
 
 @check
 def a_server_that_is_not_ready_closes_the_connection_of_an_event_source(workspace):
-    cluster = streams.cluster(workspace, calm=False)
+    cluster = streams.cluster(workspace)
     last, *others = cluster.nodes
     stream = Stream(last).having(b"x")
     events = stream.events("view=records")

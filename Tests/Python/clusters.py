@@ -204,8 +204,11 @@ class Cluster:
 
     def verify(self):
         """Waits until all servers have the same end offset, then compares their records."""
-        checks.within(20, lambda: self._all_equal_ends(), "all servers have the same end offset")
+        self.await_same_end()
         return json.loads(self.client("-o", "json", "cluster", "verify"))
+
+    def await_same_end(self):
+        checks.within(20, self._all_equal_ends, "all servers have the same end offset")
 
     def _all_equal_ends(self):
         ends = set()

@@ -22,9 +22,9 @@ def offset(number):
     return f"{number:020}"
 
 
-def cluster(workspace, *flags, calm=True):
+def cluster(workspace, *flags):
     """Three servers that keep their HTTP ports when they restart. Returns when they have a leader."""
-    made = clusters.Cluster(workspace, flags=[*(clusters.CALM if calm else []), *flags])
+    made = clusters.Cluster(workspace, flags=[*clusters.CALM, *flags])
     for node, port in zip(made.nodes, clusters.free_ports(3)):
         node.flags += ["--listen-http", f"127.0.0.1:{port}"]
     made.start().leader()

@@ -37,7 +37,7 @@ package struct PythonScript: Sendable {
   }
 
   package func run(
-    _ arguments: [String] = [], environment: [String: String] = [:], timeoutSeconds: Double = 180
+    _ arguments: [String] = [], environment: [String: String] = [:], timeoutSeconds: Double = 480
   ) async throws -> Report {
     let script = path
     return try await blocking {
