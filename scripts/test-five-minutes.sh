@@ -32,7 +32,8 @@ leader() {
 export -f leader
 
 cd "$work"
-"$programs/distlogd" dev --port $port >ready 2>errors </dev/null &
+# A busy machine must not depose the leader.
+DISTLOG_RAFT_ELECTION_TIMEOUT=1500ms "$programs/distlogd" dev --port $port >ready 2>errors </dev/null &
 dev=$!
 for _ in $(seq 1200); do
   if grep -q '^ready ' ready || ! kill -0 "$dev"; then break; fi

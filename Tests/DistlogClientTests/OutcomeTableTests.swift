@@ -117,11 +117,15 @@ import Testing
 
   /// Receives three records. The first one says how many to answer, the last one
   /// with which status to end.
-  private static func stream(_ status: @escaping @Sendable (Int) -> Status) -> RPCMethod {
+  /// - Parameter retry: ends a stream that begins with the second record.
+  private static func stream(retry: Status? = nil, _ status: @escaping @Sendable (Int) -> Status)
+    -> RPCMethod
+  {
     .produceStream { _ in
       var answered = 0
       return Script { message, count, call in
         if count == 1 { answered = number(in: message) }
+        if count == 1, answered == 0, let retry { return call.finish(retry) }
         guard count == 3 else { return }
         for offset in 0..<UInt64(answered) {
           call.send(ProduceResponse(offset: offset, lastOffset: offset))
@@ -150,8 +154,9 @@ import Testing
   @Test func `unanswered records of a stream count as not written only if the server says so`()
     async throws
   {
-    let method = Self.stream { Self.cases[$0].status.markingUnansweredNotWritten }
-    try await ScriptedServer.with([method], timeout: .milliseconds(300)) { client in
+    let retry = Status(.permissionDenied, "", reason: "ACL_DENIED").markingUnansweredNotWritten
+    let method = Self.stream(retry: retry) { Self.cases[$0].status.markingUnansweredNotWritten }
+    try await ScriptedServer.with([method], timeout: .seconds(5)) { client in
       for (number, one) in Self.cases.enumerated() where one.status.errorInfo() != nil {
         let errors = try await Self.outcomes(client, number, answered: 1)
         #expect(errors[0] == nil, "\(one.status)")

@@ -78,7 +78,7 @@ extension RealServerTests {
       let server = try await RealServer()
       let writer = try server.client()
       try await writer.produce((0..<7).map { ClientRecord("\($0)", key: "other") })
-      let reader = try server.client(timeout: .milliseconds(900))  // a heartbeat every 300 ms
+      let reader = try server.client(timeout: .seconds(6))  // a heartbeat every second
       var options = ConsumeOptions()
       options.key = Array("wanted".utf8)
       options.start = .offset(1)

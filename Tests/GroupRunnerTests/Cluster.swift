@@ -119,6 +119,7 @@ final class Node {
     // Test builds are slow, and run beside other tests. With the usual timeouts, leaders would be
     // deposed.
     settings.raft.electionTimeout = 1_500_000_000...2_500_000_000
+    settings.slowDisk = 60_000_000_000
     // Tests start retention runs themselves.
     settings.retentionInterval = 0
     let replica = try Replica(

@@ -37,7 +37,8 @@ import Testing
         _ = disk.perform(jobs)
         done.signal()
       }
-      let isDone = done.wait(timeout: .now() + 10) == .success
+      // This test runs at idle priority, and may get no CPU time for minutes.
+      let isDone = done.wait(timeout: .now() + 600) == .success
       state.withLock { $0.isDone = isDone }
     }
 

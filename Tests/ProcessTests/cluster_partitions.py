@@ -166,6 +166,10 @@ def main():
             has_majority = cut(kind, cluster.nodes, leader, chance)
             took = seconds_to_acknowledgement(load, f"while cut ({kind}, round {round})") if has_majority else 0
             sent = len(load.history.requests)
+            if not has_majority:  # the producers may all wait for earlier requests
+                load.history.sent([value := b"cut%d:0:" % round])
+                stubs.failure(lambda: leader.call(lambda channel: log_pb2_grpc.LogStub(channel).Produce(
+                    log_pb2.ProduceRequest(record=log_pb2.Record(value=value)), timeout=1)))
             time.sleep(chance.random() * 3)  # duration of the partition, not a wait for an event
             if not has_majority:  # shows that the cuts work
                 equal([values for values in load.history.requests[sent:] if values[0] in load.history.acknowledged], [],

@@ -128,7 +128,7 @@ def next_offset(cluster, name):
 def kill_consumers(cluster, options, language, command):
     """Kills a consumer again and again, and the leader in every fifth round."""
     chance = random.Random(options.seed)
-    before, moved, repeated, leaders = [], 0, 0, 0
+    before, moved, repeated, leaders, fastest = [], 0, 0, 0, float("inf")
     for number in range(options.kills):
         consumer = Consumer(cluster, command)
         within(30, lambda: consumer.printed or consumer.failure(), f"{language} consumer {number} reads")
@@ -140,8 +140,9 @@ def kill_consumers(cluster, options, language, command):
             repeated += before[-1] + 1 - first
         # Twice: a consumer must commit again and again.
         for _ in range(2):
-            mark = consumer.printed[-1]
+            mark, begun = consumer.printed[-1], time.monotonic()
             within(10 * EVERY, lambda: next_offset(cluster, language) > mark, f"{language} consumer {number} commits")
+        fastest = min(fastest, time.monotonic() - begun)
         dies = number % 5 == 4
         if dies:
             node = cluster.leader(60)
@@ -157,6 +158,7 @@ def kill_consumers(cluster, options, language, command):
         position = json.loads(within(30, lambda: shown(cluster, language), "a server shows the cursor")).get("nextOffset", 0)
         true(moved <= position <= before[-1] + 1, f"the cursor moved from {moved} to {position}, read up to {before[-1]}")
         moved = position
+    true(fastest < 10 * EVERY, f"even the fastest second commit of a {language} consumer took {fastest:.1f} s")
     print(f"  {language}: {options.kills} kills, {leaders} of the leader, {moved} records, {repeated} repeated", flush=True)
 
 

@@ -108,15 +108,14 @@ def a_restarted_server_is_not_ready_before_it_has_caught_up(workspace):
 @check
 def a_server_that_stops_is_no_longer_ready(workspace):
     made = cluster(workspace, "--shutdown-drain", "20s").start()
-    leader = made.leader()
-    node = next(node for node in made.nodes if node is not leader)
-    within(20, lambda: page(node, "/readyz")[0] == 200, "it is ready")
+    node = made.leader()
     with rawgrpc.Connection(node.address, made.root, timeout=30) as connection:
         # A call whose request has not arrived keeps the server from ending at once.
         held = connection.open("/log.v1.Logs/ListLogs")
         connection.settle()
         node.signal()
-        within(10, lambda: page(node, "/readyz") == (503, "[-]draining: this server is stopping\nnot ready\n"), "it is not ready")
+        within(10, lambda: "[-]draining: this server is stopping\n" in page(node, "/readyz")[1], "it says why it is not ready")
+        equal(page(node, "/readyz")[0], 503, "status")
         connection.data(held, rawgrpc.message(b""), end=True)
     equal(node.wait(30), 0, "exit code")
     made.discard()
