@@ -52,7 +52,8 @@ package final class GroupRunner: @unchecked Sendable {
   let committedLogs: Mutex<CommittedLogs>
   /// Incremented under the lock of `committedLogs`, so a thread that has read the new logs also reads the new count.
   let logsChanges = Atomic(0)
-  /// The ids of logs that were seen to expire when idle, and how often one was added.
+  /// The ids of logs that were seen to expire when idle, and how often one was added. Empty after a start or a snapshot:
+  /// adding a log again only makes readers look at their logs once more.
   var expiringLogs: Set<UInt64> = []
   let expiringLogsAdded = Atomic(0)
   /// As in `Replica`, for the thread that measures the free space.

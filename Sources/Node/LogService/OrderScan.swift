@@ -29,7 +29,8 @@ struct OrderScan: Sendable {
   /// The position in the request, if it has one.
   var resumed: OrderPosition?
 
-  /// Where the consumer starts.
+  /// Where the consumer starts. If it names a log in full, the position needs the entry as of which the name was looked
+  /// up. Otherwise a server that lags could take the name for that of an older log.
   func start(_ reader: OrderReader<LinuxDisk>, _ permits: @escaping (String) -> Bool) throws(Status)
     -> OrderPosition
   {

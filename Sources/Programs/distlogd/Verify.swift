@@ -103,7 +103,7 @@ struct Verify: ParsableCommand {
       2. If the others have a leader without this server, move its data folder aside and replace the server.
       3. Stop all members, and copy their data folders: this way can lose acknowledged records. Repeat this command with \
       --force. Then choose one of the members that are left, this one and learners included, as `distlogd recover --help` says.
-      A server that was always alone needs way 3 if its log is from before 0.13 or from the library, which do not record that.
+      A server that was always alone needs step 3 if its log is from before 0.13 or from the library, which do not record that.
       """
   }
 
@@ -196,8 +196,8 @@ enum InspectionText {
     case .cutExtraBytes: "no records are lost: --repair moves these bytes to saved-<time>"
     case .moveAside: "an unexpected file: --repair moves it to saved-<time>"
     case .cutLog(_, let offset):
-      "--repair ends all logs here (default before offset \(offset)), drops logs that were created later, and moves the rest to "
-        + "saved-<time>. Better: in a cluster, start this server, and it gets the records from the others; otherwise restore a backup"
+      "in a cluster, start this server: it gets the records from the others. Otherwise restore a backup, if there is one. "
+        + "--repair ends all logs here (the log \"default\" before offset \(offset)), drops newer logs, and moves the rest to saved-<time>"
     case .leave:
       "reads of these records fail with DATA_LOSS, all others work; --repair does not change them"
     case .remake: "--repair rebuilds this file from the segments"
