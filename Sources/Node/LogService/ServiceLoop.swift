@@ -302,7 +302,8 @@ package final class ServiceLoop: @unchecked Sendable {
     }
   }
 
-  /// Has an open call checked every second, as when it waits for its client to read. Other calls cost nothing while idle.
+  /// Has an open call checked every second, as when it waits for its client to read.
+  /// Other calls are visited only after a log has begun to expire, or while this server is not a member.
   func blocked(_ call: any OpenCall) {
     blockedCalls[ObjectIdentifier(call)] = calls[ObjectIdentifier(call)]
   }
