@@ -59,12 +59,11 @@ extension Simulation {
     nodes[node].allowedStart = max(nodes[node].allowedStart, start)
   }
 
-  /// Extends a run by up to 10 s while a snapshot is sent byte by byte, and the entries after it one by one. That takes
-  /// seconds, in which retention may make another one necessary.
-  mutating func waitForSlowSnapshots() {
-    guard plan.conditions.appendBytes == 1 else { return }
-    let counted = (verdict.proposed, verdict.acknowledged)
-    defer { (verdict.proposed, verdict.acknowledged) = counted }
+  /// Extends a run with very small messages by up to 10 s while a follower catches up. It gets a snapshot in many chunks, and
+  /// the entries after it one by one. That takes seconds, in which retention may make another snapshot necessary.
+  mutating func waitForSlowReplication() {
+    guard plan.conditions.appendBytes <= 256 else { return }
+    let begun = max(now, options.duration)
     for second: UInt64 in 1...10 {
       let isSending = nodes.compactMap(\.replica).contains { leader in
         leader.core.followers.contains { follower in
@@ -76,7 +75,7 @@ extension Simulation {
         }
       }
       guard isSending else { return }
-      run(until: options.duration + second * 1_000_000_000)
+      run(until: begun + second * Plan.second)
     }
   }
 

@@ -101,17 +101,17 @@ package struct Simulation {
     run(until: options.duration - Plan.second)
     let hadMemberIgnoringLeader = hasMemberIgnoringLeader
     run(until: options.duration)
-    waitForSlowSnapshots()
+    // Requests of the extra time below do not count toward the minimum load of a run.
+    let counted = (verdict.proposed, verdict.acknowledged)
     if hadMemberIgnoringLeader || hasMemberIgnoringLeader {
-      // Requests of this extra time do not count toward the minimum load of a run.
-      let counted = (verdict.proposed, verdict.acknowledged)
       run(
         until: max(options.duration, options.duration - Simulation.quietEnd + nonMembersTimeout)
       )
       // A member with an old version learns only from the leader that it must be upgraded. Its restart begins the wait again.
       if hasMemberIgnoringLeader { run(until: lastStart + nonMembersTimeout) }
-      (verdict.proposed, verdict.acknowledged) = counted
     }
+    waitForSlowReplication()
+    (verdict.proposed, verdict.acknowledged) = counted
     if oracle.breach == nil { checkEnd() }
     verdict.trims = oracle.starts.count
     verdict.breach = oracle.breach
