@@ -82,8 +82,10 @@ extension RealProcesses {
       #expect(
         report.faults(expecting: [
           "each_grpc_status_has_its_exit_code",
+          "a_server_without_descriptors_for_its_signals_exits_with_74",
           "a_consumer_exits_with_130_after_sigint_and_0_after_a_closed_pipe",
           "a_second_signal_ends_a_server_before_its_drain_timeout",
+          "openssl_works_until_a_program_has_ended",
         ]) == [])
     }
 

@@ -24,6 +24,7 @@ extension RealProcesses {
       "an_idle_server_stops_at_once",
       "a_long_poll_does_not_delay_a_stop", "a_second_sigterm_stops_the_server_at_once",
       "a_drain_ends_after_its_timeout",
+      "a_sigterm_during_the_start_is_not_lost",
       "a_restart_after_a_kill_removes_only_the_torn_write",
       "a_damaged_record_returns_data_loss_and_the_others_are_served",
     ]

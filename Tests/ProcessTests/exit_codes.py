@@ -12,6 +12,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 import grpc
 
 import checks
+import faults
 import servers
 import stubs
 from checks import equal, true, within
@@ -58,6 +59,18 @@ def each_grpc_status_has_its_exit_code(workspace):
 
 
 @check
+def a_server_without_descriptors_for_its_signals_exits_with_74(workspace):
+    # How many descriptors the runtime takes first depends on its version. With fewer than those, even --version crashes.
+    found = [subprocess.run(["prlimit", f"--nofile={limit}", servers.program("distlogd"), "serve"], stdin=subprocess.DEVNULL,
+                            capture_output=True, text=True, timeout=60) for limit in range(4, 12)]
+    equal({(done.returncode, done.stderr) for done in found if "pipe" in done.stderr},
+          {(74, "error: cannot create a pipe: Too many open files\n")})
+    # With enough descriptors, the server misses its settings: 78.
+    codes = [done.returncode for done in found]
+    equal([code for code in codes[codes.index(74):] if code not in (74, 78)], [], "other exit codes with more descriptors")
+
+
+@check
 def a_consumer_exits_with_130_after_sigint_and_0_after_a_closed_pipe(workspace):
     server = workspace.server(data="interrupted").start()
     with stubs.channel(server.address, workspace.certificate("root")) as channel:
@@ -95,6 +108,24 @@ def a_second_signal_ends_a_server_before_its_drain_timeout(workspace):
         server.signal()
         code = server.wait(15)
         true(code in (0, 130), f"exit code {code}")
+
+
+@check
+def openssl_works_until_a_program_has_ended(workspace):
+    """A client that ended during a handshake with another server used a freed lock, and crashed."""
+    library = workspace.path / "late_openssl.so"
+    subprocess.run(["cc", "-Wall", "-Werror", "-shared", "-fPIC", "-o", library, faults.SOURCES / "late_openssl.c"], check=True, timeout=60)
+    preloaded = ["env", f"LD_PRELOAD={library}"]
+    server = workspace.server(data="late")
+    server.wrapper = preloaded
+    server.start()
+    last_lines = {
+        command: subprocess.run(preloaded + client(workspace, server.port, command), stdin=subprocess.DEVNULL, capture_output=True,
+                                text=True, timeout=60).stderr.splitlines()[-1:]
+        for command in ("servers", "doctor")}
+    server.terminate()
+    last_lines["distlogd"] = [line for line in server.log().splitlines() if line.startswith("OpenSSL")]
+    equal(last_lines, dict.fromkeys(last_lines, ["OpenSSL works"]))
 
 
 if __name__ == "__main__":

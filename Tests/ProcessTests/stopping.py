@@ -5,6 +5,7 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: stopping.py [N
 
 import pathlib
 import signal
+import subprocess
 import sys
 import threading
 import time
@@ -233,6 +234,23 @@ def a_second_sigterm_stops_the_server_at_once(workspace):
         true(time.monotonic() - begun < 3 * checks.PATIENCE, "took too long")
         true(code == 130, f"exit code {code}")
         true(connection.until(lambda: connection.closed, 10), "the connection has ended")
+
+
+@check
+def a_sigterm_during_the_start_is_not_lost(workspace):
+    """It comes as soon as it would no longer kill the process."""
+    def survives_sigterm():
+        status = dict(line.split(":", 1) for line in pathlib.Path(f"/proc/{server.pid}/status").read_text().splitlines())
+        return (int(status["SigIgn"], 16) | int(status["SigCgt"], 16)) >> (signal.SIGTERM - 1) & 1
+
+    server = workspace.server(data="early")
+    for _ in range(50):
+        with open(server.log_path, "ab") as log:
+            server.process = subprocess.Popen(server.command(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
+        limit = time.monotonic() + servers.READY_WITHIN
+        while not survives_sigterm():  # without a pause, or the moment would be missed
+            true(time.monotonic() < limit, "the server does not handle SIGTERM")
+        equal(server.terminate(), 0, "exit code")
 
 
 @check

@@ -1,15 +1,12 @@
 internal import Glibc
 internal import Synchronization
 
-// The pipe that the signal handler writes to. Set once, before the handler is installed.
-nonisolated(unsafe) private var signalReadEnd: Int32 = -1
-nonisolated(unsafe) private var signalWriteEnd: Int32 = -1
-
 /// Handles Ctrl-C and SIGTERM: the first signal lets the command finish cleanly, the second ends the program at once.
 package final class Interrupt: Sendable {
   package static let shared = Interrupt()
 
   private struct State {
+    var pipe: SignalPipe?
     var isRaised = false
     /// Called at the first signal, to end the program cleanly. If nil, the first signal ends the program immediately.
     var handler: (@Sendable () -> Void)?
@@ -35,12 +32,11 @@ package final class Interrupt: Sendable {
 
   package var isRaised: Bool { state.withLock { $0.isRaised } }
 
-  /// Installs the signal handlers. They only write to a pipe, because few functions are safe in a signal handler.
+  /// Installs the signal handlers.
   package func install() throws(ProgramFailure) {
     signal(SIGPIPE, SIG_IGN)
-    var ends: [Int32] = [0, 0]
-    guard pipe(&ends) == 0 else { throw .io("cannot create a pipe", errno: errno) }
-    (signalReadEnd, signalWriteEnd) = (ends[0], ends[1])
+    let pipe = try SignalPipe([SIGINT, SIGTERM])
+    state.withLock { $0.pipe = pipe }
     var thread = pthread_t()
     let code = pthread_create(
       &thread, nil,
@@ -49,14 +45,6 @@ package final class Interrupt: Sendable {
         return nil
       }, nil)
     guard code == 0 else { throw .io("cannot start a thread", errno: code) }
-    for number in [SIGINT, SIGTERM] {
-      signal(number) { _ in
-        let code = errno
-        var byte: UInt8 = 1
-        _ = write(signalWriteEnd, &byte, 1)
-        errno = code
-      }
-    }
     // Without the flag SA_RESTART, the signal interrupts a blocked `write`.
     var action = sigaction()
     action.__sigaction_handler.sa_handler = { _ in }
@@ -67,12 +55,9 @@ package final class Interrupt: Sendable {
 
   /// Runs on its own thread: waits for signals, and aborts a write that is blocked after the first signal.
   private func watch() {
+    guard let pipe = state.withLock({ $0.pipe }) else { return }
     while true {
-      var entry = pollfd(fd: signalReadEnd, events: Int16(POLLIN), revents: 0)
-      var byte: UInt8 = 0
-      if poll(&entry, 1, isRaised ? Self.checkMilliseconds : -1) > 0 {
-        if read(signalReadEnd, &byte, 1) == 1 { raise() }
-      }
+      if pipe.next(timeoutMilliseconds: isRaised ? Self.checkMilliseconds : nil) != nil { raise() }
       abortStalledWrite()
     }
   }

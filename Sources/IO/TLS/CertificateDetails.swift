@@ -25,6 +25,7 @@ package final class CertificateFile {
   private var certificate: OpaquePointer { certificates[0] }
 
   package init(_ path: String) throws(TLSError) {
+    TLSContext.startLibrary()
     self.path = path
     guard let file = BIO_new_file(path, "r") else {
       ERR_clear_error()

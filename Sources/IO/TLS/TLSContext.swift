@@ -25,6 +25,10 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
   /// Version of the linked library, such as "OpenSSL 3.0.17 1 Jul 2025".
   package static var libraryVersion: String { String(cString: OpenSSL_version(OPENSSL_VERSION)) }
 
+  /// Keeps OpenSSL from freeing its locks and tables in `exit`, which would crash an event loop that is still in a handshake.
+  /// It has an effect only before the first other use of OpenSSL in the process.
+  package static func startLibrary() { OPENSSL_init_crypto(UInt64(OPENSSL_INIT_NO_ATEXIT), nil) }
+
   /// Whether the certificate may be used by a server, by its extended key usage (RFC 5280 section 4.2.1.12).
   package var isForServers: Bool {
     guard let certificate = SSL_CTX_get0_certificate(pointer) else { return false }
@@ -76,6 +80,7 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
     _ method: OpaquePointer?, ca: String, certificate: String?, key: String?,
     minimumVersion: MinimumVersion, protocols: [String]
   ) throws(TLSError) {
+    Self.startLibrary()
     ERR_clear_error()
     guard let method, let pointer = SSL_CTX_new(method) else {
       throw .setup(OpenSSLError.takeText())

@@ -1,5 +1,6 @@
 import AccessControl
 import AccessTokens
+import ClientProgram
 import CommitLog
 import Foundation
 import Joining
@@ -38,13 +39,15 @@ enum Exit {
   }
 
   static func leave(_ error: any Error) -> Never {
-    LogSink.standardError.write("distlogd: \(error)\n")
+    LogSink.standardError.write(
+      (error as? ProgramFailure)?.text(asJSON: false) ?? "distlogd: \(error)\n")
     LogSink.standardError.flush(seconds: 1)
     exit(code(of: error))
   }
 
   private static func code(of error: any Error) -> Int32 {
     switch error {
+    case let failure as ProgramFailure: failure.exitCode.rawValue
     case is ConfigurationError, is PolicyError, is TokenError, is TLSError: configuration
     case is CommitLogError, is DataFolderError, is DevFolderError, is CocoaError: input
     case is ListenError, is HealthPortError: unavailable

@@ -4,6 +4,7 @@ import CommitLog
 import Foundation
 import LogAPI
 import RPC
+import TLS
 
 @main
 struct Distlogd: AsyncParsableCommand {
@@ -35,11 +36,12 @@ struct Distlogd: AsyncParsableCommand {
     defaultSubcommand: Serve.self)
 
   static func main() async {
+    TLSContext.startLibrary()
     let arguments = Array(CommandLine.arguments.dropFirst())
     let names = configuration.subcommands.map { $0._commandName }
     let word = arguments.first.flatMap { $0.hasPrefix("-") || $0 == "help" ? nil : $0 }
     if let word, !names.contains(word) {
-      leave(CommandName.unknown(word, among: names, after: "distlogd"))
+      Exit.leave(CommandName.unknown(word, among: names, after: "distlogd"))
     }
     do {
       var command = try await asyncParseAsRoot(arguments)
@@ -51,15 +53,10 @@ struct Distlogd: AsyncParsableCommand {
     } catch {
       // Print the error without the list of all flags, which would hide it.
       guard exitCode(for: error) == .validationFailure else { exit(withError: error) }
-      leave(
+      Exit.leave(
         ProgramFailure(
           .usage, code: "USAGE", message(for: error),
           hint: "`distlogd \(word ?? "serve") --help` lists the flags"))
     }
-  }
-
-  private static func leave(_ failure: ProgramFailure) -> Never {
-    FileHandle.standardError.write(Data(failure.text(asJSON: false).utf8))
-    Foundation.exit(failure.exitCode.rawValue)
   }
 }

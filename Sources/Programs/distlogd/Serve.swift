@@ -22,7 +22,7 @@ struct Serve: AsyncParsableCommand {
   var stopWithStdin = false
 
   func run() async throws {
-    let signals = Signals(endsWithInput: stopWithStdin)
+    let signals = Exit.orLeave { try Signals(endsWithInput: stopWithStdin) }
     let configuration = Exit.orLeave { try AgentConfiguration(options.values()) }
     let logger = Self.logger(configuration)
     let starting = Task { try await Agent.start(configuration, logger: logger) }

@@ -1,20 +1,19 @@
-@preconcurrency import Dispatch
+import ClientProgram
 import Foundation
 import Synchronization
 
 /// Reports SIGTERM and SIGINT as requests to stop, and SIGHUP as a request to reload. SIGUSR1 turns debug messages
 /// on or off. Ignores SIGPIPE.
-final class Signals: @unchecked Sendable {  // `sources` is only kept alive, never used
+final class Signals: Sendable {
   private let stream: AsyncStream<Void>
   /// Yields once for each SIGHUP. Signals that arrive before the previous one was handled count as one.
   let hangups: AsyncStream<Void>
   /// Yields once for each SIGUSR1.
   let verbosity: AsyncStream<Void>
-  private let sources: [any DispatchSourceSignal]
   private static let stopSignalled = Mutex(false)
 
   /// - Parameter endsWithInput: whether the end of standard input is a request to stop, too.
-  init(endsWithInput: Bool = false) {
+  init(endsWithInput: Bool = false) throws(ProgramFailure) {
     signal(SIGPIPE, SIG_IGN)
     // Open each standard stream that is closed: otherwise the next socket or data file would be used as that stream.
     for descriptor in STDIN_FILENO...STDERR_FILENO
@@ -29,17 +28,21 @@ final class Signals: @unchecked Sendable {  // `sources` is only kept alive, nev
     let (verbosity, changeVerbosity) = AsyncStream.makeStream(
       of: Void.self, bufferingPolicy: .bufferingNewest(1))
     self.verbosity = verbosity
-    sources =
-      [SIGTERM, SIGINT].map {
-        Signals.source($0) {
+    let pipe = try SignalPipe([SIGTERM, SIGINT, SIGHUP, SIGUSR1])
+    let watcher = Thread {
+      while true {
+        switch pipe.next() {
+        case SIGTERM, SIGINT:
           Self.stopSignalled.withLock { $0 = true }
           continuation.yield()
+        case SIGHUP: hangup.yield()
+        case SIGUSR1: changeVerbosity.yield()
+        default: break
         }
       }
-      + [
-        Signals.source(SIGHUP) { hangup.yield() },
-        Signals.source(SIGUSR1) { changeVerbosity.yield() },
-      ]
+    }
+    watcher.name = "signals"
+    watcher.start()
     guard endsWithInput else { return }
     let thread = Thread {
       var scrap = [UInt8](repeating: 0, count: 512)
@@ -52,16 +55,6 @@ final class Signals: @unchecked Sendable {  // `sources` is only kept alive, nev
     }
     thread.name = "stdin"
     thread.start()
-  }
-
-  private static func source(
-    _ number: Int32, _ handler: @escaping @Sendable () -> Void
-  ) -> any DispatchSourceSignal {
-    signal(number, SIG_IGN)
-    let source = DispatchSource.makeSignalSource(signal: number, queue: .global())
-    source.setEventHandler(handler: handler)
-    source.resume()
-    return source
   }
 
   func next() async {

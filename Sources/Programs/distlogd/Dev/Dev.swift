@@ -37,7 +37,7 @@ struct Dev: AsyncParsableCommand {
   }
 
   func run() async throws {
-    let signals = Signals()
+    let signals = Exit.orLeave { try Signals() }
     let cluster = Exit.orLeave { () throws(any Error) in
       let folder = try DevFolder(data, nodes: nodes)
       try folder.provide()
