@@ -4,15 +4,17 @@ extension SimulatedDisk {
   /// Disk space in use, in bytes.
   package var used: Int { state.withLock { $0.used } }
 
+  /// The path of the store file that holds the end of the log.
+  package var newestStore: String? {
+    // Without the extension: "5.store" is older than "5.9.store".
+    paths.filter { $0.hasSuffix(".store") }.max { $0.dropLast(6) < $1.dropLast(6) }
+  }
+
   /// Damages some bytes of the last synced write to the newest store file. Returns false if there was no such write.
   package func damageLastWrite(_ random: inout some RandomNumberGenerator) -> Bool {
-    // Without the extension: "5.store" is older than "5.9.store".
-    let newest = state.withLock { state in
-      state.names.filter { $0.key.hasSuffix(".store") }.max {
-        $0.key.dropLast(6) < $1.key.dropLast(6)
-      }
+    guard let path = newestStore, let store = state.withLock({ $0.names[path] }) else {
+      return false
     }
-    guard let (path, store) = newest else { return false }
     let bytes = store.bytes
     let write = store.lastSyncedWrite.clamped(to: 64..<max(64, bytes.count))
     guard !write.isEmpty else { return false }

@@ -34,7 +34,7 @@ package struct Plan: Codable, Equatable, Sendable {
     package var retentionBytes: UInt64 = 0
     /// Retention by age: a segment may be removed when its newest entry is this old, in nanoseconds; 0 = no limit.
     package var retentionAge: UInt64 = 0
-    /// Number of entries that a leader resends when a follower reconnects; 0 = only those that the follower lacks.
+    /// Number of entries that a leader resends when it restarts replication; 0 = only those that the follower lacks.
     package var repeatedEntries: UInt64 = 0
   }
 

@@ -14,7 +14,7 @@ extension Simulation {
     guard rottenNode ?? node == node, nodes[node].isUp, isHeldElsewhere(node) else { return }
     rottenNode = node
     let disk = nodes[node].disk
-    let newest = disk.paths.last { $0.hasSuffix(Simulation.store) }
+    let newest = disk.newestStore
     let files = disk.paths.filter { path in
       path != newest && Simulation.rots.contains { path.hasSuffix($0) }
     }
