@@ -230,6 +230,21 @@ import Testing
     }
   }
 
+  /// Seed 3530564: it retried for ever, because no write came that would have reported the failure.
+  @Test func `a server whose log fails while a snapshot waits for packs says so`() throws {
+    for calls in 1...40 {
+      let (group, leader, away) = try filled(3, away: true)
+      try pack(group, leader, 6 - leader - away)
+      group.cutOff = []
+      group.run(milliseconds: 5_000) { group[away].awaitsPacks }
+      group.disks[away - 1].faults.failingCall = group.disks[away - 1].calls + calls
+      group.run(milliseconds: 3_000) { !group[away].awaitsPacks || group[away].diskFailure != nil }
+      guard group[away].awaitsPacks else { continue }
+      return #expect(group[away].diskFailure != nil, "call \(calls)")
+    }
+    Issue.record("no failed call has stopped the log")
+  }
+
   @Test func `rule 48: a server that fetches keeps its log, and no other one is removed meanwhile`()
     throws
   {

@@ -32,8 +32,9 @@ extension Replica {
     }
   }
 
-  /// Stops this replica after it received entries of a later version, which it cannot apply and must not acknowledge.
-  private func fence(_ error: CommitLogError) {
+  /// Stops this follower as a failed write does: after entries of a later version, which it cannot apply and must not
+  /// acknowledge, or if its log has failed outside the disk thread.
+  func fence(_ error: CommitLogError) {
     guard diskQueue.failure == nil else { return }
     diskQueue.failure = error
     effects.append(.diskFailed(error))

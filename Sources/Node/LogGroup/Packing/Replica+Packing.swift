@@ -152,6 +152,8 @@ extension Replica {
     defer { packing.failure = failure }
     switch failure {
     case nil, .incomplete: break
+    // Otherwise the next write reports this. But while a snapshot waits, there is none.
+    case .poisoned(let why) where awaitsPacks: fence(.poisoned(why: why))
     case let error? where error.damagedSegment != nil: effects.append(.damaged(error))
     case let error?: if error != packing.failure { effects.append(.packingFailed(error)) }
     }
