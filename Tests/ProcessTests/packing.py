@@ -191,6 +191,8 @@ def damaged_and_missing_packs_are_fetched_again(workspace):
     cluster = clusters.Cluster(workspace, flags=FLAGS).start()
     leader = cluster.leader(60)
     writer = Writer(leader)
+    cluster.client("log", "create", "single")
+    cluster.client("produce", "--log", "single", "its only record")
     writer.write(8)
     await_packing(cluster.nodes)
     damaged, robbed = (node for node in cluster.nodes if node is not leader)
@@ -218,6 +220,10 @@ def damaged_and_missing_packs_are_fetched_again(workspace):
     robbed.start()
     cluster.leader(60)
     cluster.client("cluster", "verify", "--log", "quiet", code=10)
+    # Of "single" it has no record left that could be compared.
+    cluster.client("log", "delete", "quiet", "--yes")
+    within(20, lambda: all(b"quiet" not in cluster.client("log", "list", servers_at=node.address) for node in cluster.nodes), "it is deleted")
+    cluster.client("cluster", "verify", code=10)
 
 
 @check

@@ -95,6 +95,11 @@ struct ClusterVerifyCommand: Verb {
     let servers = clients.sorted { $0.key < $1.key }
     let common = CommonOffsets(servers.map { held[$0.key] ?? 0..<0 })
     guard !common.isNothing else {
+      // A server that has lost all records of the log has none in common with the others.
+      if log != LogName.default {
+        let knowing = clients.filter { held[$0.key] != nil }
+        try await checkDeleted(before: common.offsets.lowerBound, of: log, held, knowing)
+      }
       let own = servers.map { "\($0.key) \(RecordsText.offsets(held[$0.key] ?? 0..<0))" }
       throw ProgramFailure(
         .unhealthy, code: "NOTHING_IN_COMMON",
