@@ -7,7 +7,8 @@ begin and end independently, so they overlap. Then everything is healed, and the
 
 The default log keeps everything, and "busy" keeps three minutes, so segments are packed. A consumer follows "busy" all the time.
 With --old, restarted servers change between that version and this one during the first quarter of the run; then the
-feature level is raised. A restart would hide a leak, so node1 has all faults but those that end its process.
+feature level is raised, if this one has a higher. Versions before 0.13 can miss a SIGTERM, which fails the run.
+A restart would hide a leak, so node1 has all faults but those that end its process.
 
 With --control, syncs do nothing, and the script must find a loss. Needs root or a user namespace.
 """
@@ -158,8 +159,8 @@ class Nemesis:
             machine.node.signal(signal.SIGTERM if kind == "terminations" else signal.SIGKILL)
             self.note(kind, machine.node.id)
         limit = time.monotonic() + 60
-        while any(machine.node.is_up() for machine in victims):
-            true(time.monotonic() < limit, "a server does not end")
+        while running := [machine for machine in victims if machine.node.is_up()]:
+            true(time.monotonic() <= limit, f"these servers do not end: {[machine.node.id for machine in running]}")
             yield 0.05
         for machine in victims:
             machine.node.kill()

@@ -244,9 +244,25 @@ def check_cursor_of_named_log(cluster, disks):
         except grpc.RpcError as error:  # while the follower fetches what it has dropped
             checks.equal(stubs.Failure(error).info.reason, "TRANSFER_FAILED", "reason")
     within(20, leads, "the follower leads")
-    commit(10)
-    client.produce("witness", b"1", b"2")
-    within(20, lambda: client.offsets("witness") == (1, 2), "retention has run")
+
+    attempts = 0
+
+    def writes():
+        nonlocal attempts
+        try:
+            commit(10)
+            attempts += 1
+            return client.produce("witness", b"1", b"2")
+        except grpc.RpcError as error:  # The former leader forwards them, while the change of leaders is under way.
+            info = stubs.Failure(error).info
+            true(bool(info) and info.reason in ("OUTCOME_UNKNOWN", "NO_LEADER"), f"{error}")
+    within(20, writes, "the new leader accepts writes")
+
+    def has_one_witness():
+        first, end = client.offsets("witness")
+        true(end <= 2 * attempts, f"{attempts} writes of two records have appended {end}")
+        return 0 < first == end - 1
+    within(20, has_one_witness, "retention has run")
     true(client.offsets("held")[0] <= 10, f"the cursor's records are kept: {client.offsets('held')}")
     for name in "held", "witness":
         client.delete(name)

@@ -5,13 +5,14 @@
 FOLDER has the programs of the earlier version; `make old VERSION=0.2.0` builds them and prints the folder. One server
 writes records, and is stopped or killed. The same is done with a cluster of three, if the earlier version supports
 clusters. With this build all acknowledged records must be there at their offsets, and new ones follow them, also after
-another restart. The earlier version must refuse a folder with named logs.
+another restart. The earlier version must read a folder of this build if it has the same feature level, and refuse it otherwise.
 
 Then a cluster of the earlier version is upgraded under load, one server after another, downgraded, and upgraded again.
-Its clients never wait for a second or more. Once the feature level is raised, the earlier version is refused.
+Its clients never wait for a second or more. If the feature level can be raised, the earlier version is refused afterwards.
 """
 
 import argparse
+import functools
 import json
 import os
 import pathlib
@@ -55,13 +56,28 @@ def use_programs(programs):
     os.environ["DISTLOG_BIN_DIR"] = str(programs)
 
 
+@functools.cache
+def highest_level(programs):
+    """The feature level with which a new server of these programs begins. It leaves them in use."""
+    use_programs(programs)
+    with servers.Workspace() as workspace:
+        server = workspace.server()
+        server.start()
+        with stubs.channel(server.address, workspace.certificate("root")) as channel:
+            try:
+                return log_pb2_grpc.ClusterStub(channel).GetStatus(log_pb2.GetStatusRequest(), timeout=clusters.LONG).feature_level
+            except grpc.RpcError as error:
+                checks.equal(error.code(), grpc.StatusCode.UNIMPLEMENTED, "the answer of a version without clusters")
+                return 0
+
+
 def check_refusal(server, old):
     use_programs(old)
     try:
         server.start()
-        raise SystemExit("the earlier version opened the folder")
     except AssertionError as error:
-        checks.true("has format 2" in f"{error}" or "by a later version" in f"{error}", f"{error}")
+        return checks.true("has format 2" in f"{error}" or "by a later version" in f"{error}", f"{error}")
+    raise AssertionError("the earlier version opened the folder")
 
 
 def upgrade_server(old, new, end):
@@ -132,7 +148,8 @@ def a_killed_cluster_can_be_upgraded(old, new):
 
 
 @check
-def a_folder_with_named_logs_is_refused_and_left_alone(old, new):
+def the_earlier_version_reads_a_new_folder_or_leaves_it_alone(old, new):
+    has_same_level = highest_level(old) == highest_level(new)
     for end in servers.Server.terminate, servers.Server.kill:
         with servers.Workspace() as workspace:
             server = workspace.server()
@@ -142,7 +159,13 @@ def a_folder_with_named_logs_is_refused_and_left_alone(old, new):
             client.create("orders")
             client.produce("orders", b"first")
             end(server)
-            check_refusal(server, old)
+            if has_same_level:
+                use_programs(old)
+                server.start()
+                checks.equal(Client(server).read("orders"), [b"first"], "the named log, in the earlier version")
+                end(server)
+            else:
+                check_refusal(server, old)
             use_programs(new)
             server.start()
             checks.equal(Client(server).read("orders"), [b"first"], "the named log")
@@ -193,8 +216,48 @@ def level(cluster):
     return json.loads(cluster.client("-o", "json", "cluster", "status"))["featureLevel"]
 
 
+def raise_level(cluster, load, before, old, new):
+    """Raises the feature level from `before`, writes to the log "orders", and checks that the earlier version is refused."""
+    if before < 3:
+        cluster.client("log", "create", "orders", code=12)
+        # A follower says NOT_READY until it has asked the leader.
+        for node in cluster.nodes:
+            cluster.client("produce", "--log", "orders", "first", servers_at=node.address, code=12)
+            client = Client(node)
+            checks.within(10, lambda: refusal_of(lambda: client.produce("orders", b"first")) == "FEATURE_LEVEL", f"{node.id} refuses")
+    checks.true(b"feature level %d" % before in cluster.client("cluster", "upgrade", "--dry-run"), "a dry run says how far it is")
+    refused = cluster.nodes[0]
+    refused.terminate()
+    early = refused.data.with_name("early")
+    shutil.copytree(refused.data, early)
+    refused.start()
+    cluster.client("cluster", "upgrade", "--yes")
+    checks.true(level(cluster) > before, "the feature level has risen")
+    cluster.client("log", "create", "orders", "--if-not-exists")
+    cluster.client("produce", "--log", "orders", "first")
+    checks.true(b"nothing to upgrade" in cluster.client("cluster", "upgrade", "--dry-run"), "a dry run says that it is done")
+    checks.within(10, lambda: "feature level" in refused.log(), "each server logs that it cannot be downgraded any more")
+    refused.terminate()
+    check_refusal(refused, old)
+    # It can open a copy from before. But the others ignore it, so neither its vote nor its disk counts.
+    late = refused.data.with_name("late")
+    refused.data.rename(late)
+    early.rename(refused.data)
+    refused.begin()
+    use_programs(new)
+    leader = cluster.leader(among=cluster.nodes[1:])
+    checks.within(10, lambda: "too old for this cluster" in refused.log(), "it gets the reason")
+    checks.equal(last_index_after(load, refused), last_index_after(load, refused), "its last index: it gets no new entries")
+    checks.equal(cluster.leader(among=cluster.nodes[1:]).id, leader.id, "leader")
+    refused.kill()
+    shutil.rmtree(refused.data)
+    late.rename(refused.data)
+    refused.start()
+
+
 @check
 def a_cluster_can_be_upgraded_and_downgraded_under_load(old, new):
+    newest = highest_level(new)
     with servers.Workspace() as workspace:
         cluster = clusters.Cluster(workspace)
         use_programs(old)
@@ -216,41 +279,12 @@ def a_cluster_can_be_upgraded_and_downgraded_under_load(old, new):
             print(f"{what}: longest stall {stall * 1000:.0f} ms")
             checks.true(stall < 1, f"{what}: a producer waited {stall:.2f} s")
         checks.equal(level(cluster), before, "the feature level before it is raised")
-        if before < 3:
-            cluster.client("log", "create", "orders", code=12)
-            # A follower says NOT_READY until it has asked the leader.
-            for node in cluster.nodes:
-                cluster.client("produce", "--log", "orders", "first", servers_at=node.address, code=12)
-                client = Client(node)
-                checks.within(10, lambda: refusal_of(lambda: client.produce("orders", b"first")) == "FEATURE_LEVEL", f"{node.id} refuses")
-        checks.true(b"feature level %d" % before in cluster.client("cluster", "upgrade", "--dry-run"), "a dry run says how far it is")
-        refused = cluster.nodes[0]
-        refused.terminate()
-        early = refused.data.with_name("early")
-        shutil.copytree(refused.data, early)
-        refused.start()
-        cluster.client("cluster", "upgrade", "--yes")
-        checks.true(level(cluster) > before, "the feature level has risen")
-        cluster.client("log", "create", "orders", "--if-not-exists")
-        cluster.client("produce", "--log", "orders", "first")
-        checks.true(b"nothing to upgrade" in cluster.client("cluster", "upgrade", "--dry-run"), "a dry run says that it is done")
-        checks.within(10, lambda: "feature level" in refused.log(), "each server logs that it cannot be downgraded any more")
-        refused.terminate()
-        check_refusal(refused, old)
-        # It can open a copy from before. But the others ignore it, so neither its vote nor its disk counts.
-        late = refused.data.with_name("late")
-        refused.data.rename(late)
-        early.rename(refused.data)
-        refused.begin()
-        use_programs(new)
-        leader = cluster.leader(among=cluster.nodes[1:])
-        checks.within(10, lambda: "too old for this cluster" in refused.log(), "it gets the reason")
-        checks.equal(last_index_after(load, refused), last_index_after(load, refused), "its last index: it gets no new entries")
-        checks.equal(cluster.leader(among=cluster.nodes[1:]).id, leader.id, "leader")
-        refused.kill()
-        shutil.rmtree(refused.data)
-        late.rename(refused.data)
-        refused.start()
+        if before < newest:
+            raise_level(cluster, load, before, old, new)
+        else:
+            checks.true(b"nothing to upgrade" in cluster.client("cluster", "upgrade", "--dry-run"), "a dry run says that it is done")
+            cluster.client("log", "create", "orders")
+            cluster.client("produce", "--log", "orders", "first")
         load.end()
         cluster.verify()
         checks.equal(cluster.client("consume", "--log", "orders"), b"first\n", "the named log")
