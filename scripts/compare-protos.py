@@ -4,8 +4,8 @@
     compare-protos.py <older.desc> <newer.desc>    FileDescriptorSets made by protoc
     compare-protos.py --self-test
 
-A field may go when its number and its name are reserved. Everything else that was published
-stays as it was: messages, enums with their values, services with their methods.
+Everything that was published stays as it was: messages with their fields, enums with their values,
+services with their methods. Only in raft.v1, which clients do not see, a field or value may go if it is reserved.
 """
 
 import sys
@@ -13,6 +13,7 @@ import sys
 from google.protobuf import descriptor_pb2
 
 FIELD = descriptor_pb2.FieldDescriptorProto
+NOT_FROZEN = "raft.v1."
 
 
 def load(path):
@@ -78,6 +79,8 @@ def compare_message(name, old, new):
             before, after = describe(field), describe(fields[field.number])
             if before != after:
                 yield f"{where} changed from {before} to {after}"
+        elif not name.startswith(NOT_FROZEN):
+            yield f"{where} is gone"
         elif not reserved_field(new, field.number):
             yield f"{where} is gone and its number is not reserved"
         elif field.name not in new.reserved_name:
@@ -94,7 +97,9 @@ def compare_enum(name, old, new):
     for value in old.value:
         where = f"{name}.{value.name} = {value.number}"
         if value.number not in values:
-            if not reserved_value(new, value.number):
+            if not name.startswith(NOT_FROZEN):
+                yield f"{where} is gone"
+            elif not reserved_value(new, value.number):
                 yield f"{where} is gone and its number is not reserved"
         elif values[value.number] != value.name:
             yield f"{where} is now called {values[value.number]}"
@@ -121,9 +126,9 @@ def compare(older, newer):
 def self_test():
     """Each kind of change, made to a small file, is judged as it should be."""
 
-    def sample():
+    def sample(package):
         files = descriptor_pb2.FileDescriptorSet()
-        file = files.file.add(package="p")
+        file = files.file.add(package=package)
         message = file.message_type.add(name="M")
         for number, name in ((1, "a"), (2, "b")):
             message.field.add(name=name, number=number, type=FIELD.TYPE_UINT64, label=1)
@@ -135,10 +140,10 @@ def self_test():
         method.input_type = method.output_type = ".p.M"
         return files, file, message, enum, method
 
-    def judge(expected, change):
-        files, *parts = sample()
+    def judge(expected, change, package="p"):
+        files, *parts = sample(package)
         change(*parts)
-        found = list(compare(sample()[0], files))
+        found = list(compare(sample(package)[0], files))
         assert len(found) == expected, f"expected {expected} differences, found {found}"
 
     def change_field(**values):
@@ -158,6 +163,10 @@ def self_test():
 
         return change
 
+    def remove_reserving_value(file, message, enum, method):
+        enum.value.pop()
+        enum.reserved_range.add(start=1, end=1)
+
     def add_field(number):
         return lambda file, message, enum, method: message.field.add(
             name="c", number=number, type=FIELD.TYPE_UINT64, label=1
@@ -170,11 +179,14 @@ def self_test():
     judge(1, change_field(label=FIELD.LABEL_REPEATED))
     judge(1, change_field(name="other"))
     judge(1, change_field(number=3))
-    judge(1, remove_reserving(False, False))
-    judge(1, remove_reserving(True, False))
-    judge(1, remove_reserving(False, True))
-    judge(0, remove_reserving(True, True))
-    judge(1, lambda file, message, enum, method: enum.value.pop())
+    judge(1, remove_reserving(True, True))
+    judge(1, remove_reserving_value)
+    judge(1, remove_reserving(False, False), "raft.v1")
+    judge(1, remove_reserving(True, False), "raft.v1")
+    judge(1, remove_reserving(False, True), "raft.v1")
+    judge(0, remove_reserving(True, True), "raft.v1")
+    judge(0, remove_reserving_value, "raft.v1")
+    judge(1, lambda file, message, enum, method: enum.value.pop(), "raft.v1")
     judge(1, lambda file, message, enum, method: setattr(enum.value[1], "name", "UNO"))
     judge(1, lambda file, message, enum, method: setattr(method, "server_streaming", True))
     judge(1, lambda file, message, enum, method: setattr(method, "name", "Other"))
@@ -193,8 +205,8 @@ def main(arguments):
         print(f"compare-protos: {difference}", file=sys.stderr)
     if differences:
         print(
-            "compare-protos: clients would break. Keep the number, or remove the field and"
-            " reserve both its number and its name.",
+            "compare-protos: clients would break. Keep what was published, and add what is new beside it."
+            " A field of raft.v1 may go if both its number and its name are reserved.",
             file=sys.stderr,
         )
     return 1 if differences else 0
