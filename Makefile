@@ -10,6 +10,8 @@ MAKEFLAGS += --no-print-directory
 
 # An import that the manifest does not declare compiles without this flag, and breaks later.
 IMPORTS := --explicit-target-dependency-import-check error
+# More flags for the builds of `make test` and `make sim`. All that share a folder need the same, or everything is built twice.
+export BUILD_FLAGS :=
 SWIFT_SOURCES := Package.swift Sources Tests Examples
 # Tests of values and of simulated disks only compute. All others have servers, files, threads or time limits, and run one
 # after the other, in three lanes.
@@ -22,7 +24,7 @@ LANES := '(ClusterTests|DurableStreamsTests)/' '(DiskFaultTests|OfflineToolTests
 
 # Seeds whose runs of 60 s once found a bug. Those of shorter runs are in SimulationTests.
 FAILED_SEEDS := 411165 415994 500063 600058 606374 700983 701356 800046 800092 816318 1100197 1100653 1300660 2000949 2201295 2401802 2601084 \
-	2602935 2603639 2303480 2204094 2901186 3000374 3004169 3004724 3034236 3132503
+	2602935 2603639 2303480 2204094 2901186 3000374 3004169 3004724 3034236 3132503 3201030 3530564
 # The same for runs of 20 s.
 FAILED_SHORT_SEEDS := 900016 900150 900325 900372 1001852 1003093 1003255 1003263
 
@@ -68,7 +70,7 @@ down: ## stop what `make up` started; the data stays
 	@scripts/cluster.sh down
 
 test: deps-test certs ## build with the tests and run them all
-	swift build --build-tests $(IMPORTS)
+	swift build --build-tests $(IMPORTS) $(BUILD_FLAGS)
 	@scripts/test-example.sh
 	DISTLOG_BIN_DIR="$$(swift build --show-bin-path)" scripts/test-five-minutes.sh
 	scripts/test-lanes.sh '$(ONLY_COMPUTE)' $(LANES)
@@ -84,18 +86,21 @@ fix: ## format the Swift sources in place
 
 # The simulator only computes. It is built, in a folder of its own, and runs in the time that the tests with servers leave.
 # What has failed stands at the end of the output.
+# Nobody debugs this build, or builds it again: it has no debug information, and each module is compiled at once, still without
+# optimization. Without -num-threads, such a compiler cannot write the index that SwiftPM needs.
+CI_FLAGS := -debug-info-format none $(addprefix -Xswiftc ,-whole-module-optimization -disable-batch-mode -num-threads 2)
 ci: check deps-test certs ## what must pass before a change is merged
-	swift build --build-tests $(IMPORTS)
+	swift build --build-tests $(IMPORTS) $(CI_FLAGS)
 	@log=$$(mktemp); trap 'rm -f "$$log"' EXIT; code=0; \
-	chrt --idle 0 $(MAKE) simulations SIM_BUILD=.build/simulations >"$$log" 2>&1 & simulations=$$!; \
-	$(MAKE) test || code=$$?; \
+	chrt --idle 0 $(MAKE) simulations SIM_BUILD=.build/simulations BUILD_FLAGS='-debug-info-format none' >"$$log" 2>&1 & simulations=$$!; \
+	$(MAKE) test BUILD_FLAGS='$(CI_FLAGS)' || code=$$?; \
 	wait $$simulations || { cat "$$log"; exit 1; }; [ $$code -ne 0 ] || cat "$$log"; exit $$code
 
 simulations: # what the simulator does in CI
 	@$(MAKE) sim SEEDS=500 LENGTH=20
 	@$(MAKE) sim SEEDS=100 LENGTH=20 MUTANTS=1
-	@for seed in $(FAILED_SEEDS); do $(SIM_BUILD)/release/distlog-sim --seed $$seed; done
-	@for seed in $(FAILED_SHORT_SEEDS); do $(SIM_BUILD)/release/distlog-sim --seed $$seed --seconds 20; done
+	@echo $(FAILED_SEEDS) | xargs -n 1 -P 2 $(SIM_BUILD)/release/distlog-sim --seed
+	@echo $(FAILED_SHORT_SEEDS) | xargs -n 1 -P 2 $(SIM_BUILD)/release/distlog-sim --seconds 20 --seed
 
 certs: deps-run ## make development certificates, unless there are good ones
 	@scripts/certs.sh
@@ -109,7 +114,7 @@ docs: deps-run ## make the documentation of the two libraries; any warning is an
 	@scripts/docs.sh
 
 sim: deps-run ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated seconds each or LENGTH; MUTANTS=1 breaks each rule in turn; FAST=1
-	swift build -c release --scratch-path $(SIM_BUILD) $(IMPORTS) $(SIM_FLAGS) --product distlog-sim
+	swift build -c release --scratch-path $(SIM_BUILD) $(IMPORTS) $(BUILD_FLAGS) $(SIM_FLAGS) --product distlog-sim
 	@"$$(swift build -c release --scratch-path $(SIM_BUILD) --show-bin-path)/distlog-sim" --seed $${SEED:-1} --seeds $${SEEDS:-100} \
 	  $${LENGTH:+--seconds $$LENGTH} $${PROFILE:+--profile $$PROFILE} $${NODES:+--nodes $$NODES} $${MUTANTS:+--mutants}
 
@@ -156,9 +161,9 @@ soak: deps-test release ## mixed load for MINUTES (60) with a leader killed each
 # The newest release before this version.
 PREVIOUS = $(shell awk -v own="$$(grep -o '[0-9]*\.[0-9]*\.[0-9]*' Sources/Core/LogAPI/ProjectVersion.swift)" '/^[0-9]/ && $$1 != own { last = $$1 } END { print last }' scripts/versions.txt)
 
-chaos: deps-test release ## real servers under all faults at once, upgrades included, for MINUTES (120); needs root
+chaos: deps-test release ## real servers under all faults at once, upgrades from the previous release or VERSION included, for MINUTES (120); needs root
 	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/Deployment/chaos.py --minutes $${MINUTES:-120} \
-	  --old "$$(scripts/old.sh $(PREVIOUS))"
+	  --old "$$(scripts/old.sh $(or $(VERSION),$(PREVIOUS)))"
 
 test-upgrade: deps-test release ## upgrade from the previous release, or from VERSION, and go back
 	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/upgrade.py \

@@ -13,10 +13,11 @@ stop() {
 trap stop EXIT
 
 # In the folder of the other builds, so that what they have built is not built again: that took more than four minutes.
-examples() { swift build --package-path Examples --scratch-path .build "$@"; }
+read -ra flags <<<"${BUILD_FLAGS:-}"
+examples() { swift build --package-path Examples --scratch-path .build "${flags[@]}" "$@"; }
 
-# The flag that `make` builds with: another one would build everything twice.
-swift build --explicit-target-dependency-import-check error --product distlogd
+# The flags that `make` builds with: others would build everything twice.
+swift build --explicit-target-dependency-import-check error "${flags[@]}" --product distlogd
 examples
 programs=$(examples --show-bin-path)
 
