@@ -52,6 +52,7 @@ final class Group {
   /// The packing run and the request for packed records that each server waits for.
   private var packing: [Int: PackingRun] = [:]
   private var fetching: [Int: (indexes: ClosedRange<UInt64>, from: Int)] = [:]
+  private(set) var fetches = 0
   /// `storage.pack` of the nodes that are started from now on.
   var mayPack = true
   /// Whether requests for packed records stay unanswered.
@@ -291,7 +292,9 @@ final class Group {
       case .send(let packet, let target):
         letters.append(Letter(from: number, to: Int(target.low), packet: packet))
       case .pack(let run): packing[number] = run
-      case .fetch(let indexes, let other): fetching[number] = (indexes, Int(other.low))
+      case .fetch(let indexes, let other):
+        fetching[number] = (indexes, Int(other.low))
+        fetches += 1
       case .answer(let batch, let term): batch.answer(term: term)
       case .resolved(let id, let outcome): outcomes[id] = outcome
       case .askForLeader(let others):

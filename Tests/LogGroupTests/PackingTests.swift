@@ -240,7 +240,10 @@ import Testing
       group.disks[away - 1].faults.failingCall = group.disks[away - 1].calls + calls
       group.run(milliseconds: 3_000) { !group[away].awaitsPacks || group[away].diskFailure != nil }
       guard group[away].awaitsPacks else { continue }
-      return #expect(group[away].diskFailure != nil, "call \(calls)")
+      #expect(group[away].diskFailure != nil, "call \(calls)")
+      let before = group.fetches
+      group.run(milliseconds: 2_000)
+      return #expect(group.fetches == before, "it asks for no records that it cannot store")
     }
     Issue.record("no failed call has stopped the log")
   }

@@ -80,6 +80,15 @@ extension Replica {
     }
   }
 
+  /// Stops this replica as a failed write does: if its log has failed outside the disk thread, or after entries of a later
+  /// version, which it cannot apply and must not acknowledge.
+  func fence(_ error: CommitLogError) {
+    guard diskQueue.failure == nil else { return }
+    diskQueue.failure = error
+    effects.append(.diskFailed(error))
+    perform(core.handle(.diskFailed, at: now))
+  }
+
   func startDisk() {
     if let jobs = diskQueue.takeReady(at: now) { effects.append(.disk(jobs)) }
   }

@@ -32,15 +32,6 @@ extension Replica {
     }
   }
 
-  /// Stops this follower as a failed write does: after entries of a later version, which it cannot apply and must not
-  /// acknowledge, or if its log has failed outside the disk thread.
-  func fence(_ error: CommitLogError) {
-    guard diskQueue.failure == nil else { return }
-    diskQueue.failure = error
-    effects.append(.diskFailed(error))
-    perform(core.handle(.diskFailed, at: now))
-  }
-
   /// Adds the terms and memberships in the received frames to their AppendEntries request. Returns nil if the frames
   /// are invalid, do not fit the request, or need a later version.
   private func describe(

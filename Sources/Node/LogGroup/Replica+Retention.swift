@@ -190,6 +190,9 @@ extension Replica {
       case .success(.moveStarts(let start, let trims, let basis)):
         guard core.canPropose, !isDiskFull else { break }
         propose(start, trims, basis)
+      case .failure(.poisoned(let why)):
+        fence(.poisoned(why: why))
+        outcome = .refused(.disk(.poisoned(why: why)))
       case .failure(let error):
         // Retention goes on when the missing packs are here.
         if case .incomplete = error { break }

@@ -99,11 +99,6 @@ package final class ClusterReporter: Sendable {
       logger.info(
         hasExpired ? "a log has expired and was deleted" : "a log was deleted",
         metadata: ["log": "\(name)", "records": .stringConvertible(offsets.count)])
-    case .retentionFailed(.poisoned(let why)):
-      readiness.fail("\(why)")
-      logger.critical(
-        "retention failed, and the log accepts no more writes: check the disk, then restart the server",
-        metadata: ["error": "\(why)"])
     case .retentionFailed(let error):
       logger.error(
         "retention failed: retrying every second", metadata: ["error": "\(error)"])

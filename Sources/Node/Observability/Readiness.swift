@@ -8,8 +8,6 @@ package final class Readiness: Sendable {
   private struct State {
     var runner: GroupRunner?
     var timer: RepeatedTask?
-    /// An error after which this server can write nothing more, until it is restarted.
-    var failure: String?
     var isDraining = false
     /// When a leader was last known; nil if none was since the start.
     var lastLeader: ContinuousClock.Instant?
@@ -44,12 +42,6 @@ package final class Readiness: Sendable {
     }
   }
 
-  /// Reports that this server can write nothing more until a restart. Otherwise this would show only at the next write.
-  func fail(_ why: String) {
-    state.withLock { $0.failure = why }
-    update()
-  }
-
   package func drain() {
     let timer = state.withLock { state in
       state.isDraining = true
@@ -77,7 +69,7 @@ package final class Readiness: Sendable {
     let isBehind =
       (!state.hasCaughtUp || status.awaitsPacks) && hasLeader && runner.isMember && !isLeader
       && status.diskFullError == nil
-    let failure = status.diskFailure.map { "\($0)" } ?? state.failure
+    let failure = status.diskFailure.map { "\($0)" }
     return [
       ServerCheck("log", problem: failure ?? (isBehind ? "catching up with the leader" : nil)),
       ServerCheck(

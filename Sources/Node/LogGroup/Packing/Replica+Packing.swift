@@ -75,6 +75,9 @@ extension Replica {
     settings.packs && applied.featureLevel >= FeatureLevel.packs && applied.logs.wasUsed
   }
 
+  /// Whether nothing can be stored until a restart.
+  private var hasFailedLog: Bool { diskFailure?.isOfLaterVersion == false }
+
   /// Lets a run follow, if packing concerns this server. Called after each retention run.
   package func packSoon() {
     guard mayPack || engine.lastPacked > 0 else { return }
@@ -104,6 +107,7 @@ extension Replica {
 
   func startPacking() {
     guard now >= packing.due else { return }
+    guard !hasFailedLog else { return packing.next = .never }
     if let snapshot = packing.snapshot, !core.needsSnapshot(snapshot.position) {
       packing.snapshot = nil
     }
@@ -121,6 +125,7 @@ extension Replica {
         effects.append(.packed(through: removed.through, bytes: removed.bytes))
       }
       report(result.failure)
+      guard !hasFailedLog else { return }
       if result.failure == .invalidPieces {
         (packing.failures, packing.failuresInARow) = (packing.failures + 1, 1)
       }
@@ -152,8 +157,7 @@ extension Replica {
     defer { packing.failure = failure }
     switch failure {
     case nil, .incomplete: break
-    // Otherwise the next write reports this. But while a snapshot waits, there is none.
-    case .poisoned(let why) where awaitsPacks: fence(.poisoned(why: why))
+    case .poisoned(let why): fence(.poisoned(why: why))
     case let error? where error.damagedSegment != nil: effects.append(.damaged(error))
     case let error?: if error != packing.failure { effects.append(.packingFailed(error)) }
     }
