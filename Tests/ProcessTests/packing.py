@@ -23,6 +23,7 @@ from grpc import StatusCode as Code
 
 import checks
 import clusters
+import faults
 import servers
 from checks import equal, true, within
 from logclient import Client, request
@@ -219,11 +220,31 @@ def damaged_and_missing_packs_are_fetched_again(workspace):
     path.write_bytes(b"DLPK" + struct.pack("<I", crc32c(header)) + header)
     robbed.start()
     cluster.leader(60)
-    cluster.client("cluster", "verify", "--log", "quiet", code=10)
+    cluster.client("cluster", "verify", "--log", "quiet", code=10, says=f'{robbed.id} lacks records of the log "quiet"')
     # Of "single" it has no record left that could be compared.
     cluster.client("log", "delete", "quiet", "--yes")
     within(20, lambda: all(b"quiet" not in cluster.client("log", "list", servers_at=node.address) for node in cluster.nodes), "it is deleted")
-    cluster.client("cluster", "verify", code=10)
+    cluster.client("cluster", "verify", code=10, says=f'{robbed.id} lacks records of the log "single"')
+
+
+@check
+def verify_blames_no_server_for_changes_that_another_has_not_applied(workspace):
+    cluster = clusters.Cluster(workspace, flags=FLAGS)
+    disks = {node.id: faults.Faults(workspace, node) for node in cluster.nodes}
+    leader = cluster.start().leader(60)
+    client, stuck = Client(leader), next(node for node in cluster.nodes if node is not leader)
+    for name in "again", "gone", "empty", "shorter":
+        client.create(name)
+        client.produce(name, b"1", b"2")
+    within(20, lambda: Client(stuck).read("shorter", consistency=pb.READ_LINEARIZABLE), "the follower has all records")
+    disks[stuck.id].arm(faults.WRITE, 1, lasting=True)
+    for name, offset in ("empty", "2"), ("shorter", "1"):
+        cluster.client("log", "truncate", name, "--before", offset, "--yes", servers_at=leader.address)
+    for name in "again", "gone":
+        client.delete(name)
+    client.create("again")
+    client.produce("again", b"other")
+    cluster.client("cluster", "verify", servers_at=leader.address, says=f"{stuck.id} lags")
 
 
 @check

@@ -193,13 +193,14 @@ class Cluster:
     def addresses(self):
         return ",".join(node.address for node in self.nodes)
 
-    def client(self, *words, servers_at=None, code=0, text=None, timeout=60):
-        """Runs distlog-client. Returns what it printed."""
+    def client(self, *words, servers_at=None, code=0, text=None, timeout=60, says=""):
+        """Runs distlog-client, whose error or warnings must contain `says`. Returns what it printed."""
         found = subprocess.run(
             [servers.program("distlog-client"), "--servers", servers_at or self.addresses(), "--ca", self.root.ca,
              "--cert", self.root.certificate, "--key", self.root.key, *words],
             input=text, capture_output=True, timeout=timeout)
         checks.equal(found.returncode, code, f"exit code of {' '.join(words)} ({found.stderr.decode()[-300:]})")
+        checks.true(says.encode() in found.stderr, f"{' '.join(words)} does not say {says!r}, but {found.stderr.decode()[-300:]!r}")
         return found.stdout
 
     def verify(self):

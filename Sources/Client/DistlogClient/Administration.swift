@@ -21,6 +21,8 @@ public struct ClusterStatus: Sendable, Equatable {
     public var diskUsedBytes: UInt64
     /// The highest feature level that the server's version supports; 0 for versions before 0.5.
     public var featureLevel: Int
+    /// Index of the last log entry that the server has applied; 0 for versions before 0.12.
+    public var appliedIndex: UInt64
   }
 
   /// Replication progress of one follower, as seen by the leader.
@@ -111,7 +113,8 @@ public struct ClusterStatus: Sendable, Equatable {
         id: $0.serverID, offsets: $0.startOffset..<max($0.startOffset, $0.endOffset),
         lagRecords: $0.lagRecords, lagMilliseconds: $0.lagMs,
         answeredMilliseconds: $0.lastContactMs, diskFreeBytes: $0.diskFreeBytes,
-        diskUsedBytes: $0.diskUsedBytes, featureLevel: Int($0.featureLevel))
+        diskUsedBytes: $0.diskUsedBytes, featureLevel: Int($0.featureLevel),
+        appliedIndex: $0.appliedIndex)
     }
     alarms = response.alarms.map {
       Alarm(server: $0.serverID, kind: $0.kind, message: $0.message, since: $0.sinceUnixNano)

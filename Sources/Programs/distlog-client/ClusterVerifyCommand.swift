@@ -31,21 +31,24 @@ struct ClusterVerifyCommand: Verb {
     var clients: [String: DistlogClient] = [:]
     for server in servers { clients[server.id] = try context.client(at: server.address) }
     let only = try context.log(log)
-    var held = try await namedOffsets(clients, only: only)
+    var named = try await namedLogs(clients, only: only)
+    var starts = StartCheck(named)
     let first = LogName.meant(by: only)
-    if first == LogName.default {
-      held[first] = Dictionary(replicas.map { ($0.id, $0.offsets) }) { $1 }
-    }
+    let held =
+      try named.removeValue(forKey: first).map(offsets)
+      ?? Dictionary(replicas.map { ($0.id, $0.offsets) }) { $1 }
     for replica in replicas where replica.lagRecords > 1000 {
       context.notes.warn(
         "\(replica.id) is \(DecimalText.grouped(replica.lagRecords)) records behind the leader; these are not compared"
       )
     }
-    let result = try await compare(first, held.removeValue(forKey: first) ?? [:], clients)
+    let result = try await compare(first, held, clients, &starts)
     var (others, differing) = (0, [String]())
-    for (name, offsets) in held.sorted(by: { $0.key < $1.key }) {
+    for (name, copies) in named.sorted(by: { $0.key < $1.key }) {
       do {
-        if try await !compare(name, offsets, clients).isSame { differing.append(name) }
+        if try await !compare(name, offsets(copies), clients, &starts).isSame {
+          differing.append(name)
+        }
         others += 1
       } catch let failure as ProgramFailure
         where ["NOTHING_IN_COMMON", "LOG_NOT_FOUND"].contains(failure.code)
@@ -53,6 +56,7 @@ struct ClusterVerifyCommand: Verb {
         context.notes.warn("log \"\(name)\" was not compared: \(failure.message)")
       }
     }
+    try await starts.run(clients, context)
     let isSame = result.isSame && differing.isEmpty
     try show(
       result.parts, of: result.offsets, isSame: isSame, missing: missing,
@@ -66,11 +70,11 @@ struct ClusterVerifyCommand: Verb {
     }
   }
 
-  /// The offsets of the named logs on each server: of the log `only`, or of all if that is empty.
-  private func namedOffsets(
+  /// The named logs, by name and server: the log `only`, or all if that is empty.
+  private func namedLogs(
     _ clients: [String: DistlogClient], only: String
-  ) async throws -> [String: [String: Range<UInt64>]] {
-    var held: [String: [String: Range<UInt64>]] = [:]
+  ) async throws -> [String: [String: LogDescription]] {
+    var held: [String: [String: LogDescription]] = [:]
     for (id, client) in clients where only != LogName.default {
       let logs: [LogDescription]
       do {
@@ -80,26 +84,33 @@ struct ClusterVerifyCommand: Verb {
         return [:]
       }
       for log in logs where log.name != LogName.default {
-        held[log.name, default: [:]][id] = log.offsets
+        held[log.name, default: [:]][id] = log
       }
     }
     return held
+  }
+
+  /// A log's offsets on each server.
+  private func offsets(_ copies: [String: LogDescription]) throws -> [String: Range<UInt64>] {
+    guard Set(copies.values.map(\.instanceID)).count == 1 else {
+      throw ProgramFailure(
+        .unhealthy, code: "NOTHING_IN_COMMON",
+        "the log was created again, and a server still has the earlier one",
+        hint: "try again when `cluster status` shows no lag")
+    }
+    return copies.mapValues(\.offsets)
   }
 
   /// Compares the records of a log that all servers hold.
   /// - Parameter held: the log's offsets on each server that knows it.
   @MainActor
   private func compare(
-    _ log: String, _ held: [String: Range<UInt64>], _ clients: [String: DistlogClient]
+    _ log: String, _ held: [String: Range<UInt64>], _ clients: [String: DistlogClient],
+    _ starts: inout StartCheck
   ) async throws -> (parts: [String: [LogChecksum]], offsets: Range<UInt64>, isSame: Bool) {
     let servers = clients.sorted { $0.key < $1.key }
     let common = CommonOffsets(servers.map { held[$0.key] ?? 0..<0 })
     guard !common.isNothing else {
-      // A server that has lost all records of the log has none in common with the others.
-      if log != LogName.default {
-        let knowing = clients.filter { held[$0.key] != nil }
-        try await checkDeleted(before: common.offsets.lowerBound, of: log, held, knowing)
-      }
       let own = servers.map { "\($0.key) \(RecordsText.offsets(held[$0.key] ?? 0..<0))" }
       throw ProgramFailure(
         .unhealthy, code: "NOTHING_IN_COMMON",
@@ -107,7 +118,6 @@ struct ClusterVerifyCommand: Verb {
         hint: "a server that was just started may still be catching up: see `cluster status`")
     }
     var (start, end) = (common.offsets.lowerBound, common.offsets.upperBound)
-    var firstOnAll = start
     var parts: [String: [LogChecksum]] = [:]
     while parts.count < servers.count {
       let (id, client) = servers[parts.count]
@@ -116,7 +126,7 @@ struct ClusterVerifyCommand: Verb {
       } catch let moved as StartMoved {
         // Retention removed records during the comparison. Start again further on: skip the removed records and as many
         // more, so that retention does not catch up with the second attempt.
-        firstOnAll = moved.offset
+        starts.note(moved.offset, of: log, on: id)
         start = min(end, moved.offset + (moved.offset - start))
         parts = [:]
         guard start < end else {
@@ -127,37 +137,10 @@ struct ClusterVerifyCommand: Verb {
         }
       }
     }
-    if log != LogName.default { try await checkDeleted(before: firstOnAll, of: log, held, clients) }
     // Every server splits the range at the same record boundaries, so equal logs give equal lists of checksums.
     let isSame =
       Set(parts.values.map { $0.map { [$0.offsets.lowerBound, UInt64($0.crc32c)] } }).count <= 1
     return (parts, start..<end, isSame)
-  }
-
-  /// Throws unless the records before `offset`, which a server lacks, are deleted on the others within three seconds.
-  private func checkDeleted(
-    before offset: UInt64, of log: String, _ held: [String: Range<UInt64>],
-    _ clients: [String: DistlogClient]
-  ) async throws {
-    let (end, deadline) = (
-      held.values.map(\.upperBound).max() ?? 0, ContinuousClock.now + .seconds(3)
-    )
-    for (id, client) in clients where held[id]?.lowerBound ?? 0 < offset {
-      // A server that lags may not know of the deletion yet.
-      while case let own = try await client.describeLog(log).offsets, own.lowerBound < offset,
-        own.upperBound >= end
-      {
-        guard ContinuousClock.now < deadline else {
-          throw ProgramFailure(
-            .unhealthy, code: "DIVERGED",
-            "a server lacks records of the log \"\(log)\" before offset \(offset), but on \(id) the log starts at \(own.lowerBound)",
-            hint:
-              "find that server with `consume --servers`, and replace it; remove no other server before"
-          )
-        }
-        try await Task.sleep(for: .milliseconds(100))
-      }
-    }
   }
 
   /// Retention moved the log's start to `offset`.
