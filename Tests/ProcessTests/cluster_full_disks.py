@@ -233,34 +233,40 @@ def check_cursor_of_named_log(cluster, disks):
         client.produce("held", bytes(100_000))
     within(20, lambda: Client(full).offsets("held")[0] > 10, "the follower makes space")
     disks[full.id].free()
-    within(20, lambda: Client(full).offsets("held")[1] == 115, "the follower catches up")
+    within(20, lambda: Client(full).offsets("held") == (0, 115), "the follower catches up, and fetches what it has dropped")
     # A server looks at its free space once a second.
-    within(20, lambda: not any(alarm.kind == "DISK_FULL" for alarm in log_pb2_grpc.ClusterStub(client.channel).GetStatus(
+    within(20, lambda: not any(alarm.kind in ("DISK_FULL", "INCOMPLETE") for alarm in log_pb2_grpc.ClusterStub(client.channel).GetStatus(
         log_pb2.GetStatusRequest(), timeout=30).alarms), "the follower has noticed the free space")
 
     def leads():
         try:
             return log_pb2_grpc.ClusterStub(client.channel).TransferLeadership(log_pb2.TransferLeadershipRequest(to_id=full.id), timeout=30)
-        except grpc.RpcError as error:  # while the follower fetches what it has dropped
+        except grpc.RpcError as error:  # until the leader knows that the follower is complete
             checks.equal(stubs.Failure(error).info.reason, "TRANSFER_FAILED", "reason")
     within(20, leads, "the follower leads")
 
-    attempts = 0
+    appends = 0  # that were not refused
 
     def writes():
-        nonlocal attempts
+        nonlocal appends
+        reason = refusal(lambda: commit(10))
+        if reason is None:
+            reason = refusal(lambda: client.produce("witness", b"1", b"2"))
+            appends += reason != "NO_LEADER"
+        return reason is None
+
+    def refusal(call):
         try:
-            commit(10)
-            attempts += 1
-            return client.produce("witness", b"1", b"2")
-        except grpc.RpcError as error:  # The former leader forwards them, while the change of leaders is under way.
+            call()
+        except grpc.RpcError as error:  # The former leader forwards calls, while the change of leaders is under way.
             info = stubs.Failure(error).info
             true(bool(info) and info.reason in ("OUTCOME_UNKNOWN", "NO_LEADER"), f"{error}")
+            return info.reason
     within(20, writes, "the new leader accepts writes")
 
     def has_one_witness():
         first, end = client.offsets("witness")
-        true(end <= 2 * attempts, f"{attempts} writes of two records have appended {end}")
+        true(end <= 2 * appends, f"{appends} writes of two records have appended {end}")
         return 0 < first == end - 1
     within(20, has_one_witness, "retention has run")
     true(client.offsets("held")[0] <= 10, f"the cursor's records are kept: {client.offsets('held')}")

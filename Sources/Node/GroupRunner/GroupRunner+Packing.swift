@@ -71,7 +71,7 @@ extension GroupRunner {
     let remedy =
       replica.latest.members.count == 1
       ? "there is no other server to get them from: run \"distlogd verify\" on its data folder, and restore a backup"
-      : replica.packingFailure?.isRetryable == true
+      : replica.fetchAwaitsSpace
         ? "there is no room for them: free disk space, or replace the server"
         : replica.isFetchStalled
           ? "no other server that is up has sent them: start the others"

@@ -83,9 +83,9 @@ extension LogEngine {
     first.lastTerm = termBefore
     first.nextOffset = firstOffset
     var state = ReplicatedState(tail: first, members: members)
-    // A log of an earlier version or from a backup may start in the middle of its first segment.
+    // A log of an earlier version or from a backup may start after offset 0, even in the middle of its first segment.
     let served = offsets.lowerBound
-    if served > first.nextOffset {
+    if served > 0 {
       state.start = LogStart(offset: served, index: firstIndex - 1, cause: .request)
     }
     return state

@@ -32,6 +32,8 @@ package struct RetentionRun: Sendable {
   var mayExpireIdleLogs: Bool
   /// Whether old segments are packed, and the last attempt has not failed.
   var packs: Bool
+  /// Whether this server lacks live records, and so cannot tell which entries the others still need.
+  var awaitsDroppedRecords: Bool
   var began: Instant
   /// This machine's clock, which sets the modification times of files.
   var wallClock: UInt64
@@ -134,8 +136,9 @@ extension Replica {
       earlier: retention.lastState,
       mayExpireIdleLogs: retention.writableSince.map { now.since($0.time) >= 5_000_000_000 }
         ?? false,
-      packs: mayPack && packing.failure == nil, began: now,
-      wallClock: wallClock)
+      packs: mayPack && packing.failure == nil,
+      awaitsDroppedRecords: dropped.exist && !givesUpDroppedRecords,
+      began: now, wallClock: wallClock)
   }
 
   /// Whether retention keeps records that a cursor has not passed yet. Any thread.
@@ -208,6 +211,7 @@ extension Replica {
         // If this error made the log refuse all writes, the next run reports that, so run again at once.
         runsAgain = true
       }
+      checkDroppedRecords()
       packSoon()
       if case .success = result { _ = retention.isNew(nil) }
       for id in retention.end(at: self.now, runsAgain: runsAgain) {
@@ -267,7 +271,7 @@ extension ReplicaDisk {
       // The default log's new start counts in the next run, when it is committed.
       let last = try lastUnneeded(run)
       let freesSegment = engine.segmentEnds.contains { $0 > run.start.index && $0 <= last }
-      start.index = freesSegment ? last : run.start.index
+      start.index = freesSegment && !run.awaitsDroppedRecords ? last : run.start.index
     }
     return start.isBeyond(run.start) ? start : nil
   }

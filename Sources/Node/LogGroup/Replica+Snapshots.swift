@@ -80,6 +80,7 @@ extension Replica {
   }
 
   func install(_ snapshot: StateSnapshot) {
+    dropped = DroppedRecords(exist: dropped.exist)
     perform(core.handle(.installing, at: now))
     diskQueue.jobs.append(.install(snapshot))
   }

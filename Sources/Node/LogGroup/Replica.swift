@@ -88,6 +88,7 @@ package final class Replica<D: Disk> {
   package internal(set) var leaderAbsence: LeaderAbsence?
   var retention: RetentionSchedule
   var packing = PackingSchedule()
+  var dropped = DroppedRecords()
   /// Called for each entry when it is added to the log, and again when it is applied.
   package var onEntry: ((_ entry: PendingEntry, _ isApplied: Bool) -> Void)?
 
@@ -247,6 +248,7 @@ package final class Replica<D: Disk> {
       answerCommitted()
       checkCommits()
       checkLeader()
+      checkCaughtUp()
       startRetention()
       startPacking()
     }

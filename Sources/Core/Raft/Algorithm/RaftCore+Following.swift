@@ -42,6 +42,11 @@ extension RaftCore {
     if !hasNew || mutant == .acknowledgedBeforeSync { acknowledge() }
   }
 
+  /// Whether a request that was just handled is of the current term and replication session.
+  package func isCurrent(_ request: AppendRequest) -> Bool {
+    request.term == hard.term && request.session == session && !isInstalling
+  }
+
   /// Whether this log has the leader's entry at `position`. Entries removed from its start were committed, so they
   /// match.
   private func agrees(on position: LogPosition) -> Bool {

@@ -158,7 +158,7 @@ extension ReplicaDisk {
 
   /// The oldest parts of a log that this server lacks, after a snapshot or a full disk; nil if it lacks none. Other servers
   /// may have them, so the limits judge them like one part, which is not newer than `time`.
-  private func missing(
+  func missing(
     of log: NamedLog, _ reader: PartReader<D>
   ) throws(CommitLogError) -> (endOffset: UInt64, bytesAfter: UInt64, time: UInt64)? {
     let firstIndex = engine.firstKeptIndex
@@ -203,7 +203,7 @@ extension ReplicaDisk {
   }
 
   func lastUnneededByDefault(_ run: RetentionRun) throws(CommitLogError) -> UInt64 {
-    let start = max(run.start.offset, engine.offsets.lowerBound)
+    let start = max(run.start.offset, engine.firstOffset)
     guard start < run.end else { return run.applied }
     do throws(CommitLogError) {
       return min(run.applied, try engine.lastIndex(before: start))

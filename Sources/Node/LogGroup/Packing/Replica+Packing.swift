@@ -41,6 +41,7 @@ extension Replica {
   /// Whether this server lacks records that the cluster has. It counts as down in decisions about members.
   package var isIncomplete: Bool {
     packing.hasFaults || packing.snapshot != nil || packing.damaged >= core.log.firstIndex
+      || dropped.exist
   }
 
   /// Whether a snapshot waits for packed records. No entries arrive meanwhile.
@@ -49,11 +50,15 @@ extension Replica {
   /// Whether no other server has sent what this one lacks when it last asked.
   package var isFetchStalled: Bool { packing.failuresInARow > 0 }
 
-  /// Records in a missing pack that no server has sent.
+  /// Missing records that no server has sent.
   package var lostRecords: LostRecords? { packing.lost }
 
-  /// The failure of the last packing run; nil if it has succeeded.
-  package var packingFailure: CommitLogError? { packing.failure }
+  /// Whether this server needs more free space to store what it lacks.
+  package var fetchAwaitsSpace: Bool {
+    packing.failure?.isRetryable == true || dropped.exist && lacksSpace
+  }
+
+  var lacksSpace: Bool { freeSpace != .enough || isDiskFull }
 
   func isIncomplete(_ node: NodeID) -> Bool {
     guard core.mutant != .incompleteCountsAsUp else { return false }
@@ -66,7 +71,7 @@ extension Replica {
 
   private func liveness(of state: ReplicatedState, at now: Instant) -> Liveness {
     Liveness(
-      index: committedIndex, logs: state.logs,
+      index: committedIndex, lastRemovable: state.start.index, logs: state.logs,
       offsets: min(state.start.offset, state.tail.nextOffset)..<state.tail.nextOffset,
       now: time(at: now).map { max($0, wallClock) })
   }
@@ -97,9 +102,10 @@ extension Replica {
     }
     return PackingRun(
       liveness: liveness(of: core.mutant == .packsByUncommitted ? latest : applied, at: now),
-      mayPack: mayPack, leads: core.role == .leader && core.hasCommittedInTerm,
+      mayPack: mayPack, hasDroppedRecords: dropped.exist,
+      givesUpDroppedRecords: givesUpDroppedRecords,
       goal: max(packing.damaged, packing.snapshot?.position.index ?? 0),
-      lacksSpace: freeSpace != .enough || isDiskFull,
+      lacksSpace: lacksSpace,
       needed: heard.map { $0.match + 1 }.min() ?? .max,
       isStalled: packing.failuresInARow >= max(1, latest.members.count - 1),
       fetched: fetched)
@@ -130,6 +136,7 @@ extension Replica {
         (packing.failures, packing.failuresInARow) = (packing.failures + 1, 1)
       }
       packing.lost = result.lost
+      checkDroppedRecords()
       // Packing takes at most half of the time, unless the space is needed or a snapshot waits.
       packing.pauseEnd = self.now + (freeSpace == .enough && packing.snapshot == nil ? took : 0)
       if result.goesOn { packing.next = min(packing.next, packing.pauseEnd) }
@@ -149,7 +156,7 @@ extension Replica {
       // After a failure, the next request waits for the next run.
       if let wanted = result.wanted, result.failure == nil || !hasStored { fetch(wanted) }
       continueSnapshot()
-      if packs.contains(where: \.isGap) { yieldLeadership() }
+      if dropped.exist || packs.contains(where: \.isGap) { yieldLeadership() }
     }
   }
 

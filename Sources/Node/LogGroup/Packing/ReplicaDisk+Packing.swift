@@ -5,6 +5,8 @@ import Synchronization
 /// Tells live records from dead ones, as of one applied entry.
 package struct Liveness: Sendable {
   package let index: UInt64
+  /// All servers remove the entries up to this one.
+  let lastRemovable: UInt64
   let logs: LogTable
   /// The default log's offsets.
   let offsets: Range<UInt64>
@@ -25,8 +27,10 @@ package struct PackingRun: Sendable {
   let liveness: Liveness
   /// Whether packing is on, all members know packs, and there are named logs.
   let mayPack: Bool
-  /// Whether this server leads and has applied all entries of earlier leaders.
-  let leads: Bool
+  /// As `DroppedRecords.exist`.
+  let hasDroppedRecords: Bool
+  /// As in `Replica`.
+  let givesUpDroppedRecords: Bool
   /// Packs have to replace the entries up to this one, whatever that frees; 0 if not.
   let goal: UInt64
   /// Whether free disk space is low.
@@ -39,7 +43,7 @@ package struct PackingRun: Sendable {
   let fetched: Pieces?
 }
 
-/// A log with live records in a missing pack, and the offset at which it has to start to do without them.
+/// A log with live records that are missing, and the offset at which it has to start to do without them.
 package typealias LostRecords = (log: String, end: UInt64)
 
 package struct PackingResult: Sendable {
@@ -49,7 +53,7 @@ package struct PackingResult: Sendable {
   package internal(set) var goesOn = false
   /// The entries whose live records another server has to send next.
   package internal(set) var wanted: ClosedRange<UInt64>?
-  /// Set if no server has sent a missing pack.
+  /// Set if no server has sent what is missing.
   var lost: LostRecords?
   package internal(set) var failure: CommitLogError?
 }
@@ -93,7 +97,9 @@ extension ReplicaDisk {
         }
       }
       try storeSoundRecords(run)
-      if run.isStalled { result.lost = try closeDeadGaps(run) }
+      if run.isStalled {
+        result.lost = try run.hasDroppedRecords ? droppedRecords(run) : closeDeadGaps(run)
+      }
       try packSegment(run, &result)
       if run.mayPack, try mergePacks(run) { result.goesOn = true }
     } catch {
@@ -140,8 +146,8 @@ extension ReplicaDisk {
         engine.segmentBytes.all > limit || size > limit && packing.keptInARow >= engine.packs.count
       let isDue =
         last <= run.goal ? true : try isDue(last, run, live: live, isForced)
-      // The first pack covers all entries from 1. A follower that may have dropped live records among them fetches it instead.
-      guard isDue, run.leads || !lacksRecords(run.liveness) else { return }
+      // The first pack covers all entries from 1. A server that may lack live records among them fetches it instead.
+      guard isDue, run.givesUpDroppedRecords || !lacksRecords(run.liveness) else { return }
       if run.lacksSpace { packing.tooLarge = last }
       guard last > run.goal || packing.tooLarge != last else { return }
       do throws(CommitLogError) {
@@ -192,7 +198,7 @@ extension ReplicaDisk {
   }
 
   private func isPinned(through last: UInt64, _ liveness: Liveness) -> Bool {
-    let start = max(liveness.offsets.lowerBound, engine.offsets.lowerBound)
+    let start = max(liveness.offsets.lowerBound, engine.firstOffset)
     // The record may be in a pack that cannot be read.
     if start < liveness.offsets.upperBound, (try? engine.lastIndex(before: start)) ?? 0 < last {
       return true
@@ -201,8 +207,8 @@ extension ReplicaDisk {
   }
 
   /// Whether records are missing here that are live as far as this server knows, without a gap in the packs to say so.
-  private func lacksRecords(_ liveness: Liveness) -> Bool {
-    engine.lastPacked == 0
+  func lacksRecords(_ liveness: Liveness) -> Bool {
+    engine.lastPacked == 0 && liveness.lastRemovable < engine.firstIndex - 1
       && (liveness.logs.lastUnneeded < engine.firstIndex - 1
         || liveness.offsets.lowerBound < engine.firstOffset)
   }
@@ -295,8 +301,10 @@ extension ReplicaDisk {
       return last + 1...min(end, run.goal)
     }
     let isStuck =
-      run.mayPack && !run.leads && packs.isEmpty && engine.firstIndex > 1 && engine.segmentCount > 3
-    return isStuck && lacksRecords(run.liveness) ? 1...engine.firstIndex - 1 : nil
+      run.mayPack && !run.givesUpDroppedRecords && packs.isEmpty && engine.firstIndex > 1
+      && engine.segmentCount > 3
+    let isDue = isStuck || run.hasDroppedRecords && !run.lacksSpace
+    return isDue && lacksRecords(run.liveness) ? 1...engine.firstIndex - 1 : nil
   }
 
   private func fits(_ draft: PackWriter<D>, _ wanted: ClosedRange<UInt64>) -> Bool {
@@ -375,6 +383,15 @@ extension ReplicaDisk {
       try install(writer)
     }
     return nil
+  }
+
+  /// One of the logs of which this server has dropped live records.
+  private func droppedRecords(_ run: PackingRun) throws(CommitLogError) -> LostRecords? {
+    if run.liveness.offsets.lowerBound < engine.firstOffset {
+      return ("default", engine.firstOffset)
+    }
+    guard let log = run.liveness.logs.oldest else { return nil }
+    return try missing(of: log, PartReader(engine)).map { (log.name, $0.endOffset) }
   }
 
   /// The live records of the first of these entries, for another server; nil if this one does not have them.

@@ -1,0 +1,173 @@
+import CommitLog
+import Raft
+import SimulatedDisk
+import TestSupport
+import Testing
+
+@testable import LogGroup
+
+/// Rule 48 for records that a server has dropped on a full disk, while the others keep them for a cursor.
+@Suite struct DroppedRecordsTests {
+  /// The log with these records: a named one, or the default log.
+  static let logs: [String?] = ["held", nil]
+
+  /// Three servers on which a cursor keeps 20 records, most of them beyond the log's limit.
+  private func holding(_ log: String?, servers: Int = 3) throws -> (Group, leader: Int) {
+    let group = try Group(servers)
+    let leader = try #require(group.leader)
+    group.run(milliseconds: 300)
+    #expect(group.finishUpgrade(leader) == .done)
+    var settings = LogSettings(retentionBytes: 8_000, retentionMs: 0)
+    settings.retainForCursors = 1
+    change(group, "held", .create(settings, ifNotExists: false))
+    change(group, "busy", .create(LogSettings(), ifNotExists: false))
+    _ = group.request(.changeRetention(settings), of: leader)
+    var cursor = CursorChange(name: "slow", nextOffset: 0)
+    cursor.log = log
+    _ = group.request(.changeCursor(cursor), of: leader)
+    for _ in 0..<20 { group.propose(leader, Array(repeating: 1, count: 1_000), to: log) }
+    group.run(milliseconds: 100)
+    for number in 1...servers { try group.applyRetention(number) }
+    return (group, leader)
+  }
+
+  private func change(_ group: Group, _ name: String, _ action: LogRequest.Action) {
+    _ = group.request(.changeLog(LogRequest(name, action)), of: group.leader ?? 1)
+  }
+
+  /// Fills the disks of these servers until they have dropped records.
+  private func drop(_ group: Group, on numbers: [Int]) throws {
+    for number in numbers { group.disks[number - 1].faults.capacity = group.disks[number - 1].used }
+    group.propose(try #require(group.leader), Array(repeating: 2, count: 5_000), to: "busy")
+    for number in numbers {
+      group[number].freeSpace = .full
+      try group.applyRetention(number)
+      try #require(group[number].engine.firstIndex > 1)
+      group.disks[number - 1].faults.capacity = nil
+      group[number].freeSpace = .enough
+    }
+    group.run(milliseconds: 1_000)
+  }
+
+  /// Writes and deletes so much that packing is due.
+  private func churn(_ group: Group, on numbers: [Int]) throws {
+    let leader = try #require(group.leader)
+    for _ in 0..<100 { group.propose(leader, Array(repeating: 2, count: 1_000), to: "busy") }
+    change(group, "busy", .truncate(before: 100))
+    for _ in 0..<3 {
+      for number in numbers { try group.applyRetention(number) }
+      group.run(milliseconds: 500)
+    }
+  }
+
+  /// How many of the 20 records are on a server's disk.
+  private func stored(_ node: Group.Node, _ log: String?) throws -> Int {
+    let (id, last) = (log.flatMap { node.applied.logs[$0]?.id } ?? 0, node.applied.position.index)
+    var (next, count) = (node.engine.firstKeptIndex, 0)
+    while next <= last {
+      let read = try PieceReader(node.engine).read(next...last) { part in
+        if part.log == id { count += 1 }
+        return false
+      }
+      next = read.indexes.upperBound + 1
+    }
+    return count
+  }
+
+  @Test(arguments: logs, [false, true])
+  func `a server counts as down until it has fetched what it has dropped`(
+    _ log: String?, restarts: Bool
+  ) throws {
+    let (group, leader) = try holding(log)
+    let full = leader % 3 + 1
+    group.holdsFetches = true
+    try drop(group, on: [full])
+    if restarts {
+      group.cutPower(full)
+      try group.start(full)
+      group.run(milliseconds: 200)
+    }
+    let removal = MembershipChange.remove(
+      name: "n\(6 - leader - full)", responding: Set(group[leader].core.membership.voters),
+      evenLeader: false)
+    try #require(
+      group.change(leader, removal)
+        == .refused(.membership(.majorityAtRisk(up: 1, voters: 2, down: ["n\(full)"]))))
+    group.holdsFetches = false
+    try group.applyRetention(full)
+    group.run(milliseconds: 2_000)
+    #expect(try stored(group[full], log) == 20)
+    #expect(group.change(leader, removal) == .done)
+  }
+
+  @Test(arguments: logs)
+  func `a leader that has dropped records hands over, and deletes none when it leads again`(
+    _ log: String?
+  ) throws {
+    let (group, full) = try holding(log)
+    group.holdsFetches = true
+    try drop(group, on: [full])
+    let leader = try #require(group.leader)
+    #expect(leader != full)
+    group.holdsFetches = false
+    group.run(milliseconds: 2_000)
+    group.carryOut(leader, group[leader].transferLeadership(to: group[full].id, at: group.now))
+    group.run(milliseconds: 1_000)
+    try #require(group.leader == full)
+    try churn(group, on: [1, 2, 3])
+    #expect(try (1...3).map { try stored(group[$0], log) } == [20, 20, 20])
+    #expect((1...3).allSatisfy { group[$0].engine.segmentCount < 10 }, "all have packed")
+  }
+
+  @Test(arguments: logs)
+  func `dropped records come back from the only server that has them, however long it is away`(
+    _ log: String?
+  ) throws {
+    let (group, leader) = try holding(log)
+    let (full, away) = (leader % 3 + 1, (leader + 1) % 3 + 1)
+    group.cutOff = [away]
+    try drop(group, on: [leader, full])
+    try churn(group, on: [leader, full])
+    group.cutOff = []
+    for _ in 0..<3 {
+      group.run(milliseconds: 2_000)
+      for number in 1...3 { try group.applyRetention(number) }
+    }
+    #expect(try (1...3).map { try stored(group[$0], log) } == [20, 20, 20])
+    #expect((1...3).allSatisfy { !group[$0].isIncomplete })
+  }
+
+  @Test(arguments: logs)
+  func `if all servers have dropped records, they name the truncation that gives them up`(
+    _ log: String?
+  ) throws {
+    let (group, _) = try holding(log)
+    try drop(group, on: [1, 2, 3])
+    group.run(milliseconds: 2_000)
+    #expect((1...3).allSatisfy { group[$0].isIncomplete })
+    let leader = try #require(group.leader)
+    let lost = try #require(group[leader].lostRecords)
+    #expect(try lost.log == log ?? "default" && Int(lost.end) == 20 - stored(group[leader], log))
+    if let log {
+      change(group, log, .truncate(before: lost.end))
+    } else {
+      let start = group[leader].disk.logStart(at: lost.end, applied: group[leader].committedIndex)
+      _ = group.request(.moveStart(start), of: leader)
+    }
+    try group.applyRetention(leader)
+    group.run(milliseconds: 2_000)
+    #expect((1...3).allSatisfy { !group[$0].isIncomplete })
+  }
+
+  @Test(arguments: logs, [1, 3])
+  func `records that no server has do not keep a cluster from making space`(
+    _ log: String?, servers: Int
+  ) throws {
+    let (group, _) = try holding(log, servers: servers)
+    let all = Array(1...servers)
+    try drop(group, on: all)
+    if servers > 1 { for number in all { group[number].freeSpace = .low } }
+    try churn(group, on: all)
+    #expect(all.allSatisfy { group[$0].engine.segmentCount < 10 && !group[$0].isIncomplete })
+  }
+}
