@@ -12,7 +12,9 @@ import Testing
   static let logs: [String?] = ["held", nil]
 
   /// Three servers on which a cursor keeps 20 records, most of them beyond the log's limit.
-  private func holding(_ log: String?, servers: Int = 3) throws -> (Group, leader: Int) {
+  private func holding(_ log: String?, servers: Int = 3, awayAfter: Int? = nil) throws -> (
+    Group, leader: Int
+  ) {
     let group = try Group(servers)
     let leader = try #require(group.leader)
     group.run(milliseconds: 300)
@@ -25,7 +27,10 @@ import Testing
     var cursor = CursorChange(name: "slow", nextOffset: 0)
     cursor.log = log
     _ = group.request(.changeCursor(cursor), of: leader)
-    for _ in 0..<20 { group.propose(leader, Array(repeating: 1, count: 1_000), to: log) }
+    for count in 0..<20 {
+      if count == awayAfter { group.cutOff = [leader % 3 + 1] }
+      group.propose(leader, Array(repeating: 1, count: 1_000), to: log)
+    }
     group.run(milliseconds: 100)
     for number in 1...servers { try group.applyRetention(number) }
     return (group, leader)
@@ -36,7 +41,9 @@ import Testing
   }
 
   /// Fills the disks of these servers until they have dropped records.
-  private func drop(_ group: Group, on numbers: [Int]) throws {
+  private func drop(_ group: Group, on numbers: [Int], leaving space: FreeSpace.Level = .enough)
+    throws
+  {
     for number in numbers { group.disks[number - 1].faults.capacity = group.disks[number - 1].used }
     group.propose(try #require(group.leader), Array(repeating: 2, count: 5_000), to: "busy")
     for number in numbers {
@@ -44,8 +51,10 @@ import Testing
       try group.applyRetention(number)
       try #require(group[number].engine.firstIndex > 1)
       group.disks[number - 1].faults.capacity = nil
-      group[number].freeSpace = .enough
+      group[number].freeSpace = space
     }
+    group.run(milliseconds: 1_000)
+    for number in numbers { group[number].packSoon() }
     group.run(milliseconds: 1_000)
   }
 
@@ -84,7 +93,9 @@ import Testing
     try drop(group, on: [full])
     if restarts {
       group.cutPower(full)
+      group.propose(leader, [1], to: "busy")
       try group.start(full)
+      group.hold(full, true)
       group.run(milliseconds: 200)
     }
     let removal = MembershipChange.remove(
@@ -94,10 +105,15 @@ import Testing
       group.change(leader, removal)
         == .refused(.membership(.majorityAtRisk(up: 1, voters: 2, down: ["n\(full)"]))))
     group.holdsFetches = false
+    group.hold(full, false)
+    group.run(milliseconds: 1_000)
     try group.applyRetention(full)
     group.run(milliseconds: 2_000)
     #expect(try stored(group[full], log) == 20)
     #expect(group.change(leader, removal) == .done)
+    group.cutPower(full)
+    try group.start(full)
+    #expect(group[full].engine.offsets.lowerBound == 0, "it serves the default log from its start")
   }
 
   @Test(arguments: logs)
@@ -159,14 +175,60 @@ import Testing
     #expect((1...3).allSatisfy { !group[$0].isIncomplete })
   }
 
+  @Test(arguments: logs)
+  func `the snapshot of a leader that has dropped records does not delete their last copy`(
+    _ log: String?
+  ) throws {
+    let (group, leader) = try holding(log, awayAfter: 2)
+    let away = leader % 3 + 1
+    try drop(group, on: [leader, 6 - leader - away])
+    group.cutOff = []
+    group.run(milliseconds: 3_000)
+    #expect(try group[away].awaitsPacks && stored(group[away], log) == 2)
+  }
+
+  @Test func `a server does not fetch dropped records while it lacks space`() throws {
+    let (group, leader) = try holding("held")
+    let full = leader % 3 + 1
+    try drop(group, on: [full], leaving: .full)
+    #expect(group.fetches == 0 && group[full].isIncomplete && group[full].fetchAwaitsSpace)
+  }
+
+  @Test func `a truncation needs to give up only what all servers have dropped`() throws {
+    let (group, _) = try holding("held")
+    try drop(group, on: [1, 2, 3])
+    group.run(milliseconds: 2_000)
+    let leader = try #require(group.leader)
+    let end = try #require(group[leader].lostRecords).end
+    _ = group.request(
+      .changeLog(LogRequest("held", .update(LogSettings(retentionBytes: 2_000, retentionMs: 0)))),
+      of: leader)
+    try drop(group, on: [leader])
+    try #require(group.leader == leader && group[leader].lostRecords?.end ?? 0 > end)
+    change(group, "held", .truncate(before: end))
+    group.run(milliseconds: 3_000)
+    #expect(
+      try (1...3).allSatisfy {
+        try !group[$0].isIncomplete && stored(group[$0], "held") == 20 - end
+      })
+  }
+
+  @Test(arguments: logs)
+  func `a leader gives up no records before it has asked for them`(_ log: String?) throws {
+    let (group, _) = try holding(log)
+    group.holdsFetches = true
+    try drop(group, on: [1, 2, 3], leaving: .low)
+    try churn(group, on: [1, 2, 3])
+    #expect((1...3).allSatisfy { group[$0].isIncomplete })
+  }
+
   @Test(arguments: logs, [1, 3])
   func `records that no server has do not keep a cluster from making space`(
     _ log: String?, servers: Int
   ) throws {
     let (group, _) = try holding(log, servers: servers)
     let all = Array(1...servers)
-    try drop(group, on: all)
-    if servers > 1 { for number in all { group[number].freeSpace = .low } }
+    try drop(group, on: all, leaving: servers > 1 ? .low : .enough)
     try churn(group, on: all)
     #expect(all.allSatisfy { group[$0].engine.segmentCount < 10 && !group[$0].isIncomplete })
   }

@@ -12,7 +12,8 @@ import Testing
     group.propose(leader, [1])
     disk.faults.failingCall = disk.calls + 1
     // The first run gets the I/O error, and the second finds that it has stopped the log.
-    for _ in 0..<2 {
+    for run in 0..<2 {
+      try #require(run == 0 || node.deadline <= group.now, "the second run is due at once")
       let result = Result { () throws(CommitLogError) in
         try node.disk.applyRetention(node.retentionRun(at: group.now))
       }

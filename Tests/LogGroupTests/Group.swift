@@ -314,7 +314,10 @@ final class Group {
   private func readSnapshot(_ number: Int, for reader: NodeID, _ session: UInt64) {
     snapshotsRead += 1
     let node = self[number]
-    carryOut(number, node.read(node.disk.readSnapshot(session: session), for: reader, at: now))
+    carryOut(
+      number,
+      node.read(
+        node.disk.readSnapshot(session: session, node.livenessIfPacking), for: reader, at: now))
   }
 
   /// Runs retention, as a server does once a second, until there is nothing left to do.

@@ -136,7 +136,7 @@ private final class Pair {
         switch effect {
         case .disk(let jobs): next += node.done(node.disk.perform(jobs), at: now)
         case .readSnapshot(let reader, let session):
-          next += node.read(node.disk.readSnapshot(session: session), for: reader, at: now)
+          next += node.read(node.disk.readSnapshot(session: session, nil), for: reader, at: now)
         case .send(let packet, let to):
           if case .snapshot = packet.message { imageParts += 1 }
           letters.append((packet, to == NodeID(low: 2)))

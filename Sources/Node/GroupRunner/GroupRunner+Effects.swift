@@ -57,6 +57,7 @@ extension GroupRunner {
     case .pack(let run): pack(run)
     case .packed(let last, let bytes): notice(.packed(through: last, bytes: bytes))
     case .packingFailed(let error): notice(.packingFailed(error))
+    case .recordsGivenUp(let lost): notice(.recordsGivenUp(log: lost.log, end: lost.end))
     case .packFaults(let entries): notice(.packFaults(entries))
     case .fetch(let indexes, let node): fetch(indexes, from: node)
     case .removed(let step): notice(.removed(step))
@@ -193,8 +194,9 @@ extension GroupRunner {
   }
 
   private func readSnapshot(for node: NodeID, _ session: UInt64) {
+    let liveness = replica.livenessIfPacking
     maintenanceThread.run { [disk = replica.disk, eventLoop, self] in
-      let result = UncheckedBox(disk.readSnapshot(session: session))
+      let result = UncheckedBox(disk.readSnapshot(session: session, liveness))
       eventLoop.execute { self.step { self.replica.read(result.value, for: node, at: $0) } }
     }
   }

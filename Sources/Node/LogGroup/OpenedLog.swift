@@ -84,6 +84,7 @@ extension LogEngine {
     first.nextOffset = firstOffset
     var state = ReplicatedState(tail: first, members: members)
     // A log of an earlier version or from a backup may start after offset 0, even in the middle of its first segment.
+    // Without a start, the earlier records would count as missing.
     let served = offsets.lowerBound
     if served > 0 {
       state.start = LogStart(offset: served, index: firstIndex - 1, cause: .request)

@@ -24,7 +24,6 @@ extension Replica {
         }
       }
       perform(core.handle(.received(message, from: node), at: now))
-      if case .append(let request) = message { noteLeaderCommit(in: request) }
       if case .heartbeat = message, core.leader == node, packet.clock > 0 {
         clusterTime.follow(packet.clock, at: now)
       }

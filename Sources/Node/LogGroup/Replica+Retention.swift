@@ -32,8 +32,7 @@ package struct RetentionRun: Sendable {
   var mayExpireIdleLogs: Bool
   /// Whether old segments are packed, and the last attempt has not failed.
   var packs: Bool
-  /// Whether this server lacks live records, and so cannot tell which entries the others still need.
-  var awaitsDroppedRecords: Bool
+  var dropped: DroppedRecords
   var began: Instant
   /// This machine's clock, which sets the modification times of files.
   var wallClock: UInt64
@@ -137,7 +136,7 @@ extension Replica {
       mayExpireIdleLogs: retention.writableSince.map { now.since($0.time) >= 5_000_000_000 }
         ?? false,
       packs: mayPack && packing.failure == nil,
-      awaitsDroppedRecords: dropped.exist && !givesUpDroppedRecords,
+      dropped: dropped,
       began: now, wallClock: wallClock)
   }
 
@@ -271,7 +270,8 @@ extension ReplicaDisk {
       // The default log's new start counts in the next run, when it is committed.
       let last = try lastUnneeded(run)
       let freesSegment = engine.segmentEnds.contains { $0 > run.start.index && $0 <= last }
-      start.index = freesSegment && !run.awaitsDroppedRecords ? last : run.start.index
+      // A leader that lacks records cannot tell which entries the others still need.
+      start.index = freesSegment && run.dropped == .none ? last : run.start.index
     }
     return start.isBeyond(run.start) ? start : nil
   }

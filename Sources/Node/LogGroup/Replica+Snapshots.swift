@@ -80,7 +80,6 @@ extension Replica {
   }
 
   func install(_ snapshot: StateSnapshot) {
-    dropped = DroppedRecords(exist: dropped.exist)
     perform(core.handle(.installing, at: now))
     diskQueue.jobs.append(.install(snapshot))
   }
@@ -95,6 +94,8 @@ extension Replica {
     let membership = MembersEntry(state.members).membership
     let entry = StoredMembership(index: position.index, membership: membership)
     perform(core.handle(.snapshotInstalled(position, entry), at: now))
+    dropped = .none
+    checkDroppedRecords()
     effects.append(.committed(index: position.index, end: state.tail.nextOffset))
     effects.append(.logsChanged(nil))
     answerReads()

@@ -88,7 +88,7 @@ package final class Replica<D: Disk> {
   package internal(set) var leaderAbsence: LeaderAbsence?
   var retention: RetentionSchedule
   var packing = PackingSchedule()
-  var dropped = DroppedRecords()
+  var dropped = DroppedRecords.none
   /// Called for each entry when it is added to the log, and again when it is applied.
   package var onEntry: ((_ entry: PendingEntry, _ isApplied: Bool) -> Void)?
 
@@ -179,6 +179,7 @@ package final class Replica<D: Disk> {
     self.now = now
     wasOnlyVoter = isOnlyVoter
     packing.hasFaults = engine.packs.contains { !$0.isSound }
+    checkDroppedRecords()
     packSoon()
   }
 
@@ -248,7 +249,7 @@ package final class Replica<D: Disk> {
       answerCommitted()
       checkCommits()
       checkLeader()
-      checkCaughtUp()
+      if dropped == .possible, knowsDeletions { checkDroppedRecords() }
       startRetention()
       startPacking()
     }
@@ -277,7 +278,7 @@ package final class Replica<D: Disk> {
       let level = message.isHeartbeatResponse ? settings.featureLevel : 0
       let packet = Packet(
         message, clock: clock(for: message), featureLevel: level,
-        isIncomplete: message.isHeartbeatResponse && isIncomplete)
+        isIncomplete: message.isHeartbeatResponse && mayBeIncomplete)
       effects.append(.send(packet, to: node))
     case .saveHardState(let state): diskQueue.jobs.append(.save(state))
     case .truncate(let index): truncate(from: index)

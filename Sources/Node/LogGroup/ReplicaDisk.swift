@@ -16,6 +16,8 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   /// this lock before that of the log's writer.
   let checkpointed: Mutex<ReplicatedState>
   var packing = PackingProgress<D>()
+  /// An entry before which `findDroppedRecords` has found no live records.
+  let completeFrom = Atomic<UInt64>(0)
   /// Highest feature level that this server supports.
   private let featureLevel: UInt32
   /// A deliberate bug, set only by the simulator.
@@ -97,11 +99,16 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   }
 
   /// A snapshot for a follower: the state before the log's first entry. Any thread may call this.
-  package func readSnapshot(session: UInt64) -> Result<StateSnapshot, CommitLogError> {
+  /// - Parameter liveness: nil if the cluster does not pack.
+  package func readSnapshot(session: UInt64, _ liveness: Liveness?) -> Result<
+    StateSnapshot, CommitLogError
+  > {
     Result { () throws(CommitLogError) in
       var state = try checkpointed.withLock { (known) throws(CommitLogError) in
         forOtherServer(try self.state(through: engine.firstIndex - 1, known))
       }
+      // The follower may have the only copy of what this server has dropped, so it must keep its log until it has packs.
+      if let liveness, lacksRecords(liveness) { state.isPacked = true }
       if mutant == .snapshotWithoutProducers { state.producers = ProducerTable() }
       return StateSnapshot(session: session, position: state.position, bytes: state.serialized())
     }

@@ -10,7 +10,7 @@ package struct Packet: Sendable, Equatable {
   package var clock: UInt64
   /// In heartbeat replies, the highest feature level that the sender supports.
   package var featureLevel: UInt32
-  /// In heartbeat replies, `Replica.isIncomplete` of the sender.
+  /// In heartbeat replies, `Replica.mayBeIncomplete` of the sender.
   package var isIncomplete: Bool
 
   package init(
@@ -152,6 +152,8 @@ package enum ReplicaEffect {
   /// Run `ReplicaDisk.pack` on the thread that applies retention. `Replica.packed` takes the result.
   indirect case pack(PackingRun)
   case packingFailed(CommitLogError)
+  /// This leader has packed without live records that no server has sent. Names one of their logs.
+  case recordsGivenUp(LostRecords)
   /// Packs have replaced the oldest segment, which ended with this entry and had this size.
   case packed(through: UInt64, bytes: UInt64)
   /// The pack of these entries is missing or damaged; nil: none is any more.

@@ -10,19 +10,21 @@ struct StartCheck {
   private static let maxWait = Duration.seconds(3)
 
   /// By name and server.
-  private var logs: [String: [String: LogDescription]]
+  private var logs: [String: [String: (instanceID: String, start: UInt64)]]
 
-  init(_ logs: [String: [String: LogDescription]]) { self.logs = logs }
+  init(_ logs: [String: [String: LogDescription]]) {
+    self.logs = logs.mapValues { $0.mapValues { ($0.instanceID, $0.offsets.lowerBound) } }
+  }
 
-  /// Records that a log starts later on a server than that had described it.
+  /// Records a later start, which a server has reported during the comparison.
   mutating func note(_ start: UInt64, of log: String, on server: String) {
-    logs[log]?[server]?.offsets = start..<start
+    logs[log]?[server]?.start = start
   }
 
   /// Throws if a server lacks records that are not deleted.
   @MainActor
   func run(_ clients: [String: DistlogClient], _ context: VerbContext) async throws {
-    let uneven = logs.filter { Set($0.value.values.map(\.offsets.lowerBound)).count > 1 }
+    let uneven = logs.filter { Set($0.value.values.map(\.start)).count > 1 }
     guard !uneven.isEmpty else { return }
     let lagging = try await lagging(among: Set(clients.keys), context.client())
     for id in lagging.sorted() {
@@ -33,11 +35,11 @@ struct StartCheck {
         guard let current = try await describe(name, client) else { continue }
         for (other, copy) in copies
         where copy.instanceID == current.instanceID && other != id
-          && copy.offsets.lowerBound > current.offsets.lowerBound
+          && copy.start > current.offsets.lowerBound
         {
           throw ProgramFailure(
             .unhealthy, code: "DIVERGED",
-            "\(other) lacks records of the log \"\(name)\" before offset \(copy.offsets.lowerBound), but on \(id) the log starts at \(current.offsets.lowerBound)",
+            "\(other) lacks records of the log \"\(name)\" before offset \(copy.start), but on \(id) the log starts at \(current.offsets.lowerBound)",
             hint:
               "remove no other server. If `cluster status` shows \(other) as INCOMPLETE, follow that alarm; otherwise verify again, and then replace \(other)"
           )

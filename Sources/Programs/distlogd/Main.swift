@@ -36,6 +36,7 @@ struct Distlogd: AsyncParsableCommand {
     defaultSubcommand: Serve.self)
 
   static func main() async {
+    // Keys for access tokens can be read before any TLS context exists.
     TLSContext.startLibrary()
     let arguments = Array(CommandLine.arguments.dropFirst())
     let names = configuration.subcommands.map { $0._commandName }

@@ -54,7 +54,7 @@ extension Simulation {
       carryOut(node, replica.done(turn, at: instant))
       endTurn(node)
     case .snapshot(let other, let session):
-      let found = replica.disk.readSnapshot(session: session)
+      let found = replica.disk.readSnapshot(session: session, replica.livenessIfPacking)
       carryOut(node, replica.read(found, for: other, at: instant))
       endTurn(node)
     case .retention(let run): applyRetention(node, replica, run)

@@ -26,6 +26,7 @@ extension RaftCore {
     // An AppendEntries of an earlier session is still valid. The response must have the number of the latest session,
     // because the leader ignores responses to earlier ones.
     session = max(session, request.session)
+    if firstLeaderCommit == nil, request.session == session { firstLeaderCommit = request.commit }
     guard agrees(on: request.previous) else { return reject(request, from: node) }
     let first = firstNew(in: request)
     let hasNew = first <= request.lastIndex
@@ -40,11 +41,6 @@ extension RaftCore {
       upTo: request.commit,
       known: mutant == .commitsToLogEnd ? log.lastIndex : request.lastIndex)
     if !hasNew || mutant == .acknowledgedBeforeSync { acknowledge() }
-  }
-
-  /// Whether a request that was just handled is of the current term and replication session.
-  package func isCurrent(_ request: AppendRequest) -> Bool {
-    request.term == hard.term && request.session == session && !isInstalling
   }
 
   /// Whether this log has the leader's entry at `position`. Entries removed from its start were committed, so they

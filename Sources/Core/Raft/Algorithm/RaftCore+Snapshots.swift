@@ -33,6 +33,7 @@ extension RaftCore {
   /// Continues after a snapshot has durably replaced the log. `position` is the last entry that the snapshot covers.
   mutating func snapshotInstalled(_ position: LogPosition, _ entry: StoredMembership) {
     isInstalling = false
+    firstLeaderCommit = nil
     log = LogTerms(before: position)
     durable = position.index
     commit = max(commit, position.index)

@@ -92,6 +92,8 @@ package struct RaftCore: Sendable {
   var verified: UInt64 = 0
   /// Number of the leader's current replication session with this server.
   var session: UInt64 = 0
+  /// The first commit index that a leader has sent since this server started or installed a snapshot.
+  package internal(set) var firstLeaderCommit: UInt64?
   var election = Election()
   /// Number of the last pre-vote round. Starts at random, so that responses from before a restart do not match.
   var electionRound: UInt64

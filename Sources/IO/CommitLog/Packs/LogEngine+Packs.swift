@@ -139,6 +139,11 @@ extension LogEngine {
     try disk.removePacks(in: folder) { $0.upperBound >= view.firstIndex }
   }
 
+  /// Serves records from `offset` on again, as far as packs have them; durable on return.
+  package func lowerStart(to offset: UInt64) throws(CommitLogError) {
+    try withWriter { (writer) throws(CommitLogError) in try writer.lowerStart(to: offset) }
+  }
+
   /// Removes the oldest segment if sound packs have its records, and returns its size.
   /// - Parameter prepare: as for `applyRetention`.
   package func removePackedSegment(
@@ -177,6 +182,17 @@ extension LogEngine {
 }
 
 extension LogWriter {
+  fileprivate mutating func lowerStart(to offset: UInt64) throws(CommitLogError) {
+    try checkWritable()
+    let start = max(offset, view.firstOffset)
+    guard start < view.startOffset else { return }
+    var lowered = currentMeta
+    lowered.startOffset = start
+    try orPoison { (writer) throws(CommitLogError) in try writer.meta.writeDurably(lowered) }
+    view.startOffset = start
+    box.publish(view)
+  }
+
   fileprivate mutating func replacePacks(by packs: [Pack<D.File>]) throws(CommitLogError) {
     let before = view
     view.packs = packs

@@ -203,7 +203,7 @@ extension ReplicaDisk {
   }
 
   func lastUnneededByDefault(_ run: RetentionRun) throws(CommitLogError) -> UInt64 {
-    let start = max(run.start.offset, engine.firstOffset)
+    let start = firstStoredOffset(from: run.start.offset)
     guard start < run.end else { return run.applied }
     do throws(CommitLogError) {
       return min(run.applied, try engine.lastIndex(before: start))

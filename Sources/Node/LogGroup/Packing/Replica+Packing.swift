@@ -38,11 +38,14 @@ struct PackingSchedule {
 
 /// Packing, and fetching packed records from other servers (rule 48).
 extension Replica {
-  /// Whether this server lacks records that the cluster has. It counts as down in decisions about members.
+  /// Whether this server lacks records that the cluster has.
   package var isIncomplete: Bool {
     packing.hasFaults || packing.snapshot != nil || packing.damaged >= core.log.firstIndex
-      || dropped.exist
+      || dropped == .certain
   }
+
+  /// Whether this server counts as down in decisions about members.
+  var mayBeIncomplete: Bool { isIncomplete || dropped == .possible }
 
   /// Whether a snapshot waits for packed records. No entries arrive meanwhile.
   package var awaitsPacks: Bool { packing.snapshot != nil }
@@ -55,15 +58,18 @@ extension Replica {
 
   /// Whether this server needs more free space to store what it lacks.
   package var fetchAwaitsSpace: Bool {
-    packing.failure?.isRetryable == true || dropped.exist && lacksSpace
+    packing.failure?.isRetryable == true || dropped == .certain && lacksSpace && !isFetchStalled
   }
+
+  /// Whether this server has asked all others in vain for what it lacks.
+  var hasAskedAll: Bool { packing.failuresInARow >= max(1, latest.members.count - 1) }
 
   var lacksSpace: Bool { freeSpace != .enough || isDiskFull }
 
   func isIncomplete(_ node: NodeID) -> Bool {
     guard core.mutant != .incompleteCountsAsUp else { return false }
     return node == id
-      ? isIncomplete : packing.incomplete.contains(node) || core.snapshotSession(of: node) != nil
+      ? mayBeIncomplete : packing.incomplete.contains(node) || core.snapshotSession(of: node) != nil
   }
 
   /// What is live as of the last applied entry.
@@ -102,12 +108,11 @@ extension Replica {
     }
     return PackingRun(
       liveness: liveness(of: core.mutant == .packsByUncommitted ? latest : applied, at: now),
-      mayPack: mayPack, hasDroppedRecords: dropped.exist,
-      givesUpDroppedRecords: givesUpDroppedRecords,
+      mayPack: mayPack, dropped: dropped, mayGiveUpRecords: mayGiveUpRecords(at: now),
       goal: max(packing.damaged, packing.snapshot?.position.index ?? 0),
       lacksSpace: lacksSpace,
       needed: heard.map { $0.match + 1 }.min() ?? .max,
-      isStalled: packing.failuresInARow >= max(1, latest.members.count - 1),
+      isStalled: hasAskedAll,
       fetched: fetched)
   }
 
@@ -130,6 +135,7 @@ extension Replica {
         perform(core.handle(.compacted(through: removed.through), at: self.now))
         effects.append(.packed(through: removed.through, bytes: removed.bytes))
       }
+      if let lost = result.givenUp { effects.append(.recordsGivenUp(lost)) }
       report(result.failure)
       guard !hasFailedLog else { return }
       if result.failure == .invalidPieces {
@@ -156,7 +162,7 @@ extension Replica {
       // After a failure, the next request waits for the next run.
       if let wanted = result.wanted, result.failure == nil || !hasStored { fetch(wanted) }
       continueSnapshot()
-      if dropped.exist || packs.contains(where: \.isGap) { yieldLeadership() }
+      if dropped == .certain || packs.contains(where: \.isGap) { yieldLeadership() }
     }
   }
 

@@ -27,10 +27,9 @@ package struct PackingRun: Sendable {
   let liveness: Liveness
   /// Whether packing is on, all members know packs, and there are named logs.
   let mayPack: Bool
-  /// As `DroppedRecords.exist`.
-  let hasDroppedRecords: Bool
-  /// As in `Replica`.
-  let givesUpDroppedRecords: Bool
+  let dropped: DroppedRecords
+  /// Whether the first pack may lack live records that this server has dropped.
+  let mayGiveUpRecords: Bool
   /// Packs have to replace the entries up to this one, whatever that frees; 0 if not.
   let goal: UInt64
   /// Whether free disk space is low.
@@ -55,6 +54,8 @@ package struct PackingResult: Sendable {
   package internal(set) var wanted: ClosedRange<UInt64>?
   /// Set if no server has sent what is missing.
   var lost: LostRecords?
+  /// Set if the first pack was written without them.
+  var givenUp: LostRecords?
   package internal(set) var failure: CommitLogError?
 }
 
@@ -76,6 +77,10 @@ struct PackingProgress<D: Disk> {
   var tooLarge: UInt64?
   /// The id of the log that has last kept a gap open.
   var lackingLog: UInt64?
+  /// Whether this server had dropped live records before it got its first pack.
+  var hasDropped = false
+  /// Whether a segment is due, but cannot be packed until the dropped records are back.
+  var needsFirstPack = false
   /// How many packs in a row were not worth rewriting.
   var keptInARow = 0
   /// The last entry of the oldest segment, and how much of the log was dead when that segment was not worth packing.
@@ -97,9 +102,11 @@ extension ReplicaDisk {
         }
       }
       try storeSoundRecords(run)
-      if run.isStalled {
-        result.lost = try run.hasDroppedRecords ? droppedRecords(run) : closeDeadGaps(run)
-      }
+      try restoreDefaultStart(run)
+      let dropped = try findDroppedRecords(run.liveness)
+      if dropped == nil { packing.needsFirstPack = false }
+      if run.isStalled { result.lost = try dropped == nil ? closeDeadGaps(run) : dropped }
+      defer { if engine.lastPacked > 0, run.mayGiveUpRecords { result.givenUp = dropped } }
       try packSegment(run, &result)
       if run.mayPack, try mergePacks(run) { result.goesOn = true }
     } catch {
@@ -145,9 +152,13 @@ extension ReplicaDisk {
       let isForced =
         engine.segmentBytes.all > limit || size > limit && packing.keptInARow >= engine.packs.count
       let isDue =
-        last <= run.goal ? true : try isDue(last, run, live: live, isForced)
+        last <= run.goal || packing.needsFirstPack
+        ? true : try isDue(last, run, live: live, isForced)
+      guard isDue else { return }
       // The first pack covers all entries from 1. A server that may lack live records among them fetches it instead.
-      guard isDue, run.givesUpDroppedRecords || !lacksRecords(run.liveness) else { return }
+      guard run.mayGiveUpRecords || !lacksRecords(run.liveness) else {
+        return packing.needsFirstPack = true
+      }
       if run.lacksSpace { packing.tooLarge = last }
       guard last > run.goal || packing.tooLarge != last else { return }
       do throws(CommitLogError) {
@@ -198,19 +209,12 @@ extension ReplicaDisk {
   }
 
   private func isPinned(through last: UInt64, _ liveness: Liveness) -> Bool {
-    let start = max(liveness.offsets.lowerBound, engine.firstOffset)
+    let start = firstStoredOffset(from: liveness.offsets.lowerBound)
     // The record may be in a pack that cannot be read.
     if start < liveness.offsets.upperBound, (try? engine.lastIndex(before: start)) ?? 0 < last {
       return true
     }
-    return liveness.logs.lastUnneeded < last
-  }
-
-  /// Whether records are missing here that are live as far as this server knows, without a gap in the packs to say so.
-  func lacksRecords(_ liveness: Liveness) -> Bool {
-    engine.lastPacked == 0 && liveness.lastRemovable < engine.firstIndex - 1
-      && (liveness.logs.lastUnneeded < engine.firstIndex - 1
-        || liveness.offsets.lowerBound < engine.firstOffset)
+    return liveness.logs.lastUnneeded < last || lacksRecords(liveness)
   }
 
   /// How much a pack of these entries would take.
@@ -300,10 +304,8 @@ extension ReplicaDisk {
       let end = packing.tooLarge.flatMap { $0 > last ? $0 : nil } ?? .max
       return last + 1...min(end, run.goal)
     }
-    let isStuck =
-      run.mayPack && !run.givesUpDroppedRecords && packs.isEmpty && engine.firstIndex > 1
-      && engine.segmentCount > 3
-    let isDue = isStuck || run.hasDroppedRecords && !run.lacksSpace
+    // Dropped records would fill the space that they have freed. So they wait for more, unless packing can free it.
+    let isDue = run.dropped == .certain && !run.lacksSpace || packing.needsFirstPack
     return isDue && lacksRecords(run.liveness) ? 1...engine.firstIndex - 1 : nil
   }
 
@@ -383,15 +385,6 @@ extension ReplicaDisk {
       try install(writer)
     }
     return nil
-  }
-
-  /// One of the logs of which this server has dropped live records.
-  private func droppedRecords(_ run: PackingRun) throws(CommitLogError) -> LostRecords? {
-    if run.liveness.offsets.lowerBound < engine.firstOffset {
-      return ("default", engine.firstOffset)
-    }
-    guard let log = run.liveness.logs.oldest else { return nil }
-    return try missing(of: log, PartReader(engine)).map { (log.name, $0.endOffset) }
   }
 
   /// The live records of the first of these entries, for another server; nil if this one does not have them.
