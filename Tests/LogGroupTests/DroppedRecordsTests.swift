@@ -12,7 +12,9 @@ import Testing
   static let logs: [String?] = ["held", nil]
 
   /// Three servers on which a cursor keeps 20 records, most of them beyond the log's limit.
-  private func holding(_ log: String?, servers: Int = 3, awayAfter: Int? = nil) throws -> (
+  private func holding(
+    _ log: String?, servers: Int = 3, awayAfter: Int? = nil, maxRecords: Int64 = 0
+  ) throws -> (
     Group, leader: Int
   ) {
     let group = try Group(servers)
@@ -21,6 +23,7 @@ import Testing
     #expect(group.finishUpgrade(leader) == .done)
     var settings = LogSettings(retentionBytes: 8_000, retentionMs: 0)
     settings.retainForCursors = 1
+    settings.retentionRecords = maxRecords
     change(group, "held", .create(settings, ifNotExists: false))
     change(group, "busy", .create(LogSettings(), ifNotExists: false))
     _ = group.request(.changeRetention(settings), of: leader)
@@ -139,7 +142,7 @@ import Testing
   func `dropped records come back from the only server that has them, however long it is away`(
     _ log: String?
   ) throws {
-    let (group, leader) = try holding(log)
+    let (group, leader) = try holding(log, maxRecords: 10)
     let (full, away) = (leader % 3 + 1, (leader + 1) % 3 + 1)
     group.cutOff = [away]
     try drop(group, on: [leader, full])
@@ -214,22 +217,33 @@ import Testing
   }
 
   @Test(arguments: logs)
-  func `a leader gives up no records before it has asked for them`(_ log: String?) throws {
+  func `a cluster gives up no records by itself, even if it lacks space`(_ log: String?) throws {
     let (group, _) = try holding(log)
-    group.holdsFetches = true
     try drop(group, on: [1, 2, 3], leaving: .low)
     try churn(group, on: [1, 2, 3])
     #expect((1...3).allSatisfy { group[$0].isIncomplete })
   }
 
-  @Test(arguments: logs, [1, 3])
-  func `records that no server has do not keep a cluster from making space`(
-    _ log: String?, servers: Int
-  ) throws {
-    let (group, _) = try holding(log, servers: servers)
-    let all = Array(1...servers)
-    try drop(group, on: all, leaving: servers > 1 ? .low : .enough)
-    try churn(group, on: all)
-    #expect(all.allSatisfy { group[$0].engine.segmentCount < 10 && !group[$0].isIncomplete })
+  @Test(arguments: logs)
+  func `a single server packs without the records that it has dropped`(_ log: String?) throws {
+    let (group, _) = try holding(log, servers: 1)
+    try drop(group, on: [1])
+    try churn(group, on: [1])
+    #expect(group[1].engine.segmentCount < 10 && !group[1].isIncomplete)
+  }
+
+  @Test(arguments: logs)
+  func `a cursor keeps no records on disks that stay full, so a cluster makes space`(_ log: String?)
+    throws
+  {
+    let (group, leader) = try holding(log)
+    try drop(group, on: [1, 2, 3], leaving: .low)
+    try churn(group, on: [1, 2, 3])
+    for number in 1...3 { group[number].freeSpace = .full }
+    for _ in 0..<3 {
+      for number in [leader, 1, 2, 3] { try group.applyRetention(number) }
+      group.run(milliseconds: 500)
+    }
+    #expect((1...3).allSatisfy { group[$0].engine.segmentCount < 10 && !group[$0].isIncomplete })
   }
 }

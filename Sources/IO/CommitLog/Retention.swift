@@ -257,7 +257,7 @@ extension LogEngine {
       view.defaultPacks.map { ($0.header.defaultEnd, $0.header.defaultBytes) }
       .filter { $0.0 <= min(offset, view.floorOffset) }
       + (0..<view.segment(ofOffset: offset)).map { (view.segments[$0 + 1].baseOffset, sizes[$0]) }
-    return max(hold.offset, expired.prefix(hold.removable(expired)).last?.0 ?? view.firstOffset)
+    return max(hold.offset, expired.prefix(hold.removable(expired)).last?.0 ?? 0)
   }
 
   /// Closes the active segment if it contains entries older than `age`, in nanoseconds; 0 = never.

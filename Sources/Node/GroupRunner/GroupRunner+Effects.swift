@@ -57,7 +57,6 @@ extension GroupRunner {
     case .pack(let run): pack(run)
     case .packed(let last, let bytes): notice(.packed(through: last, bytes: bytes))
     case .packingFailed(let error): notice(.packingFailed(error))
-    case .recordsGivenUp(let lost): notice(.recordsGivenUp(log: lost.log, end: lost.end))
     case .packFaults(let entries): notice(.packFaults(entries))
     case .fetch(let indexes, let node): fetch(indexes, from: node)
     case .removed(let step): notice(.removed(step))

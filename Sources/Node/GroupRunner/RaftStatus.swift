@@ -111,7 +111,6 @@ package enum RaftEvent: Sendable {
   /// The pack of these entries is missing or damaged; nil: none is any more.
   case packFaults(ClosedRange<UInt64>?)
   case packingFailed(CommitLogError)
-  case recordsGivenUp(log: String, end: UInt64)
   case retentionFailed(CommitLogError)
   /// A follower needs log entries that the leader has removed, so it gets a snapshot.
   case needsSnapshot(NodeID)

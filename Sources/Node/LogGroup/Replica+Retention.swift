@@ -262,6 +262,9 @@ extension ReplicaDisk {
       start = LogStart(
         offset: target.offset, index: target.index, cause: target.cause == .bytes ? .bytes : .age)
     }
+    if run.dropped == .certain, start.offset < engine.firstOffset, exceedsLimitWithoutDropped(run) {
+      start = LogStart(offset: engine.firstOffset, index: start.index, cause: .bytes)
+    }
     let byRecords = firstKeptRecord(run)
     if byRecords > max(start.offset, run.start.offset) {
       start = logStart(at: byRecords, applied: run.applied)
@@ -274,6 +277,12 @@ extension ReplicaDisk {
       start.index = freesSegment && run.dropped == .none ? last : run.start.index
     }
     return start.isBeyond(run.start) ? start : nil
+  }
+
+  /// Whether the default log's size limit deletes what this server has dropped. `target` sees only the remaining segments.
+  private func exceedsLimitWithoutDropped(_ run: RetentionRun) -> Bool {
+    run.retention.bytes > 0 && engine.defaultBytes >= run.retention.bytes
+      && run.hold?.offset ?? .max >= engine.firstOffset
   }
 
   private func target(

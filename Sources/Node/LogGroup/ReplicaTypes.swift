@@ -152,8 +152,6 @@ package enum ReplicaEffect {
   /// Run `ReplicaDisk.pack` on the thread that applies retention. `Replica.packed` takes the result.
   indirect case pack(PackingRun)
   case packingFailed(CommitLogError)
-  /// This leader has packed without live records that no server has sent. Names one of their logs.
-  case recordsGivenUp(LostRecords)
   /// Packs have replaced the oldest segment, which ended with this entry and had this size.
   case packed(through: UInt64, bytes: UInt64)
   /// The pack of these entries is missing or damaged; nil: none is any more.

@@ -94,10 +94,6 @@ package final class ClusterReporter: Sendable {
         metadata: ["entries": "\(entries.lowerBound)-\(entries.upperBound)"])
     case .packingFailed(let error):
       logger.error("packing failed: retrying every second", metadata: ["error": "\(error)"])
-    case .recordsGivenUp(let log, let end):
-      logger.critical(
-        "records that were dropped on a full disk are lost: no server has sent them",
-        metadata: ["log": "\(log)", "before": .stringConvertible(end)])
     case .packFaults(nil): logger.notice("the packed records were restored from other servers")
     case .logDeleted(let name, let offsets, let hasExpired):
       logger.info(

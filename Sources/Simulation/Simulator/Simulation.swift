@@ -436,7 +436,7 @@ package struct Simulation {
       case .askForLeader:
         queue.add(.discovery(node: node, incarnation: nodes[node].incarnation), at: now + 2_000_000)
       case .membershipChanged, .snapshotNeeded, .refused, .removed, .retentionFailed,
-        .leaderAbsence, .packed, .packFaults, .packingFailed, .recordsGivenUp:
+        .leaderAbsence, .packed, .packFaults, .packingFailed:
         break
       case .snapshotInstalled(let index, _): hasInstalled(node, index)
       case .damaged(let error):

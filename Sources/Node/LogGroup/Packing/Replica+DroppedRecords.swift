@@ -12,18 +12,6 @@ enum DroppedRecords {
 }
 
 extension Replica {
-  /// Whether this server may pack without records that it has dropped, which spreads their loss. Only a leader may: if it is
-  /// alone, or if it needs the space, has asked for them in vain, and all other members report that they are incomplete.
-  func mayGiveUpRecords(at now: Instant) -> Bool {
-    guard core.role == .leader, core.hasCommittedInTerm else { return false }
-    guard latest.members.count > 1 else { return true }
-    return lacksSpace && hasAskedAll
-      && core.followers.allSatisfy {
-        packing.incomplete.contains($0.node)
-          && now.since($0.lastHeard) < settings.raft.electionTimeout.lowerBound
-      }
-  }
-
   package var livenessIfPacking: Liveness? { mayPack ? liveness(at: now) : nil }
 
   /// Updates `dropped`. It is stored because this may visit all logs.

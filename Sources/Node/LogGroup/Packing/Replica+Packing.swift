@@ -61,10 +61,7 @@ extension Replica {
     packing.failure?.isRetryable == true || dropped == .certain && lacksSpace && !isFetchStalled
   }
 
-  /// Whether this server has asked all others in vain for what it lacks.
-  var hasAskedAll: Bool { packing.failuresInARow >= max(1, latest.members.count - 1) }
-
-  var lacksSpace: Bool { freeSpace != .enough || isDiskFull }
+  private var lacksSpace: Bool { freeSpace != .enough || isDiskFull }
 
   func isIncomplete(_ node: NodeID) -> Bool {
     guard core.mutant != .incompleteCountsAsUp else { return false }
@@ -108,11 +105,12 @@ extension Replica {
     }
     return PackingRun(
       liveness: liveness(of: core.mutant == .packsByUncommitted ? latest : applied, at: now),
-      mayPack: mayPack, dropped: dropped, mayGiveUpRecords: mayGiveUpRecords(at: now),
+      mayPack: mayPack, dropped: dropped,
+      isAlone: latest.members.count == 1 && core.role == .leader && core.hasCommittedInTerm,
       goal: max(packing.damaged, packing.snapshot?.position.index ?? 0),
       lacksSpace: lacksSpace,
       needed: heard.map { $0.match + 1 }.min() ?? .max,
-      isStalled: hasAskedAll,
+      isStalled: packing.failuresInARow >= max(1, latest.members.count - 1),
       fetched: fetched)
   }
 
@@ -135,7 +133,6 @@ extension Replica {
         perform(core.handle(.compacted(through: removed.through), at: self.now))
         effects.append(.packed(through: removed.through, bytes: removed.bytes))
       }
-      if let lost = result.givenUp { effects.append(.recordsGivenUp(lost)) }
       report(result.failure)
       guard !hasFailedLog else { return }
       if result.failure == .invalidPieces {

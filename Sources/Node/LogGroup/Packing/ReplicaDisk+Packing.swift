@@ -28,8 +28,8 @@ package struct PackingRun: Sendable {
   /// Whether packing is on, all members know packs, and there are named logs.
   let mayPack: Bool
   let dropped: DroppedRecords
-  /// Whether the first pack may lack live records that this server has dropped.
-  let mayGiveUpRecords: Bool
+  /// Whether this server is the only member, so that no other has what it has dropped.
+  let isAlone: Bool
   /// Packs have to replace the entries up to this one, whatever that frees; 0 if not.
   let goal: UInt64
   /// Whether free disk space is low.
@@ -54,8 +54,6 @@ package struct PackingResult: Sendable {
   package internal(set) var wanted: ClosedRange<UInt64>?
   /// Set if no server has sent what is missing.
   var lost: LostRecords?
-  /// Set if the first pack was written without them.
-  var givenUp: LostRecords?
   package internal(set) var failure: CommitLogError?
 }
 
@@ -106,7 +104,6 @@ extension ReplicaDisk {
       let dropped = try findDroppedRecords(run.liveness)
       if dropped == nil { packing.needsFirstPack = false }
       if run.isStalled { result.lost = try dropped == nil ? closeDeadGaps(run) : dropped }
-      defer { if engine.lastPacked > 0, run.mayGiveUpRecords { result.givenUp = dropped } }
       try packSegment(run, &result)
       if run.mayPack, try mergePacks(run) { result.goesOn = true }
     } catch {
@@ -156,7 +153,7 @@ extension ReplicaDisk {
         ? true : try isDue(last, run, live: live, isForced)
       guard isDue else { return }
       // The first pack covers all entries from 1. A server that may lack live records among them fetches it instead.
-      guard run.mayGiveUpRecords || !lacksRecords(run.liveness) else {
+      guard run.isAlone || !lacksRecords(run.liveness) else {
         return packing.needsFirstPack = true
       }
       if run.lacksSpace { packing.tooLarge = last }
