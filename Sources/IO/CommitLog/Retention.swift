@@ -257,6 +257,7 @@ extension LogEngine {
       view.defaultPacks.map { ($0.header.defaultEnd, $0.header.defaultBytes) }
       .filter { $0.0 <= min(offset, view.floorOffset) }
       + (0..<view.segment(ofOffset: offset)).map { (view.segments[$0 + 1].baseOffset, sizes[$0]) }
+    // Not the first offset on this disk: other servers may have earlier records that the cursor still holds.
     return max(hold.offset, expired.prefix(hold.removable(expired)).last?.0 ?? 0)
   }
 
