@@ -63,6 +63,7 @@ extension RealProcesses {
         "space_is_given_back_while_readers_and_backups_go_on",
         "a_server_that_was_away_fetches_what_is_live_and_counts_as_down_until_then",
         "damaged_and_missing_packs_are_fetched_again",
+        "verify_fails_until_a_server_has_fetched_what_it_dropped",
         "verify_blames_no_server_for_changes_that_another_has_not_applied",
         "damage_that_nobody_reads_is_found_and_repaired",
         "recover_refuses_a_server_that_lacks_records_until_another_has_sent_them",

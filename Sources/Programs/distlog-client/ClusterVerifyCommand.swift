@@ -12,7 +12,7 @@ struct ClusterVerifyCommand: Verb {
         distlog-client cluster verify
 
       Every server reads its records from disk and computes checksums; this command compares them. Exits 0 if they are \
-      equal; 10 if they differ, a server is damaged or does not answer, or the servers have no records in common.
+      equal; 10 if they differ, a server is damaged, incomplete or does not answer, or the servers have no records in common.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
@@ -57,6 +57,13 @@ struct ClusterVerifyCommand: Verb {
       }
     }
     try await starts.run(clients, context)
+    // The comparison covers only records that all servers have.
+    let alarms = try await context.client().clusterStatus().alarms
+    if let alarm = alarms.first(where: { $0.kind == "INCOMPLETE" }) {
+      throw ProgramFailure(
+        .unhealthy, code: alarm.kind, "\(alarm.server): \(alarm.message)",
+        hint: "verify again when `cluster status` no longer shows this alarm")
+    }
     let isSame = result.isSame && differing.isEmpty
     try show(
       result.parts, of: result.offsets, isSame: isSame, missing: missing,
