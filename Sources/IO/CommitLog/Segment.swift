@@ -49,7 +49,8 @@ final class Segment<File: DiskFile>: Sendable {
 
   /// Parses a file name without its extension; nil if it is not the name of a segment.
   static func numbers(of name: String) -> (baseOffset: UInt64, firstIndex: UInt64?)? {
-    let parts = name.split(separator: ".", omittingEmptySubsequences: false)
+    let parts = name.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false).map(
+      Substring.init)
     guard parts.count <= 2, let base = UInt64(parts[0]), base < CountLimit.end else { return nil }
     guard parts.count == 2 else { return (base, nil) }
     guard let index = UInt64(parts[1]), index < CountLimit.end else { return nil }
