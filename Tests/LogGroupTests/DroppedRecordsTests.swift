@@ -13,7 +13,8 @@ import Testing
 
   /// Three servers on which a cursor keeps 20 records, most of them beyond the log's limit.
   private func holding(
-    _ log: String?, servers: Int = 3, awayAfter: Int? = nil, maxRecords: Int64 = 0
+    _ log: String?, servers: Int = 3, awayAfter: Int? = nil, maxRecords: Int64 = 0,
+    limits: LogSettings = LogSettings(retentionBytes: 8_000, retentionMs: 0)
   ) throws -> (
     Group, leader: Int
   ) {
@@ -21,7 +22,7 @@ import Testing
     let leader = try #require(group.leader)
     group.run(milliseconds: 300)
     #expect(group.finishUpgrade(leader) == .done)
-    var settings = LogSettings(retentionBytes: 8_000, retentionMs: 0)
+    var settings = limits
     settings.retainForCursors = 1
     settings.retentionRecords = maxRecords
     change(group, "held", .create(settings, ifNotExists: false))
@@ -230,6 +231,63 @@ import Testing
     try drop(group, on: [1])
     try churn(group, on: [1])
     #expect(group[1].engine.segmentCount < 10 && !group[1].isIncomplete)
+  }
+
+  /// All servers have dropped the 20 records for their age, and have a new one.
+  /// - Parameter dropsNewerEntries: they have also dropped new records of another log.
+  private func droppedByAge(_ log: String?, dropsNewerEntries: Bool = false) throws -> Group {
+    let (group, leader) = try holding(
+      log, limits: LogSettings(retentionBytes: 0, retentionMs: 20_000))
+    change(group, "busy", .update(LogSettings(retentionBytes: 1_000, retentionMs: 0)))
+    group.run(milliseconds: 100)
+    for number in 1...3 {
+      try group[number].engine.roll()
+      try group.applyRetention(number)
+    }
+    group.run(milliseconds: 21_000)
+    for _ in 0..<(dropsNewerEntries ? 20 : 0) {
+      group.propose(leader, Array(repeating: 2, count: 1_000), to: "busy")
+    }
+    group.propose(leader, [1], to: log)
+    group.run(milliseconds: 100)
+    try drop(group, on: [1, 2, 3])
+    try #require(try (1...3).allSatisfy { try stored(group[$0], log) == 1 })
+    return group
+  }
+
+  private func releaseCursor(_ group: Group, _ log: String?) throws {
+    var cursor = CursorChange(name: "slow", nextOffset: 21)
+    cursor.log = log
+    _ = group.request(.changeCursor(cursor), of: try #require(group.leader))
+  }
+
+  @Test(arguments: logs, [(false, false), (false, true), (true, false)])
+  func `dropped records expire by their own age, not by that of the remaining ones`(
+    _ log: String?, _ history: (dropsNewerEntries: Bool, restarts: Bool)
+  ) throws {
+    let group = try droppedByAge(log, dropsNewerEntries: history.dropsNewerEntries)
+    for number in 1...3 where history.restarts {
+      group.cutPower(number)
+      try group.start(number)
+    }
+    group.run(milliseconds: 3_000)
+    try churn(group, on: [1, 2, 3])
+    #expect((1...3).allSatisfy { group[$0].isIncomplete }, "the cursor still holds them")
+    try releaseCursor(group, log)
+    try churn(group, on: [1, 2, 3])
+    #expect(try (1...3).allSatisfy { try !group[$0].isIncomplete && stored(group[$0], log) == 1 })
+  }
+
+  @Test(arguments: logs)
+  func `dropped records do not expire if their log keeps records longer now`(_ log: String?) throws
+  {
+    let group = try droppedByAge(log)
+    let longer = LogSettings(retentionBytes: 0, retentionMs: 60_000)
+    change(group, "held", .update(longer))
+    _ = group.request(.changeRetention(longer), of: try #require(group.leader))
+    try releaseCursor(group, log)
+    try churn(group, on: [1, 2, 3])
+    #expect((1...3).allSatisfy { group[$0].isIncomplete })
   }
 
   @Test(arguments: logs)

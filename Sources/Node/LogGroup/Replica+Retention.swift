@@ -1,5 +1,6 @@
 package import Raft
 package import CommitLog
+import Synchronization
 
 /// The input of a retention run, which removes one segment at most: the replica's state when the run starts.
 package struct RetentionRun: Sendable {
@@ -36,6 +37,8 @@ package struct RetentionRun: Sendable {
   var began: Instant
   /// This machine's clock, which sets the modification times of files.
   var wallClock: UInt64
+  /// The state before the first entry, which tells the age of dropped records. Read only if the leader has dropped some.
+  var beforeFirst: ReplicatedState?
 
   /// The first record of a named log that is kept for a cursor; nil if none is.
   func firstNeeded(of log: NamedLog) -> UInt64? {
@@ -251,6 +254,8 @@ extension ReplicaDisk {
     try closeSegmentAfterStart(run)
     if let (step, last) = try removeSegment(run) { return .removed(step, through: last) }
     guard run.mayPropose, !run.isDiskFull else { return .nothing }
+    var run = run
+    if run.dropped == .certain { run.beforeFirst = try stateBeforeFirstEntry() }
     let (start, trims) = (try nextStart(run), try trims(run))
     return start == nil && trims.isEmpty ? .nothing : .moveStarts(start, trims, run.basis)
   }
@@ -262,8 +267,10 @@ extension ReplicaDisk {
       start = LogStart(
         offset: target.offset, index: target.index, cause: target.cause == .bytes ? .bytes : .age)
     }
-    if run.dropped == .certain, start.offset < engine.firstOffset, exceedsLimitWithoutDropped(run) {
-      start = LogStart(offset: engine.firstOffset, index: start.index, cause: .bytes)
+    if run.dropped == .certain, start.offset < engine.firstOffset,
+      let cause = try expiryOfDropped(run)
+    {
+      start = LogStart(offset: engine.firstOffset, index: start.index, cause: cause)
     }
     let byRecords = firstKeptRecord(run)
     if byRecords > max(start.offset, run.start.offset) {
@@ -274,15 +281,9 @@ extension ReplicaDisk {
       let last = try lastUnneeded(run)
       let freesSegment = engine.segmentEnds.contains { $0 > run.start.index && $0 <= last }
       // A leader that lacks records cannot tell which entries the others still need.
-      start.index = freesSegment && run.dropped == .none ? last : run.start.index
+      start.index = freesSegment && run.dropped == .complete ? last : run.start.index
     }
     return start.isBeyond(run.start) ? start : nil
-  }
-
-  /// Whether the default log's size limit deletes what this server has dropped. `target` sees only the remaining segments.
-  private func exceedsLimitWithoutDropped(_ run: RetentionRun) -> Bool {
-    run.retention.bytes > 0 && engine.defaultBytes >= run.retention.bytes
-      && run.hold?.offset ?? .max >= engine.firstOffset
   }
 
   private func target(
@@ -335,7 +336,11 @@ extension ReplicaDisk {
         return nil
       }
       if let due, due.index >= last {
-        return try engine.applyRetention(by: run.retention, now: run.now, mayRemove)
+        let step = try engine.applyRetention(by: run.retention, now: run.now, mayRemove)
+        if let step, step.cause == .age, !step.removed.isEmpty {
+          droppedByAge.withLock { $0 = (step.removed, run.retention.age) }
+        }
+        return step
       }
       guard run.logs.wasUsed, try last <= lastUnneededByDefault(run) else { return nil }
       return try engine.advanceStart(

@@ -80,14 +80,19 @@ extension ReplicaDisk {
   /// The last entry that is certainly older than `age` nanoseconds: this server has had it for that long, or had it
   /// at its start and has not written to its segment for that long. An entry's own time is not enough, because a slow clock
   /// may have set it.
+  func lastIndex(olderThan age: UInt64, _ run: RetentionRun) throws(CommitLogError) -> UInt64 {
+    let index = run.ages.lastIndex(olderThan: age, at: run.began)
+    guard index == 0, let now = run.now.map({ min($0, run.wallClock) }), now > age else {
+      return index
+    }
+    return min(run.ages.lastAtStart, try engine.lastIndex(writtenBefore: now - age))
+  }
+
   private func lastIndex(
     _ age: UInt64, _ run: RetentionRun, _ known: inout LastOld
   ) throws(CommitLogError) -> UInt64 {
     if let index = age == 0 ? 0 : known[age] { return index }
-    var index = run.ages.lastIndex(olderThan: age, at: run.began)
-    if index == 0, let now = run.now.map({ min($0, run.wallClock) }), now > age {
-      index = min(run.ages.lastAtStart, try engine.lastIndex(writtenBefore: now - age))
-    }
+    let index = try lastIndex(olderThan: age, run)
     known[age] = index
     return index
   }
@@ -131,11 +136,12 @@ extension ReplicaDisk {
     of log: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: PartReader<D>
   ) throws(CommitLogError) -> UInt64 {
     let (limits, end) = (retention(log.settings), log.offsets.upperBound)
-    let (oldestTime, missing) = (limits.oldestTime(at: run.now), try missing(of: log, reader))
+    let oldestTime = limits.oldestTime(at: run.now)
+    let missing = try missing(of: log, beforeFirst: run.beforeFirst, reader)
     func first(
       _ isKept: (_ bytesAfter: UInt64, _ time: UInt64, _ index: UInt64) -> Bool
     ) throws(CommitLogError) -> UInt64 {
-      if let missing, isKept(missing.bytesAfter, missing.time, engine.firstKeptIndex - 1) {
+      if let missing, isKept(missing.bytesAfter, missing.time, missing.index) {
         return log.offsets.lowerBound
       }
       return try reader.first(of: log.parts, from: log.offsets.lowerBound) { part, index in
@@ -157,22 +163,30 @@ extension ReplicaDisk {
   }
 
   /// The oldest parts of a log that this server lacks, after a snapshot or a full disk; nil if it lacks none. Other servers
-  /// may have them, so the limits judge them like one part, which is not newer than `time`.
+  /// may have them, so the limits judge them like one part, which is not newer than `time` and the entry `index`.
+  /// - Parameter beforeFirst: as in `RetentionRun`. Without it, they count as no older than the first entry on this disk.
   func missing(
-    of log: NamedLog, _ reader: PartReader<D>
-  ) throws(CommitLogError) -> (endOffset: UInt64, bytesAfter: UInt64, time: UInt64)? {
+    of log: NamedLog, beforeFirst: ReplicatedState? = nil, _ reader: PartReader<D>
+  ) throws(CommitLogError) -> (endOffset: UInt64, bytesAfter: UInt64, time: UInt64, index: UInt64)?
+  {
     let firstIndex = engine.firstKeptIndex
     guard log.start.index < firstIndex else { return nil }
     let first = try reader.first(of: log.parts, from: log.offsets.lowerBound) { _, _ in true }?
       .header
     let endOffset = first?.baseOffset ?? log.offsets.upperBound
     guard endOffset > log.offsets.lowerBound else { return nil }
-    guard let first else { return (endOffset, 0, log.lastTime) }
+    let bytesAfter = first.map { log.totalBytes - $0.bytesBefore } ?? 0
+    if let then = beforeFirst?.logs[id: log.id], then.offsets.upperBound == endOffset,
+      let last = then.parts.roots.last
+    {
+      return (endOffset, bytesAfter, then.lastTime, last.index)
+    }
+    guard let first else { return (endOffset, bytesAfter, log.lastTime, firstIndex - 1) }
     var time = first.logTime
     if firstIndex == engine.firstIndex {
       try engine.headers(from: firstIndex, through: firstIndex) { time = $0.logTime }
     }
-    return (endOffset, log.totalBytes - first.bytesBefore, time)
+    return (endOffset, bytesAfter, time, firstIndex - 1)
   }
 
   /// Where a log has to start.
@@ -269,7 +283,7 @@ extension LogSettings {
 
 extension Retention {
   /// Records that were appended before this time have expired; 0 if none has.
-  fileprivate func oldestTime(at now: UInt64?) -> UInt64 {
+  func oldestTime(at now: UInt64?) -> UInt64 {
     guard age > 0, let now else { return 0 }
     return now - min(now, age)
   }

@@ -4,7 +4,7 @@ import Synchronization
 
 /// Whether a server without packs lacks live records before its first entry, as it can after a full disk (rule 48).
 enum DroppedRecords {
-  case none
+  case complete
   /// Entries that this server has not applied yet may delete the missing records, as they do after a snapshot. It counts as
   /// down, but raises no alarm.
   case possible
@@ -19,7 +19,7 @@ extension Replica {
     // The disk thread may have replaced the log already.
     guard !core.isInstalling else { return }
     guard mayPack, latest.members.count > 1, disk.lacksRecords(liveness(at: now)) else {
-      return dropped = .none
+      return dropped = .complete
     }
     dropped = knowsDeletions ? .certain : .possible
   }
@@ -60,9 +60,39 @@ extension ReplicaDisk {
     }
   }
 
+  /// Nil if its checkpoint is missing or damaged.
+  func stateBeforeFirstEntry() throws(CommitLogError) -> ReplicatedState? {
+    try checkpointed.withLock { (_) throws(CommitLogError) in
+      do throws(CommitLogError) {
+        return try engine.checkpoints[engine.firstIndex - 1].read()
+      } catch {
+        guard error.isDamage else { throw error }
+        return nil
+      }
+    }
+  }
+
+  /// The limit that deletes the default log's dropped records; nil if they are kept. Named logs use `missing(of:)` instead.
+  func expiryOfDropped(_ run: RetentionRun) throws(CommitLogError) -> LogStart.Cause? {
+    let (limits, end) = (run.retention, engine.firstOffset)
+    guard run.hold?.offset ?? .max >= end else { return nil }
+    if limits.bytes > 0, engine.defaultBytes >= limits.bytes { return .bytes }
+    guard limits.age > 0 else { return nil }
+    if let last = droppedByAge.withLock({ $0 }), last.offsets.upperBound >= end,
+      last.age >= limits.age
+    {
+      return .age
+    }
+    // After a restart, only the last removed entry tells their age. It may be a newer one of another log.
+    guard let state = run.beforeFirst, state.tail.nextOffset >= end,
+      state.tail.lastLogTime < limits.oldestTime(at: run.now)
+    else { return nil }
+    return try state.position.index <= lastIndex(olderThan: limits.age, run) ? .age : nil
+  }
+
   /// Serves dropped records of the default log again when they have been fetched. Only that log has a start in the engine.
   func restoreDefaultStart(_ run: PackingRun) throws(CommitLogError) {
-    guard engine.lastPacked > 0 else { return packing.hasDropped = run.dropped != .none }
+    guard engine.lastPacked > 0 else { return packing.hasDropped = run.dropped != .complete }
     guard packing.hasDropped, (try? engine.checkPacksReadable()) != nil else { return }
     try checkpointed.withLock { (_) throws(CommitLogError) in
       guard run.liveness.index >= engine.firstIndex - 1 else { return }
