@@ -19,7 +19,7 @@ struct ClusterVerifyCommand: Verb {
 
   @Option(
     help: ArgumentHelp(
-      "Check only this log. (default: all that you may describe)", valueName: "log"))
+      "Compare only this log. (default: all that you may describe)", valueName: "log"))
   var log: String?
 
   @MainActor
@@ -57,13 +57,6 @@ struct ClusterVerifyCommand: Verb {
       }
     }
     try await starts.run(clients, context)
-    // The comparison covers only records that all servers have.
-    let alarms = try await context.client().clusterStatus().alarms
-    if let alarm = alarms.first(where: { $0.kind == "INCOMPLETE" }) {
-      throw ProgramFailure(
-        .unhealthy, code: alarm.kind, "\(alarm.server): \(alarm.message)",
-        hint: "verify again when `cluster status` no longer shows this alarm")
-    }
     let isSame = result.isSame && differing.isEmpty
     try show(
       result.parts, of: result.offsets, isSame: isSame, missing: missing,
@@ -74,6 +67,13 @@ struct ClusterVerifyCommand: Verb {
         ? "\(missing.joined(separator: ", ")) did not answer"
         : "the servers hold different records"
       throw ProgramFailure(.unhealthy, code: isSame ? "UNREACHABLE" : "DIVERGED", what)
+    }
+    // The comparison covers only records that all servers have. The alarm does not say which logs lack some.
+    let alarms = try await context.client().clusterStatus().alarms
+    if let alarm = alarms.first(where: { $0.kind == "INCOMPLETE" }) {
+      throw ProgramFailure(
+        .unhealthy, code: alarm.kind, "\(alarm.server): \(alarm.message)",
+        hint: "verify again when `cluster status` no longer shows this alarm")
     }
   }
 
