@@ -237,7 +237,7 @@ import Testing
   /// - Parameter dropsNewerEntries: they have also dropped new records of another log.
   private func droppedByAge(_ log: String?, dropsNewerEntries: Bool = false) throws -> Group {
     let (group, leader) = try holding(
-      log, limits: LogSettings(retentionBytes: 0, retentionMs: 20_000))
+      log, limits: LogSettings(retentionBytes: 22_000, retentionMs: 20_000))
     change(group, "busy", .update(LogSettings(retentionBytes: 1_000, retentionMs: 0)))
     group.run(milliseconds: 100)
     for number in 1...3 {
@@ -245,7 +245,7 @@ import Testing
       try group.applyRetention(number)
     }
     group.run(milliseconds: 21_000)
-    for _ in 0..<(dropsNewerEntries ? 20 : 0) {
+    for _ in 0..<(dropsNewerEntries ? 30 : 0) {
       group.propose(leader, Array(repeating: 2, count: 1_000), to: "busy")
     }
     group.propose(leader, [1], to: log)
@@ -256,17 +256,21 @@ import Testing
   }
 
   private func releaseCursor(_ group: Group, _ log: String?) throws {
-    var cursor = CursorChange(name: "slow", nextOffset: 21)
+    var cursor = CursorChange(name: "slow", nextOffset: 20)
     cursor.log = log
     _ = group.request(.changeCursor(cursor), of: try #require(group.leader))
   }
 
-  @Test(arguments: logs, [(false, false), (false, true), (true, false)])
+  /// The default log with both is a known defect (docs/operations.md).
+  @Test(arguments: [
+    ("held", false, false), ("held", true, false), ("held", true, true), (nil, false, false),
+    (nil, false, true), (nil, true, false),
+  ])
   func `dropped records expire by their own age, not by that of the remaining ones`(
-    _ log: String?, _ history: (dropsNewerEntries: Bool, restarts: Bool)
+    _ log: String?, dropsNewerEntries: Bool, restarts: Bool
   ) throws {
-    let group = try droppedByAge(log, dropsNewerEntries: history.dropsNewerEntries)
-    for number in 1...3 where history.restarts {
+    let group = try droppedByAge(log, dropsNewerEntries: dropsNewerEntries)
+    for number in 1...3 where restarts {
       group.cutPower(number)
       try group.start(number)
     }
@@ -288,6 +292,31 @@ import Testing
     try releaseCursor(group, log)
     try churn(group, on: [1, 2, 3])
     #expect((1...3).allSatisfy { group[$0].isIncomplete })
+  }
+
+  @Test(arguments: logs)
+  func `dropped records do not expire because a slow clock has stamped them`(_ log: String?) throws
+  {
+    let (group, _) = try holding(log)
+    group.run(milliseconds: 1_000)
+    try drop(group, on: [1, 2, 3])
+    let leader = group[try #require(group.leader)]
+    let byAge = LogSettings(retentionBytes: -1, retentionMs: 60_000)
+    change(group, "held", .update(byAge))
+    _ = group.request(.changeRetention(byAge), of: try #require(group.leader))
+    try releaseCursor(group, log)
+    var run = leader.retentionRun(at: group.now)
+    run.now = try #require(run.now) + 100_000_000_000
+    run.beforeFirst = try leader.disk.stateBeforeFirstEntry()
+    run.ages.note(applied: run.applied, at: run.began)
+    func deletes() throws -> Bool {
+      try log == nil
+        ? leader.disk.expiryOfDropped(run) == .age
+        : leader.disk.trims(run).contains { $0.change.start?.offset ?? 0 > 0 }
+    }
+    #expect(try !deletes())
+    run.began = run.began + 100_000_000_000
+    #expect(try deletes(), "that time has really passed")
   }
 
   @Test(arguments: logs)

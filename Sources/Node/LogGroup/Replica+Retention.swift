@@ -37,7 +37,8 @@ package struct RetentionRun: Sendable {
   var began: Instant
   /// This machine's clock, which sets the modification times of files.
   var wallClock: UInt64
-  /// The state before the first entry, which tells the age of dropped records. Read only if the leader has dropped some.
+  /// The state before the first entry, which tells the age of dropped records. A leader that has dropped some reads it
+  /// during the run, after it has removed segments; otherwise nil.
   var beforeFirst: ReplicatedState?
 
   /// The first record of a named log that is kept for a cursor; nil if none is.
@@ -281,7 +282,7 @@ extension ReplicaDisk {
       let last = try lastUnneeded(run)
       let freesSegment = engine.segmentEnds.contains { $0 > run.start.index && $0 <= last }
       // A leader that lacks records cannot tell which entries the others still need.
-      start.index = freesSegment && run.dropped == .complete ? last : run.start.index
+      start.index = freesSegment && run.dropped == .nothing ? last : run.start.index
     }
     return start.isBeyond(run.start) ? start : nil
   }
@@ -337,8 +338,9 @@ extension ReplicaDisk {
       }
       if let due, due.index >= last {
         let step = try engine.applyRetention(by: run.retention, now: run.now, mayRemove)
-        if let step, step.cause == .age, !step.removed.isEmpty {
-          droppedByAge.withLock { $0 = (step.removed, run.retention.age) }
+        // `step.cause` counts the bytes of all logs, `due.cause` only those of the default log.
+        if let step, due.cause == .age, !step.removed.isEmpty {
+          droppedByAge.withLock { $0 = (step.removed.upperBound, run.retention.age) }
         }
         return step
       }

@@ -94,7 +94,7 @@ extension Replica {
     let membership = MembersEntry(state.members).membership
     let entry = StoredMembership(index: position.index, membership: membership)
     perform(core.handle(.snapshotInstalled(position, entry), at: now))
-    dropped = .complete
+    dropped = .nothing
     checkDroppedRecords()
     effects.append(.committed(index: position.index, end: state.tail.nextOffset))
     effects.append(.logsChanged(nil))

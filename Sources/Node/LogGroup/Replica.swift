@@ -88,7 +88,7 @@ package final class Replica<D: Disk> {
   package internal(set) var leaderAbsence: LeaderAbsence?
   var retention: RetentionSchedule
   var packing = PackingSchedule()
-  var dropped = DroppedRecords.complete
+  var dropped = DroppedRecords.nothing
   /// Called for each entry when it is added to the log, and again when it is applied.
   package var onEntry: ((_ entry: PendingEntry, _ isApplied: Bool) -> Void)?
 

@@ -18,8 +18,8 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   var packing = PackingProgress<D>()
   /// An entry before which `findDroppedRecords` has found no live records.
   let completeFrom = Atomic<UInt64>(0)
-  /// The default log's last records that were dropped on a full disk for their age, and the limit then in force.
-  let droppedByAge = Mutex<(offsets: Range<UInt64>, age: UInt64)?>(nil)
+  /// The end of the default log's records that were dropped on a full disk for their age, and the limit then in force.
+  let droppedByAge = Mutex<(endOffset: UInt64, ageLimit: UInt64)?>(nil)
   /// Highest feature level that this server supports.
   private let featureLevel: UInt32
   /// A deliberate bug, set only by the simulator.

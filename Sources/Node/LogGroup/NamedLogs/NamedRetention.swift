@@ -79,8 +79,9 @@ extension ReplicaDisk {
 
   /// The last entry that is certainly older than `age` nanoseconds: this server has had it for that long, or had it
   /// at its start and has not written to its segment for that long. An entry's own time is not enough, because a slow clock
-  /// may have set it.
+  /// may have set it. An age of 0 is no limit, so no entry is older.
   func lastIndex(olderThan age: UInt64, _ run: RetentionRun) throws(CommitLogError) -> UInt64 {
+    guard age > 0 else { return 0 }
     let index = run.ages.lastIndex(olderThan: age, at: run.began)
     guard index == 0, let now = run.now.map({ min($0, run.wallClock) }), now > age else {
       return index
@@ -91,7 +92,7 @@ extension ReplicaDisk {
   private func lastIndex(
     _ age: UInt64, _ run: RetentionRun, _ known: inout LastOld
   ) throws(CommitLogError) -> UInt64 {
-    if let index = age == 0 ? 0 : known[age] { return index }
+    if let index = known[age] { return index }
     let index = try lastIndex(olderThan: age, run)
     known[age] = index
     return index

@@ -4,7 +4,7 @@ import Synchronization
 
 /// Whether a server without packs lacks live records before its first entry, as it can after a full disk (rule 48).
 enum DroppedRecords {
-  case complete
+  case nothing
   /// Entries that this server has not applied yet may delete the missing records, as they do after a snapshot. It counts as
   /// down, but raises no alarm.
   case possible
@@ -19,7 +19,7 @@ extension Replica {
     // The disk thread may have replaced the log already.
     guard !core.isInstalling else { return }
     guard mayPack, latest.members.count > 1, disk.lacksRecords(liveness(at: now)) else {
-      return dropped = .complete
+      return dropped = .nothing
     }
     dropped = knowsDeletions ? .certain : .possible
   }
@@ -78,8 +78,8 @@ extension ReplicaDisk {
     guard run.hold?.offset ?? .max >= end else { return nil }
     if limits.bytes > 0, engine.defaultBytes >= limits.bytes { return .bytes }
     guard limits.age > 0 else { return nil }
-    if let last = droppedByAge.withLock({ $0 }), last.offsets.upperBound >= end,
-      last.age >= limits.age
+    if let last = droppedByAge.withLock({ $0 }), last.endOffset >= end,
+      last.ageLimit >= limits.age
     {
       return .age
     }
@@ -92,7 +92,7 @@ extension ReplicaDisk {
 
   /// Serves dropped records of the default log again when they have been fetched. Only that log has a start in the engine.
   func restoreDefaultStart(_ run: PackingRun) throws(CommitLogError) {
-    guard engine.lastPacked > 0 else { return packing.hasDropped = run.dropped != .complete }
+    guard engine.lastPacked > 0 else { return packing.hasDropped = run.dropped != .nothing }
     guard packing.hasDropped, (try? engine.checkPacksReadable()) != nil else { return }
     try checkpointed.withLock { (_) throws(CommitLogError) in
       guard run.liveness.index >= engine.firstIndex - 1 else { return }
