@@ -58,8 +58,11 @@ struct ClusterVerifyCommand: Verb {
     }
     try await starts.run(clients, context)
     let isSame = result.isSame && differing.isEmpty
+    // Only records that all servers had at the start were compared. The alarm does not say which logs lack some.
+    let incomplete = view.status.alarms.filter { $0.kind == "INCOMPLETE" }
     try show(
       result.parts, of: result.offsets, isSame: isSame, missing: missing,
+      incomplete: incomplete.map(\.server),
       others: (others, differing), context)
     guard isSame, missing.isEmpty else {
       let what =
@@ -68,9 +71,7 @@ struct ClusterVerifyCommand: Verb {
         : "the servers hold different records"
       throw ProgramFailure(.unhealthy, code: isSame ? "UNREACHABLE" : "DIVERGED", what)
     }
-    // The comparison covers only records that all servers have. The alarm does not say which logs lack some.
-    let alarms = try await context.client().clusterStatus().alarms
-    if let alarm = alarms.first(where: { $0.kind == "INCOMPLETE" }) {
+    if let alarm = incomplete.first {
       throw ProgramFailure(
         .unhealthy, code: alarm.kind, "\(alarm.server): \(alarm.message)",
         hint: "verify again when `cluster status` no longer shows this alarm")
@@ -196,7 +197,8 @@ struct ClusterVerifyCommand: Verb {
   @MainActor
   private func show(
     _ parts: [String: [LogChecksum]], of offsets: Range<UInt64>, isSame: Bool,
-    missing: [String], others: (count: Int, differing: [String]), _ context: VerbContext
+    missing: [String], incomplete: [String], others: (count: Int, differing: [String]),
+    _ context: VerbContext
   ) throws {
     var table = Table([("ID", .left), ("OFFSETS", .left), ("CRC32C", .left)])
     var servers: [JSONObject] = []
@@ -217,12 +219,14 @@ struct ClusterVerifyCommand: Verb {
     if !others.differing.isEmpty {
       verdict += "; these differ: \(others.differing.joined(separator: ", "))"
     }
+    if !incomplete.isEmpty { verdict += "; incomplete: \(incomplete.joined(separator: ", "))" }
     var object = JSONObject()
     object.set("same", isSame)
     object.set("startOffset", offsets.lowerBound)
     object.set("endOffset", offsets.upperBound)
     object.set("servers", servers)
     object.set("missing", missing)
+    object.set("incomplete", incomplete)
     object.set("otherLogs", others.count)
     object.set("differingLogs", others.differing)
     try context.show(json: object.text, table: table.text + verdict + "\n")
