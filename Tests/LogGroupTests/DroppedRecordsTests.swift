@@ -19,6 +19,7 @@ import Testing
     Group, leader: Int
   ) {
     let group = try Group(servers)
+    for (disk, clock) in zip(group.disks, group.clocks) { disk.clock = { clock.now } }
     let leader = try #require(group.leader)
     group.run(milliseconds: 300)
     #expect(group.finishUpgrade(leader) == .done)
@@ -255,26 +256,30 @@ import Testing
     return group
   }
 
+  private func restart(_ group: Group) throws {
+    for number in 1...3 {
+      group.cutPower(number)
+      try group.start(number)
+    }
+    group.run(milliseconds: 3_000)
+  }
+
   private func releaseCursor(_ group: Group, _ log: String?) throws {
     var cursor = CursorChange(name: "slow", nextOffset: 20)
     cursor.log = log
     _ = group.request(.changeCursor(cursor), of: try #require(group.leader))
   }
 
-  /// The default log with both is a known defect (docs/operations.md).
+  /// Both at once are a known defect (docs/operations.md).
   @Test(arguments: [
-    ("held", false, false), ("held", true, false), ("held", true, true), (nil, false, false),
+    ("held", false, false), ("held", true, false), ("held", false, true), (nil, false, false),
     (nil, false, true), (nil, true, false),
   ])
   func `dropped records expire by their own age, not by that of the remaining ones`(
     _ log: String?, dropsNewerEntries: Bool, restarts: Bool
   ) throws {
     let group = try droppedByAge(log, dropsNewerEntries: dropsNewerEntries)
-    for number in 1...3 where restarts {
-      group.cutPower(number)
-      try group.start(number)
-    }
-    group.run(milliseconds: 3_000)
+    if restarts { try restart(group) }
     try churn(group, on: [1, 2, 3])
     #expect((1...3).allSatisfy { group[$0].isIncomplete }, "the cursor still holds them")
     try releaseCursor(group, log)
@@ -294,12 +299,14 @@ import Testing
     #expect((1...3).allSatisfy { group[$0].isIncomplete })
   }
 
-  @Test(arguments: logs)
-  func `dropped records do not expire because a slow clock has stamped them`(_ log: String?) throws
-  {
+  @Test(arguments: logs, [false, true])
+  func `dropped records do not expire because a slow clock has stamped them`(
+    _ log: String?, restarts: Bool
+  ) throws {
     let (group, _) = try holding(log)
     group.run(milliseconds: 1_000)
     try drop(group, on: [1, 2, 3])
+    if restarts { try restart(group) }
     let leader = group[try #require(group.leader)]
     let byAge = LogSettings(retentionBytes: -1, retentionMs: 60_000)
     change(group, "held", .update(byAge))

@@ -31,6 +31,10 @@ struct CheckpointFile<D: Disk> {
     path = folder + "/" + name
   }
 
+  func modificationTime() throws(CommitLogError) -> UInt64 {
+    try disk.open(path).modificationTime()
+  }
+
   /// The saved state; nil if the file does not exist. If one copy is damaged, rewrites the file from the other.
   func read() throws(CommitLogError) -> ReplicatedState? {
     guard disk.exists(path) else { return nil }

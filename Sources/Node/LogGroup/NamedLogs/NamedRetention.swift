@@ -86,7 +86,12 @@ extension ReplicaDisk {
     guard index == 0, let now = run.now.map({ min($0, run.wallClock) }), now > age else {
       return index
     }
-    return min(run.ages.lastAtStart, try engine.lastIndex(writtenBefore: now - age))
+    let last = try engine.lastIndex(writtenBefore: now - age)
+    if run.dropped != .nothing, last < engine.firstIndex {
+      // No segment is that old, which says nothing about dropped entries. Their checkpoint was written after them.
+      guard (try? engine.checkpoints[last].modificationTime()) ?? .max < now - age else { return 0 }
+    }
+    return min(run.ages.lastAtStart, last)
   }
 
   private func lastIndex(
