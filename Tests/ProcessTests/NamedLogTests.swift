@@ -57,14 +57,21 @@ extension RealProcesses {
       #expect(faults == [])
     }
 
+    @Test func `cluster verify tells missing records from a lag`() async throws {
+      let report = try await PythonScript("ProcessTests/cluster_verify.py").run(timeoutSeconds: 420)
+      let faults = report.faults(expecting: [
+        "verify_fails_until_a_server_has_fetched_what_it_dropped",
+        "verify_blames_no_server_for_changes_that_another_has_not_applied",
+      ])
+      #expect(faults == [])
+    }
+
     @Test func `a quiet log does not keep the dead records of a busy one on disk`() async throws {
       let report = try await PythonScript("ProcessTests/packing.py").run(timeoutSeconds: 420)
       let faults = report.faults(expecting: [
         "space_is_given_back_while_readers_and_backups_go_on",
         "a_server_that_was_away_fetches_what_is_live_and_counts_as_down_until_then",
         "damaged_and_missing_packs_are_fetched_again",
-        "verify_fails_until_a_server_has_fetched_what_it_dropped",
-        "verify_blames_no_server_for_changes_that_another_has_not_applied",
         "damage_that_nobody_reads_is_found_and_repaired",
         "recover_refuses_a_server_that_lacks_records_until_another_has_sent_them",
         "recover_deletes_what_precedes_records_that_the_old_cluster_has_deleted",
