@@ -184,12 +184,12 @@ final class Inode: @unchecked Sendable {
       if size < bytes.count {
         bytes.removeSubrange(size...)
       } else {
-        bytes.append(contentsOf: repeatElement(0, count: size - bytes.count))
+        // An array, because `repeatElement` is very slow in debug builds.
+        bytes += [UInt8](repeating: 0, count: size - bytes.count)
       }
     case .write(let position, let content):
       if position + content.count > bytes.count {
-        bytes.append(
-          contentsOf: repeatElement(0, count: position + content.count - bytes.count))
+        apply(.resize(position + content.count), to: &bytes)
       }
       bytes.replaceSubrange(position..<position + content.count, with: content)
     }
