@@ -18,6 +18,17 @@ import Testing
     #expect(level(999, of: 10_000, before: .enough) == .low)
   }
 
+  @Test func `rule 39: the thresholds leave room to pack a segment`() {
+    func mebibytes(disk: UInt64, segment: Int = 64 << 20) -> [UInt64] {
+      let marks = FreeSpace(packingSegmentsOf: segment)
+      return [marks.full, marks.low].map { $0.bytes(of: disk) >> 20 }
+    }
+    #expect(mebibytes(disk: 1 << 30) == [128, 192])
+    #expect(mebibytes(disk: 64 << 20) == [16, 24])
+    #expect(mebibytes(disk: 1 << 40) == [2048, 10240])
+    #expect(mebibytes(disk: 1 << 40, segment: 4 << 30) == [8192, 12288])
+  }
+
   @Test func `rule 39: a level ends when the free space exceeds its threshold by a quarter`() {
     #expect(level(374, of: 10_000, before: .full) == .full)
     #expect(level(375, of: 10_000, before: .full) == .low)

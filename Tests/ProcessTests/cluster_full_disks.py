@@ -14,8 +14,10 @@ import argparse
 import contextlib
 import errno
 import json
+import os
 import pathlib
 import random
+import re
 import sys
 import threading
 import time
@@ -54,6 +56,9 @@ class FullDisk:
                     if error.errno != errno.ENOSPC:
                         raise
                     size //= 2
+
+    def shrink(self, size):
+        os.truncate(self.path, self.path.stat().st_size - size)
 
     def free(self):
         self.path.unlink(missing_ok=True)
@@ -283,6 +288,40 @@ def check_fast_producer(cluster):
     cluster.client("cluster", "health", "--wait", "--timeout", "60s", timeout=90)
 
 
+def check_room_for_packing(cluster, disks):
+    """The log that fills the disks lies behind segments with only live records, each of more than 3 % of a disk."""
+    def alarm(node):
+        status = node.call(lambda channel: log_pb2_grpc.ClusterStub(channel).GetStatus(log_pb2.GetStatusRequest(), timeout=30))
+        return "".join(alarm.message for alarm in status.alarms if (alarm.kind, alarm.server_id) == ("DISK_FULL", node.id))
+
+    def is_filled():
+        cluster.client("produce", "--log", "big", "--batch", "10", "--max-in-flight", "4", text=line * 7000, code=75)
+        return alarm(leader)
+
+    def has_space(node):
+        return ext4.free_bytes(node.data) > 24 * MIB
+
+    line, leader = b"x" * 9_999 + b"\n", cluster.leader()
+    followers = [node for node in cluster.nodes if node is not leader]
+    cluster.client("produce", text=line * 1800)
+    cluster.client("log", "create", "big")
+    within(30, is_filled, "the leader's disk is full")
+    for node in followers:  # They may be just above the threshold.
+        disks[node.id].path.write_bytes(bytes(MIB))
+    # On the leader, another program takes the room for packing.
+    disks[leader.id].fill()
+    disks[leader.id].shrink(MIB)
+    cluster.client("log", "delete", "big", "--yes")
+
+    within(30, lambda: all(map(has_space, followers)), "the deletion frees space")
+    needed = within(30, lambda: re.search(r"free (\d+) MiB outside", alarm(leader)), "the alarm says how much room is needed")
+    disks[leader.id].shrink(int(needed[1]) * MIB)
+    within(30, lambda: has_space(leader), "that is enough")
+    cluster.client("cluster", "health", "--wait", "--timeout", "30s", timeout=90)
+    for node in cluster.nodes:
+        checks.equal(len(clusters.read_all(node)), 1800, f"live records of {node.id}")
+
+
 @contextlib.contextmanager
 def cluster_on_small_disks(workspace, segment="1MiB"):
     cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", segment, *clusters.CALM])
@@ -316,6 +355,8 @@ def main():
         check_cursor_of_named_log(cluster, disks)
     with servers.Workspace() as workspace, cluster_on_small_disks(workspace, segment="40MiB") as (cluster, _):
         check_fast_producer(cluster)
+    with servers.Workspace() as workspace, cluster_on_small_disks(workspace, segment="8MiB") as (cluster, disks):
+        check_room_for_packing(cluster, disks)
     with servers.Workspace() as workspace, cluster_on_small_disks(workspace) as (cluster, disks):
         load = Load(cluster)
         for number in range(options.fills):

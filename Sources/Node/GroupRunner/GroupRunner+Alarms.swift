@@ -69,15 +69,21 @@ extension GroupRunner {
         "too many open files to open \(file): writes are refused, reads work; raise the limit (ulimit -n, LimitNOFILE= of systemd)"
       )
     case (let error?, _):
-      ServerAlarm("DISK_FULL", "\(error): writes are refused, reads work; free disk space")
+      ServerAlarm("DISK_FULL", "\(error): writes are refused, reads work; \(spaceRemedy)")
     case (nil, .full):
       ServerAlarm(
         "DISK_FULL",
-        "free disk space is below storage.full: writes are refused, reads work; free some space")
+        "free disk space is below storage.full: writes are refused, reads work; \(spaceRemedy)")
     case (nil, .low):
       ServerAlarm("DISK_LOW", "free disk space is below storage.low: free some, or retain less")
     case (nil, .enough): nil
     }
+  }
+
+  private var spaceRemedy: String {
+    guard replica.packingAwaitsSpace else { return "free disk space" }
+    return "deleted records stay on disk until there is room to pack the live ones before them: "
+      + "free \(replica.disk.engine.segmentBytes.oldest >> 20 + 1) MiB outside the data folder, or enlarge the disk"
   }
 
   /// Time without a leader after which the alarm LOSS_IN_DOUBT is raised, in nanoseconds.

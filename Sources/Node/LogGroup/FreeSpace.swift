@@ -22,11 +22,13 @@ package struct DiskSpace: Sendable {
 }
 
 /// A free-space threshold: a share of the disk, up to a maximum number of bytes.
-package struct DiskMark: Sendable, Equatable {
+package struct DiskMark: Sendable {
   /// Share of the disk, 0...1.
   package var share: Double
   /// Maximum of the free-space threshold in bytes, however large the disk is.
   package var maxBytes: UInt64
+  /// A minimum, which overrides both of the above: so many bytes, or this share of the disk if that is less.
+  fileprivate var least: (bytes: UInt64, share: Double) = (0, 0)
 
   package init(share: Double, maxBytes: UInt64) {
     self.share = share
@@ -34,7 +36,8 @@ package struct DiskMark: Sendable, Equatable {
   }
 
   package func bytes(of total: UInt64) -> UInt64 {
-    min(maxBytes, UInt64(Double(total) * share))
+    let usual = min(maxBytes, UInt64(Double(total) * share))
+    return max(usual, min(least.bytes, UInt64(Double(total) * least.share)))
   }
 }
 
@@ -51,6 +54,12 @@ package struct FreeSpace: Sendable {
   package var full = DiskMark(share: 0.03, maxBytes: 2 << 30)
 
   package init() {}
+
+  /// The defaults of a server that packs. It has to copy the live records of a segment before it can free any space.
+  package init(packingSegmentsOf segmentBytes: Int) {
+    low.least = (3 * UInt64(segmentBytes), 0.375)
+    full.least = (2 * UInt64(segmentBytes), 0.25)
+  }
 
   /// The level for this free space. To leave `full` or `low`, the free space must exceed the threshold by a quarter, so
   /// that the level does not change back and forth.

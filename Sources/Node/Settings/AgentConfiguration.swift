@@ -159,10 +159,11 @@ package struct AgentConfiguration: Sendable {
     subject = try read.choice("auth.subject", PeerIdentity.SubjectSource.self)
     policy = try read.file("acl.policy", "the access rules")
     segmentBytes = try read.size("storage.segmentBytes", (1 << 20)...(1 << 32))
+    packs = try read.choice("storage.pack", Switch.self) == .on
+    if packs { freeSpace = FreeSpace(packingSegmentsOf: segmentBytes) }
     freeSpace.low = try read.mark("storage.low", freeSpace.low)
     freeSpace.full = try read.mark("storage.full", freeSpace.full)
     scrubRate = try read.size("storage.scrubRate", 0...(1 << 40))
-    packs = try read.choice("storage.pack", Switch.self) == .on
     retention = Retention(
       bytes: UInt64(try read.size("logs.retentionBytes", 0...(1 << 60))),
       age: try read.duration("logs.retentionAge", .zero).nanoseconds)

@@ -61,6 +61,11 @@ extension Replica {
     packing.failure?.isRetryable == true || dropped == .certain && lacksSpace && !isFetchStalled
   }
 
+  /// Whether the last packing run has found the disk full.
+  package var packingAwaitsSpace: Bool {
+    if case .diskFull = packing.failure { true } else { false }
+  }
+
   private var lacksSpace: Bool { freeSpace != .enough || isDiskFull }
 
   func isIncomplete(_ node: NodeID) -> Bool {
@@ -108,7 +113,7 @@ extension Replica {
       mayPack: mayPack, dropped: dropped,
       isAlone: latest.members.count == 1 && core.role == .leader && core.hasCommittedInTerm,
       goal: max(packing.damaged, packing.snapshot?.position.index ?? 0),
-      lacksSpace: lacksSpace,
+      lacksSpace: lacksSpace, isFull: freeSpace == .full,
       needed: heard.map { $0.match + 1 }.min() ?? .max,
       isStalled: packing.failuresInARow >= max(1, latest.members.count - 1),
       fetched: fetched)

@@ -34,6 +34,8 @@ package struct PackingRun: Sendable {
   let goal: UInt64
   /// Whether free disk space is low.
   let lacksSpace: Bool
+  /// Whether it is below `storage.full`.
+  let isFull: Bool
   /// The first entry that a follower still needs.
   let needed: UInt64
   /// Whether this server has asked all others in vain for what it lacks.
@@ -137,7 +139,11 @@ extension ReplicaDisk {
     let shared = run.mayPack ? try engine.measureSharedBytes(committed: run.liveness.index) : 0
     let live = max(shared, engine.defaultBytes) - shared + run.liveness.logs.bytes
     let size = engine.sizeBytes
-    let limit = spaceLimit(live: live, segments: Self.spareSegments)
+    // On a full disk, one dead segment is worth copying all live records before it: nothing else lets writes resume.
+    let limit =
+      run.isFull
+      ? live + UInt64(engine.options.segmentBytes)
+      : spaceLimit(live: live, segments: Self.spareSegments)
     if run.mayPack, size > limit, !engine.packs.isEmpty {
       result.goesOn = try rewriteNextPack(run) || packing.keptInARow < engine.packs.count
     }
