@@ -18,7 +18,7 @@ import Testing
     #expect(level(999, of: 10_000, before: .enough) == .low)
   }
 
-  @Test func `rule 39: the thresholds leave room to pack a segment`() {
+  @Test func `rule 39: the thresholds leave free space to pack a segment`() {
     func mebibytes(disk: UInt64, segment: Int = 64 << 20) -> [UInt64] {
       let marks = FreeSpace(packingSegmentsOf: segment)
       return [marks.full, marks.low].map { $0.bytes(of: disk) >> 20 }

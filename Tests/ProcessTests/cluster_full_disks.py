@@ -288,7 +288,7 @@ def check_fast_producer(cluster):
     cluster.client("cluster", "health", "--wait", "--timeout", "60s", timeout=90)
 
 
-def check_room_for_packing(cluster, disks):
+def check_space_for_packing(cluster, disks):
     """The log that fills the disks lies behind segments with only live records, each of more than 3 % of a disk."""
     def alarm(node):
         status = node.call(lambda channel: log_pb2_grpc.ClusterStub(channel).GetStatus(log_pb2.GetStatusRequest(), timeout=30))
@@ -305,16 +305,14 @@ def check_room_for_packing(cluster, disks):
     followers = [node for node in cluster.nodes if node is not leader]
     cluster.client("produce", text=line * 1800)
     cluster.client("log", "create", "big")
-    within(30, is_filled, "the leader's disk is full")
-    for node in followers:  # They may be just above the threshold.
-        disks[node.id].path.write_bytes(bytes(MIB))
-    # On the leader, another program takes the room for packing.
+    checks.true("writes resume at 20 MiB free" in within(30, is_filled, "the leader's disk is full"), "the alarm names the goal")
+    # On the leader, another program takes the space for packing.
     disks[leader.id].fill()
     disks[leader.id].shrink(MIB)
     cluster.client("log", "delete", "big", "--yes")
 
     within(30, lambda: all(map(has_space, followers)), "the deletion frees space")
-    needed = within(30, lambda: re.search(r"free (\d+) MiB outside", alarm(leader)), "the alarm says how much room is needed")
+    needed = within(30, lambda: re.search(r"free (\d+) MiB outside", alarm(leader)), "the alarm says how much space is needed")
     disks[leader.id].shrink(int(needed[1]) * MIB)
     within(30, lambda: has_space(leader), "that is enough")
     cluster.client("cluster", "health", "--wait", "--timeout", "30s", timeout=90)
@@ -323,8 +321,8 @@ def check_room_for_packing(cluster, disks):
 
 
 @contextlib.contextmanager
-def cluster_on_small_disks(workspace, segment="1MiB"):
-    cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", segment, *clusters.CALM])
+def cluster_on_small_disks(workspace, *flags, segment="1MiB"):
+    cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", segment, *flags, *clusters.CALM])
     disks, mounts = {}, []
     for node in cluster.nodes:
         mount = ext4.Tmpfs(workspace.path / f"disk{node.number}", 64)
@@ -353,10 +351,10 @@ def main():
     with servers.Workspace() as workspace, cluster_on_small_disks(workspace) as (cluster, disks):
         check_limits_of_named_logs(workspace)
         check_cursor_of_named_log(cluster, disks)
-    with servers.Workspace() as workspace, cluster_on_small_disks(workspace, segment="40MiB") as (cluster, _):
+    with servers.Workspace() as workspace, cluster_on_small_disks(workspace, "--storage-full", "3%", segment="40MiB") as (cluster, _):
         check_fast_producer(cluster)
     with servers.Workspace() as workspace, cluster_on_small_disks(workspace, segment="8MiB") as (cluster, disks):
-        check_room_for_packing(cluster, disks)
+        check_space_for_packing(cluster, disks)
     with servers.Workspace() as workspace, cluster_on_small_disks(workspace) as (cluster, disks):
         load = Load(cluster)
         for number in range(options.fills):

@@ -115,8 +115,8 @@ def retention_frees_a_full_disk(workspace):
         print("NOT TRIED: no mount namespace can be made here")
         return
     server = workspace.server(
-        "--storage-segment-bytes", "1MiB", "--logs-retention-bytes", "8MiB", data="full/data")
-    # A ballast file uses 8 of 24 MiB. An index and the reserve for the next segment also need space.
+        "--storage-segment-bytes", "1MiB", "--logs-retention-bytes", "7MiB", data="full/data")
+    # A ballast file uses 8 of 24 MiB. The index takes 4 MiB, the segments up to 9, and writes resume at 2.5 MiB free.
     server.wrapper = [*namespace(), "sh", "-c", MOUNT, str(folder)]
     server.start()
     with stubs.channel(server.address, workspace.certificate("root")) as channel:

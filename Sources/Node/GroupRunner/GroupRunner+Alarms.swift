@@ -81,9 +81,13 @@ extension GroupRunner {
   }
 
   private var spaceRemedy: String {
-    guard replica.packingAwaitsSpace else { return "free disk space" }
-    return "deleted records stay on disk until there is room to pack the live ones before them: "
-      + "free \(replica.disk.engine.segmentBytes.oldest >> 20 + 1) MiB outside the data folder, or enlarge the disk"
+    guard let bytes = replica.spaceForPacking else {
+      guard let enough = replica.spaceToResume else { return "free disk space" }
+      return
+        "writes resume at \(((enough - 1) >> 20) + 1) MiB free: delete or limit logs, or enlarge the disk"
+    }
+    return "the space of deleted records comes back only when older live ones can be copied: "
+      + "free \((bytes >> 20) + 1) MiB outside the data folder, or enlarge the disk"
   }
 
   /// Time without a leader after which the alarm LOSS_IN_DOUBT is raised, in nanoseconds.

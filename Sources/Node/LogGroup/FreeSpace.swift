@@ -21,14 +21,14 @@ package struct DiskSpace: Sendable {
   }
 }
 
-/// A free-space threshold: a share of the disk, up to a maximum number of bytes.
+/// A free-space threshold: a share of the disk, within bounds.
 package struct DiskMark: Sendable {
   /// Share of the disk, 0...1.
   package var share: Double
-  /// Maximum of the free-space threshold in bytes, however large the disk is.
+  /// The share counts up to this size.
   package var maxBytes: UInt64
-  /// A minimum, which overrides both of the above: so many bytes, or this share of the disk if that is less.
-  fileprivate var least: (bytes: UInt64, share: Double) = (0, 0)
+  /// The threshold is at least so many segments of this size.
+  fileprivate var minimum: (segments: UInt64, segmentBytes: UInt64) = (0, 0)
 
   package init(share: Double, maxBytes: UInt64) {
     self.share = share
@@ -36,9 +36,13 @@ package struct DiskMark: Sendable {
   }
 
   package func bytes(of total: UInt64) -> UInt64 {
-    let usual = min(maxBytes, UInt64(Double(total) * share))
-    return max(usual, min(least.bytes, UInt64(Double(total) * least.share)))
+    // Most of a disk stays usable even if it holds only a few segments.
+    let segment = min(minimum.segmentBytes, total / 8)
+    return max(min(maxBytes, UInt64(Double(total) * share)), minimum.segments * segment)
   }
+
+  /// The free space at which the level below this threshold ends: a quarter more, so that it does not change back and forth.
+  func bytesToLeave(of total: UInt64) -> UInt64 { bytes(of: total) + bytes(of: total) / 4 }
 }
 
 /// Free-space thresholds of a data folder's disk (rule 39). Below `full`, a server rejects records, so that space
@@ -55,19 +59,18 @@ package struct FreeSpace: Sendable {
 
   package init() {}
 
-  /// The defaults of a server that packs. It has to copy the live records of a segment before it can free any space.
+  /// The defaults of a server that packs, which copies up to a segment before it frees any space. The second segment is for the
+  /// pack's own data, and for writes that pass the threshold.
   package init(packingSegmentsOf segmentBytes: Int) {
-    low.least = (3 * UInt64(segmentBytes), 0.375)
-    full.least = (2 * UInt64(segmentBytes), 0.25)
+    low.minimum = (3, UInt64(segmentBytes))
+    full.minimum = (2, UInt64(segmentBytes))
   }
 
-  /// The level for this free space. To leave `full` or `low`, the free space must exceed the threshold by a quarter, so
-  /// that the level does not change back and forth.
+  /// The level for this free space.
   package func level(_ space: DiskSpace, before: Level) -> Level {
     guard space.total > 0 else { return .enough }
     func isBelow(_ mark: DiskMark, _ was: Bool) -> Bool {
-      let bytes = mark.bytes(of: space.total)
-      return space.free < (was ? bytes + bytes / 4 : bytes)
+      space.free < (was ? mark.bytesToLeave(of: space.total) : mark.bytes(of: space.total))
     }
     if isBelow(full, before == .full) { return .full }
     return isBelow(low, before <= .low) ? .low : .enough

@@ -83,6 +83,8 @@ extension Replica {
     appendLimit = mark == 0 ? .max : appended + space.free - min(space.free, mark)
     mayBeFull = appendedBytes > appendLimit
     freeSpace = marks.level(space, before: freeSpace)
+    let enough = marks.full.bytesToLeave(of: space.total)
+    spaceToResume = space.free < enough ? enough : nil
   }
 
   /// Builds the entries. The builder ends here: with its reference to the producer table, `extend` would copy the table.

@@ -73,8 +73,10 @@ package final class Replica<D: Disk> {
 
   var diskQueue = DiskQueue()
   package internal(set) var isDiskFull = false
-  /// Free-space level of the data folder's disk, set by the owner of the replica (`GroupRunner` or the simulator).
+  /// Free-space level of the data folder's disk, by the last measurement. The simulator takes none.
   package internal(set) var freeSpace = FreeSpace.Level.enough
+  /// The free space at which writes resume on a full disk; nil if there was as much at the last measurement.
+  package internal(set) var spaceToResume: UInt64?
   /// Size of all entries with records that this server has appended as leader.
   package internal(set) var appendedBytes: UInt64 = 0
   /// The value of `appendedBytes` at which the free space reaches `storage.full`, by the last measurement.

@@ -56,8 +56,8 @@ extension Setting {
     auth.jwt.audience           |                | Audience (aud) that access tokens must have.
     acl.policy                  |                | CSV file: access rules.
     storage.segmentBytes        | 64MiB          | Size of one segment file.
-    storage.low                 |                | Warn when less disk space than this is free: a size, or a percentage (default: 10% up to 10GiB; more on small disks).
-    storage.full                |                | Refuse records while less disk space than this is free (default: 3% up to 2GiB; more on small disks); 0 = never.
+    storage.low                 |                | Warn when less disk space than this is free: a size, or a percentage (default: 10% up to 10GiB, or three segments).
+    storage.full                |                | Refuse records while less disk space than this is free (default: 3% up to 2GiB, or two segments); 0 = never.
     storage.scrubRate           | 16MiB          | Bytes per second of the daily check for damage; 0 = never.
     storage.pack                | on             | Copy the live records out of old segments that are mostly dead, and remove those: on or off.
     logs.retentionBytes         | 0              | Size that each log keeps, unless it has a limit of its own; 0 = keep all.

@@ -61,9 +61,10 @@ extension Replica {
     packing.failure?.isRetryable == true || dropped == .certain && lacksSpace && !isFetchStalled
   }
 
-  /// Whether the last packing run has found the disk full.
-  package var packingAwaitsSpace: Bool {
-    if case .diskFull = packing.failure { true } else { false }
+  /// The size of the next copy at most, if packing has found the disk full. Fetching has `fetchAwaitsSpace`.
+  package var spaceForPacking: UInt64? {
+    guard case .diskFull = packing.failure, !isIncomplete else { return nil }
+    return max(engine.segmentBytes.oldest, UInt64(engine.options.segmentBytes))
   }
 
   private var lacksSpace: Bool { freeSpace != .enough || isDiskFull }
@@ -105,6 +106,8 @@ extension Replica {
 
   /// The input of a packing run that starts now.
   package func packingRun(at now: Instant, fetched: Pieces? = nil) -> PackingRun {
+    // Appends are refused just before the threshold, so a disk that they have filled may never pass it.
+    let isFull = freeSpace == .full || spaceToResume != nil
     let heard = core.followers.filter {
       now.since($0.lastHeard) < settings.raft.electionTimeout.lowerBound
     }
@@ -113,8 +116,8 @@ extension Replica {
       mayPack: mayPack, dropped: dropped,
       isAlone: latest.members.count == 1 && core.role == .leader && core.hasCommittedInTerm,
       goal: max(packing.damaged, packing.snapshot?.position.index ?? 0),
-      lacksSpace: lacksSpace, isFull: freeSpace == .full,
-      needed: heard.map { $0.match + 1 }.min() ?? .max,
+      lacksSpace: lacksSpace, isFull: isFull,
+      needed: isFull ? .max : heard.map { $0.match + 1 }.min() ?? .max,
       isStalled: packing.failuresInARow >= max(1, latest.members.count - 1),
       fetched: fetched)
   }

@@ -34,9 +34,9 @@ package struct PackingRun: Sendable {
   let goal: UInt64
   /// Whether free disk space is low.
   let lacksSpace: Bool
-  /// Whether it is below `storage.full`.
+  /// Whether it is below `storage.full`, or close to that.
   let isFull: Bool
-  /// The first entry that a follower still needs.
+  /// The first entry that a follower still needs. A full leader keeps none for that: it sends a snapshot.
   let needed: UInt64
   /// Whether this server has asked all others in vain for what it lacks.
   let isStalled: Bool
@@ -145,7 +145,13 @@ extension ReplicaDisk {
       ? live + UInt64(engine.options.segmentBytes)
       : spaceLimit(live: live, segments: Self.spareSegments)
     if run.mayPack, size > limit, !engine.packs.isEmpty {
-      result.goesOn = try rewriteNextPack(run) || packing.keptInARow < engine.packs.count
+      do throws(CommitLogError) {
+        result.goesOn = try rewriteNextPack(run) || packing.keptInARow < engine.packs.count
+      } catch {
+        // The oldest segment may need less space than this pack.
+        guard run.isFull, case .diskFull = error else { throw error }
+        result.failure = error
+      }
     }
     guard let last = engine.segmentEnds.first, last <= run.liveness.index else { return }
     if last > run.goal, engine.lastPacked >= engine.firstIndex {
@@ -265,14 +271,15 @@ extension ReplicaDisk {
       && (pack.indexes.upperBound <= run.liveness.index || mutant == .packsBeyondApplied)
   }
 
-  /// Examines one pack, and rewrites it if at least half of it is dead. Returns whether it has.
+  /// Examines one pack, and rewrites it if half of it is dead; on a full disk, a sixteenth. Returns whether it has.
   private func rewriteNextPack(_ run: PackingRun) throws(CommitLogError) -> Bool {
     let packs = engine.packs
     guard let pack = packs.first(where: { $0.indexes.lowerBound > packing.examined }) ?? packs.first
     else { return false }
     packing.examined = pack.indexes.upperBound
     packing.keptInARow += 1
-    guard isUsable(pack, run), pack.bytes > 0, try 2 * liveBytes(pack.indexes, run) <= pack.bytes
+    let mostLive = run.isFull ? pack.bytes * 15 / 16 : pack.bytes / 2
+    guard isUsable(pack, run), pack.bytes > 0, try liveBytes(pack.indexes, run) <= mostLive
     else {
       return false
     }
