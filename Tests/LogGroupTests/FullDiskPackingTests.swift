@@ -1,6 +1,7 @@
 import CommitLog
 import Raft
 import SimulatedDisk
+import TestSupport
 import Testing
 
 @testable import LogGroup
@@ -38,6 +39,11 @@ import Testing
     group[1].freeSpace = .enough
   }
 
+  private func measureJustAboveFull() {
+    group[1].measured(
+      DiskSpace(free: 31_000, used: 969_000), by: FreeSpace(), after: group[1].appendedBytes)
+  }
+
   /// Makes packs that are about a quarter dead.
   private func makeMixedPacks() throws {
     append(30, to: "kept", "kept", "kept", "gone")
@@ -70,10 +76,47 @@ import Testing
     try makeMixedPacks()
     try pack(at: .low)
     let before = size
-    group[1].measured(
-      DiskSpace(free: 31_000, used: 969_000), by: FreeSpace(), after: group[1].appendedBytes)
+    measureJustAboveFull()
     try pack(at: .low)
     #expect(size + 8_000 < before)
+  }
+
+  @Test func `a pack that is larger than its segment does not take the last space for writes`()
+    throws
+  {
+    let names = (0..<10).map { "small\($0)" }
+    for name in names { change(name, .create(LogSettings(), ifNotExists: false)) }
+    for _ in 0..<40 {
+      let (batch, call) = (AppendBatch { _, _ in }, NotingCall())
+      for name in names { batch.add([Record(value: [7])], log: name, for: call) }
+      group.carryOut(1, group[1].append(batch, at: group.now))
+      group.run(milliseconds: 10)
+    }
+    append(10, to: "gone", bytes: 1_000)
+    change("gone", .delete)
+    try pack(at: .low)
+    let before = size
+    measureJustAboveFull()
+    for _ in 0..<8 {
+      _ = group[1].disk.pack(group[1].packingRun(at: group.now))
+      #expect(size <= before)
+    }
+  }
+
+  @Test func `after another deletion, a full server examines all packs without a pause`() throws {
+    append(45, to: "kept", bytes: 1_000)
+    append(10, to: "gone", bytes: 1_000)
+    append(150, to: "busy", bytes: 1_000)
+    change("busy", .delete)
+    try pack(at: .full)
+    group[1].freeSpace = .full
+    // As after a whole round that has found nothing.
+    group[1].disk.packing.examined = 0
+    group[1].disk.packing.keptInARow = group[1].engine.packs.count
+    let before = size
+    change("gone", .delete)
+    while group[1].disk.pack(group[1].packingRun(at: group.now)).goesOn {}
+    #expect(size + 4_000 < before)
   }
 
   @Test func `a full leader does not keep segments for a follower that stores nothing`() throws {

@@ -61,7 +61,7 @@ extension Replica {
     packing.failure?.isRetryable == true || dropped == .certain && lacksSpace && !isFetchStalled
   }
 
-  /// The size of the next copy at most, if packing has found the disk full. Fetching has `fetchAwaitsSpace`.
+  /// About the size of the next copy, if packing has found the disk full. Fetching has `fetchAwaitsSpace`.
   package var spaceForPacking: UInt64? {
     guard case .diskFull = packing.failure, !isIncomplete else { return nil }
     return max(engine.segmentBytes.oldest, UInt64(engine.options.segmentBytes))
@@ -116,7 +116,7 @@ extension Replica {
       mayPack: mayPack, dropped: dropped,
       isAlone: latest.members.count == 1 && core.role == .leader && core.hasCommittedInTerm,
       goal: max(packing.damaged, packing.snapshot?.position.index ?? 0),
-      lacksSpace: lacksSpace, isFull: isFull,
+      lacksSpace: lacksSpace, isFull: isFull, isNearlyFull: isFull && freeSpace != .full,
       needed: isFull ? .max : heard.map { $0.match + 1 }.min() ?? .max,
       isStalled: packing.failuresInARow >= max(1, latest.members.count - 1),
       fetched: fetched)

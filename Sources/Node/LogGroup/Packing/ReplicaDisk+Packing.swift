@@ -36,6 +36,8 @@ package struct PackingRun: Sendable {
   let lacksSpace: Bool
   /// Whether it is below `storage.full`, or close to that.
   let isFull: Bool
+  /// Whether it is only close to that, so that writes still succeed.
+  let isNearlyFull: Bool
   /// The first entry that a follower still needs. A full leader keeps none for that: it sends a snapshot.
   let needed: UInt64
   /// Whether this server has asked all others in vain for what it lacks.
@@ -83,6 +85,8 @@ struct PackingProgress<D: Disk> {
   var needsFirstPack = false
   /// How many packs in a row were not worth rewriting.
   var keptInARow = 0
+  /// On a full disk: the size of the live records when that count last began.
+  var liveWhenFull: UInt64?
   /// The last entry of the oldest segment, and how much of the log was dead when that segment was not worth packing.
   var measured: (through: UInt64, deadBytes: UInt64)?
 }
@@ -144,6 +148,12 @@ extension ReplicaDisk {
       run.isFull
       ? live + UInt64(engine.options.segmentBytes)
       : spaceLimit(live: live, segments: Self.spareSegments)
+    if !run.isFull {
+      packing.liveWhenFull = nil
+    } else if limit <= packing.liveWhenFull ?? .max {
+      // Another segment's worth has died, and writes wait for its space.
+      (packing.keptInARow, packing.liveWhenFull) = (0, live)
+    }
     if run.mayPack, size > limit, !engine.packs.isEmpty {
       do throws(CommitLogError) {
         result.goesOn = try rewriteNextPack(run) || packing.keptInARow < engine.packs.count
@@ -207,11 +217,14 @@ extension ReplicaDisk {
     }
     // What nothing pins is left to retention.
     guard isPinned(through: last, run.liveness) else { return false }
-    if isForced { return true }
+    // Many small parts take more space in a pack than in a segment. That must not be what stops the writes.
+    let mayGrow = !run.isNearlyFull || all > spaceLimit(live: live, segments: Self.spareSegments)
+    if isForced, mayGrow { return true }
     packing.measured = (last, dead)
     // A snapshot may have replaced the log meanwhile.
     let first = engine.firstIndex
     guard first <= last else { return false }
+    if isForced { return try liveBytes(first...last, run) <= size }
     // While there is enough space, a long copy waits: it would slow down appends, and its records may die meanwhile.
     let canWait = !run.lacksSpace && all <= spaceLimit(live: live, segments: Self.spareSegments - 1)
     return try liveBytes(first...last, run) <= min(size / 2, canWait ? Self.shortCopyBytes : .max)
