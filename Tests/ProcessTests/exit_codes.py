@@ -37,6 +37,13 @@ def client(workspace, port, *arguments):
             root.certificate, "--key", root.key, "--timeout", "3s", *arguments]
 
 
+def preloading(workspace, name):
+    """Compiles Tests/Faults/`name`.c. Returns the start of a command line that loads it into a program."""
+    library = workspace.path / f"{name}.so"
+    subprocess.run(["cc", "-Wall", "-Werror", "-shared", "-fPIC", "-o", library, faults.SOURCES / f"{name}.c"], check=True, timeout=60)
+    return ["env", f"LD_PRELOAD={library}"]
+
+
 @check
 def each_grpc_status_has_its_exit_code(workspace):
     node = workspace.certificate("node1")
@@ -60,14 +67,10 @@ def each_grpc_status_has_its_exit_code(workspace):
 
 @check
 def a_server_without_descriptors_for_its_signals_exits_with_74(workspace):
-    # How many descriptors the runtime takes first depends on its version. With fewer than those, even --version crashes.
-    found = [subprocess.run(["prlimit", f"--nofile={limit}", servers.program("distlogd"), "serve"], stdin=subprocess.DEVNULL,
-                            capture_output=True, text=True, timeout=60) for limit in range(4, 12)]
-    equal({(done.returncode, done.stderr) for done in found if "pipe" in done.stderr},
-          {(74, "error: cannot create a pipe: Too many open files\n")})
-    # With enough descriptors, the server misses its settings: 78.
-    codes = [done.returncode for done in found]
-    equal([code for code in codes[codes.index(74):] if code not in (74, 78)], [], "other exit codes with more descriptors")
+    # A real limit this low is a race: Dispatch opens descriptors on other threads at the same time, and crashes if it gets none.
+    done = subprocess.run(preloading(workspace, "no_pipes") + [servers.program("distlogd"), "serve"], stdin=subprocess.DEVNULL,
+                          capture_output=True, text=True, timeout=60)
+    equal((done.returncode, done.stderr), (74, "error: cannot create a pipe: Too many open files\n"))
 
 
 @check
@@ -113,9 +116,7 @@ def a_second_signal_ends_a_server_before_its_drain_timeout(workspace):
 @check
 def openssl_works_until_a_program_has_ended(workspace):
     """A client that ended during a handshake with another server used a freed lock, and crashed."""
-    library = workspace.path / "late_openssl.so"
-    subprocess.run(["cc", "-Wall", "-Werror", "-shared", "-fPIC", "-o", library, faults.SOURCES / "late_openssl.c"], check=True, timeout=60)
-    preloaded = ["env", f"LD_PRELOAD={library}"]
+    preloaded = preloading(workspace, "late_openssl")
     server = workspace.server(data="late")
     server.wrapper = preloaded
     server.start()

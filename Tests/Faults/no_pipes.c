@@ -1,0 +1,8 @@
+// Preloaded into a program, this makes `pipe` fail as if no descriptor were left.
+#include <errno.h>
+#include <unistd.h>
+
+int pipe(int ends[2]) {
+  errno = EMFILE;
+  return -1;
+}
