@@ -39,9 +39,14 @@ import Testing
     group[1].freeSpace = .enough
   }
 
-  private func measureJustAboveFull() {
-    group[1].measured(
-      DiskSpace(free: 31_000, used: 969_000), by: FreeSpace(), after: group[1].appendedBytes)
+  private func measureJustAboveFull(by bytes: UInt64 = 1_000) {
+    let space = DiskSpace(free: 3_000_000 + bytes, used: 97_000_000 - bytes)
+    group[1].measured(space, by: FreeSpace(), after: group[1].appendedBytes)
+  }
+
+  /// Runs packing alone, without the pauses of the replica.
+  private func packAtOnce() {
+    while group[1].disk.pack(group[1].packingRun(at: group.now)).goesOn {}
   }
 
   /// Makes packs that are about a quarter dead.
@@ -81,9 +86,8 @@ import Testing
     #expect(size + 8_000 < before)
   }
 
-  @Test func `a pack that is larger than its segment does not take the last space for writes`()
-    throws
-  {
+  /// Makes segments that grow when they are packed, and dead ones after them.
+  private func makeSmallParts() throws {
     let names = (0..<10).map { "small\($0)" }
     for name in names { change(name, .create(LogSettings(), ifNotExists: false)) }
     for _ in 0..<40 {
@@ -95,27 +99,66 @@ import Testing
     append(10, to: "gone", bytes: 1_000)
     change("gone", .delete)
     try pack(at: .low)
+  }
+
+  @Test(arguments: [0, 1_000, 8_000] as [UInt64])
+  func `larger packs leave half of the remaining space to writes`(_ left: UInt64) throws {
+    try makeSmallParts()
     let before = size
-    measureJustAboveFull()
+    measureJustAboveFull(by: left)
     for _ in 0..<8 {
       _ = group[1].disk.pack(group[1].packingRun(at: group.now))
-      #expect(size <= before)
+      #expect(size <= before + left / 2)
     }
   }
 
-  @Test func `after another deletion, a full server examines all packs without a pause`() throws {
+  @Test func `larger packs that fit make way for dead segments before writes stop`() throws {
+    try makeSmallParts()
+    for left in [0, 100_000] as [UInt64] {
+      measureJustAboveFull(by: left)
+      packAtOnce()
+      #expect((group[1].engine.segmentCount <= 2) == (left > 0))
+    }
+  }
+
+  @Test func `larger packs do not wait if writes are refused above storage.full`() throws {
+    try makeSmallParts()
+    measureJustAboveFull(by: 100)
+    append(1, to: "kept")
+    // That append went to space that its segment had reserved.
+    measureJustAboveFull(by: 100)
+    packAtOnce()
+    #expect(group[1].engine.segmentCount <= 2)
+  }
+
+  @Test func `a segment that has to wait is not read in every run`() throws {
+    try makeSmallParts()
+    measureJustAboveFull(by: 0)
+    for _ in 0..<3 { packAtOnce() }
+    let oldest = try #require(group.disks[0].paths.first { $0.hasSuffix(".store") })
+    group.disks[0].makeUnreadable(oldest, 0..<1 << 20)
+    #expect(group[1].disk.pack(group[1].packingRun(at: group.now)).failure == nil)
+  }
+
+  @Test(arguments: [0, 12])
+  func `after another deletion, a full server examines all packs without a pause`(_ appends: Int)
+    throws
+  {
     append(45, to: "kept", bytes: 1_000)
     append(10, to: "gone", bytes: 1_000)
     append(150, to: "busy", bytes: 1_000)
     change("busy", .delete)
     try pack(at: .full)
+    measureJustAboveFull(by: 100_000)
+    append(appends, to: "kept", bytes: 1_000)
     group[1].freeSpace = .full
+    packAtOnce()
     // As after a whole round that has found nothing.
     group[1].disk.packing.examined = 0
     group[1].disk.packing.keptInARow = group[1].engine.packs.count
     let before = size
     change("gone", .delete)
-    while group[1].disk.pack(group[1].packingRun(at: group.now)).goesOn {}
+    packAtOnce()
     #expect(size + 4_000 < before)
   }
 

@@ -80,11 +80,16 @@ extension Replica {
   /// - Parameter appended: `appendedBytes` at the measurement, or shortly before.
   package func measured(_ space: DiskSpace, by marks: FreeSpace, after appended: UInt64) {
     let mark = marks.full.bytes(of: space.total)
-    appendLimit = mark == 0 ? .max : appended + space.free - min(space.free, mark)
+    let left = space.free - min(space.free, mark)
+    let hadStoppedWrites = mayBeFull
+    appendLimit = mark == 0 ? .max : appended + left
     mayBeFull = appendedBytes > appendLimit
     freeSpace = marks.level(space, before: freeSpace)
     let enough = marks.full.bytesToLeave(of: space.total)
     spaceToResume = space.free < enough ? enough : nil
+    let isNearlyFull = spaceToResume != nil && freeSpace != .full && !hadStoppedWrites
+    // Packing and appends share what is left.
+    packing.maxSize = isNearlyFull ? engine.sizeBytes + left / 2 : nil
   }
 
   /// Builds the entries. The builder ends here: with its reference to the producer table, `extend` would copy the table.

@@ -28,6 +28,8 @@ struct PackingSchedule {
   var snapshot: StateSnapshot?
   /// The last entry of a damaged segment that the other servers have packed.
   var damaged: UInt64 = 0
+  /// As in `PackingRun`, by the last measurement of free space.
+  var maxSize: UInt64?
   /// Whether a pack is missing or damaged.
   var hasFaults = false
   /// On the leader: the followers that have reported themselves as incomplete.
@@ -116,7 +118,7 @@ extension Replica {
       mayPack: mayPack, dropped: dropped,
       isAlone: latest.members.count == 1 && core.role == .leader && core.hasCommittedInTerm,
       goal: max(packing.damaged, packing.snapshot?.position.index ?? 0),
-      lacksSpace: lacksSpace, isFull: isFull, isNearlyFull: isFull && freeSpace != .full,
+      lacksSpace: lacksSpace, isFull: isFull, maxSize: packing.maxSize,
       needed: isFull ? .max : heard.map { $0.match + 1 }.min() ?? .max,
       isStalled: packing.failuresInARow >= max(1, latest.members.count - 1),
       fetched: fetched)
