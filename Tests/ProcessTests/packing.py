@@ -29,7 +29,7 @@ from logclient import Client, request
 from stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
 
 check = checks.Checks()
-FLAGS = ["--storage-segment-bytes", "1MiB", *clusters.CALM]
+FLAGS = ["--storage-segment-bytes", "1MiB", "--raft-slow-disk-timeout", "20s", *clusters.CALM]
 MIB = 1 << 20
 
 
@@ -261,7 +261,8 @@ def recover_refuses_a_server_that_lacks_records_until_another_has_sent_them(work
     within(10, lambda: all(map(writer.has_all, left)), "two servers have all records")
     for node in cluster.nodes:
         node.kill()
-    files(left[0], "*.pack")[0].unlink()
+    for path in files(left[0], f"{1:020}-*.pack"):  # two, after a kill during a merge
+        path.unlink()
     store = files(left[1], "*.store")[0]
     store.write_bytes(store.read_bytes().replace(b"value-", b"VALUE-", 1))
     true("damaged  " in distlogd("recover", left[1].data, code=10), "recover finds damage in a segment")
@@ -377,7 +378,7 @@ def a_consumer_of_many_small_packed_records_does_not_hold_up_others(workspace):
 @check
 def damage_without_a_copy_ends_when_its_records_are_deleted(workspace):
     cluster, node, client = alone(workspace, "old", "junk", "quiet")
-    client.produce("old", bytes(100_000))
+    client.produce("old", bytes(900_000))  # so large that its pack is not merged with the next
     fill_and_pack(node)
     client.produce("junk", b"JUNKJUNK")
     for log in "old", "quiet":

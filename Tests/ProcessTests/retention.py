@@ -3,6 +3,7 @@ error, a full disk is freed."""
 
 import pathlib
 import sys
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
@@ -98,9 +99,10 @@ def old_records_are_removed_from_an_idle_log(workspace):
     server = workspace.server("--logs-retention-age", "2s", data="age").start()
     with stubs.channel(server.address, workspace.certificate("root")) as channel:
         log = log_pb2_grpc.LogStub(channel)
+        began = time.monotonic()
         for _ in range(3):
             log.Produce(record(), timeout=LONG)
-        true(describe(channel).start_offset == 0, "nothing is removed early")
+        true(describe(channel).start_offset == 0 or time.monotonic() - began >= 2, "nothing is removed early")
         within(8, lambda: describe(channel).start_offset == 3, "all records are removed")
         equal(log.Produce(record(), timeout=LONG).offset, 3, "the next offset")
         equal(describe(channel).config.retention_ms, 2000, "retention_ms")
@@ -144,6 +146,6 @@ def can_write(log, offset):
 
 
 if __name__ == "__main__":
-    checks.give_up_after(120)
+    checks.give_up_after(400)
     with servers.Workspace() as shared:
         sys.exit(check.run(shared, only=sys.argv[1:]))

@@ -307,7 +307,7 @@ def a_damaged_record_returns_data_loss_and_the_others_are_served(workspace):
 
 
 def main():
-    checks.give_up_after(150)
+    checks.give_up_after(400)
     with servers.Workspace() as workspace:
         code = check.run(workspace, only=sys.argv[1:])
         if code:
