@@ -87,34 +87,36 @@ import Testing
   }
 
   /// Makes segments that grow when they are packed, and dead ones after them.
-  private func makeSmallParts() throws {
+  private func makeSmallParts(deadKilobytes: Int = 55) throws {
     let names = (0..<10).map { "small\($0)" }
     for name in names { change(name, .create(LogSettings(), ifNotExists: false)) }
     for _ in 0..<40 {
       let (batch, call) = (AppendBatch { _, _ in }, NotingCall())
-      for name in names { batch.add([Record(value: [7])], log: name, for: call) }
+      for name in names {
+        batch.add([Record(value: Array(repeating: 7, count: 100))], log: name, for: call)
+      }
       group.carryOut(1, group[1].append(batch, at: group.now))
       group.run(milliseconds: 10)
     }
-    append(10, to: "gone", bytes: 1_000)
+    append(deadKilobytes, to: "gone", bytes: 1_000)
     change("gone", .delete)
     try pack(at: .low)
   }
 
-  @Test(arguments: [0, 1_000, 8_000] as [UInt64])
+  @Test(arguments: [0, 8_000, 30_000] as [UInt64])
   func `larger packs leave half of the remaining space to writes`(_ left: UInt64) throws {
     try makeSmallParts()
     let before = size
-    measureJustAboveFull(by: left)
-    for _ in 0..<8 {
+    for _ in 0..<40 {
+      measureJustAboveFull(by: left + before - size)
       _ = group[1].disk.pack(group[1].packingRun(at: group.now))
-      #expect(size <= before + left / 2)
+      try #require(size <= before + left / 2)
     }
   }
 
   @Test func `larger packs that fit make way for dead segments before writes stop`() throws {
     try makeSmallParts()
-    for left in [0, 100_000] as [UInt64] {
+    for left in [0, 500_000] as [UInt64] {
       measureJustAboveFull(by: left)
       packAtOnce()
       #expect((group[1].engine.segmentCount <= 2) == (left > 0))
@@ -123,12 +125,22 @@ import Testing
 
   @Test func `larger packs do not wait if writes are refused above storage.full`() throws {
     try makeSmallParts()
-    measureJustAboveFull(by: 100)
-    append(1, to: "kept")
-    // That append went to space that its segment had reserved.
-    measureJustAboveFull(by: 100)
+    // The first append goes to space that its segment has reserved. A second one is refused.
+    for appends in [1, 2] {
+      measureJustAboveFull(by: 100)
+      append(appends, to: "kept")
+      measureJustAboveFull(by: 100)
+      packAtOnce()
+      #expect((group[1].engine.segmentCount <= 2) == (appends == 2))
+    }
+  }
+
+  @Test func `larger packs wait if they would take more than they free`() throws {
+    try makeSmallParts(deadKilobytes: 10)
+    let before = size
+    measureJustAboveFull(by: 500_000)
     packAtOnce()
-    #expect(group[1].engine.segmentCount <= 2)
+    #expect(size <= before)
   }
 
   @Test func `a segment that has to wait is not read in every run`() throws {
@@ -138,8 +150,13 @@ import Testing
     let oldest = try #require(group.disks[0].paths.first { $0.hasSuffix(".store") })
     group.disks[0].makeUnreadable(oldest, 0..<1 << 20)
     #expect(group[1].disk.pack(group[1].packingRun(at: group.now)).failure == nil)
+    for number in 0..<3 { change("small\(number)", .delete) }
+    #expect(
+      group[1].disk.pack(group[1].packingRun(at: group.now)).failure != nil,
+      "it is read after a deletion")
   }
 
+  /// - Parameter appends: live records that arrive first; 12 outweigh the deletion.
   @Test(arguments: [0, 12])
   func `after another deletion, a full server examines all packs without a pause`(_ appends: Int)
     throws
@@ -151,7 +168,6 @@ import Testing
     try pack(at: .full)
     measureJustAboveFull(by: 100_000)
     append(appends, to: "kept", bytes: 1_000)
-    group[1].freeSpace = .full
     packAtOnce()
     // As after a whole round that has found nothing.
     group[1].disk.packing.examined = 0
@@ -159,7 +175,7 @@ import Testing
     let before = size
     change("gone", .delete)
     packAtOnce()
-    #expect(size + 4_000 < before)
+    #expect(size + 8_000 < before)
   }
 
   @Test func `a full leader does not keep segments for a follower that stores nothing`() throws {

@@ -42,7 +42,9 @@ extension Replica {
     case .log: writeQueued()
     case .leader(let leader): forwardQueued(to: leader)
     case .wait: break
-    case .refusal(let failure): refuseQueued(failure)
+    case .refusal(let failure):
+      if mayBeFull { hasRefusedForSpace = true }
+      refuseQueued(failure)
     }
   }
 
@@ -81,15 +83,14 @@ extension Replica {
   package func measured(_ space: DiskSpace, by marks: FreeSpace, after appended: UInt64) {
     let mark = marks.full.bytes(of: space.total)
     let left = space.free - min(space.free, mark)
-    let hadStoppedWrites = mayBeFull
     appendLimit = mark == 0 ? .max : appended + left
+    // Appends can be refused for long above the threshold: the few that succeed go to space that is already reserved.
+    spaceForLargerPacks = hasRefusedForSpace ? .max : left / 2
+    hasRefusedForSpace = false
     mayBeFull = appendedBytes > appendLimit
     freeSpace = marks.level(space, before: freeSpace)
     let enough = marks.full.bytesToLeave(of: space.total)
     spaceToResume = space.free < enough ? enough : nil
-    let isNearlyFull = spaceToResume != nil && freeSpace != .full && !hadStoppedWrites
-    // Packing and appends share what is left.
-    packing.maxSize = isNearlyFull ? engine.sizeBytes + left / 2 : nil
   }
 
   /// Builds the entries. The builder ends here: with its reference to the producer table, `extend` would copy the table.

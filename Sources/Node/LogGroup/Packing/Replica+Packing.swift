@@ -28,8 +28,6 @@ struct PackingSchedule {
   var snapshot: StateSnapshot?
   /// The last entry of a damaged segment that the other servers have packed.
   var damaged: UInt64 = 0
-  /// As in `PackingRun`, by the last measurement of free space.
-  var maxSize: UInt64?
   /// Whether a pack is missing or damaged.
   var hasFaults = false
   /// On the leader: the followers that have reported themselves as incomplete.
@@ -118,7 +116,8 @@ extension Replica {
       mayPack: mayPack, dropped: dropped,
       isAlone: latest.members.count == 1 && core.role == .leader && core.hasCommittedInTerm,
       goal: max(packing.damaged, packing.snapshot?.position.index ?? 0),
-      lacksSpace: lacksSpace, isFull: isFull, maxSize: packing.maxSize,
+      lacksSpace: lacksSpace, isFull: isFull,
+      maxGrowth: isFull && freeSpace != .full ? spaceForLargerPacks : nil,
       needed: isFull ? .max : heard.map { $0.match + 1 }.min() ?? .max,
       isStalled: packing.failuresInARow >= max(1, latest.members.count - 1),
       fetched: fetched)

@@ -36,8 +36,8 @@ package struct PackingRun: Sendable {
   let lacksSpace: Bool
   /// Whether it is below `storage.full`, or close to that.
   let isFull: Bool
-  /// While it is only close to that and writes succeed: the size to which packing may grow the log's files.
-  let maxSize: UInt64?
+  /// Just above `storage.full`: how many bytes packing all segments may add to the log's files. Otherwise nil.
+  let maxGrowth: UInt64?
   /// The first entry that a follower still needs. A full leader keeps none for that: it sends a snapshot.
   let needed: UInt64
   /// Whether this server has asked all others in vain for what it lacks.
@@ -85,12 +85,12 @@ struct PackingProgress<D: Disk> {
   var needsFirstPack = false
   /// How many packs in a row were not worth rewriting.
   var keptInARow = 0
-  /// On a full disk: the largest size of the live records since that count last began.
+  /// On a full disk: the largest size of the live records since all packs were last due to be examined.
   var liveWhenFull: UInt64?
   /// The last entry of the oldest segment, and how much of the log was dead when that segment was not worth packing.
   var measured: (through: UInt64, deadBytes: UInt64)?
-  /// The same when its pack would have exceeded `PackingRun.maxSize`, with the size of that pack.
-  var postponed: (through: UInt64, deadBytes: UInt64, packBytes: UInt64)?
+  /// A segment whose pack would have grown too much: its last entry, the log's dead bytes then, and the pack's size.
+  var oversized: (through: UInt64, deadBytes: UInt64, packBytes: UInt64)?
 }
 
 /// Packing: the live records of old segments are copied to packs, so that a log that is kept long does not keep the dead
@@ -221,32 +221,36 @@ extension ReplicaDisk {
     }
     // What nothing pins is left to retention.
     guard isPinned(through: last, run.liveness) else { return false }
-    let maxSize = all > spaceLimit(live: live, segments: Self.spareSegments) ? nil : run.maxSize
-    if isForced, maxSize == nil { return true }
+    // The promised limit of disk space comes before the limit of growth.
+    let maxGrowth = all > spaceLimit(live: live, segments: Self.spareSegments) ? nil : run.maxGrowth
+    if isForced, maxGrowth == nil { return true }
     packing.measured = (last, dead)
     // A snapshot may have replaced the log meanwhile.
     let first = engine.firstIndex
     guard first <= last else { return false }
-    if isForced, let maxSize {
-      // Entries of several logs take more space in a pack than in a segment. That must not be what stops the writes.
-      return try packFits(first...last, in: size + max(maxSize, all) - all, dead: dead, run)
+    if isForced, let maxGrowth {
+      // Entries of several logs take more space in a pack than in a segment. All segments together must neither stop the
+      // writes nor take more than they free, so each may grow only by its share.
+      let growth = min(maxGrowth, dead / 2) / (live / max(1, size) + 1)
+      return try packFits(first...last, in: size + growth, dead: dead, run)
     }
     // While there is enough space, a long copy waits: it would slow down appends, and its records may die meanwhile.
     let canWait = !run.lacksSpace && all <= spaceLimit(live: live, segments: Self.spareSegments - 1)
     return try liveBytes(first...last, run) <= min(size / 2, canWait ? Self.shortCopyBytes : .max)
   }
 
-  /// Whether a pack of these entries takes at most `limit`. If not, they are read again only when about the excess has died.
+  /// Whether a pack of these entries takes at most `limit`. If not, they are read again only when the limit has risen, or
+  /// enough records have died, to change the result.
   private func packFits(
     _ indexes: ClosedRange<UInt64>, in limit: UInt64, dead: UInt64, _ run: PackingRun
   ) throws(CommitLogError) -> Bool {
-    if let known = packing.postponed, known.through == indexes.upperBound, known.deadBytes <= dead,
+    if let known = packing.oversized, known.through == indexes.upperBound, known.deadBytes <= dead,
       known.packBytes > limit + dead - known.deadBytes
     {
       return false
     }
     let bytes = try liveBytes(indexes, run)
-    packing.postponed = bytes > limit ? (indexes.upperBound, dead, bytes) : nil
+    packing.oversized = bytes > limit ? (indexes.upperBound, dead, bytes) : nil
     return bytes <= limit
   }
 
