@@ -123,15 +123,15 @@ import Testing
     }
   }
 
-  @Test func `larger packs do not wait if writes are refused above storage.full`() throws {
+  @Test func `a refused append does not let larger packs fill the disk`() throws {
     try makeSmallParts()
-    // The first append goes to space that its segment has reserved. A second one is refused.
-    for appends in [1, 2] {
-      measureJustAboveFull(by: 100)
-      append(appends, to: "kept")
-      measureJustAboveFull(by: 100)
-      packAtOnce()
-      #expect((group[1].engine.segmentCount <= 2) == (appends == 2))
+    measureJustAboveFull(by: 100)
+    // The first append goes to space that its segment has reserved. The second is refused.
+    append(2, to: "kept")
+    measureJustAboveFull(by: 100)
+    let before = size
+    while group[1].disk.pack(group[1].packingRun(at: group.now)).goesOn {
+      try #require(size <= before + 50)
     }
   }
 

@@ -42,9 +42,7 @@ extension Replica {
     case .log: writeQueued()
     case .leader(let leader): forwardQueued(to: leader)
     case .wait: break
-    case .refusal(let failure):
-      if mayBeFull { hasRefusedForSpace = true }
-      refuseQueued(failure)
+    case .refusal(let failure): refuseQueued(failure)
     }
   }
 
@@ -84,9 +82,7 @@ extension Replica {
     let mark = marks.full.bytes(of: space.total)
     let left = space.free - min(space.free, mark)
     appendLimit = mark == 0 ? .max : appended + left
-    // Appends can be refused for long above the threshold: the few that succeed go to space that is already reserved.
-    spaceForLargerPacks = hasRefusedForSpace ? .max : left / 2
-    hasRefusedForSpace = false
+    spaceForLargerPacks = left / 2
     mayBeFull = appendedBytes > appendLimit
     freeSpace = marks.level(space, before: freeSpace)
     let enough = marks.full.bytesToLeave(of: space.total)

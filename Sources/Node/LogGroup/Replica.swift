@@ -83,9 +83,7 @@ package final class Replica<D: Disk> {
   var appendLimit = UInt64.max
   /// Whether the next append may pass that limit. Only an estimate: it stops appends, but nothing is deleted for it.
   var mayBeFull = false
-  /// Whether that estimate has stopped an append since the last measurement.
-  var hasRefusedForSpace = false
-  /// Half of the free space above `storage.full`; the rest is for appends. Unlimited if these are refused anyway.
+  /// Half of the free space above `storage.full`; the rest is for appends.
   var spaceForLargerPacks: UInt64 = 0
   /// When this server lost its leader, or last asked other servers for one; nil while a leader is known.
   var leaderlessSince: Instant?
