@@ -55,10 +55,7 @@ MOST_GROWTH = 1_000_000  # bytes an hour
 
 
 def library(workspace, name):
-    path = workspace.path / f"{name}.so"
-    if not path.exists():
-        subprocess.run(["cc", "-Wall", "-Werror", "-shared", "-fPIC", "-o", path, pathlib.Path(__file__).with_name(f"{name}.c")], check=True, timeout=60)
-    return path
+    return faults.compile_library(workspace.path, pathlib.Path(__file__).with_name(f"{name}.c"))
 
 
 class Machine:

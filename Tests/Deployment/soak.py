@@ -25,6 +25,7 @@ import grpc
 
 import checks
 import clusters
+import faults
 import servers
 import web
 from alerts import Prometheus
@@ -48,8 +49,7 @@ def middle(samples):
 
 def report_heap(node):
     """Makes a server write its allocated bytes to the file heap of the workspace."""
-    library = node.workspace.path / "heap.so"
-    subprocess.run(["cc", "-Wall", "-Werror", "-shared", "-fPIC", "-o", library, pathlib.Path(__file__).with_name("heap.c")], check=True, timeout=60)
+    library = faults.compile_library(node.workspace.path, pathlib.Path(__file__).with_name("heap.c"))
     node.wrapper = ["env", f"LD_PRELOAD={library}", f"DISTLOG_HEAP_FILE={node.workspace.path / 'heap'}"]
 
 

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 int pipe(int ends[2]) {
+  (void)ends;
   errno = EMFILE;
   return -1;
 }

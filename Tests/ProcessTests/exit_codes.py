@@ -39,8 +39,7 @@ def client(workspace, port, *arguments):
 
 def preloading(workspace, name):
     """Compiles Tests/Faults/`name`.c. Returns the start of a command line that loads it into a program."""
-    library = workspace.path / f"{name}.so"
-    subprocess.run(["cc", "-Wall", "-Werror", "-shared", "-fPIC", "-o", library, faults.SOURCES / f"{name}.c"], check=True, timeout=60)
+    library = faults.compile_library(workspace.path, faults.SOURCES / f"{name}.c")
     return ["env", f"LD_PRELOAD={library}"]
 
 

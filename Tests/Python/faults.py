@@ -17,9 +17,13 @@ _NUMBERS = ["kinds", "first", "lasting", "error", "torn", "delay", "forget_syncs
 
 def build(folder):
     """Compiles the library into `folder`. Returns its path."""
-    library = pathlib.Path(folder) / "faults.so"
+    return compile_library(folder, SOURCES / "shim.c", SOURCES / "journal.c")
+
+
+def compile_library(folder, *sources):
+    """Compiles C files for LD_PRELOAD, once for each `folder`. Returns the library's path."""
+    library = pathlib.Path(folder) / f"{sources[0].stem}.so"
     if not library.exists():
-        sources = [str(SOURCES / name) for name in ("shim.c", "journal.c")]
         compiler = os.environ.get("CC", "cc")
         subprocess.run(
             [compiler, "-Wall", "-Wextra", "-Werror", "-O1", "-shared", "-fPIC", "-o", str(library), *sources],
