@@ -102,7 +102,8 @@ def old_records_are_removed_from_an_idle_log(workspace):
         began = time.monotonic()
         for _ in range(3):
             log.Produce(record(), timeout=LONG)
-        true(describe(channel).start_offset == 0 or time.monotonic() - began >= 2, "nothing is removed early")
+        within(8, lambda: describe(channel).start_offset > 0, "a record is removed")
+        true(time.monotonic() - began >= 1.9, "nothing is removed early")
         within(8, lambda: describe(channel).start_offset == 3, "all records are removed")
         equal(log.Produce(record(), timeout=LONG).offset, 3, "the next offset")
         equal(describe(channel).config.retention_ms, 2000, "retention_ms")
