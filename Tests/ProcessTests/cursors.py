@@ -217,8 +217,11 @@ def retention_waits_for_the_slowest_cursor_up_to_a_limit(workspace, options):
     equal(start(), 0, "the log's start while the cursor needs its records")
     equal(client(cluster, "cursor", "set", "slow", "--to", "45", "--yes").returncode, 0, "exit code")
     within(10, lambda: 20 < start() <= 45, "the records before the cursor go")
+    warning = "deleted before a consumer processed them"
+    equal(leader.log().count(warning), 0, "warnings while nothing is lost")
     start(12)
     within(10, lambda: start() > 45, "the limit is passed")
+    within(10, lambda: warning in leader.log(), "the server warns")
     answer = client(cluster, "consume", "--from", "cursor:slow", "--on-lost", "skip", "--format", "%o")
     equal(answer.returncode, 0, "exit code")
     first = int(answer.stdout.split()[0])
@@ -226,6 +229,7 @@ def retention_waits_for_the_slowest_cursor_up_to_a_limit(workspace, options):
     lag = client(cluster, "cursor", "lag", "slow", "--max", "1000", "-o", "json")
     equal(lag.returncode, 10, "exit code of `cursor lag --max`")
     true(json.loads(lag.stdout)["lost"] > 0, lag.stdout)
+    equal(leader.log().count(warning), 1, "warnings")
     true(leader.is_up(), "the leader is up")
 
 

@@ -112,6 +112,8 @@ package enum RaftEvent: Sendable {
   case packFaults(ClosedRange<UInt64>?)
   case packingFailed(CommitLogError)
   case retentionFailed(CommitLogError)
+  /// Records were deleted that a cursor had not passed. Not repeated for a log until all its cursors are in range again.
+  case cursorsLostRecords(log: String, otherLogs: Int)
   /// A follower needs log entries that the leader has removed, so it gets a snapshot.
   case needsSnapshot(NodeID)
   /// A snapshot replaced this server's outdated log. The new log starts after entry `index`, at offset `start`.

@@ -99,6 +99,10 @@ package final class ClusterReporter: Sendable {
       logger.info(
         hasExpired ? "a log has expired and was deleted" : "a log was deleted",
         metadata: ["log": "\(name)", "records": .stringConvertible(offsets.count)])
+    case .cursorsLostRecords(let log, let others):
+      logger.warning(
+        "records were deleted before a consumer processed them: see \"cursor list --log '*'\"",
+        metadata: ["log": "\(log)", "otherLogs": .stringConvertible(others)])
     case .retentionFailed(let error):
       logger.error(
         "retention failed: retrying every second", metadata: ["error": "\(error)"])
