@@ -30,6 +30,16 @@ import Testing
     }
   }
 
+  /// Appends one entry, with a record for each log.
+  private func appendTogether(to names: [String], bytes: Int) {
+    let (batch, call) = (AppendBatch { _, _ in }, NotingCall())
+    for name in names {
+      batch.add([Record(value: Array(repeating: 7, count: bytes))], log: name, for: call)
+    }
+    group.carryOut(1, group[1].append(batch, at: group.now))
+    group.run(milliseconds: 10)
+  }
+
   private func pack(at level: FreeSpace.Level) throws {
     group[1].freeSpace = level
     for _ in 0..<4 {
@@ -86,18 +96,23 @@ import Testing
     #expect(size + 8_000 < before)
   }
 
+  @Test func `packing begins before the space for one more segment would fill the disk`() throws {
+    try makeMixedPacks()
+    try pack(at: .low)
+    let before = size
+    // `storage.full` is 8,192 bytes, and a segment reserves 4,096 at once.
+    let marks = FreeSpace(packingSegmentsOf: 4_096)
+    group[1].measured(
+      DiskSpace(free: 12_000, used: 100_000), by: marks, after: group[1].appendedBytes)
+    try pack(at: .low)
+    #expect(size + 8_000 < before)
+  }
+
   /// Makes segments that grow when they are packed, and dead ones after them.
   private func makeSmallParts(deadKilobytes: Int = 55) throws {
     let names = (0..<10).map { "small\($0)" }
     for name in names { change(name, .create(LogSettings(), ifNotExists: false)) }
-    for _ in 0..<40 {
-      let (batch, call) = (AppendBatch { _, _ in }, NotingCall())
-      for name in names {
-        batch.add([Record(value: Array(repeating: 7, count: 100))], log: name, for: call)
-      }
-      group.carryOut(1, group[1].append(batch, at: group.now))
-      group.run(milliseconds: 10)
-    }
+    for _ in 0..<40 { appendTogether(to: names, bytes: 100) }
     append(deadKilobytes, to: "gone", bytes: 1_000)
     change("gone", .delete)
     try pack(at: .low)
@@ -126,13 +141,17 @@ import Testing
   @Test func `a refused append does not let larger packs fill the disk`() throws {
     try makeSmallParts()
     measureJustAboveFull(by: 100)
-    // The first append goes to space that its segment has reserved. The second is refused.
-    append(2, to: "kept")
+    // The first append goes to space that its segment has reserved.
+    append(1, to: "kept")
+    let appended = group[1].appendedBytes
+    append(1, to: "kept")
+    try #require(group[1].appendedBytes == appended, "the second is refused")
     measureJustAboveFull(by: 100)
     let before = size
     while group[1].disk.pack(group[1].packingRun(at: group.now)).goesOn {
       try #require(size <= before + 50)
     }
+    #expect(size <= before + 50)
   }
 
   @Test func `larger packs wait if they would take more than they free`() throws {
@@ -154,6 +173,16 @@ import Testing
     #expect(
       group[1].disk.pack(group[1].packingRun(at: group.now)).failure != nil,
       "it is read after a deletion")
+  }
+
+  @Test func `a segment that has to wait is read again, even if no deletion was noticed`() throws {
+    try makeSmallParts()
+    measureJustAboveFull(by: 0)
+    packAtOnce()
+    let oldest = try #require(group.disks[0].paths.first { $0.hasSuffix(".store") })
+    group.disks[0].makeUnreadable(oldest, 0..<1 << 20)
+    let results = (0..<10).map { _ in group[1].disk.pack(group[1].packingRun(at: group.now)) }
+    #expect(results.contains { $0.failure != nil })
   }
 
   /// - Parameter appends: live records that arrive first; 12 outweigh the deletion.

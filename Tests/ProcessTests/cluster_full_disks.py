@@ -33,7 +33,7 @@ import servers
 import stubs
 from checks import true, within
 from history import History, judge
-from logclient import Client
+from logclient import Client, request
 from stubs import log_pb2, log_pb2_grpc
 
 MIB = 1 << 20
@@ -312,12 +312,37 @@ def check_space_for_packing(cluster, disks):
     cluster.client("log", "delete", "big", "--yes")
 
     within(30, lambda: all(map(has_space, followers)), "the deletion frees space")
-    needed = within(30, lambda: re.search(r"free (\d+) MiB outside", alarm(leader)), "the alarm says how much space is needed")
+    needed = within(30, lambda: re.search(r"free (\d+) MiB outside.* oldest records", alarm(leader)), "the alarm says how much space is needed")
     disks[leader.id].shrink(int(needed[1]) * MIB)
     within(30, lambda: has_space(leader), "that is enough")
     cluster.client("cluster", "health", "--wait", "--timeout", "30s", timeout=90)
     for node in cluster.nodes:
         checks.equal(len(clusters.read_all(node)), 1800, f"live records of {node.id}")
+
+
+def check_deletion_of_small_parts(workspace):
+    """A segment waits, as its pack would be larger. Deleting small parts shrinks the pack by more than they take in the segment."""
+    mount = ext4.Tmpfs(workspace.path / "small", 64)
+    mount.mount()
+    server = workspace.server("--storage-segment-bytes", "1MiB", "--storage-full", "8MiB", "--storage-low", "16MiB", data="small/data").start()
+    client, names = Client(server), [f"s{number}" for number in range(50)]
+    for name in *names, "gone", "kept":
+        client.create(name)
+    while len(list(server.data.glob("logs/*/*.store"))) < 2:
+        client.produce_all(*(request(name, b"x") for name in names))
+    for name in ["gone"] * 60 + ["kept"] * 100:
+        client.produce(name, bytes(100_000))
+    client.delete("gone")
+    # Just above storage.full, also after the server has reserved one more segment.
+    (mount.folder / "ballast").write_bytes(bytes(ext4.free_bytes(server.data) - 9 * MIB - 400_000))
+    within(10, lambda: "DISK_LOW" in server.log(), "the server has measured its disk")
+    time.sleep(2)  # packing runs each second, and gives no sign when it waits
+    true(ext4.free_bytes(server.data) < 12 * MIB, "packing waits")
+    for name in names[:19]:
+        client.delete(name)
+    within(20, lambda: ext4.free_bytes(server.data) > 12 * MIB, "the dead segments are freed")
+    checks.equal(server.terminate(), 0, "exit code")
+    mount.unmount()
 
 
 @contextlib.contextmanager
@@ -350,6 +375,7 @@ def main():
     chance = random.Random(options.seed)
     with servers.Workspace() as workspace, cluster_on_small_disks(workspace) as (cluster, disks):
         check_limits_of_named_logs(workspace)
+        check_deletion_of_small_parts(workspace)
         check_cursor_of_named_log(cluster, disks)
     with servers.Workspace() as workspace, cluster_on_small_disks(workspace, "--storage-full", "3%", segment="40MiB") as (cluster, _):
         check_fast_producer(cluster)

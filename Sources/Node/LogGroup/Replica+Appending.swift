@@ -82,11 +82,13 @@ extension Replica {
     let mark = marks.full.bytes(of: space.total)
     let left = space.free - min(space.free, mark)
     appendLimit = mark == 0 ? .max : appended + left
-    spaceForLargerPacks = left / 2
     mayBeFull = appendedBytes > appendLimit
     freeSpace = marks.level(space, before: freeSpace)
     let enough = marks.full.bytesToLeave(of: space.total)
     spaceToResume = space.free < enough ? enough : nil
+    // Segments reserve their space in steps, and one step must not skip the urgent packing.
+    let step = UInt64(min(settings.log.reserveStep, settings.log.segmentBytes))
+    spaceUntilFull = space.free < enough || mark > 0 && left < step ? left : nil
   }
 
   /// Builds the entries. The builder ends here: with its reference to the producer table, `extend` would copy the table.

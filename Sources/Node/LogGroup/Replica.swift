@@ -83,8 +83,8 @@ package final class Replica<D: Disk> {
   var appendLimit = UInt64.max
   /// Whether the next append may pass that limit. Only an estimate: it stops appends, but nothing is deleted for it.
   var mayBeFull = false
-  /// Half of the free space above `storage.full`; the rest is for appends.
-  var spaceForLargerPacks: UInt64 = 0
+  /// The free space above `storage.full`, if so little is left that packing is urgent; otherwise nil.
+  var spaceUntilFull: UInt64?
   /// When this server lost its leader, or last asked other servers for one; nil while a leader is known.
   var leaderlessSince: Instant?
   /// The leader's commit index, and since when a later entry has been waiting for a majority; nil: no entry is waiting.

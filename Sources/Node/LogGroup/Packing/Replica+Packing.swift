@@ -107,7 +107,7 @@ extension Replica {
   /// The input of a packing run that starts now.
   package func packingRun(at now: Instant, fetched: Pieces? = nil) -> PackingRun {
     // Appends are refused just before the threshold, so a disk that they have filled may never pass it.
-    let isFull = freeSpace == .full || spaceToResume != nil
+    let isFull = freeSpace == .full || spaceUntilFull != nil
     let heard = core.followers.filter {
       now.since($0.lastHeard) < settings.raft.electionTimeout.lowerBound
     }
@@ -117,7 +117,8 @@ extension Replica {
       isAlone: latest.members.count == 1 && core.role == .leader && core.hasCommittedInTerm,
       goal: max(packing.damaged, packing.snapshot?.position.index ?? 0),
       lacksSpace: lacksSpace, isFull: isFull,
-      maxGrowth: isFull && freeSpace != .full ? spaceForLargerPacks : nil,
+      // The other half is for appends.
+      maxGrowth: freeSpace == .full ? nil : spaceUntilFull.map { $0 / 2 },
       needed: isFull ? .max : heard.map { $0.match + 1 }.min() ?? .max,
       isStalled: packing.failuresInARow >= max(1, latest.members.count - 1),
       fetched: fetched)

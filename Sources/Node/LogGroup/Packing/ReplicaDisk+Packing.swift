@@ -36,7 +36,7 @@ package struct PackingRun: Sendable {
   let lacksSpace: Bool
   /// Whether it is below `storage.full`, or close to that.
   let isFull: Bool
-  /// Just above `storage.full`: how many bytes packing all segments may add to the log's files. Otherwise nil.
+  /// Just above `storage.full`: the total bytes by which packs may exceed their segments. Otherwise nil.
   let maxGrowth: UInt64?
   /// The first entry that a follower still needs. A full leader keeps none for that: it sends a snapshot.
   let needed: UInt64
@@ -85,12 +85,13 @@ struct PackingProgress<D: Disk> {
   var needsFirstPack = false
   /// How many packs in a row were not worth rewriting.
   var keptInARow = 0
-  /// On a full disk: the largest size of the live records since all packs were last due to be examined.
+  /// On a full disk: the peak size of the live records. A drop by one segment has all packs examined again.
   var liveWhenFull: UInt64?
   /// The last entry of the oldest segment, and how much of the log was dead when that segment was not worth packing.
   var measured: (through: UInt64, deadBytes: UInt64)?
-  /// A segment whose pack would have grown too much: its last entry, the log's dead bytes then, and the pack's size.
-  var oversized: (through: UInt64, deadBytes: UInt64, packBytes: UInt64)?
+  /// A segment whose pack would have grown too much: its last entry, the log's dead bytes then, the pack's size, and how
+  /// many more runs may rely on that.
+  var oversized: (through: UInt64, deadBytes: UInt64, packBytes: UInt64, runsLeft: Int)?
 }
 
 /// Packing: the live records of old segments are copied to packs, so that a log that is kept long does not keep the dead
@@ -229,9 +230,10 @@ extension ReplicaDisk {
     let first = engine.firstIndex
     guard first <= last else { return false }
     if isForced, let maxGrowth {
-      // Entries of several logs take more space in a pack than in a segment. All segments together must neither stop the
-      // writes nor take more than they free, so each may grow only by its share.
-      let growth = min(maxGrowth, dead / 2) / (live / max(1, size) + 1)
+      // Entries of several logs take more space in a pack than in a segment. That must not stop the writes, so each segment
+      // may grow only by its share. `dead` is the most that packing can free; it may free much less.
+      let liveSegments = live / max(1, size) + 1
+      let growth = min(maxGrowth, dead / 2) / liveSegments
       return try packFits(first...last, in: size + growth, dead: dead, run)
     }
     // While there is enough space, a long copy waits: it would slow down appends, and its records may die meanwhile.
@@ -239,18 +241,20 @@ extension ReplicaDisk {
     return try liveBytes(first...last, run) <= min(size / 2, canWait ? Self.shortCopyBytes : .max)
   }
 
-  /// Whether a pack of these entries takes at most `limit`. If not, they are read again only when the limit has risen, or
-  /// enough records have died, to change the result.
+  /// Whether a pack of these entries takes at most `limit`. If not, they are read again when the result may have changed, and
+  /// in every tenth run: `dead` misses some deletions, such as those within one segment of the default log.
   private func packFits(
     _ indexes: ClosedRange<UInt64>, in limit: UInt64, dead: UInt64, _ run: PackingRun
   ) throws(CommitLogError) -> Bool {
+    // A small part takes up to twice as much in a pack as its deletion adds to `dead`.
     if let known = packing.oversized, known.through == indexes.upperBound, known.deadBytes <= dead,
-      known.packBytes > limit + dead - known.deadBytes
+      known.runsLeft > 0, known.packBytes > limit + 2 * (dead - known.deadBytes)
     {
+      packing.oversized?.runsLeft -= 1
       return false
     }
     let bytes = try liveBytes(indexes, run)
-    packing.oversized = bytes > limit ? (indexes.upperBound, dead, bytes) : nil
+    packing.oversized = bytes > limit ? (indexes.upperBound, dead, bytes, 9) : nil
     return bytes <= limit
   }
 
