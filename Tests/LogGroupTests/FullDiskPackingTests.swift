@@ -181,8 +181,21 @@ import Testing
     packAtOnce()
     let oldest = try #require(group.disks[0].paths.first { $0.hasSuffix(".store") })
     group.disks[0].makeUnreadable(oldest, 0..<1 << 20)
-    let results = (0..<10).map { _ in group[1].disk.pack(group[1].packingRun(at: group.now)) }
-    #expect(results.contains { $0.failure != nil })
+    let results = (0..<20).map { _ in group[1].disk.pack(group[1].packingRun(at: group.now)) }
+    #expect(results.allSatisfy { $0.failure == nil }, "more runs do not cause more reads")
+    #expect(group[1].disk.pack(group[1].packingRun(at: group.now + 10_000_000_000)).failure != nil)
+  }
+
+  @Test func `a deletion counts twice against the remembered size of a pack`() throws {
+    try makeSmallParts()
+    measureJustAboveFull(by: 0)
+    packAtOnce()
+    // As if the pack had been 150 bytes too large, and 100 bytes had died since.
+    let stale = group[1].engine.segmentBytes.oldest + 150
+    group[1].disk.packing.oversized?.packBytes = stale
+    group[1].disk.packing.oversized?.deadBytes -= 100
+    packAtOnce()
+    #expect(try #require(group[1].disk.packing.oversized).packBytes != stale)
   }
 
   /// - Parameter appends: live records that arrive first; 12 outweigh the deletion.

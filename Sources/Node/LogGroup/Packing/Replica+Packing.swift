@@ -113,11 +113,11 @@ extension Replica {
     }
     return PackingRun(
       liveness: liveness(of: core.mutant == .packsByUncommitted ? latest : applied, at: now),
-      mayPack: mayPack, dropped: dropped,
+      began: now, mayPack: mayPack, dropped: dropped,
       isAlone: latest.members.count == 1 && core.role == .leader && core.hasCommittedInTerm,
       goal: max(packing.damaged, packing.snapshot?.position.index ?? 0),
       lacksSpace: lacksSpace, isFull: isFull,
-      // The other half is for appends.
+      // Larger packs get half of the space that is left, and appends the rest.
       maxGrowth: freeSpace == .full ? nil : spaceUntilFull.map { $0 / 2 },
       needed: isFull ? .max : heard.map { $0.match + 1 }.min() ?? .max,
       isStalled: packing.failuresInARow >= max(1, latest.members.count - 1),

@@ -25,6 +25,7 @@ package struct Liveness: Sendable {
 /// The input of a packing run, which copies at most one segment and one or two packs.
 package struct PackingRun: Sendable {
   let liveness: Liveness
+  let began: Instant
   /// Whether packing is on, all members know packs, and there are named logs.
   let mayPack: Bool
   let dropped: DroppedRecords
@@ -89,9 +90,9 @@ struct PackingProgress<D: Disk> {
   var liveWhenFull: UInt64?
   /// The last entry of the oldest segment, and how much of the log was dead when that segment was not worth packing.
   var measured: (through: UInt64, deadBytes: UInt64)?
-  /// A segment whose pack would have grown too much: its last entry, the log's dead bytes then, the pack's size, and how
-  /// many more runs may rely on that.
-  var oversized: (through: UInt64, deadBytes: UInt64, packBytes: UInt64, runsLeft: Int)?
+  /// A segment whose pack would have grown too much: its last entry, the log's dead bytes then, the pack's size, and when
+  /// to measure it again in any case.
+  var oversized: (through: UInt64, deadBytes: UInt64, packBytes: UInt64, expires: Instant)?
 }
 
 /// Packing: the live records of old segments are copied to packs, so that a log that is kept long does not keep the dead
@@ -135,6 +136,8 @@ extension ReplicaDisk {
   private static var segmentsForFollowers: UInt64 { 16 }
   /// Copying so much does not delay appends noticeably.
   private static var shortCopyBytes: UInt64 { 2 << 20 }
+  /// How long the measured size of a pack that has to wait is trusted, in nanoseconds.
+  private static var packSizeLifetime: UInt64 { 10_000_000_000 }
 
   private func spaceLimit(live: UInt64, segments: UInt64) -> UInt64 {
     2 * live + segments * UInt64(engine.options.segmentBytes)
@@ -214,7 +217,8 @@ extension ReplicaDisk {
       return false
     }
     if !isForced {
-      // A segment is measured again only when enough has died to change the result.
+      // A segment is measured again only when enough has died to change the result. If that misses a deletion,
+      // only space is wasted, until packing is forced.
       var before = packing.measured.map { $0.through == last ? $0.deadBytes : 0 } ?? 0
       before = min(before, dead)
       packing.measured = (last, before)
@@ -242,19 +246,19 @@ extension ReplicaDisk {
   }
 
   /// Whether a pack of these entries takes at most `limit`. If not, they are read again when the result may have changed, and
-  /// in every tenth run: `dead` misses some deletions, such as those within one segment of the default log.
+  /// after `packSizeLifetime`: `dead` misses some deletions, such as those within one segment of the default log.
   private func packFits(
     _ indexes: ClosedRange<UInt64>, in limit: UInt64, dead: UInt64, _ run: PackingRun
   ) throws(CommitLogError) -> Bool {
     // A small part takes up to twice as much in a pack as its deletion adds to `dead`.
     if let known = packing.oversized, known.through == indexes.upperBound, known.deadBytes <= dead,
-      known.runsLeft > 0, known.packBytes > limit + 2 * (dead - known.deadBytes)
+      run.began < known.expires, known.packBytes > limit + 2 * (dead - known.deadBytes)
     {
-      packing.oversized?.runsLeft -= 1
       return false
     }
     let bytes = try liveBytes(indexes, run)
-    packing.oversized = bytes > limit ? (indexes.upperBound, dead, bytes, 9) : nil
+    packing.oversized =
+      bytes > limit ? (indexes.upperBound, dead, bytes, run.began + Self.packSizeLifetime) : nil
     return bytes <= limit
   }
 
