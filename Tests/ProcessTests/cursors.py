@@ -217,7 +217,7 @@ def retention_waits_for_the_slowest_cursor_up_to_a_limit(workspace, options):
     equal(start(), 0, "the log's start while the cursor needs its records")
     equal(client(cluster, "cursor", "set", "slow", "--to", "45", "--yes").returncode, 0, "exit code")
     within(10, lambda: 20 < start() <= 45, "the records before the cursor go")
-    warning = "deleted before a consumer processed them"
+    warning = "deleted that a cursor had not passed"
     equal(leader.log().count(warning), 0, "warnings while nothing is lost")
     start(12)
     within(10, lambda: start() > 45, "the limit is passed")
@@ -230,6 +230,17 @@ def retention_waits_for_the_slowest_cursor_up_to_a_limit(workspace, options):
     equal(lag.returncode, 10, "exit code of `cursor lag --max`")
     true(json.loads(lag.stdout)["lost"] > 0, lag.stdout)
     equal(leader.log().count(warning), 1, "warnings")
+    # In a named log, one abandoned cursor does not hide the loss of another, which moves on at once.
+    cluster.client("log", "create", "orders")
+    cluster.client("produce", "--log", "orders", text=b"x\n" * 10)
+    for name, offset in ("old", 1), ("billing", 5):
+        cluster.client("cursor", "set", name, "--log", "orders", "--to", str(offset))
+    for before in "5", "8":
+        cluster.client("log", "truncate", "orders", "--before", before, "--yes")
+    cluster.client("cursor", "set", "billing", "--log", "orders", "--to", "9", "--yes")
+    within(10, lambda: leader.log().count(warning) >= 3, "the server warns again")
+    lines = [json.loads(line) for line in leader.log().splitlines() if warning in line][1:]
+    equal([(line["log"], line["cursor"], line["records"], line["cursors"]) for line in lines], [("orders", "old", 4, 1), ("orders", "billing", 3, 1)])
     true(leader.is_up(), "the leader is up")
 
 

@@ -87,7 +87,7 @@ extension GroupRunner {
         "writes resume at \(((enough - 1) >> 20) + 1) MiB free: delete or limit logs, or enlarge the disk"
     }
     return "the space of deleted records comes back only when older live ones can be copied: "
-      + "free \((bytes >> 20) + 1) MiB outside the data folder, truncate the logs with the oldest records, or enlarge the disk"
+      + "free \((bytes >> 20) + 1) MiB outside the data folder, enlarge the disk, or truncate that much of the oldest records"
   }
 
   /// Time without a leader after which the alarm LOSS_IN_DOUBT is raised, in nanoseconds.

@@ -44,6 +44,7 @@ extension GroupRunner {
       onLogsChange(logs)
     case .logDeleted(let name, let offsets, let hasExpired):
       notice(.logDeleted(name, offsets: offsets, hasExpired: hasExpired))
+    case .cursorLoss(let loss): notice(.cursorLoss(loss))
     case .read(let id, let end): pendingReads.removeValue(forKey: id)?.resume(returning: end)
     case .roleChanged, .withdrawn: break
     case .membershipChanged: connect()

@@ -12,12 +12,8 @@ extension GroupRunner {
       let space = DiskSpace(disk.engine.folder)
       let result = Result { () throws(CommitLogError) in try disk.applyRetention(run) }
       let pinned = disk.pinnedSpace(run)
-      let passed = run.logsPastCursors
       eventLoop.execute { [self] in
         pinnedSpace = pinned
-        let new = passed.subtracting(logsPastCursors)
-        if let log = new.min() { notice(.cursorsLostRecords(log: log, otherLogs: new.count - 1)) }
-        logsPastCursors = passed
         replica.measured(space, by: settings.freeSpace, after: appended)
         step { replica.retentionDone(result, at: $0) }
       }

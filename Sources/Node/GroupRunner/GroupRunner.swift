@@ -96,8 +96,6 @@ package final class GroupRunner: @unchecked Sendable {
   var clockWrongSince: Instant?
   /// Found by the last retention run.
   var pinnedSpace: PinnedSpace?
-  /// As in the last retention run.
-  var logsPastCursors: Set<String> = []
   /// Alarms about matters outside the log, such as certificates.
   private(set) var otherAlarms: [ServerAlarm] = []
   /// Hash of the access rules in force, which should be the same on all servers.

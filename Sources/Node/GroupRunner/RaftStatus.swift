@@ -1,5 +1,6 @@
 package import Raft
 package import CommitLog
+package import LogGroup
 
 /// The Raft state of a server at one moment.
 package struct RaftStatus: Sendable, Equatable {
@@ -112,8 +113,7 @@ package enum RaftEvent: Sendable {
   case packFaults(ClosedRange<UInt64>?)
   case packingFailed(CommitLogError)
   case retentionFailed(CommitLogError)
-  /// Records were deleted that a cursor had not passed. Not repeated for a log until all its cursors are in range again.
-  case cursorsLostRecords(log: String, otherLogs: Int)
+  case cursorLoss(CursorLoss)
   /// A follower needs log entries that the leader has removed, so it gets a snapshot.
   case needsSnapshot(NodeID)
   /// A snapshot replaced this server's outdated log. The new log starts after entry `index`, at offset `start`.

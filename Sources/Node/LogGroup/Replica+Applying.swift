@@ -39,11 +39,13 @@ extension Replica {
     let before = committedIndex
     var count = 0
     var changed: [UInt64] = []
+    let defaultStart = applied.start.offset
+    var oldStarts: [UInt64: UInt64] = [:]
     // Then the named logs end up as they are in `latest`, and their parts need not be applied twice.
     let catchesUp =
       index + 1 >= latest.tail.nextIndex && !pending.contains { $0.header.kind == .logs }
     while count < pending.count, pending[count].header.index <= index {
-      noteChangedLogs(by: pending[count], in: &changed)
+      noteChangedLogs(by: pending[count], in: &changed, oldStarts: &oldStarts)
       applied.apply(pending[count], core.mutant, skipsParts: catchesUp)
       onEntry?(pending[count], true)
       if pending[count].header.kind == .logStart { retention.due = now }
@@ -58,8 +60,29 @@ extension Replica {
     }
     effects.append(.committed(index: index, end: applied.tail.nextOffset))
     if !changed.isEmpty { effects.append(.logsChanged(changed)) }
+    if applied.start.offset > defaultStart { oldStarts[0] = defaultStart }
+    if !oldStarts.isEmpty { reportCursorLoss(since: oldStarts) }
     appends.committed(after: before, through: index, at: now)
     resolveWaiters(...index) { $0.outcome }
     answerReads()
+  }
+
+  /// Reports cursors that the starts of logs have just passed. One that was behind already is not reported again.
+  /// - Parameter oldStarts: by the id of the log.
+  private func reportCursorLoss(since oldStarts: [UInt64: UInt64]) {
+    var loss: CursorLoss?
+    for (id, old) in oldStarts.sorted(by: <) {
+      let log = id == 0 ? nil : applied.logs[id: id]
+      guard let start = id == 0 ? applied.start.offset : log?.offsets.lowerBound, start > old
+      else { continue }
+      for cursor in applied.cursors.page("", after: "", of: id, limit: .max)
+      where (old..<start).contains(cursor.nextOffset) {
+        loss =
+          loss
+          ?? CursorLoss(log: log?.name, cursor: cursor.name, records: start - cursor.nextOffset)
+        loss?.cursors += 1
+      }
+    }
+    if let loss { effects.append(.cursorLoss(loss)) }
   }
 }

@@ -45,15 +45,6 @@ package struct RetentionRun: Sendable {
   func firstNeeded(of log: NamedLog) -> UInt64? {
     log.settings.retainsForCursors(orElse: retainsForCursors) ? firstNeeded[log.id] : nil
   }
-
-  /// The names of the logs that start after the position of one of their cursors.
-  package var logsPastCursors: Set<String> {
-    Set(
-      basis.firstNeeded.compactMap { id, needed in
-        guard id != 0 else { return needed < start.offset ? "default" : nil }
-        return logs[id: id].flatMap { needed < $0.offsets.lowerBound ? $0.name : nil }
-      })
-  }
 }
 
 extension LogSettings {

@@ -172,6 +172,7 @@ package enum ReplicaEffect {
   /// The entries that were just applied have changed the named logs with these ids; nil: any may have changed.
   case logsChanged([UInt64]?)
   case logDeleted(String, offsets: Range<UInt64>, hasExpired: Bool)
+  case cursorLoss(CursorLoss)
   /// Answer a linearizable read: it may return the records below the offset `end`. They include all that were
   /// acknowledged before the read was requested. nil: the read cannot be served now.
   case read(id: UInt64, end: UInt64?)
@@ -193,4 +194,14 @@ package enum ReplicaEffect {
   case diskFailed(CommitLogError)
   /// This replica rejected a message from another server.
   case refused(MessageRejection, from: NodeID)
+}
+
+/// Records that were deleted before a cursor passed them.
+package struct CursorLoss: Sendable, Equatable {
+  /// Nil for the default log.
+  package let log: String?
+  package let cursor: String
+  package let records: UInt64
+  /// How many cursors have lost records at the same time, including this one.
+  package var cursors = 0
 }

@@ -99,10 +99,14 @@ package final class ClusterReporter: Sendable {
       logger.info(
         hasExpired ? "a log has expired and was deleted" : "a log was deleted",
         metadata: ["log": "\(name)", "records": .stringConvertible(offsets.count)])
-    case .cursorsLostRecords(let log, let others):
+    case .cursorLoss(let loss):
       logger.warning(
-        "records were deleted before a consumer processed them: see \"cursor list --log '*'\"",
-        metadata: ["log": "\(log)", "otherLogs": .stringConvertible(others)])
+        "records were deleted that a cursor had not passed",
+        metadata: [
+          "log": "\(loss.log ?? "default")", "cursor": "\(loss.cursor)",
+          "records": .stringConvertible(loss.records),
+          "cursors": .stringConvertible(loss.cursors),
+        ])
     case .retentionFailed(let error):
       logger.error(
         "retention failed: retrying every second", metadata: ["error": "\(error)"])

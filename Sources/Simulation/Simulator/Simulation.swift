@@ -417,7 +417,7 @@ package struct Simulation {
       case .answer(let batch, let term): answered(node, batch, term: term)
       case .forward(let message, let number, let leader):
         forward(node, message, number, to: leader)
-      case .proposed, .logsChanged, .logDeleted: break
+      case .proposed, .logsChanged, .logDeleted, .cursorLoss: break
       case .probe(let other): probe(node, other)
       case .resolved(let id, let outcome): resolved(id, outcome)
       case .committed: if isLeader(node) { ambush(.committed, node) }

@@ -134,7 +134,10 @@ extension Replica {
   }
 
   /// Adds the ids of the named logs that an entry changes. Reports those that it deletes, so call this before it is applied.
-  func noteChangedLogs(by entry: PendingEntry, in ids: inout [UInt64]) {
+  /// - Parameter oldStarts: gets the start of each log that the entry truncates, unless it has an earlier one.
+  func noteChangedLogs(
+    by entry: PendingEntry, in ids: inout [UInt64], oldStarts: inout [UInt64: UInt64]
+  ) {
     for part in entry.parts where part.log != ids.last { ids.append(part.log) }
     guard entry.header.kind == .logs else { return }
     let changes = (try? LogChanges(serialized: entry.body))?.changes ?? []
@@ -145,6 +148,9 @@ extension Replica {
           log.name, offsets: log.offsets,
           hasExpired: log.hasExpired(at: entry.header.logTime)
             || log.isIdle(at: entry.header.logTime)))
+    }
+    for change in changes where change.start != nil && oldStarts[change.log] == nil {
+      oldStarts[change.log] = applied.logs[id: change.log]?.offsets.lowerBound
     }
     ids += changes.map(\.log)
   }
