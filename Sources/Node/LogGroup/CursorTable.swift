@@ -61,6 +61,17 @@ package struct CursorTable: Equatable, Sendable {
     Dictionary(cursors.values.lazy.map { ($0.log, $0.nextOffset) }, uniquingKeysWith: min)
   }
 
+  /// The cursors whose next offset is in the range for their log's id, in no order.
+  func within(_ ranges: [UInt64: Range<UInt64>]) -> [CursorState] {
+    // This runs for each truncation, so most cursors are ruled out without hashing.
+    guard let low = ranges.values.map(\.lowerBound).min(),
+      let high = ranges.values.map(\.upperBound).max()
+    else { return [] }
+    return cursors.values.filter {
+      (low..<high).contains($0.nextOffset) && ranges[$0.log]?.contains($0.nextOffset) == true
+    }
+  }
+
   /// Removes the cursors of a named log.
   mutating func removeAll(of log: UInt64) {
     let own = place(of: Self.key("", log))..<place(of: Self.key("~", log))

@@ -70,19 +70,18 @@ extension Replica {
   /// Reports cursors that the starts of logs have just passed. One that was behind already is not reported again.
   /// - Parameter oldStarts: by the id of the log.
   private func reportCursorLoss(since oldStarts: [UInt64: UInt64]) {
-    var loss: CursorLoss?
-    for (id, old) in oldStarts.sorted(by: <) {
-      let log = id == 0 ? nil : applied.logs[id: id]
-      guard let start = id == 0 ? applied.start.offset : log?.offsets.lowerBound, start > old
-      else { continue }
-      for cursor in applied.cursors.page("", after: "", of: id, limit: .max)
-      where (old..<start).contains(cursor.nextOffset) {
-        loss =
-          loss
-          ?? CursorLoss(log: log?.name, cursor: cursor.name, records: start - cursor.nextOffset)
-        loss?.cursors += 1
-      }
+    var deleted: [UInt64: Range<UInt64>] = [:]
+    for (id, old) in oldStarts {
+      let start = id == 0 ? applied.start.offset : applied.logs[id: id]?.offsets.lowerBound
+      if let start, start > old { deleted[id] = old..<start }
     }
-    if let loss { effects.append(.cursorLoss(loss)) }
+    let passed = applied.cursors.within(deleted)
+    guard let first = passed.min(by: { ($0.log, $0.name) < ($1.log, $1.name) }),
+      let start = deleted[first.log]?.upperBound
+    else { return }
+    let loss = CursorLoss(
+      log: first.log == 0 ? nil : applied.logs[id: first.log]?.name, cursor: first.name,
+      records: start - first.nextOffset, cursors: passed.count)
+    effects.append(.cursorLoss(loss))
   }
 }

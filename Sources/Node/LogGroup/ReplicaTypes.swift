@@ -203,5 +203,5 @@ package struct CursorLoss: Sendable, Equatable {
   package let cursor: String
   package let records: UInt64
   /// How many cursors have lost records at the same time, including this one.
-  package var cursors = 0
+  package let cursors: Int
 }
