@@ -30,11 +30,13 @@ FAILED_SHORT_SEEDS := 900016 900150 900325 900372 1001852 1003093 1003255 100326
 
 # Where the simulator is built.
 SIM_BUILD := .build
+# Cheaper reference counting for the simulator, which has one thread. Only for a build folder of its own.
+ONE_THREAD := --static-swift-stdlib -Xswiftc -Xfrontend -Xswiftc -assume-single-threaded
 # FAST=1 is for campaigns: the same runs, much faster. CI keeps the checks for overlapping accesses.
 # With -enable-cmo-everything, the compiler emits some functions twice.
 ifdef FAST
 SIM_BUILD := .build/campaigns
-SIM_FLAGS := --static-swift-stdlib -Xswiftc -enforce-exclusivity=unchecked -Xswiftc -Xfrontend -Xswiftc -assume-single-threaded \
+SIM_FLAGS := $(ONE_THREAD) -Xswiftc -enforce-exclusivity=unchecked \
   -Xswiftc -enable-cmo-everything -Xlinker --allow-multiple-definition -debug-info-format none
 endif
 
@@ -92,7 +94,7 @@ CI_FLAGS := -debug-info-format none $(addprefix -Xswiftc ,-whole-module-optimiza
 ci: check deps-test certs ## what must pass before a change is merged
 	swift build --build-tests $(IMPORTS) $(CI_FLAGS)
 	@log=$$(mktemp); trap 'rm -f "$$log"' EXIT; code=0; \
-	chrt --idle 0 $(MAKE) simulations SIM_BUILD=.build/simulations BUILD_FLAGS='-debug-info-format none' >"$$log" 2>&1 & simulations=$$!; \
+	chrt --idle 0 $(MAKE) simulations SIM_BUILD=.build/simulations BUILD_FLAGS='-debug-info-format none $(ONE_THREAD)' >"$$log" 2>&1 & simulations=$$!; \
 	$(MAKE) test BUILD_FLAGS='$(CI_FLAGS)' || code=$$?; \
 	wait $$simulations || { cat "$$log"; exit 1; }; [ $$code -ne 0 ] || cat "$$log"; exit $$code
 
