@@ -86,15 +86,19 @@ check: deps-test ## format, layers, protos, documents; changes nothing
 fix: ## format the Swift sources in place
 	swift format --in-place --recursive $(SWIFT_SOURCES)
 
-# The simulator only computes. It is built, in a folder of its own, and runs in the time that the tests with servers leave.
+# The simulator only computes. It is built, in a folder of its own, and runs in the time that all other steps leave.
+# Its process group (set -m) is stopped if the checks or the build fail.
 # What has failed stands at the end of the output.
 # Nobody debugs this build, or builds it again: it has no debug information, and each module is compiled at once, still without
 # optimization. Without -num-threads, such a compiler cannot write the index that SwiftPM needs.
 CI_FLAGS := -debug-info-format none $(addprefix -Xswiftc ,-whole-module-optimization -disable-batch-mode -num-threads 2)
-ci: check deps-test certs ## what must pass before a change is merged
-	swift build --build-tests $(IMPORTS) $(CI_FLAGS)
-	@log=$$(mktemp); trap 'rm -f "$$log"' EXIT; code=0; \
-	chrt --idle 0 $(MAKE) simulations SIM_BUILD=.build/simulations BUILD_FLAGS='-debug-info-format none $(ONE_THREAD)' >"$$log" 2>&1 & simulations=$$!; \
+ci: ## what must pass before a change is merged
+	@scripts/deps.sh test
+	@log=$$(mktemp); code=0; set -m; \
+	chrt --idle 0 $(MAKE) simulations SIM_BUILD=.build/simulations BUILD_FLAGS='-debug-info-format none $(ONE_THREAD)' </dev/null >"$$log" 2>&1 & simulations=$$!; \
+	set +m; trap 'rm -f "$$log"; kill -INT -- -$$simulations 2>/dev/null || true' EXIT; \
+	$(MAKE) check; \
+	swift build --build-tests $(IMPORTS) $(CI_FLAGS); \
 	$(MAKE) test BUILD_FLAGS='$(CI_FLAGS)' || code=$$?; \
 	wait $$simulations || { cat "$$log"; exit 1; }; [ $$code -ne 0 ] || cat "$$log"; exit $$code
 
