@@ -30,13 +30,12 @@ FAILED_SHORT_SEEDS := 900016 900150 900325 900372 1001852 1003093 1003255 100326
 
 # Where the simulator is built.
 SIM_BUILD := .build
-# Cheaper reference counting for the simulator, which has one thread. Only for a build folder of its own.
-ONE_THREAD := --static-swift-stdlib -Xswiftc -Xfrontend -Xswiftc -assume-single-threaded
 # FAST=1 is for campaigns: the same runs, much faster. CI keeps the checks for overlapping accesses.
 # With -enable-cmo-everything, the compiler emits some functions twice.
+# Do not add -assume-single-threaded: the process that starts the runs has several threads.
 ifdef FAST
 SIM_BUILD := .build/campaigns
-SIM_FLAGS := $(ONE_THREAD) -Xswiftc -enforce-exclusivity=unchecked \
+SIM_FLAGS := --static-swift-stdlib -Xswiftc -enforce-exclusivity=unchecked \
   -Xswiftc -enable-cmo-everything -Xlinker --allow-multiple-definition -debug-info-format none
 endif
 
@@ -87,7 +86,7 @@ fix: ## format the Swift sources in place
 	swift format --in-place --recursive $(SWIFT_SOURCES)
 
 # The simulator only computes. It is built, in a folder of its own, and runs in the time that all other steps leave.
-# Its process group (set -m) is stopped if the checks or the build fail.
+# Its process group (set -m) is stopped if the checks or the build fail. A second SIGTERM, which make forwards, must not interrupt that.
 # What has failed stands at the end of the output.
 # Nobody debugs this build, or builds it again: it has no debug information, and each module is compiled at once, still without
 # optimization. Without -num-threads, such a compiler cannot write the index that SwiftPM needs.
@@ -95,8 +94,8 @@ CI_FLAGS := -debug-info-format none $(addprefix -Xswiftc ,-whole-module-optimiza
 ci: ## what must pass before a change is merged
 	@scripts/deps.sh test
 	@log=$$(mktemp); code=0; set -m; \
-	chrt --idle 0 $(MAKE) simulations SIM_BUILD=.build/simulations BUILD_FLAGS='-debug-info-format none $(ONE_THREAD)' </dev/null >"$$log" 2>&1 & simulations=$$!; \
-	set +m; trap 'rm -f "$$log"; kill -INT -- -$$simulations 2>/dev/null || true' EXIT; \
+	chrt --idle 0 $(MAKE) simulations SIM_BUILD=.build/simulations BUILD_FLAGS='-debug-info-format none --static-swift-stdlib' </dev/null >"$$log" 2>&1 & simulations=$$!; \
+	set +m; trap 'kill -- -$$simulations 2>/dev/null || true; rm -f "$$log"' EXIT; trap 'trap "" TERM; exit 143' TERM; \
 	$(MAKE) check; \
 	swift build --build-tests $(IMPORTS) $(CI_FLAGS); \
 	$(MAKE) test BUILD_FLAGS='$(CI_FLAGS)' || code=$$?; \
