@@ -233,14 +233,17 @@ def retention_waits_for_the_slowest_cursor_up_to_a_limit(workspace, options):
     # In a named log, one abandoned cursor does not hide the loss of another, which moves on at once.
     cluster.client("log", "create", "orders")
     cluster.client("produce", "--log", "orders", text=b"x\n" * 10)
-    for name, offset in ("old", 1), ("billing", 5):
+    cluster.client("log", "create", "other")
+    cluster.client("produce", "--log", "other", text=b"x\n" * 10)
+    cluster.client("cursor", "set", "unaffected", "--log", "other", "--to", "1")
+    for name, offset in ("old", 1), ("older", 0), ("billing", 5):
         cluster.client("cursor", "set", name, "--log", "orders", "--to", str(offset))
     for before in "5", "8":
         cluster.client("log", "truncate", "orders", "--before", before, "--yes")
     cluster.client("cursor", "set", "billing", "--log", "orders", "--to", "9", "--yes")
     within(10, lambda: leader.log().count(warning) >= 3, "the server warns again")
     lines = [json.loads(line) for line in leader.log().splitlines() if warning in line][1:]
-    equal([(line["log"], line["cursor"], line["records"], line["cursors"]) for line in lines], [("orders", "old", 4, 1), ("orders", "billing", 3, 1)])
+    equal([(line["log"], line["cursor"], line["records"], line["cursors"]) for line in lines], [("orders", "old", 4, 2), ("orders", "billing", 3, 1)])
     true(leader.is_up(), "the leader is up")
 
 
