@@ -3323,7 +3323,7 @@ const ProtobufCMessageDescriptor log__v1__consume_request__descriptor =
   (ProtobufCMessageInit) log__v1__consume_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__consume_response__field_descriptors[11] =
+static const ProtobufCFieldDescriptor log__v1__consume_response__field_descriptors[12] =
 {
   {
     "record",
@@ -3457,9 +3457,22 @@ static const ProtobufCFieldDescriptor log__v1__consume_response__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "gap",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ConsumeResponse, gap),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__consume_response__field_indices_by_name[] = {
   3,   /* field[3] = end_offset */
+  11,   /* field[11] = gap */
   5,   /* field[5] = heartbeat */
   7,   /* field[7] = log */
   10,   /* field[10] = log_id */
@@ -3475,7 +3488,7 @@ static const ProtobufCIntRange log__v1__consume_response__number_ranges[2 + 1] =
 {
   { 2, 0 },
   { 8, 1 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor log__v1__consume_response__descriptor =
 {
@@ -3485,7 +3498,7 @@ const ProtobufCMessageDescriptor log__v1__consume_response__descriptor =
   "Log__V1__ConsumeResponse",
   "log.v1",
   sizeof(Log__V1__ConsumeResponse),
-  11,
+  12,
   log__v1__consume_response__field_descriptors,
   log__v1__consume_response__field_indices_by_name,
   2,  log__v1__consume_response__number_ranges,

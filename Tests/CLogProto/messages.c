@@ -107,6 +107,8 @@ static const ProtobufCMessageDescriptor *const messages[] = {
     &raft__v1__log_changes__descriptor,
     &raft__v1__log_change__descriptor,
     &raft__v1__named_log_start__descriptor,
+    &raft__v1__deletions__descriptor,
+    &raft__v1__deleted_log__descriptor,
     &raft__v1__named_log_state__descriptor,
     &raft__v1__cursors__descriptor,
     &raft__v1__cursor_state__descriptor,

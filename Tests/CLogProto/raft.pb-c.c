@@ -1459,6 +1459,96 @@ void   raft__v1__named_log_start__free_unpacked
   assert(message->base.descriptor == &raft__v1__named_log_start__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raft__v1__deletions__init
+                     (Raft__V1__Deletions         *message)
+{
+  static const Raft__V1__Deletions init_value = RAFT__V1__DELETIONS__INIT;
+  *message = init_value;
+}
+size_t raft__v1__deletions__get_packed_size
+                     (const Raft__V1__Deletions *message)
+{
+  assert(message->base.descriptor == &raft__v1__deletions__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__deletions__pack
+                     (const Raft__V1__Deletions *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__deletions__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__deletions__pack_to_buffer
+                     (const Raft__V1__Deletions *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__deletions__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__Deletions *
+       raft__v1__deletions__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__Deletions *)
+     protobuf_c_message_unpack (&raft__v1__deletions__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__deletions__free_unpacked
+                     (Raft__V1__Deletions *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__deletions__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__deleted_log__init
+                     (Raft__V1__DeletedLog         *message)
+{
+  static const Raft__V1__DeletedLog init_value = RAFT__V1__DELETED_LOG__INIT;
+  *message = init_value;
+}
+size_t raft__v1__deleted_log__get_packed_size
+                     (const Raft__V1__DeletedLog *message)
+{
+  assert(message->base.descriptor == &raft__v1__deleted_log__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__deleted_log__pack
+                     (const Raft__V1__DeletedLog *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__deleted_log__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__deleted_log__pack_to_buffer
+                     (const Raft__V1__DeletedLog *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__deleted_log__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__DeletedLog *
+       raft__v1__deleted_log__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__DeletedLog *)
+     protobuf_c_message_unpack (&raft__v1__deleted_log__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__deleted_log__free_unpacked
+                     (Raft__V1__DeletedLog *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__deleted_log__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raft__v1__named_log_state__init
                      (Raft__V1__NamedLogState         *message)
 {
@@ -3970,7 +4060,7 @@ const ProtobufCMessageDescriptor raft__v1__members__descriptor =
   (ProtobufCMessageInit) raft__v1__members__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[15] =
 {
   {
     "index",
@@ -4140,9 +4230,22 @@ static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[14
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "deletions",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__Checkpoint, deletions),
+    &raft__v1__deletions__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   10,   /* field[10] = cursors */
+  14,   /* field[14] = deletions */
   9,   /* field[9] = feature_level */
   0,   /* field[0] = index */
   13,   /* field[13] = is_packed */
@@ -4157,10 +4260,11 @@ static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   7,   /* field[7] = start */
   1,   /* field[1] = term */
 };
-static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[1 + 1] =
+static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 16, 14 },
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
 {
@@ -4170,10 +4274,10 @@ const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
   "Raft__V1__Checkpoint",
   "raft.v1",
   sizeof(Raft__V1__Checkpoint),
-  14,
+  15,
   raft__v1__checkpoint__field_descriptors,
   raft__v1__checkpoint__field_indices_by_name,
-  1,  raft__v1__checkpoint__number_ranges,
+  2,  raft__v1__checkpoint__number_ranges,
   (ProtobufCMessageInit) raft__v1__checkpoint__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -4753,6 +4857,173 @@ const ProtobufCMessageDescriptor raft__v1__named_log_start__descriptor =
   raft__v1__named_log_start__field_indices_by_name,
   1,  raft__v1__named_log_start__number_ranges,
   (ProtobufCMessageInit) raft__v1__named_log_start__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__deletions__field_descriptors[3] =
+{
+  {
+    "logs",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__Deletions, n_logs),
+    offsetof(Raft__V1__Deletions, logs),
+    &raft__v1__deleted_log__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "forgotten",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__Deletions, forgotten),
+    &raft__v1__deleted_log__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "trims",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__Deletions, n_trims),
+    offsetof(Raft__V1__Deletions, trims),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__deletions__field_indices_by_name[] = {
+  1,   /* field[1] = forgotten */
+  0,   /* field[0] = logs */
+  2,   /* field[2] = trims */
+};
+static const ProtobufCIntRange raft__v1__deletions__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raft__v1__deletions__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.Deletions",
+  "Deletions",
+  "Raft__V1__Deletions",
+  "raft.v1",
+  sizeof(Raft__V1__Deletions),
+  3,
+  raft__v1__deletions__field_descriptors,
+  raft__v1__deletions__field_indices_by_name,
+  1,  raft__v1__deletions__number_ranges,
+  (ProtobufCMessageInit) raft__v1__deletions__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__deleted_log__field_descriptors[6] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__DeletedLog, id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "name",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__DeletedLog, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "index",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__DeletedLog, index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "end_offset",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__DeletedLog, end_offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_index",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__DeletedLog, last_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_position",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__DeletedLog, last_position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__deleted_log__field_indices_by_name[] = {
+  3,   /* field[3] = end_offset */
+  0,   /* field[0] = id */
+  2,   /* field[2] = index */
+  4,   /* field[4] = last_index */
+  5,   /* field[5] = last_position */
+  1,   /* field[1] = name */
+};
+static const ProtobufCIntRange raft__v1__deleted_log__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raft__v1__deleted_log__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.DeletedLog",
+  "DeletedLog",
+  "Raft__V1__DeletedLog",
+  "raft.v1",
+  sizeof(Raft__V1__DeletedLog),
+  6,
+  raft__v1__deleted_log__field_descriptors,
+  raft__v1__deleted_log__field_indices_by_name,
+  1,  raft__v1__deleted_log__number_ranges,
+  (ProtobufCMessageInit) raft__v1__deleted_log__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descriptors[11] =

@@ -36,6 +36,7 @@ let codecMessages: [any ProtobufMessage.Type] = [
   ProduceAllRequest.self, ProduceAllResponse.self, CreateLogRequest.self, CloseLogRequest.self,
   DeleteLogRequest.self, DeleteLogResponse.self,
   LogChanges.self, LogChange.self, NamedLogStart.self, NamedLogState.self,
+  Deletions.self, DeletedLog.self,
   StreamWrite.self, StreamProducer.self, StreamState.self,
   Kinds.self,
 ]

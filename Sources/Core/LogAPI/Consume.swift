@@ -130,6 +130,8 @@ package struct ConsumeResponse: ProtobufMessage {
   package var position: [UInt8] = []
   /// Differs for each log that has had the name; 0 for the default log.
   package var logID: UInt64 = 0
+  /// Why a read of several logs goes on without some records; empty in other responses.
+  package var gap = ""
 
   package init() {}
 
@@ -146,6 +148,7 @@ package struct ConsumeResponse: ProtobufMessage {
     FieldDescription(15, "position", .bytes),
     FieldDescription(16, "stalled", .bool),
     FieldDescription(17, "log_id", .uint64),
+    FieldDescription(18, "gap", .string),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -162,6 +165,7 @@ package struct ConsumeResponse: ProtobufMessage {
       case .length(15): position = try reader.byteArray()
       case .varint(16): stalled = try reader.bool()
       case .varint(17): logID = try reader.varint()
+      case .length(18): gap = try reader.string(field: 18)
       default: try reader.skip(tag)
       }
     }
@@ -179,5 +183,6 @@ package struct ConsumeResponse: ProtobufMessage {
     writer.bytes(15, position)
     writer.bool(16, stalled)
     writer.varint(17, logID)
+    writer.string(18, gap)
   }
 }

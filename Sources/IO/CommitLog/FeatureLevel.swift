@@ -3,11 +3,13 @@
 /// A data folder stores its level, so that an older version refuses to open it.
 package enum FeatureLevel {
   /// The level of this version. Versions before 0.5 have level 0.
-  package static let current: UInt32 = 5
+  package static let current: UInt32 = 6
   package static let cursors: UInt32 = 2
   package static let namedLogs: UInt32 = 3
   /// The level that brings the state of the Durable Streams protocol, and entries with both records and a change of their log.
   package static let streams: UInt32 = 4
   /// The level from which servers pack old segments, and fetch packed records from each other.
   package static let packs: UInt32 = 5
+  /// The level from which checkpoints record deletions, and positions record which of them a consumer knows.
+  package static let deletions: UInt32 = 6
 }

@@ -464,10 +464,16 @@ struct  Log__V1__ConsumeResponse
    * differs for each log that has had this name; 0 for the default log
    */
   uint64_t log_id;
+  /*
+   * With `logs`, in a heartbeat: the read goes on without records of `log`, or of any logs if that is empty, whatever
+   * on_truncated says. LOG_DELETED, ACCESS_CHANGED or OFFSET_TRUNCATED. lost_records is 1 for "an unknown number", or 0 if
+   * a deleted log was read to its end; that is sent only with heartbeat_ms.
+   */
+  char *gap;
 };
 #define LOG__V1__CONSUME_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__consume_response__descriptor) \
-    , NULL, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, {0,NULL}, 0, 0 }
+    , NULL, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, {0,NULL}, 0, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Log__V1__GetServersRequest

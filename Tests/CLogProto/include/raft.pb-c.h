@@ -49,6 +49,8 @@ typedef struct Raft__V1__LogSettings__LabelsEntry Raft__V1__LogSettings__LabelsE
 typedef struct Raft__V1__LogChanges Raft__V1__LogChanges;
 typedef struct Raft__V1__LogChange Raft__V1__LogChange;
 typedef struct Raft__V1__NamedLogStart Raft__V1__NamedLogStart;
+typedef struct Raft__V1__Deletions Raft__V1__Deletions;
+typedef struct Raft__V1__DeletedLog Raft__V1__DeletedLog;
 typedef struct Raft__V1__NamedLogState Raft__V1__NamedLogState;
 typedef struct Raft__V1__Cursors Raft__V1__Cursors;
 typedef struct Raft__V1__CursorState Raft__V1__CursorState;
@@ -765,10 +767,14 @@ struct  Raft__V1__Checkpoint
    * between servers: the entries up to index may have live records, to be fetched
    */
   protobuf_c_boolean is_packed;
+  /*
+   * from feature level 6 on
+   */
+  Raft__V1__Deletions *deletions;
 };
 #define RAFT__V1__CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__checkpoint__descriptor) \
-    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0, 0 }
+    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0, 0, NULL }
 
 
 /*
@@ -937,6 +943,56 @@ struct  Raft__V1__NamedLogStart
 #define RAFT__V1__NAMED_LOG_START__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__named_log_start__descriptor) \
     , 0, 0, 0, 0, 0, 0 }
+
+
+/*
+ * When logs and their records were deleted. Consumers of several logs learn from it what they have missed.
+ */
+struct  Raft__V1__Deletions
+{
+  ProtobufCMessage base;
+  /*
+   * the latest ones, in the order of their deletion
+   */
+  size_t n_logs;
+  Raft__V1__DeletedLog **logs;
+  /*
+   * the highest index and last_index of the earlier ones
+   */
+  Raft__V1__DeletedLog *forgotten;
+  /*
+   * for each log whose start has moved: its id, and the entry that moved it last
+   */
+  size_t n_trims;
+  uint64_t *trims;
+};
+#define RAFT__V1__DELETIONS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__deletions__descriptor) \
+    , 0,NULL, NULL, 0,NULL }
+
+
+struct  Raft__V1__DeletedLog
+{
+  ProtobufCMessage base;
+  uint64_t id;
+  char *name;
+  /*
+   * the entry that deleted it
+   */
+  uint64_t index;
+  uint64_t end_offset;
+  /*
+   * the entry with its last part; 0 if it had none
+   */
+  uint64_t last_index;
+  /*
+   * byte position of that part in the entry's frame
+   */
+  uint32_t last_position;
+};
+#define RAFT__V1__DELETED_LOG__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__deleted_log__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
 
 
 struct  Raft__V1__NamedLogState
@@ -1686,6 +1742,44 @@ Raft__V1__NamedLogStart *
 void   raft__v1__named_log_start__free_unpacked
                      (Raft__V1__NamedLogStart *message,
                       ProtobufCAllocator *allocator);
+/* Raft__V1__Deletions methods */
+void   raft__v1__deletions__init
+                     (Raft__V1__Deletions         *message);
+size_t raft__v1__deletions__get_packed_size
+                     (const Raft__V1__Deletions   *message);
+size_t raft__v1__deletions__pack
+                     (const Raft__V1__Deletions   *message,
+                      uint8_t             *out);
+size_t raft__v1__deletions__pack_to_buffer
+                     (const Raft__V1__Deletions   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__Deletions *
+       raft__v1__deletions__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__deletions__free_unpacked
+                     (Raft__V1__Deletions *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__DeletedLog methods */
+void   raft__v1__deleted_log__init
+                     (Raft__V1__DeletedLog         *message);
+size_t raft__v1__deleted_log__get_packed_size
+                     (const Raft__V1__DeletedLog   *message);
+size_t raft__v1__deleted_log__pack
+                     (const Raft__V1__DeletedLog   *message,
+                      uint8_t             *out);
+size_t raft__v1__deleted_log__pack_to_buffer
+                     (const Raft__V1__DeletedLog   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__DeletedLog *
+       raft__v1__deleted_log__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__deleted_log__free_unpacked
+                     (Raft__V1__DeletedLog *message,
+                      ProtobufCAllocator *allocator);
 /* Raft__V1__NamedLogState methods */
 void   raft__v1__named_log_state__init
                      (Raft__V1__NamedLogState         *message);
@@ -1904,6 +1998,12 @@ typedef void (*Raft__V1__LogChange_Closure)
 typedef void (*Raft__V1__NamedLogStart_Closure)
                  (const Raft__V1__NamedLogStart *message,
                   void *closure_data);
+typedef void (*Raft__V1__Deletions_Closure)
+                 (const Raft__V1__Deletions *message,
+                  void *closure_data);
+typedef void (*Raft__V1__DeletedLog_Closure)
+                 (const Raft__V1__DeletedLog *message,
+                  void *closure_data);
 typedef void (*Raft__V1__NamedLogState_Closure)
                  (const Raft__V1__NamedLogState *message,
                   void *closure_data);
@@ -2048,6 +2148,8 @@ extern const ProtobufCMessageDescriptor raft__v1__log_settings__labels_entry__de
 extern const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__log_change__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__named_log_start__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__deletions__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__deleted_log__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__cursors__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__cursor_state__descriptor;
