@@ -30,13 +30,14 @@ let core: [Target] = [
 let io: [Target] = [
   cSources("IO", "CPlatform"),
   system("IO", "CNghttp2", pkgConfig: "libnghttp2", apt: "libnghttp2-dev"),
+  system("IO", "CZlib", pkgConfig: "zlib", apt: "zlib1g-dev"),
   system("IO", "COpenSSL", pkgConfig: "openssl", apt: "libssl-dev"),
   layer("IO", "CommitLog", uses: "Protobuf", "CPlatform"),
   layer("IO", "TLS", uses: "COpenSSL"),
   layer("IO", "AccessTokens", uses: "Protobuf", "GRPCWire", "JSON", "COpenSSL"),
   layer("IO", "HTTP2", uses: "CNghttp2"),
   layer(
-    "IO", "RPC", uses: "Protobuf", "GRPCWire", "Metrics", "CPlatform", "TLS", "HTTP2",
+    "IO", "RPC", uses: "Protobuf", "GRPCWire", "Metrics", "CPlatform", "CZlib", "TLS", "HTTP2",
     products: nio + logging),
   layer(
     "IO", "HTTP1", uses: "TLS", "RPC",
