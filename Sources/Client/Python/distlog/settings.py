@@ -9,8 +9,7 @@ import ssl
 
 import grpc
 
-_SECONDS = {"ns": 1e-9, "us": 1e-6, "ms": 1e-3, "min": 60, "s": 1, "m": 60, "h": 3600, "d": 86_400}
-_DURATION = rf"([\d.]+) *({'|'.join(_SECONDS)})"
+from . import typed_text
 
 
 class Settings:
@@ -23,7 +22,8 @@ class Settings:
         sources = [arguments, context, variables] if variables.get("CONTEXT") else [arguments, variables, context]
 
         def setting(name: str) -> str:
-            return next((source[name] for source in sources if source.get(name)), "")
+            text = next((source[name] for source in sources if source.get(name)), "")
+            return typed_text.path(text) if name in typed_text.PATHS else text
 
         ca = setting("CA")
         if not ca:
@@ -32,7 +32,7 @@ class Settings:
         if os.path.abspath(context.get("CA", ca)) != os.path.abspath(ca):
             context.pop("TOKEN_FILE", None)
         self.credentials = _credentials(ca, setting("CERT"), setting("KEY"))
-        self.servers = [_address(text.strip()) for text in (setting("SERVERS") or "localhost:8400").split(",") if text]
+        self.servers = [_address(text) for text in typed_text.addresses(setting("SERVERS") or "localhost:8400")]
         self.token_file, self.server_name, self.log = setting("TOKEN_FILE"), setting("SERVER_NAME"), setting("LOG")
         self.timeout = _seconds(setting("TIMEOUT") or "30s")
 
@@ -41,14 +41,13 @@ def _context(name: str) -> dict[str, str]:
     """The settings of a context; without a name, of the one in use."""
     base = pathlib.Path(os.environ.get("XDG_CONFIG_HOME") or pathlib.Path.home() / ".config") / "distlog"
     if not name and (base / "current-context").exists():
-        name = (base / "current-context").read_text().strip()
+        name = typed_text.read(base / "current-context").strip()
     if not name:
         return {}
     path = base / "contexts" / name
     if not path.exists():
         raise ValueError(f'there is no context "{name}": `distlog-client context list` shows them')
-    lines = [line.partition("=") for line in path.read_text().splitlines() if "=" in line and line[0] != "#"]
-    return {key: value for key, _, value in lines}
+    return typed_text.context(path)
 
 
 def _credentials(ca: str, cert: str, key: str) -> grpc.ChannelCredentials:
@@ -71,6 +70,7 @@ def _address(text: str) -> str:
 
 
 def _seconds(text: str) -> float:
-    if not re.fullmatch(f"(?:{_DURATION})+", text):
+    seconds = typed_text.seconds(text)
+    if seconds is None:
         raise ValueError(f'the timeout "{text}" is not a duration, such as 30s')
-    return sum(float(number) * _SECONDS[unit] for number, unit in re.findall(_DURATION, text))
+    return seconds
