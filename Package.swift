@@ -20,7 +20,8 @@ let logging: [Target.Dependency] = [.product(name: "Logging", package: "swift-lo
 let core: [Target] = [
   layer("Core", "Protobuf"),
   layer("Core", "GRPCWire", uses: "Protobuf"),
-  layer("Core", "AccessControl"),
+  layer("Core", "SavedText"),
+  layer("Core", "AccessControl", uses: "SavedText"),
   layer("Core", "Metrics"),
   layer("Core", "JSON"),
   layer("Core", "Raft", uses: "Protobuf", "GRPCWire"),
@@ -33,8 +34,9 @@ let io: [Target] = [
   system("IO", "CZlib", pkgConfig: "zlib", apt: "zlib1g-dev"),
   system("IO", "COpenSSL", pkgConfig: "openssl", apt: "libssl-dev"),
   layer("IO", "CommitLog", uses: "Protobuf", "CPlatform"),
-  layer("IO", "TLS", uses: "COpenSSL"),
-  layer("IO", "AccessTokens", uses: "Protobuf", "GRPCWire", "JSON", "COpenSSL"),
+  cSources("IO", "COpenSSLStart", uses: "COpenSSL"),
+  layer("IO", "TLS", uses: "COpenSSL", "COpenSSLStart"),
+  layer("IO", "AccessTokens", uses: "Protobuf", "GRPCWire", "SavedText", "JSON", "COpenSSL"),
   layer("IO", "HTTP2", uses: "CNghttp2"),
   layer(
     "IO", "RPC", uses: "Protobuf", "GRPCWire", "Metrics", "CPlatform", "CZlib", "TLS", "HTTP2",
@@ -46,7 +48,7 @@ let io: [Target] = [
 
 let client: [Target] = [
   layer(
-    "Client", "DistlogClient", uses: "Protobuf", "GRPCWire", "LogAPI", "TLS", "RPC",
+    "Client", "DistlogClient", uses: "Protobuf", "GRPCWire", "SavedText", "LogAPI", "TLS", "RPC",
     products: nio + [tracing]),
   layer(
     "Client", "ClientProgram",
@@ -158,7 +160,7 @@ let tests: [Target] = [
       tracing, .product(name: "InMemoryTracing", package: "swift-distributed-tracing"),
     ]),
   test("ClientProgramTests", uses: "JSON", "Metrics", "LogAPI", "DistlogClient", "ClientProgram"),
-  test("TLSTests", uses: "TLS", "TestSupport"),
+  test("TLSTests", uses: "COpenSSL", "TLS", "TestSupport"),
   test("AccessTokensTests", uses: "COpenSSL", "AccessTokens", "TestSupport"),
   test("HTTP2Tests", uses: "HTTP2"),
   test(
