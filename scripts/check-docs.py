@@ -6,7 +6,7 @@
 * a code block under `<!-- source: PATH -->` is that file, word for word;
 * a function named as `name()` in [its type](its file) stands in that file;
 * a test named as `Test: "its name" in PATH` stands in that file;
-* docs/raft-rules.md has every rule that the sources cite by number, and names only what they have.
+* docs/raft-rules.md has every rule that the sources cite by number, names only what they have, and each rule has a test unless it says "Only mutants".
 
 Links to other hosts are not followed. Prints one line per fault; exits 1 if there is any.
 """
@@ -31,6 +31,7 @@ SOURCE = re.compile(r"^<!--\s*source:\s*(\S+)\s*-->\s*$")
 OUR_PATH = re.compile(r"^(?:\./)?(?:Sources|Tests|Examples|Protos|certs|docs|scripts|bench|\.ci)/[\w./+-]*$")
 RULES = ROOT / "docs/raft-rules.md"
 RULE = re.compile(r"\b[Rr]ules? (\d+)(?: and (\d+))?\b")
+RULE_TEST = re.compile(r"func\s+`rules? (\d+)(?: and (\d+))?:")
 SWIFT_NAME = re.compile(r"^[A-Za-z]\w*(?:\.\w+)*$")
 FUNCTION = re.compile(r"`(\w+)\(\)` in \[[^\]]*\]\(([^)]+\.swift)\)")
 TEST = re.compile(r"Test:\s+\"([^\"]+)\"\s+in\s+`([^`]+)`")
@@ -150,6 +151,11 @@ def faults_of_rules(document):
     cited = {rule for match in RULE.findall(sources) for rule in match if rule}
     for rule in sorted(cited - listed, key=int):
         yield 1, f"rule {rule} is cited and not listed"
+    tested = {rule for match in RULE_TEST.findall(sources) for rule in match}
+    for number, line in enumerate(document.lines, 1):
+        if re.match(r"\| \d", line) and not re.search(r"Test:|Only mutants:", line):
+            for rule in sorted(set(re.findall(r"\d+", line.split("|")[1])) - tested):
+                yield number, f"rule {rule} has no test"
 
 
 def broken(document, target, documents):

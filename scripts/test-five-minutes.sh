@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Executes the README's commands for a second terminal, with the programs of DISTLOG_BIN_DIR and `distlogd dev` in a folder of its own.
+# Executes the marked commands of the README and the guide, with the programs of DISTLOG_BIN_DIR and `distlogd dev` in a folder of its own.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -16,10 +16,10 @@ trap stop EXIT
 port=$((20000 + RANDOM % 10000))
 {
   echo 'trap "kill \$(jobs -p) 2>/dev/null || true; wait" EXIT'
-  sed -n '/<!-- executed by scripts\/test-five-minutes.sh -->/,/^```$/p' README.md | grep -v -e '^<!--' -e '^```'
+  sed -n '/<!-- executed by scripts\/test-five-minutes.sh -->/,/^```$/p' README.md docs/guide.md | grep -v -e '^<!--' -e '^```'
 } >"$work/commands"
 for command in 'cluster verify' 'curl .* POST'; do
-  grep -q "$command" "$work/commands" || { echo "the README does not have the command $command any more" >&2; exit 1; }
+  grep -q "$command" "$work/commands" || { echo "the manual does not have the command $command any more" >&2; exit 1; }
 done
 # A debug build writes fewer records in the same time, and other programs may use port 8080.
 sed -i -e 's/seq 1 1000000/seq 1 100000/' -e 's/PID/$(leader)/' -e "s/8080/$((port + 50))/" "$work/commands"

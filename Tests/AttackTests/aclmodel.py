@@ -1,4 +1,4 @@
-"""A second implementation of the access rules, written after docs/operations.md and not after the server's code."""
+"""A second implementation of the access rules, written after docs/access.md and not after the server's code."""
 
 
 def columns(line):

@@ -1,4 +1,4 @@
-"""Runs the commands of docs/operations.md, read from the page, on servers with the page's configuration.
+"""Runs the commands of the manual, read from its pages, on servers with its configuration.
 
     runbooks.py [--old FOLDER]      the programs of the version before, to upgrade from and to go back to;
                                     without it, the steps of an upgrade restart this version
@@ -25,8 +25,10 @@ import network
 import servers
 from checks import equal, true, within
 
-TEXT = (servers.REPOSITORY / "docs/operations.md").read_text().replace("10.0.0.", "10.77.0.")
-SECTIONS = dict(section.split("\n", 1) for section in TEXT.split("\n## ")[1:])
+# operations.md has short sections for the alerts' links. A later page has the commands, under the same heading.
+PAGES = [(servers.REPOSITORY / f"docs/{name}.md").read_text().replace("10.0.0.", "10.77.0.")
+         for name in ("operations", "cluster", "backup", "access", "logs", "disk-space")]
+SECTIONS = dict(section.split("\n", 1) for page in PAGES for section in page.split("\n## ")[1:])
 check = checks.Checks()
 
 
@@ -83,7 +85,7 @@ class Task:
             return machine.restart()
         if command.startswith("distlogd serve"):
             return self.cluster.start()
-        exports = re.search(r"```sh\n(export .*?)```", TEXT, re.DOTALL)[1] if "distlog-client" in command else ""
+        exports = re.search(r"```sh\n(export .*?)```", PAGES[0], re.DOTALL)[1] if "distlog-client" in command else ""
         keyboard, terminal = pty.openpty()
         os.write(keyboard, types.encode() + b"\n")
         result = subprocess.run(
@@ -202,7 +204,7 @@ def back_up_and_restore(cluster, _):
 
 @check
 def limit_what_is_kept_and_measure_a_disk(cluster, _):
-    with Task(cluster, "Limit what is kept") as task:
+    with Task(cluster, "Retention") as task:
         task.run()
         task.run("100.0 GiB")
         task.commands[0] = task.commands[0].replace("5000", "0")  # the log has only two records

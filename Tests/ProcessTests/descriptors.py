@@ -20,7 +20,7 @@ from stubs import log_pb2, log_pb2_grpc
 
 check = checks.Checks()
 LONG = 30
-RESERVE = 128  # descriptors that the server reserves for files, see docs/operations.md
+RESERVE = 128  # descriptors that the server reserves for files, see docs/settings.md
 HANDSHAKES = 64  # connections with unfinished handshakes, in addition to those of clients
 MOST_CPU = 0.05  # of one core, while no connection can be accepted
 
