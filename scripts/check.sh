@@ -71,6 +71,9 @@ check 'only the two libraries have public declarations' only_libraries_are_publi
 check 'no source file is over 500 lines' files_are_short
 check 'no key, certificate or build product is tracked' nothing_private_is_tracked
 check 'scripts parse and are executable' scripts_parse
+check 'Python files pass ruff' scripts/lint.sh ruff
+check 'shell files pass shellcheck' scripts/lint.sh shellcheck
+check 'the Python library passes mypy' scripts/lint.sh mypy
 check 'links, paths, examples and tests named in the documents exist' python3 scripts/check-docs.py
 check 'protos, generated code and codec agree' scripts/check-protos.sh
 check 'the Kubernetes manifests are valid' .tools/venv/bin/python Tests/Deployment/manifests.py

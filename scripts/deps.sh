@@ -38,6 +38,7 @@ find_missing() {
     need protobuf-compiler has protoc
     need libprotobuf-dev well_known_protos
     need curl has curl
+    need shellcheck has shellcheck
     need chromium has chromium
     need procps has pgrep
     need gcc has cc
