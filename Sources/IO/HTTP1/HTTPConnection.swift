@@ -67,7 +67,7 @@ final class HTTPConnection: ChannelInboundHandler {
   /// The client's name for limits: its certificate's subject or, without a certificate, its host. Compared by bytes.
   var caller: [UInt8] { Array(callerName.utf8) }
   var callerName: String {
-    tls?.peerIdentity?.subject ?? ServerConnectionInfo.host(in: address)
+    tls?.peerIdentity?.holder ?? ServerConnectionInfo.host(in: address)
   }
   var isIdle: Bool { if case .waiting = phase { early.isEmpty } else { false } }
 

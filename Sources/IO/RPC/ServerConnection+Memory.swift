@@ -86,7 +86,7 @@ extension ServerConnection {
       "a connection is closed, because it holds too much memory",
       metadata: [
         "reason": "\(reason)",
-        "peer": "\(info.remoteAddress)", "caller": "\(info.identity?.subject ?? "")",
+        "peer": "\(info.remoteAddress)", "caller": "\(info.identity?.holder ?? "")",
         "held": .stringConvertible(heldBytes),
         "limits.memoryBytes": .stringConvertible(loop.budget.limit),
       ])

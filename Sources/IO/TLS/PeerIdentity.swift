@@ -29,11 +29,24 @@ package struct PeerIdentity: Sendable, Equatable {
 
   /// The name that access rules refer to; nil if the certificate has no such name, or several.
   package func subject(from source: SubjectSource) -> String? {
+    let names = names(from: source)
+    return names.count == 1 ? names[0] : nil
+  }
+
+  package func names(from source: SubjectSource) -> [String] {
     switch source {
-    case .commonName: commonName
-    case .uriName: uriNames.count == 1 ? uriNames[0] : nil
-    case .dnsName: dnsNames.count == 1 ? dnsNames[0] : nil
-    case .distinguishedName: subject.isEmpty ? nil : subject
+    case .commonName: commonName.map { [$0] } ?? []
+    case .uriName: uriNames
+    case .dnsName: dnsNames
+    case .distinguishedName: subject.isEmpty ? [] : [subject]
     }
   }
+
+  /// Tells the holders of certificates apart in limits and log lines, also if they have only alternative names.
+  package var holder: String {
+    guard commonName == nil else { return subject }
+    return (names(from: .distinguishedName) + uriNames + dnsNames).joined(separator: ",")
+  }
+
+  package var validity: Validity { Validity(start: notBefore, end: notAfter) }
 }

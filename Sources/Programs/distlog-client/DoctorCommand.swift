@@ -83,7 +83,7 @@ struct DoctorCommand: Verb {
       }
       report.ok(
         "client certificate",
-        "\(identity.commonName ?? identity.subject), until \(identity.notAfter.asTime)")
+        "\(identity.commonName ?? identity.holder), until \(identity.notAfter.asTime)")
       return true
     } catch {
       report.fail(
