@@ -61,7 +61,7 @@ def issue(workspace, name, host="127.0.0.1", days=30):
     names = [x509.DNSName("localhost"), x509.IPAddress(ipaddress.ip_address(host))]
     leaf = (x509.CertificateBuilder().subject_name(authority.name(name)).issuer_name(ca.subject)
             .public_key(key.public_key()).serial_number(x509.random_serial_number())
-            .not_valid_before(authority.now() - authority.DAY)
+            .not_valid_before(authority.now() - 100 * authority.DAY)
             .not_valid_after(authority.now() + datetime.timedelta(days=days))  # fewer than 14 would raise an alarm
             .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
             .add_extension(x509.ExtendedKeyUsage(authority.BOTH), critical=False)

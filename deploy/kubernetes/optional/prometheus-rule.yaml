@@ -84,11 +84,11 @@ spec:
             runbook: docs/operations.md#a-servers-log-is-damaged
 
         - alert: DistlogCertificateExpires
-          expr: distlog_tls_certificate_not_after_seconds - time() < 14 * 86400
+          expr: distlog_alarm{kind="CERTIFICATE_EXPIRES"} == 1
           for: 5m
           labels: {severity: warning}
           annotations:
-            summary: "The certificate of {{ $labels.instance }} expires within 14 days."
+            summary: "The certificate of {{ $labels.instance }} expires soon."
             runbook: docs/operations.md#certificates
 
         - alert: DistlogConsumerLostRecords

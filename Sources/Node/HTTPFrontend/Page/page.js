@@ -42,12 +42,13 @@ function serverRow(server, cluster) {
   if (!server.answers) return [server.id, { text: "down", kind: "bad" }, "", "", "", "", "", "", contact];
   const newest = Math.max(...cluster.servers.map((other) => other.appliedIndex ?? 0));
   const days = Math.floor((Date.parse(server.certificateNotAfter) - Date.now()) / 86400e3);
+  const expires = cluster.alarms.some((alarm) => alarm.serverId === server.id && alarm.kind === "CERTIFICATE_EXPIRES");
   return [
     server.id, { text: server.role, kind: server.role === "leader" ? "good" : "" }, number(server.term),
     range(server.startOffset, server.endOffset),
     { text: `${number(server.lagMs)} ms`, title: `${number(newest - server.appliedIndex)} entries behind` },
     bytes(server.diskFreeBytes), server.version || "before 0.12",
-    { text: Number.isNaN(days) ? "unknown" : plural(days, "day"), kind: days < 14 ? "bad" : "" }, contact,
+    { text: Number.isNaN(days) ? "unknown" : plural(days, "day"), kind: expires ? "bad" : "" }, contact,
   ];
 }
 
