@@ -299,4 +299,6 @@ final class Tester: CallAuthorization, Sendable {
   }
 
   func permittedObjects(of path: String) -> @Sendable (String) -> Bool { { _ in true } }
+
+  func rights(of path: String) -> ObjectRights { .all }
 }

@@ -85,6 +85,15 @@ package struct Authorizer: Sendable {
     return Decision(allowed: rule != nil, rule: rule)
   }
 
+  /// The rules about an action that apply to a subject, in no particular order.
+  func rules(of subject: String, _ action: Action) -> [PolicyRule] {
+    guard !subject.isEmpty, let number = numbers[ExactName(subject)] else { return [] }
+    return subjectAndGroups(of: number).flatMap { name -> [PolicyRule] in
+      let scope = Scope(name: name, action: action)
+      return (permissions[scope]?.all ?? []) + (denials[scope]?.all ?? [])
+    }
+  }
+
   /// The groups that contain the subject, directly or through other groups.
   package func groups(of subject: String) -> [String] {
     guard let number = numbers[ExactName(subject)] else { return [] }
@@ -125,6 +134,11 @@ private struct RuleTable: Sendable {
   private(set) var everything: PolicyRule?
   private var exact: [ExactName: PolicyRule] = [:]
   private var prefixes: [(beginning: String, rule: PolicyRule)] = []
+
+  var all: [PolicyRule] {
+    let rules = Array(exact.values) + prefixes.map(\.rule)
+    return everything.map { rules + [$0] } ?? rules
+  }
 
   /// Adds a rule. Must be called in the order of the policy file: of two rules for the same object, the first is kept.
   mutating func insert(_ rule: PolicyRule) {

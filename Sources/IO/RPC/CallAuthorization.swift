@@ -12,6 +12,9 @@ package protocol CallAuthorization: AnyObject {
   /// Returns a function that tells for which objects the current rules allow the method at `path`; for "*", whether they
   /// allow it for all. It does not check who the caller is, and may be called on any thread.
   func permittedObjects(of path: String) -> @Sendable (_ object: String) -> Bool
+
+  /// What the current rules allow for the method at `path`. Later rules do not change the result.
+  func rights(of path: String) -> ObjectRights
 }
 
 extension ServerCall {

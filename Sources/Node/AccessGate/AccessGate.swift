@@ -151,6 +151,8 @@ package final class AccessGate: Sendable {
     rules.withLock { $0 }.allows(subject: subject, action: action, object: log)
   }
 
+  var currentRules: Authorizer { rules.withLock { $0 } }
+
   func reach(_ subject: String, _ action: Action) -> Authorizer.Reach {
     rules.withLock { $0 }.reach(subject: subject, action: action)
   }

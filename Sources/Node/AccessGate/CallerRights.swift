@@ -131,6 +131,19 @@ final class CallerRights: CallAuthorization {
     return { [gate, subject] log in action.map { gate.permits(subject, $0, on: log) } ?? true }
   }
 
+  func rights(of path: String) -> ObjectRights {
+    guard let actions = LogMethod(rawValue: path).flatMap({ RequiredAction(of: $0) })?.actions
+    else { return .all }
+    let (rules, subject) = (gate.currentRules, subject)
+    return ObjectRights(version: rules.hash) { log in
+      actions.contains { rules.allows(subject: subject, action: $0, object: log) }
+    } fingerprint: { names, prefixes in
+      actions.reduce(0) {
+        $0 &+ rules.fingerprint(subject: subject, action: $1, names: names, prefixes: prefixes)
+      }
+    }
+  }
+
   func laterCheck(of path: String) -> @Sendable (String?) -> Bool {
     let action = LogMethod(rawValue: path).flatMap { RequiredAction(of: $0) }
     return { [gate, caller] log in

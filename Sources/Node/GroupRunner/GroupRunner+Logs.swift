@@ -7,6 +7,7 @@ import Synchronization
 /// What readers may see of all logs, as of one committed entry.
 package struct CommittedLogs: Sendable {
   package let named: LogTable
+  package let deletions: DeletionTable
   /// Index of that entry.
   package let index: UInt64
   /// The default log's start and end. This server may lack the oldest records.
@@ -17,6 +18,7 @@ package struct CommittedLogs: Sendable {
   @inline(__always)
   init(_ state: borrowing ReplicatedState) {
     named = state.logs
+    deletions = state.deletions
     index = state.position.index
     defaultStart = state.start.offset
     defaultEnd = state.tail.nextOffset

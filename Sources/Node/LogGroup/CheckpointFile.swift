@@ -208,6 +208,7 @@ extension ReplicatedState {
     cursors = CursorTable(checkpoint.cursors)
     logs = LogTable(checkpoint.logs, lastID: checkpoint.lastLog)
     isPacked = checkpoint.isPacked
+    deletions = DeletionTable(checkpoint.deletions)
   }
 
   /// The state as a serialized `raft.v1.Checkpoint`.
@@ -225,6 +226,7 @@ extension ReplicatedState {
     checkpoint.cursors = cursors.sorted
     checkpoint.lastLog = logs.lastID
     checkpoint.isPacked = isPacked
+    checkpoint.deletions = deletions.saved
     var writer = WireWriter(capacity: 1024 + 128 * logs.count)
     checkpoint.write(to: &writer)
     producers.forEachState { Checkpoint.write($0, to: &writer) }

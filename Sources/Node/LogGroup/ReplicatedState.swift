@@ -8,6 +8,7 @@ package struct ReplicatedState: Sendable {
   package internal(set) var producers = ProducerTable()
   package internal(set) var cursors = CursorTable()
   package internal(set) var logs = LogTable()
+  package internal(set) var deletions = DeletionTable()
   /// Where the default log starts, as set by retention or a request. No log needs the entries up to its `index`.
   package internal(set) var start = LogStart()
   package internal(set) var settings = LogSettings()
@@ -60,6 +61,9 @@ package struct ReplicatedState: Sendable {
       }
     case .logStart:
       guard let entry = try? LogStart(serialized: entry.body) else { return }
+      if featureLevel >= FeatureLevel.deletions, entry.offset > start.offset {
+        deletions.noteTrim(of: 0, in: header.index)
+      }
       if mutant == .logStartMovesBack { start = entry }
       if entry.isBeyond(start) {
         start.offset = max(start.offset, entry.offset)
@@ -83,6 +87,9 @@ package struct ReplicatedState: Sendable {
 
   private mutating func changeLogs(by entry: PendingEntry) {
     for change in (try? LogChanges(serialized: entry.body))?.changes ?? [] {
+      if featureLevel >= FeatureLevel.deletions {
+        deletions.note(change, of: logs, in: entry.header.index)
+      }
       logs.apply(change, in: entry.header.index, at: entry.header.logTime)
       if change.deletes { cursors.removeAll(of: change.log) }
     }

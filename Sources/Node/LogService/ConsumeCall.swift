@@ -40,6 +40,8 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   private var cursor = LogCursor(nextOffset: 0)
   /// Whether the start position is known. Before, `cursor` has no meaning and must not be sent to the client.
   private var hasBegun = false
+  /// Whether the client does not know yet which offset its start means.
+  private var owesStart = false
   private var reply: ConsumeReply?
   private var stopOffset: UInt64?
   private var lost: UInt64 = 0
@@ -74,6 +76,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     reply = ConsumeReply(request, limits: service.limits, isStream: isStream)
     if !isStream, request.waitMs > 0 { beginToWait(request.waitMs) }
     if isStream, request.heartbeatMs > 0 {
+      owesStart = request.start != .offset
       heartbeat = HeartbeatTimer(every: request.heartbeatMs, on: call, loop.timers) { [weak self] in
         self?.sendHeartbeat()
       }
@@ -273,6 +276,8 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     guard isStream || hasWaitTimer && !hasWaited, log?.isClosed != true else {
       return finishEmpty()
     }
+    // After a lost connection, a start such as "earliest" could mean a later offset.
+    if owesStart { sendPosition() }
     phase = .waiting
     loop.logWaiters.wait(self, for: log?.id ?? 0, past: offset)
   }
@@ -319,7 +324,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   }
 
   private func sent() {
-    lost = 0
+    (lost, owesStart) = (0, false)
     heartbeat?.sent()
     if !isStream { finish(.ok) }
   }
@@ -368,7 +373,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     reply?.sendPosition(
       next: cursor.nextOffset, position(end: available.upperBound), heartbeat: isStream,
       isStalled: isStalled, on: call)
-    lost = 0
+    (lost, owesStart) = (0, false)
   }
 
   // MARK: - Ending

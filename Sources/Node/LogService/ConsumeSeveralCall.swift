@@ -16,6 +16,8 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   private var scan: OrderScan
   /// Nil until the start is known.
   private var position: OrderPosition?
+  /// By the rules of the last step. Nil until the start is known.
+  private var permitted: PermittedLogs?
   /// The last entry to read.
   private var last = UInt64.max
   private var read: ReaderThread.Job?
@@ -101,7 +103,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   }
 
   /// Which logs the caller may consume by the current rules. The result may be used on any thread.
-  private var permits: @Sendable (String) -> Bool { call.permittedObjects }
+  private var rights: ObjectRights { call.authorization?.rights(of: call.path) ?? .all }
 
   private func findStart() {
     let logs = service.runner.logs
@@ -114,14 +116,19 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
       }
     }
     if scan.request.stop == .end { last = logs.index }
-    read = service.scans.inOrder(for: call) { [scan, permits] reader in
-      Result { () throws(Status) in try scan.start(reader, permits) }
+    read = service.scans.inOrder(for: call) { [scan, rights] reader in
+      Result { () throws(Status) -> (OrderPosition, PermittedLogs) in
+        let permitted = PermittedLogs(scan.selection, rights)
+        return (try scan.start(reader, permitted), permitted)
+      }
     } then: { [weak self] result in
       guard let self, !self.isOver else { return }
       self.read = nil
       switch result {
       case .failure(let status): self.finish(status)
-      case .success(let position): self.start(at: position)
+      case .success((let position, let permitted)):
+        self.permitted = permitted
+        self.start(at: position)
       }
     }
   }
@@ -164,7 +171,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   }
 
   private func pump() {
-    guard !isOver, !isWaiting, read == nil, let position else { return }
+    guard !isOver, !isWaiting, read == nil, let position, let permitted else { return }
     guard position.index <= last else {
       if heartbeat != nil { sendPosition() }
       return finish(.ok)
@@ -180,10 +187,14 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
       isWaiting = true
       return loop.logWaiters.wait(self, for: LogWaiters.anyLog, past: position.neededIndex)
     }
-    read = service.scans.inOrder(for: call) { [scan, permits, last] reader in
-      scan.step(from: position, through: last, reader, permits)
-    } then: { [weak self] step in
+    read = service.scans.inOrder(for: call) {
+      [scan, rights, last] reader -> (OrderScan.Step, PermittedLogs) in
+      let current = permitted.updated(to: rights)
+      return (scan.step(from: position, through: last, reader, current, former: permitted), current)
+    } then: { [weak self] result in
       guard let self, !self.isOver else { return }
+      let (step, current) = result
+      self.permitted = current
       for message in step.messages { message.withUnsafeBytes { self.call.send($0) } }
       if !step.messages.isEmpty { self.heartbeat?.sent() }
       self.position = step.position

@@ -5,24 +5,30 @@ import LogAPI
 import LogGroup
 
 /// Positions as clients get them: a format number, `LogIdentity.history`, the numbers, and a checksum.
-/// Only format 2 has `part`.
+/// Format 2 adds `part`, and format 3 also `reportedAsOf` and `rights`.
 extension OrderPosition {
-  /// Without `part`, and without `starts`, which take 16 bytes each.
+  /// In format 1, without `starts`, which take 16 bytes each.
   private static let tokenBytes = 1 + 8 + 8 + 4 + 8 + 8 + 4
 
   func token(_ runner: GroupRunner) -> [UInt8] {
     // Servers that do not know packs do not know format 2.
     let knowsPacks = runner.log.engine.featureLevel >= FeatureLevel.packs
     let part = knowsPacks ? part : 0
+    let knowsGaps = runner.log.engine.featureLevel >= FeatureLevel.deletions
+    let format: UInt8 = knowsGaps ? 3 : part == 0 ? 1 : 2
     var writer = LittleEndianWriter()
-    writer.bytes.reserveCapacity(Self.tokenBytes + 4)
-    writer.add(UInt8(part == 0 ? 1 : 2))
+    writer.bytes.reserveCapacity(Self.tokenBytes + 20)
+    writer.add(format)
     writer.add(knowsPacks ? runner.identity.history : runner.identity.logInstanceID.high)
     writer.add(index)
     writer.add(record)
     writer.add(index > excusedThrough ? 0 : excusedThrough)
     writer.add(deletedAsOf)
-    if part > 0 { writer.add(part) }
+    if format >= 2 { writer.add(part) }
+    if format == 3 {
+      writer.add(reportedAsOf)
+      writer.add(rights ?? 0)
+    }
     for start in starts {
       writer.add(start.log)
       writer.add(start.offset)
@@ -38,12 +44,20 @@ extension OrderPosition {
     record = reader.number()
     excusedThrough = reader.number()
     deletedAsOf = reader.number()
-    if token.first == 2 { part = reader.number() }
-    for _ in 0..<min(Self.maxStarts, max(0, token.count - Self.tokenBytes) / 16) {
+    let format = token.first ?? 0
+    if format >= 2 { part = reader.number() }
+    if format == 3 {
+      reportedAsOf = reader.number()
+      rights = reader.number() as UInt64
+    } else {
+      reportedAsOf = max(max(index, 1) - 1, deletedAsOf)
+    }
+    let fixedBytes = Self.tokenBytes + (format >= 2 ? 4 : 0) + (format == 3 ? 16 : 0)
+    for _ in 0..<min(Self.maxStarts, max(0, token.count - fixedBytes) / 16) {
       starts.append(Start(log: reader.number(), offset: reader.number()))
     }
-    guard token.count == Self.tokenBytes + 16 * starts.count + (part == 0 ? 0 : 4),
-      token[0] == (part == 0 ? 1 : 2),
+    guard token.count == fixedBytes + 16 * starts.count,
+      format == 3 || format == (part == 0 ? 1 : 2),
       (1..<1 << 62).contains(neededIndex), index > 0,
       record < 1 << 30,
       reader.number() == CRC32C.checksum(Array(token.dropLast(4)))

@@ -17,6 +17,8 @@ struct OrderScan: Sendable {
 
   /// A step ends when its messages have this size.
   private static let stepBytes = 128 << 10
+  /// If a step has more gaps than this, it reports only their causes.
+  private static let maxNamedGaps = 100
 
   let core: LogServiceCore
   let request: ConsumeRequest
@@ -31,17 +33,20 @@ struct OrderScan: Sendable {
 
   /// Where the consumer starts. If it names a log in full, the position needs the entry as of which the name was looked
   /// up. Otherwise a server that lags could take the name for that of an older log.
-  func start(_ reader: OrderReader<LinuxDisk>, _ permits: @escaping (String) -> Bool) throws(Status)
+  func start(_ reader: OrderReader<LinuxDisk>, _ permitted: PermittedLogs) throws(Status)
     -> OrderPosition
   {
-    let (logs, index) = committed()
+    let (logs, index, _) = committed()
     if var resumed {
+      resumed.rights = resumed.rights ?? permitted.fingerprint
       if selection.hasExactName { resumed.deletedAsOf = max(resumed.deletedAsOf, index) }
       return resumed
     }
-    if request.start == .next { return OrderPosition(index: index + 1) }
     do throws(CommitLogError) {
-      var position = try reader.earliest(logs, wanted(permits))
+      var position = OrderPosition(index: index + 1)
+      if request.start != .next { position = try reader.earliest(logs, wanted(permitted)) }
+      position.reportedAsOf = index
+      position.rights = permitted.fingerprint
       if request.start == .timestamp {
         let found = try core.runner.log.engine.index(atLogTime: request.startTimestampUnixNano)
         position.index = max(position.index, min(found ?? .max, index + 1))
@@ -52,34 +57,36 @@ struct OrderScan: Sendable {
     }
   }
 
-  private func committed() -> (OrderReader<LinuxDisk>.Logs, index: UInt64) {
+  private func committed() -> (OrderReader<LinuxDisk>.Logs, index: UInt64, DeletionTable) {
     let logs = core.runner.logs
     let start = max(logs.defaultStart, core.runner.log.offsets.lowerBound)
     return (
-      .init(logs.named, index: logs.index, default: start..<max(start, logs.defaultEnd)), logs.index
+      .init(logs.named, index: logs.index, default: start..<max(start, logs.defaultEnd)),
+      logs.index, logs.deletions
     )
   }
 
   /// Returns a function that tells whether the consumer gets a log's records. It remembers its last answer.
-  private func wanted(_ permits: @escaping (String) -> Bool) -> (NamedLog?) -> Bool {
+  private func wanted(_ permitted: PermittedLogs) -> (NamedLog?) -> Bool {
     var last: (id: UInt64, isWanted: Bool)?
     return { log in
       let (id, name) = (log?.id ?? 0, log?.name ?? LogName.default)
-      if last?.id != id { last = (id, selection.contains(name) && permits(name)) }
+      if last?.id != id { last = (id, permitted.contains(name)) }
       return last?.isWanted == true
     }
   }
 
   /// Reads from `position` on, up to the entry `last` at most.
+  /// - Parameter former: the logs that were permitted in the step before.
   func step(
     from position: OrderPosition, through last: UInt64, _ reader: OrderReader<LinuxDisk>,
-    _ permits: @escaping (String) -> Bool
+    _ permitted: PermittedLogs, former: PermittedLogs
   ) -> Step {
     var step = Step(position: position)
     var position = position
     var bytes = 0
     var responses: [(records: [UInt8], rest: ConsumeResponse)] = []
-    let (logs, isWanted) = (committed().0, wanted(permits))
+    let ((logs, _, deletions), isWanted) = (committed(), wanted(permitted))
     if request.onTruncated == .fail,
       let deleted = required.first(where: { logs.named[id: $0.id] == nil })
     {
@@ -87,6 +94,12 @@ struct OrderScan: Sendable {
       return step
     }
     do throws(CommitLogError) {
+      var gaps = try reader.gaps(at: &position, logs, deletions) {
+        permitted.contains($0) || former.contains($0)
+      }
+      gaps += permitted.gaps(since: former, at: position, logs.named)
+      position.rights = permitted.fingerprint
+      guard gaps.isEmpty else { return report(gaps, from: step.position, to: position) }
       if try reader.skipRemoved(&position, logs, isWanted) {
         guard request.onTruncated != .fail else {
           step.failure = .positionTruncated
@@ -131,6 +144,29 @@ struct OrderScan: Sendable {
       responses[responses.count - 1].rest.position = position.token(core.runner)
     }
     step.messages = responses.map { $0.records + $0.rest.serialized() }
+    return step
+  }
+
+  /// Only the last response has the new position, so a consumer that is interrupted before it gets the reports again.
+  private func report(_ all: [OrderGap], from old: OrderPosition, to new: OrderPosition) -> Step {
+    var gaps = all.filter { $0.isLoss || request.heartbeatMs > 0 }
+    if gaps.count > Self.maxNamedGaps {
+      gaps = OrderGap.Cause.allCases.compactMap { [gaps] cause in
+        let same = gaps.filter { $0.cause == cause }
+        return same.isEmpty ? nil : OrderGap(cause, isLoss: same.contains(where: \.isLoss))
+      }
+    }
+    var step = Step(position: new)
+    for (number, gap) in gaps.enumerated() {
+      var response = ConsumeResponse()
+      response.heartbeat = true
+      response.gap = gap.cause.rawValue
+      response.log = gap.log
+      response.logID = gap.logID
+      response.lostRecords = gap.isLoss ? 1 : 0
+      response.position = (number == gaps.count - 1 ? new : old).token(core.runner)
+      step.messages.append(response.serialized())
+    }
     return step
   }
 

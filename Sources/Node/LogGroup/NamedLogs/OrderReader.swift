@@ -13,10 +13,15 @@ package struct OrderPosition: Sendable, Equatable {
   /// logs whose start it has not reached yet.
   package var starts: [Start] = []
   /// Stands for the starts of further logs, if there are too many: deleted records up to this entry do not count as lost.
+  /// `OrderReader.gaps` reports those that were deleted after the read began.
   package var excusedThrough: UInt64 = 0
   /// The consumer skips records that were deleted as of this entry, alone or with their log. A server that has not
   /// applied the entry would send some of them and leave a gap, or take a name for that of a deleted log.
   package var deletedAsOf: UInt64 = 0
+  /// Deletions up to this entry were reported to the consumer, or happened before it began.
+  package var reportedAsOf: UInt64 = 0
+  /// Fingerprint of the access rules by which logs were left out up to here; nil if it is not known.
+  package var rights: UInt64?
 
   /// The entry that a server must have applied to read from here.
   package var neededIndex: UInt64 { max(index, deletedAsOf) }
@@ -102,6 +107,7 @@ package final class OrderReader<D: Disk> {
     }
     position.index = max(position.index, engine.firstKeptIndex)
     position.deletedAsOf = logs.index
+    position.reportedAsOf = logs.index
     try noteStarts(in: &position, logs, isWanted)
     return position
   }
@@ -112,7 +118,9 @@ package final class OrderReader<D: Disk> {
   ) throws(CommitLogError) {
     var trimmed: [(start: OrderPosition.Start, index: UInt64)] = []
     try forEachStart(logs, trimmedFrom: position.index, isWanted) { log, offsets, index in
-      trimmed.append((.init(log: log?.id ?? 0, offset: offsets.lowerBound), index))
+      // A start that is not looked up yet may be in any later entry.
+      let last = log?.start.isRough == true ? log?.parts.roots.last?.index : nil
+      trimmed.append((.init(log: log?.id ?? 0, offset: offsets.lowerBound), last ?? index))
     }
     trimmed.sort { $0.index > $1.index }
     position.starts = trimmed.prefix(OrderPosition.maxStarts).map(\.start)
@@ -186,7 +194,7 @@ package final class OrderReader<D: Disk> {
   }
 
   /// The entry with the last deleted record of a log that starts at `start`, or a later one.
-  private func index(before start: UInt64, of log: NamedLog?) throws(CommitLogError) -> UInt64 {
+  func index(before start: UInt64, of log: NamedLog?) throws(CommitLogError) -> UInt64 {
     guard let log else {
       guard start > engine.firstOffset else { return engine.firstKeptIndex - 1 }
       do throws(CommitLogError) {
@@ -207,7 +215,7 @@ package final class OrderReader<D: Disk> {
   }
 
   /// Whether a position is known to be after the last deleted record of a log, which may be in the same packed entry.
-  private func hasPassed(
+  func hasPassed(
     _ position: OrderPosition, before start: UInt64, of log: NamedLog?
   ) throws(CommitLogError) -> Bool {
     if let log, let link = try link(before: start, of: log), link.index == position.index,

@@ -1,0 +1,89 @@
+import CommitLog
+import Raft
+
+/// When logs and their records were deleted. Part of the replicated state. Consumers of several logs learn from it what
+/// they have missed, also after the entries have left the disk.
+package struct DeletionTable: Sendable {
+  /// Number of deleted logs whose names are kept at least. At twice as many, the older half is forgotten.
+  static let keptLogs = 2_048
+
+  private struct Trim: Keyed {
+    /// The log's id; 0 for the default log.
+    let key: UInt64
+    var index: UInt64
+  }
+
+  /// In the order of their deletion.
+  private var logs: [DeletedLog] = []
+  /// The highest `index` and `lastIndex` of the logs that have left `logs`.
+  private(set) var forgotten = DeletedLog()
+  private var trims = SortedTree<Trim>()
+
+  package init() {}
+
+  init(_ saved: Deletions?) {
+    guard let saved else { return }
+    logs = saved.logs
+    forgotten = saved.forgotten ?? DeletedLog()
+    for place in stride(from: 0, to: saved.trims.count - 1, by: 2) {
+      noteTrim(of: saved.trims[place], in: saved.trims[place + 1])
+    }
+  }
+
+  /// The table in a checkpoint; nil if it is empty.
+  var saved: Deletions? {
+    guard !logs.isEmpty || trims.count > 0 else { return nil }
+    var saved = Deletions()
+    saved.logs = logs
+    saved.forgotten = forgotten
+    trims.scan {
+      saved.trims.append($0.pointee.key)
+      saved.trims.append($0.pointee.index)
+    }
+    return saved
+  }
+
+  func logs(deletedAfter index: UInt64) -> ArraySlice<DeletedLog> {
+    logs.dropFirst(logs.lastIndex { $0.index <= index }.map { $0 + 1 } ?? 0)
+  }
+
+  /// The ids of the logs whose start has moved after the entry `index`.
+  func logs(trimmedAfter index: UInt64) -> [UInt64] {
+    var ids: [UInt64] = []
+    trims.scan { if $0.pointee.index > index { ids.append($0.pointee.key) } }
+    return ids
+  }
+
+  /// - Parameter table: the logs before the change.
+  mutating func note(_ change: LogChange, of table: LogTable, in index: UInt64) {
+    guard change.deletes || change.start != nil, let log = table[id: change.log] else { return }
+    if change.deletes {
+      noteDeletion(of: log, in: index)
+    } else if let start = change.start, start.offset > log.offsets.lowerBound {
+      noteTrim(of: log.id, in: index)
+    }
+  }
+
+  mutating func noteTrim(of id: UInt64, in index: UInt64) {
+    trims.insert(Trim(key: id, index: index))
+    trims.change(id) { $0.index = index }
+  }
+
+  private mutating func noteDeletion(of log: NamedLog, in index: UInt64) {
+    trims.remove(log.id)
+    var deleted = DeletedLog()
+    deleted.id = log.id
+    deleted.name = log.name
+    deleted.index = index
+    deleted.endOffset = log.offsets.upperBound
+    deleted.lastIndex = log.parts.roots.last?.index ?? 0
+    deleted.lastPosition = log.parts.roots.last?.position ?? 0
+    logs.append(deleted)
+    guard logs.count >= 2 * Self.keptLogs else { return }
+    for old in logs.prefix(Self.keptLogs) {
+      forgotten.index = old.index
+      forgotten.lastIndex = max(forgotten.lastIndex, old.lastIndex)
+    }
+    logs.removeFirst(Self.keptLogs)
+  }
+}

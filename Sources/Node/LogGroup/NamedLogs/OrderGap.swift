@@ -1,0 +1,76 @@
+package import CommitLog
+import Raft
+
+/// Records that a consumer of several logs does not get, and that cannot be counted. The read goes on after the report.
+package struct OrderGap: Sendable, Equatable {
+  /// The raw values are those of `ConsumeResponse.gap`.
+  package enum Cause: String, Sendable, CaseIterable {
+    case logDeleted = "LOG_DELETED"
+    case truncated = "OFFSET_TRUNCATED"
+    case accessChanged = "ACCESS_CHANGED"
+  }
+
+  package static let defaultLog = "default"
+
+  package let cause: Cause
+  /// The log's name; empty if it may be any log.
+  package let log: String
+  package let logID: UInt64
+  /// False for a deleted log that the consumer has read to its end.
+  package let isLoss: Bool
+
+  package init(_ cause: Cause, log: String = "", logID: UInt64 = 0, isLoss: Bool = true) {
+    self.cause = cause
+    self.log = log
+    self.logID = logID
+    self.isLoss = isLoss
+  }
+}
+
+extension OrderReader {
+  /// The deletions that `skipRemoved` and `read` would pass without a report. Call this before them, with the same `logs`.
+  /// Afterwards `position` knows these deletions.
+  /// - Parameter isWanted: gets the name of a log.
+  package func gaps(
+    at position: inout OrderPosition, _ logs: Logs, _ deletions: DeletionTable,
+    _ isWanted: (String) -> Bool
+  ) throws(CommitLogError) -> [OrderGap] {
+    guard position.reportedAsOf < logs.index, position.neededIndex <= logs.index else { return [] }
+    var gaps = try excusedLosses(at: position, logs, deletions, isWanted)
+    let forgotten = deletions.forgotten
+    if forgotten.index > position.reportedAsOf, forgotten.lastIndex >= position.index {
+      gaps.append(OrderGap(.logDeleted))
+    }
+    for log in deletions.logs(deletedAfter: position.reportedAsOf) where isWanted(log.name) {
+      let isAhead = (log.lastIndex, log.lastPosition) >= (position.index, position.part)
+      let start = position.starts.first { $0.log == log.id }?.offset ?? 0
+      gaps.append(
+        OrderGap(
+          .logDeleted, log: log.name, logID: log.id, isLoss: isAhead && start < log.endOffset))
+    }
+    position.reportedAsOf = logs.index
+    if !gaps.isEmpty { position.deletedAsOf = logs.index }
+    return gaps
+  }
+
+  /// The losses that `excusedThrough` hides. If a log's start has moved since the last report, the record before the start
+  /// was deleted since then, so it is lost unless the consumer has passed it.
+  private func excusedLosses(
+    at position: OrderPosition, _ logs: Logs, _ deletions: DeletionTable,
+    _ isWanted: (String) -> Bool
+  ) throws(CommitLogError) -> [OrderGap] {
+    guard position.index <= position.excusedThrough else { return [] }
+    var gaps: [OrderGap] = []
+    for id in deletions.logs(trimmedAfter: position.reportedAsOf) {
+      let log = logs.named[id: id]
+      let name = log?.name ?? OrderGap.defaultLog
+      guard isWanted(name), !position.starts.contains(where: { $0.log == id }) else { continue }
+      let start = (log?.offsets ?? logs.offsets).lowerBound
+      let last = try index(before: start, of: log)
+      guard last >= position.index else { continue }
+      if last == position.index, try hasPassed(position, before: start, of: log) { continue }
+      gaps.append(OrderGap(.truncated, log: name, logID: id))
+    }
+    return gaps
+  }
+}

@@ -1,0 +1,49 @@
+import LogAPI
+import LogGroup
+import RPC
+import Raft
+
+/// The logs of a selection that one version of the access rules lets a consumer read.
+struct PermittedLogs: Sendable {
+  private let selection: LogSelection
+  private let rights: ObjectRights
+  /// See `OrderPosition.rights`.
+  let fingerprint: UInt64
+
+  init(_ selection: LogSelection, _ rights: ObjectRights) {
+    self.selection = selection
+    self.rights = rights
+    fingerprint = rights.fingerprint(selection.names, selection.prefixes)
+  }
+
+  func updated(to current: ObjectRights) -> PermittedLogs {
+    current.version == rights.version ? self : PermittedLogs(selection, current)
+  }
+
+  func contains(_ name: String) -> Bool { selection.contains(name) && rights.permits(name) }
+
+  /// The logs that leave the read at `position`, and those that join it without their earlier records. Names only logs that
+  /// the consumer may read now, or could read under `former`.
+  func gaps(
+    since former: PermittedLogs, at position: OrderPosition, _ logs: LogTable
+  ) -> [OrderGap] {
+    guard position.rights != fingerprint else { return [] }
+    // The position is from an earlier call, whose rules are not known.
+    guard position.rights == former.fingerprint else { return [OrderGap(.accessChanged)] }
+    var gaps: [OrderGap] = []
+    if contains(LogName.default) != former.contains(LogName.default) {
+      gaps.append(OrderGap(.accessChanged, log: LogName.default))
+    }
+    for log in logs.all {
+      let wasPermitted = former.contains(log.name)
+      guard wasPermitted != contains(log.name) else { continue }
+      let hasEarlierRecords =
+        log.offsets.lowerBound > 0 || !log.offsets.isEmpty && log.start.index < position.index
+        || log.start.index == position.index && position.record > 0
+      if wasPermitted || hasEarlierRecords {
+        gaps.append(OrderGap(.accessChanged, log: log.name, logID: log.id))
+      }
+    }
+    return gaps
+  }
+}
