@@ -140,12 +140,8 @@ package final class ConsumeRun {
   }
 
   private func take(_ batch: RecordBatch) throws {
-    if batch.lostRecords > 0 {
-      summary.lostRecords += batch.lostRecords
-      notes.warn(
-        "skipped records\(batch.log.isEmpty ? "" : " of \(batch.log)") that were already deleted: \(DecimalText.grouped(batch.lostRecords))"
-      )
-    }
+    summary.lostRecords += batch.lostRecords
+    if let warning = LossText.warning(for: batch) { notes.warn(warning) }
     let whole = try render(batch, limit: .max)
     var written = 0
     do {

@@ -20,6 +20,7 @@ package final class ProduceRun {
   /// When the first record was added to the batch.
   private var batchBegan = ContinuousClock.now
   private var nextNumber: UInt64 = 1
+  private var isOutputClosed = false
   private let began = ContinuousClock.now
 
   package init(
@@ -219,12 +220,18 @@ package final class ProduceRun {
   private func printAcknowledgements() throws {
     guard settings.ackOutput != .none else { return }
     let acknowledgements = tally.takeAcknowledgements()
-    guard !acknowledgements.isEmpty else { return }
+    guard !acknowledgements.isEmpty, !isOutputClosed else { return }
     var text = OutputBuffer()
     for acknowledgement in acknowledgements {
       AckText.write(acknowledgement, settings.ackOutput, to: &text)
     }
-    try text.withUnsafeBytes { try output.write($0) }
+    do {
+      try text.withUnsafeBytes { try output.write($0) }
+    } catch OutputSink.Failure.readerGone {
+      // Exit code 0 says that the whole input is in the log, so the run must not end here.
+      isOutputClosed = true
+      notes.warn("the output was closed: writing the rest without printing acknowledgements")
+    }
   }
 
   private func showProgress() {

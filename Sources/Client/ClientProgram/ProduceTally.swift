@@ -53,7 +53,10 @@ package final class ProduceTally: Sendable {
         state.counts.latency.record(UInt64(clamping: after.inNanoseconds))
         if keepsAcknowledgements { state.acknowledgements.append(acknowledgement) }
       case .failure(let error):
-        if state.counts.failed == nil { state.counts.failed = (batch, error) }
+        // A stream that ends refuses new requests before it reports the pending ones, which may be in the log.
+        if batch.firstNumber < state.counts.failed?.batch.firstNumber ?? .max {
+          state.counts.failed = (batch, error)
+        }
       }
     }
   }

@@ -37,6 +37,11 @@ extension ConsumeOptions {
     }
   }
 
+  /// Whether the read knows its logs only by name. A server that lags may have a deleted log under such a name.
+  var hasOnlyNames: Bool {
+    logs.isEmpty ? logID == 0 && !LogName.isDefault(log) : position.isEmpty
+  }
+
   private func setStart(of request: inout ConsumeRequest) {
     switch start {
     case .earliest: request.start = .earliest
@@ -80,9 +85,10 @@ extension ConsumeOptions {
   }
 
   /// Moves the start forward to `position`, up to which the server has read. With a key filter, that can be far beyond
-  /// the last record returned.
-  mutating func resume(at position: UInt64) {
-    guard logs.isEmpty, case .offset(let offset) = start, position > offset else { return }
+  /// the last record returned. `earliest` becomes an offset, too: later it could lie beyond records that were not read.
+  mutating func resume(at position: UInt64?) {
+    guard logs.isEmpty, let position else { return }
+    if case .offset(let offset) = start, position <= offset { return }
     start = .offset(position)
   }
 }

@@ -25,6 +25,8 @@ package final class ConsumeSession {
   private var channel: RPCChannel?
   private var hasEnded = false
   private var hasConnected = false
+  /// Whether `stream` is at the leader only to get the first position of a read of several logs.
+  private var awaitsPosition = false
   /// Called once per outage, before the next attempt to reconnect, with the error and the position to continue at. Not
   /// called for an expired access token, because mostly there is a new one.
   package var onReconnect: (@Sendable (DistlogError, ConsumeOptions.Start) -> Void)?
@@ -72,6 +74,7 @@ package final class ConsumeSession {
           return nil
         }
         options.resume(after: batch)
+        if awaitsPosition { stream.take()?.cancel() }
         if batch.isStalled { await leaveStalledServer(isolation: actor) }
         return batch
       } catch {
@@ -146,8 +149,11 @@ package final class ConsumeSession {
   ) async throws(DistlogError) -> ConsumeStream {
     if let stream { return stream }
     // Another server may not know the latest records yet, and would end the read before them.
-    let channel =
-      options.stop == .end
+    let staysAtLeader = options.stop == .end
+    let resolvesNames = options.hasOnlyNames && !staysAtLeader
+    awaitsPosition = resolvesNames && !options.logs.isEmpty
+    var channel =
+      staysAtLeader || resolvesNames
       ? try await seeds.leader(before: limit, retries: false)
       : try await seeds.reader(before: limit)
     self.channel = channel
@@ -159,6 +165,14 @@ package final class ConsumeSession {
       options.resume(after: position)
       // The read itself counts the records that are already deleted.
       options.start = .offset(position.nextOffset - position.lostRecords)
+    }
+    if resolvesNames, !awaitsPosition {
+      if options.logID == 0 {
+        let request = options.positionRequest().serialized()
+        options.logID = try await Self.position(request, on: channel, timeout: maxSilence).logID
+      }
+      channel = try await seeds.reader(before: limit)
+      self.channel = channel
     }
     let request = options.request(heartbeat: maxSilence / Self.heartbeatsPerSilence)
     let stream = ConsumeStream(request, on: channel, maxSilence: maxSilence)

@@ -34,6 +34,8 @@ final class ConsumeStream: @unchecked Sendable {
   private var call: ClientCall?
   private var watch: RepeatedTask?
   private var ownFailure: DistlogError?
+  /// The call's `receivedBytes` at the last message or check for silence.
+  private var checkedBytes = 0
   /// The position in the newest message, if the request is for several logs.
   private var orderPosition: [UInt8]?
 
@@ -78,8 +80,8 @@ final class ConsumeStream: @unchecked Sendable {
     }
   }
 
-  /// The offset at which to continue after all batches received so far; 0 before the first message.
-  var position: UInt64 { shared.withLock { $0.position } }
+  /// The offset at which to continue after all batches received so far; nil before the first message.
+  var position: UInt64? { shared.withLock { $0.lastServed == nil ? nil : $0.position } }
 
   var lastServed: NIODeadline? { shared.withLock { $0.lastServed } }
 
@@ -106,8 +108,11 @@ final class ConsumeStream: @unchecked Sendable {
   /// Fails the call if a task waits for a batch and the server has sent nothing for `maxSilence`. If no task waits, the
   /// queue may be full, and the server must not send.
   private func checkSilence() {
+    // On a slow link, one message may take longer than `maxSilence`.
+    let received = call?.receivedBytes ?? 0
+    let isInMessage = exchange(&checkedBytes, with: received) != received
     let isStalled = shared.withLock { shared in
-      guard shared.waiter != nil else {
+      guard shared.waiter != nil, !isInMessage else {
         shared.lastHeard = .now()
         return false
       }
@@ -139,6 +144,7 @@ final class ConsumeStream: @unchecked Sendable {
 extension ConsumeStream: ClientCallHandler {
   func receive(_ message: UnsafeRawBufferPointer, on call: ClientCall) {
     do {
+      checkedBytes = call.receivedBytes
       let batch = try RecordBatch(copying: message)
       var isForReader = batch.count > 0 || batch.lostRecords > 0 || batch.isStalled
       if let before = orderPosition {
@@ -148,7 +154,7 @@ extension ConsumeStream: ClientCallHandler {
             .unexpectedResponse("the records of one log: this server's version cannot read several")
           )
         }
-        if batch.position != before { isForReader = true }
+        if batch.position != before || batch.gap != nil { isForReader = true }
         orderPosition = batch.position
       }
       let waiter = shared.withLock { shared in

@@ -1,3 +1,4 @@
+internal import LogAPI
 internal import Protobuf
 
 /// A batch of records, serialized as one log.v1.ProduceRequest, which the server writes atomically.
@@ -5,6 +6,7 @@ internal import Protobuf
 /// `@unchecked Sendable`: only one thread at a time uses a batch. The caller fills it, then the event loop sends it.
 package final class ProduceBatch: @unchecked Sendable {
   private var writer: WireWriter
+  let isForDefaultLog: Bool
   package private(set) var count = 0
   /// Total size of the values, without keys and headers.
   package private(set) var valueBytes: UInt64 = 0
@@ -19,6 +21,7 @@ package final class ProduceBatch: @unchecked Sendable {
 
   /// - Parameter log: empty for the default log.
   package init(log: String, capacity: Int = 4096) {
+    isForDefaultLog = LogName.isDefault(log)
     writer = WireWriter(capacity: capacity)
     writer.string(Self.logField, log)
   }

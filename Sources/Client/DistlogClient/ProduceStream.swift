@@ -82,7 +82,8 @@ package final class ProduceStream: @unchecked Sendable {
   /// Whether the servers no longer know the producer id.
   private var isIdentityUnknown = false
   private var nextSequence: UInt64 = 0
-  /// Offset of the last record acknowledged on this stream.
+  /// Offset of the last record of the default log that the current call has acknowledged. Other offsets may go back: a
+  /// named log can be created again, and a cluster can be restored between two calls.
   private var lastOffset: UInt64?
   /// When the wait for the next acknowledgement started; nil if no batch is pending.
   private var dueSince: NIODeadline?
@@ -245,6 +246,7 @@ extension ProduceStream {
       for index in pending.indices.prefix(sent) { pending[index].isInDoubt = true }
     }
     sent = 0
+    lastOffset = nil
     return call.take()
   }
 
@@ -312,7 +314,7 @@ extension ProduceStream: ClientCallHandler {
     do {
       let acknowledgement = try Acknowledgement(
         ProduceResponse(reading: message), toRecords: next.batch.count, after: lastOffset)
-      lastOffset = acknowledgement.offsets.upperBound
+      lastOffset = next.batch.isForDefaultLog ? acknowledgement.offsets.upperBound : nil
       dueSince = .now()
       hasReported = false
       hedgeDelay = Self.minTimeout

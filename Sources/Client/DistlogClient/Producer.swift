@@ -1,7 +1,8 @@
 /// Writes a stream of records. Collects them into batches and sends several batches at a time.
 ///
 /// Records that one task sends are written in order. After a failure, every later `send` throws, so that no record is
-/// written after a missing one.
+/// written after a missing one. If a record is too large, its receipt, `flush` and `finish` say so; the other records that
+/// are not written fail with the reason PRODUCER_FAILED.
 ///
 /// Releasing a producer without `finish` still sends its collected records.
 public actor Producer {
@@ -33,14 +34,26 @@ public actor Producer {
   public func send(_ record: Record) async throws(DistlogError) -> Receipt {
     let record = addsTraceHeaders ? record.withTraceContext() : record
     // Check again after waiting, because other tasks may have used the capacity.
-    while !stream.hasCapacity { try await stream.waitForCapacity() }
-    // A record that exceeds the limit by itself is sent alone, and the server rejects it.
-    if batch.bytes + ProduceBatch.maxBytes(of: record) > ProduceBatch.maxBytes { handOver() }
+    do {
+      while !stream.hasCapacity { try await stream.waitForCapacity() }
+    } catch {
+      throw error.concerning(recordOf: Self.size(of: record))
+    }
+    // A record that fills a batch by itself is sent alone. If the server rejects it, the records before it are written.
+    let bytes = ProduceBatch.maxBytes(of: record)
+    if bytes > options.batchBytes || batch.bytes + bytes > ProduceBatch.maxBytes { handOver() }
     batch.append(record)
-    let receipt = Receipt()
+    let receipt = Receipt(recordBytes: Self.size(of: record))
     receipts.append(receipt)
     if isFull { handOver() } else if lingering == nil { linger() }
     return receipt
+  }
+
+  /// The size of value, key and headers, as the server counts it.
+  private static func size(of record: Record) -> Int {
+    record.headers.reduce(record.value.count + record.key.count) {
+      $0 + $1.name.utf8.count + $1.value.count
+    }
   }
 
   private var isFull: Bool {
@@ -90,8 +103,9 @@ public actor Producer {
 /// Returned by `Producer.send`. Provides the record's offset when the record is acknowledged.
 public final class Receipt: Sendable {
   private let result = Monitor<Result<UInt64, DistlogError>?>(nil)
+  private let recordBytes: Int
 
-  init() {}
+  init(recordBytes: Int) { self.recordBytes = recordBytes }
 
   /// Waits for the acknowledgement and returns the record's offset. If the task is cancelled during the wait, the
   /// record may or may not be written.
@@ -101,6 +115,21 @@ public final class Receipt: Sendable {
   }
 
   func settle(_ acknowledgement: Result<Acknowledgement, DistlogError>, index: Int) {
-    result.change { $0 = acknowledgement.map { $0.offsets.lowerBound + UInt64(index) } }
+    let own = acknowledgement.map { $0.offsets.lowerBound + UInt64(index) }
+      .mapError { $0.concerning(recordOf: recordBytes) }
+    result.change { $0 = own }
+  }
+}
+
+extension DistlogError {
+  /// What a producer's failure means for a record of this size, which need not be the one that was too large.
+  fileprivate func concerning(recordOf bytes: Int) -> DistlogError {
+    guard reason == "RECORD_TOO_LARGE" || reason == "MESSAGE_TOO_LARGE", !isOutcomeUnknown,
+      let limit = metadata["limit"].flatMap({ Int($0) }), bytes <= limit
+    else { return self }
+    return DistlogError(
+      origin, code: "FAILED_PRECONDITION", reason: "PRODUCER_FAILED",
+      "the record was not written, because the producer has failed: \(message)",
+      metadata: ["cause": reason], hint: "send the record again with a new producer")
   }
 }

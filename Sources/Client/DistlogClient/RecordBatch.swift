@@ -20,6 +20,9 @@ public struct RecordBatch: Sendable {
   public private(set) var position: [UInt8] = []
   /// Differs for each log that has had this name; 0 for the default log. See `ConsumeOptions.logID`.
   public private(set) var logID: UInt64 = 0
+  /// In a read of several logs: why it goes on without records of `log`, or of any logs if that is empty, whatever
+  /// `ConsumeOptions.lost` says. `lostRecords` is then 1 for an unknown number, or 0 if a deleted log was read to its end.
+  public private(set) var gap: Gap?
   /// Whether the server gets no new records at the moment.
   private(set) var isStalled = false
 
@@ -43,6 +46,7 @@ public struct RecordBatch: Sendable {
       case .length(15): position = try reader.byteArray()
       case .varint(16): isStalled = try reader.bool()
       case .varint(17): logID = try reader.varint()
+      case .length(18): gap = Gap(rawValue: try reader.string(field: 18))
       default: try reader.skip(tag)
       }
     }

@@ -33,9 +33,16 @@ public struct RecordSequence: AsyncSequence, Sendable {
 
   /// The same records in batches, which is faster for many small records.
   public let batches: RecordBatchSequence
+  private let lost = Monitor<UInt64>(0)
+
+  init(batches: RecordBatchSequence) { self.batches = batches }
+
+  /// The sum of `RecordBatch.lostRecords` so far, over all loops over this sequence. `batches` tells the logs and causes.
+  public var lostRecords: UInt64 { lost.read { $0 } }
 
   public struct AsyncIterator: AsyncIteratorProtocol {
     var batches: RecordBatchSequence.AsyncIterator
+    let lost: Monitor<UInt64>
     /// The records of the current batch that were not returned yet, last one first.
     var records: [Record] = []
 
@@ -45,12 +52,13 @@ public struct RecordSequence: AsyncSequence, Sendable {
       while records.isEmpty {
         guard let batch = try await batches.next(isolation: actor) else { return nil }
         records = try batch.records().reversed()
+        lost.change { $0 += batch.lostRecords }
       }
       return records.removeLast()
     }
   }
 
   public func makeAsyncIterator() -> AsyncIterator {
-    AsyncIterator(batches: batches.makeAsyncIterator())
+    AsyncIterator(batches: batches.makeAsyncIterator(), lost: lost)
   }
 }

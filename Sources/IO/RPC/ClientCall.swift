@@ -28,6 +28,8 @@ package final class ClientCall {
   private var wasEndedHere = false
   /// Time at which the call got its HTTP/2 stream; nil before.
   package private(set) var openedAt: NIODeadline?
+  /// Response bytes so far, also those of a message that is not complete.
+  package private(set) var receivedBytes = 0
 
   let metadata: [(String, String)]
   let deadline: NIODeadline?
@@ -156,6 +158,7 @@ extension ClientCall {
 
   func received(_ chunk: UnsafeRawBufferPointer, on stream: HTTP2Stream, session: HTTP2Session) {
     unreturnedBytes += chunk.count
+    receivedBytes += chunk.count
     if state.isOpen {
       do throws(FramingError) {
         // Use a local variable, because `feed` calls the handler, which may call methods that access `self.deframer`.

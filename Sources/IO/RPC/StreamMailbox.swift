@@ -27,7 +27,7 @@ final class StreamMailbox: Sendable {
   private let shared = Mutex(Shared())
   private let handler = Handler()
 
-  /// How long to wait for each response before the call fails. nil: no limit.
+  /// How long to wait for more response bytes before the call fails. nil: no limit.
   private let maxSilence: Duration?
 
   init(_ channel: RPCChannel, maxSilence: Duration? = nil) {
@@ -80,7 +80,15 @@ final class StreamMailbox: Sendable {
       }
       let timer = maxSilence.map { limit in
         Task {
-          try await Task.sleep(for: limit)
+          // On a slow link, one message may take longer than the limit.
+          var before: Int
+          var received = await receivedBytes()
+          repeat {
+            before = received
+            try await Task.sleep(for: limit)
+            received = await receivedBytes()
+          } while received > before
+          try Task.checkCancellation()
           timedOut(for: limit)
         }
       }
@@ -90,6 +98,15 @@ final class StreamMailbox: Sendable {
       } onCancel: {
         cancel()
       }
+    }
+  }
+
+  private func receivedBytes() async -> Int {
+    await withCheckedContinuation { continuation in
+      let isOpen = channel.run { [handler] in
+        continuation.resume(returning: handler.call?.receivedBytes ?? 0)
+      }
+      if !isOpen { continuation.resume(returning: 0) }
     }
   }
 

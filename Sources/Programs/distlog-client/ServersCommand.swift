@@ -23,6 +23,7 @@ struct ServersCommand: Verb {
     guard watch else { return try await context.show(client.servers()) }
     for try await list in client.watchServers() {
       try context.show(list)
+      if context.output.isReaderGone { return }
       if !context.isJSON { try context.output.write("\n") }
     }
   }

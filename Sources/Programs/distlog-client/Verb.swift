@@ -51,7 +51,12 @@ final class VerbContext {
   }
 
   func show(json: @autoclosure () -> String, table: @autoclosure () -> String) throws {
-    try output.write(isJSON ? json() + "\n" : table())
+    do throws(OutputSink.Failure) {
+      try output.write(isJSON ? json() + "\n" : table())
+    } catch {
+      // The exit code is the command's verdict, whether or not its output is read.
+      guard error == .readerGone else { throw error }
+    }
   }
 
   func show(_ list: ServerList) throws {

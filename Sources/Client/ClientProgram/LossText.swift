@@ -1,0 +1,25 @@
+internal import DistlogClient
+import LogAPI
+
+/// The warnings of `consume` about records that it does not print.
+enum LossText {
+  /// Nil if the batch reports neither a loss nor a gap.
+  static func warning(for batch: RecordBatch) -> String? {
+    let log = batch.log.isEmpty ? "some logs" : batch.log
+    guard let gap = batch.gap else {
+      guard batch.lostRecords > 0 else { return nil }
+      return "skipped records\(batch.log.isEmpty ? "" : " of \(log)") that were already deleted: "
+        + DecimalText.grouped(batch.lostRecords)
+    }
+    switch gap {
+    case .logDeleted where batch.log.isEmpty:
+      return "logs were deleted" + (batch.lostRecords > 0 ? ", possibly with unread records" : "")
+    case .logDeleted:
+      return "the log \(log) was deleted" + (batch.lostRecords > 0 ? " with unread records" : "")
+    case .truncated: return "skipped records of \(log) that were already deleted"
+    case .accessChanged:
+      return "the right to consume \(log) has changed: records are skipped while it is missing"
+    default: return "skipped records of \(log): \(gap.rawValue)"
+    }
+  }
+}
