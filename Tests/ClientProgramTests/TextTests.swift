@@ -27,7 +27,7 @@ struct TextTests {
     #expect(DurationText.parse(text) == duration)
   }
 
-  @Test(arguments: ["", "5", "ms", "1x", "1h-3m", "1s ", "99999999999h"])
+  @Test(arguments: ["", "5", "ms", "1x", "1h-3m", "1s 2", "99999999999h"])
   func `invalid durations are rejected`(text: String) {
     #expect(DurationText.parse(text) == nil)
   }

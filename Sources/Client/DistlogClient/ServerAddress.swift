@@ -1,3 +1,5 @@
+import LogAPI
+
 /// A server's address, written as `host:port`, with IPv6 addresses in brackets.
 public struct ServerAddress: Sendable, Hashable, CustomStringConvertible {
   /// The default port, 8400.
@@ -16,6 +18,7 @@ public struct ServerAddress: Sendable, Hashable, CustomStringConvertible {
 
   /// Parses `host`, `host:port`, `[address]:port` or a bare IPv6 address.
   public init(_ text: String) throws(DistlogError) {
+    let text = TypedText.trimmed(text)
     var host = Substring(text)
     var port: Substring?
     if text.hasPrefix("["), let close = text.firstIndex(of: "]") {
@@ -31,7 +34,7 @@ public struct ServerAddress: Sendable, Hashable, CustomStringConvertible {
     guard !host.isEmpty, !host.contains(where: { $0.isWhitespace || $0 == "/" }) else {
       throw Self.unreadable(text)
     }
-    self.init(host: String(host))
+    self.init(host: TypedText.host(String(host)))
     if let port {
       guard let number = Int(port), (1...65_535).contains(number) else {
         throw Self.unreadable(text)

@@ -11,6 +11,16 @@ package enum Nearest {
     return best.name
   }
 
+  /// The name that `word` is, but for case, underscores and a slip of the fingers. Stricter than `name(to:among:)`, for
+  /// words that may also be meant for another program.
+  package static func misspelt(as word: String, among names: [String]) -> String? {
+    func letters(_ text: String) -> String { text.lowercased().filter { $0 != "_" } }
+    guard word.utf8.count <= 64 else { return nil }
+    let typed = letters(word)
+    return names.map { (name: $0, edits: edits(from: typed, to: letters($0))) }
+      .filter { $0.edits <= ($0.name.count < 6 ? 1 : 2) }.min { $0.edits < $1.edits }?.name
+  }
+
   /// Levenshtein distance in bytes.
   private static func edits(from one: String, to other: String) -> Int {
     let target = Array(other.utf8)

@@ -1,19 +1,31 @@
 /// Parses and formats sizes, such as `64KiB` or `3.1 MiB`.
 package enum ByteCountText {
-  private static let units: [(name: String, bytes: UInt64)] = [
-    ("", 1), ("B", 1), ("KiB", 1 << 10), ("MiB", 1 << 20), ("GiB", 1 << 30), ("TiB", 1 << 40),
-    ("kB", 1_000), ("KB", 1_000), ("MB", 1_000_000), ("GB", 1_000_000_000),
-    ("TB", 1_000_000_000_000), ("K", 1 << 10), ("M", 1 << 20), ("G", 1 << 30),
-  ]
+  /// By name in lower case. `GB` is decimal; `GiB`, `Gi` and `G` are binary.
+  private static let units: [String: UInt64] = {
+    var units: [String: UInt64] = ["": 1, "b": 1, "byte": 1, "bytes": 1]
+    var (binary, decimal): (UInt64, UInt64) = (1, 1)
+    for letter in ["k", "m", "g", "t", "p"] {
+      binary *= 1024
+      decimal *= 1000
+      for ending in ["", "i", "ib"] { units[letter + ending] = binary }
+      units[letter + "b"] = decimal
+    }
+    return units
+  }()
 
-  /// Parses a whole number with or without a unit; nil for any other text, or if the size exceeds 64 bits.
+  /// Parses a number with or without a unit, and rounds down to whole bytes. Nil for any other text, or if the size
+  /// exceeds 64 bits.
   package static func parse(_ text: String) -> UInt64? {
-    let digits = text.prefix { $0.isASCII && $0.isNumber }
-    let name = text.dropFirst(digits.count).drop { $0 == " " }
-    guard let number = UInt64(digits), let unit = units.first(where: { $0.name == name })
+    var rest = Substring(TypedText.trimmed(text))
+    guard let number = DecimalNumber(takenFrom: &rest), let unit = units[rest.lowercased()],
+      unit == 1 ? !number.hasPoint : !number.mayHaveDecimalComma
     else { return nil }
-    let (bytes, overflow) = number.multipliedReportingOverflow(by: unit.bytes)
-    return overflow ? nil : bytes
+    return number.times(unit)
+  }
+
+  /// Why `parse` refuses a text that could mean several sizes; nil for other texts.
+  package static func ambiguity(of text: String) -> String? {
+    parse(text) == nil ? DecimalNumber.ambiguity(of: text) : nil
   }
 
   /// Formats a size in the largest binary unit that gives a number of at least 1.

@@ -1,35 +1,54 @@
 /// Parses and formats durations, such as `500ms`, `1h30m` or `2.4 s`.
 package enum DurationText {
-  private static let units: [(name: String, nanoseconds: Double)] = [
-    ("ns", 1), ("us", 1e3), ("ms", 1e6), ("s", 1e9), ("m", 60e9), ("min", 60e9),
-    ("h", 3600e9), ("d", 86_400e9),
+  /// The first name is the one that is printed.
+  private static let units: [(names: [String], nanoseconds: UInt64)] = [
+    (["ns", "nsec", "nanosecond", "nanoseconds"], 1),
+    (["us", "\u{B5}s", "\u{3BC}s", "usec", "microsecond", "microseconds"], 1_000),
+    (["ms", "msec", "millisecond", "milliseconds"], 1_000_000),
+    (["s", "sec", "secs", "second", "seconds"], 1_000_000_000),
+    (["min", "m", "mins", "minute", "minutes"], 60_000_000_000),
+    (["h", "hr", "hrs", "hour", "hours"], 3_600_000_000_000),
+    (["d", "day", "days"], 86_400_000_000_000),
+    (["w", "week", "weeks"], 604_800_000_000_000),
   ]
 
-  /// Parses one or more numbers, each followed by a unit (ns us ms s m min h d); nil for any other text. Zero needs no
-  /// unit. The maximum is about 290 years, the range of 64-bit nanoseconds.
+  /// Parses one or more numbers, each followed by a unit (ns us ms s m h d w, or a word); nil for any other text. Zero
+  /// needs no unit. The maximum is about 290 years, the range of 64-bit nanoseconds.
   package static func parse(_ text: String) -> Duration? {
-    if text == "0" { return .zero }
-    var rest = Substring(text)
-    guard !rest.isEmpty else { return nil }
-    var total = 0.0
-    while !rest.isEmpty {
-      let digits = rest.prefix { $0.isASCII && ($0.isNumber || $0 == ".") }
-      rest = rest.dropFirst(digits.count).drop { $0 == " " }
-      let name = rest.prefix { $0.isASCII && $0.isLetter }
-      rest = rest.dropFirst(name.count)
-      guard let number = Double(digits), let unit = units.first(where: { $0.name == name })
+    var rest = Substring(TypedText.trimmed(text))
+    if rest == "0" { return .zero }
+    var total: UInt64 = 0
+    repeat {
+      guard let number = DecimalNumber(takenFrom: &rest), !number.mayHaveDecimalComma
       else { return nil }
-      total += number * unit.nanoseconds
-    }
-    guard total < 9.2e18 else { return nil }
-    return .nanoseconds(Int64(total))
+      let name = rest.prefix(while: \.isLetter)
+      rest = rest.dropFirst(name.count).drop(while: \.isWhitespace)
+      guard name != "M", let unit = units.first(where: { $0.names.contains(name.lowercased()) }),
+        let part = number.times(unit.nanoseconds), part < 9_200_000_000_000_000_000 - total
+      else { return nil }
+      total += part
+    } while !rest.isEmpty
+    return .nanoseconds(total)
   }
 
-  /// Formats a duration in the largest unit that divides it: `30 d`, `90 min`.
+  /// Why `parse` refuses a text that could mean several durations; nil for other texts.
+  package static func ambiguity(of text: String) -> String? {
+    guard parse(text) == nil else { return nil }
+    let names = text.split { !$0.isLetter }
+    if names.contains("M") { return "M may mean minutes or months: write min, or days as in 30d" }
+    let uneven = ["mo", "month", "months", "y", "yr", "year", "years"]
+    if names.contains(where: { uneven.contains($0.lowercased()) }) {
+      return "months and years differ in length: write days, as in 30d or 365d"
+    }
+    if names.isEmpty, parse(text + "s") != nil { return "the unit is missing" }
+    return DecimalNumber.ambiguity(of: text)
+  }
+
+  /// Formats a duration in the largest unit, up to days, that divides it: `30 d`, `90 min`.
   package static func exact(_ duration: Duration) -> String {
     let nanoseconds = duration.inNanoseconds
-    let unit = units.last { nanoseconds % Int64($0.nanoseconds) == 0 } ?? units[0]
-    return "\(nanoseconds / Int64(unit.nanoseconds)) \(unit.name)"
+    let unit = units.dropLast().last { nanoseconds % Int64($0.nanoseconds) == 0 } ?? units[0]
+    return "\(nanoseconds / Int64(unit.nanoseconds)) \(unit.names[0])"
   }
 
   /// Formats a duration in units that fit its size: `6.1 ms`, `2.4 s`, `3 min 20 s`.

@@ -246,7 +246,11 @@ extension TLSSession {
       ssl, UInt32(X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT))
     if X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), name) == 1 { return }
     ERR_clear_error()
-    guard SSL_set1_host(ssl, name) == 1, cossl_set_server_name(ssl, name) == 1 else {
+    // Certificates have an absolute name without its final dot, and so must SNI (RFC 6066 section 3).
+    let plain = name.count > 1 && name.hasSuffix(".") ? String(name.dropLast()) : name
+    guard SSL_set1_host(ssl, name) == 1, plain == name || SSL_add1_host(ssl, plain) == 1,
+      cossl_set_server_name(ssl, plain) == 1
+    else {
       ERR_clear_error()
       throw .setup("\"\(name)\" is not a host name")
     }
