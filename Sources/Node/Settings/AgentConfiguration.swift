@@ -15,7 +15,14 @@ package struct AgentConfiguration: Sendable {
     case json
   }
 
-  private enum Switch: String, CaseIterable { case on, off }
+  private enum Switch: String, CaseIterable {
+    case on, off
+
+    init?(rawValue: String) {
+      guard let isOn = TypedText.isOn(rawValue) else { return nil }
+      self = isOn ? .on : .off
+    }
+  }
 
   package var nodeID: String
   package var dataFolder: String
@@ -40,7 +47,7 @@ package struct AgentConfiguration: Sendable {
   package var leavesOnStop: Bool
   /// Certificate names of the cluster's servers, or patterns such as `node*`. If empty, all have the name of this one.
   package var peerNames: [String]
-  package var heartbeat: Duration { min(.milliseconds(50), electionTimeout / 8) }
+  package var heartbeat: Duration
   package var electionTimeout: Duration
   package var slowDisk: Duration
   package var certificate: String
@@ -72,15 +79,15 @@ package struct AgentConfiguration: Sendable {
   /// How much is kept for that reason alone, in bytes.
   package var maxBytesForCursors: Int
   package var recordBytes: Int
-  /// Maximum size of a message from a client: what gRPC libraries accept by default.
-  package let messageBytes = 4 << 20
+  /// Maximum size of a message from a client. The default is that of gRPC libraries.
+  package var messageBytes = 4 << 20
   /// Maximum memory for requests and responses in progress, in bytes.
   package var memoryBytes: Int
   package var connections: Int
   package var httpConnections: Int
   /// The origins of other sites whose pages may use the HTTP port, in lower case.
   package var httpOrigins: [String]
-  package let streamsPerConnection = 256
+  package var streamsPerConnection = 256
   package var consumerStall: Duration
   package var reflection: Bool
   package var logLevel: Logger.Level
@@ -94,6 +101,8 @@ package struct AgentConfiguration: Sendable {
   /// The share (0...1) of requests without a trace context that are traced.
   package var traceRatio: Double
   package var drain: Duration
+  /// What is accepted, but may not do what was meant. Each names its line, flag or variable.
+  package var warnings: [String] = []
 
   /// The address announced to other servers. Its port is 0 if any free port may be used.
   package var advertised: PeerAddress { advertise ?? listen }
@@ -113,7 +122,7 @@ package struct AgentConfiguration: Sendable {
     try read.check(
       "http.tls", usesHTTPS || listenHTTP?.isLoopback != false,
       "off is possible only if listen.http is a loopback address, such as 127.0.0.1:8080")
-    httpOrigins = read.list("http.origins").map { $0.lowercased() }
+    httpOrigins = TypedText.words(values["http.origins"].text).map { $0.lowercased() }
     try read.check(
       "http.origins",
       httpOrigins.allSatisfy { $0.wholeMatch(of: /https?:\/\/[a-z0-9.:\[\]-]+/) != nil },
@@ -139,7 +148,9 @@ package struct AgentConfiguration: Sendable {
       "advertise.rpc", advertise != nil || seeds.allSatisfy(\.isLoopback) || !listen.isWildcard,
       "must be set: other servers cannot connect to \(listen)")
     peerNames = read.list("tls.peerNames")
-    electionTimeout = try read.duration("raft.electionTimeout", .milliseconds(40))
+    electionTimeout = try read.duration(
+      "raft.electionTimeout", .milliseconds(values["raft.heartbeat"].text.isEmpty ? 40 : 20))
+    heartbeat = min(.milliseconds(50), electionTimeout / 8)
     slowDisk = try read.duration("raft.slowDiskTimeout", .milliseconds(100))
     certificate = try read.file("tls.cert", "this node's certificate")
     key = try read.file("tls.key", "its private key")
@@ -188,6 +199,33 @@ package struct AgentConfiguration: Sendable {
       "has no effect, because trace.otlp begins with http://, not https://")
     traceRatio = try read.share("trace.ratio")
     drain = try read.duration("shutdown.drain", .zero)
+    for key in Setting.all.filter(\.isDeprecated).map(\.key) where !values[key].text.isEmpty {
+      do {
+        try setDeprecated(key, read)
+      } catch {
+        // Version 1.0 ignored these variables, and its servers must still start.
+        guard values[key].origin.hasPrefix("environment") else { throw error }
+        read.warnings.append("\(error); the default applies")
+      }
+    }
+    warnings = values.warnings + read.warnings
+  }
+
+  private mutating func setDeprecated(_ key: String, _ read: Reader) throws(ConfigurationError) {
+    switch key {
+    case "raft.heartbeat":
+      let interval = try read.duration(key, .milliseconds(5))
+      try read.check(
+        key, interval * 4 <= electionTimeout, "must be at most a quarter of raft.electionTimeout")
+      heartbeat = interval
+    case "limits.messageBytes":
+      let bytes = try read.size(key, (64 << 10)...(12 << 20))
+      try read.check(
+        key, bytes >= recordBytes + (64 << 10), "must be at least 64KiB above logs.maxRecordBytes")
+      messageBytes = bytes
+    case "limits.streamsPerConnection": streamsPerConnection = try read.integer(key, 1...100_000)
+    default: preconditionFailure("the deprecated setting \(key) is not read")
+    }
   }
 
   private static func isOfName(_ character: Character) -> Bool {
@@ -218,17 +256,34 @@ extension AgentConfiguration {
 }
 
 /// Parses single settings. Errors name the key, where the value came from, and what is allowed.
-private struct Reader {
+private final class Reader {
   let values: SettingValues
+  var warnings: [String] = []
+
+  init(values: SettingValues) { self.values = values }
+
+  private func warn(_ key: String, _ message: String) {
+    warnings.append("\(key) (\(values[key].place)): \(message)")
+  }
+
+  private func trimmed(_ key: String) -> String { TypedText.trimmed(values[key].text) }
+
+  private func isOff(_ key: String) -> Bool {
+    // 0 could also mean any free port.
+    trimmed(key).isEmpty || trimmed(key) != "0" && TypedText.isOn(trimmed(key)) == false
+  }
 
   func check(_ key: String, _ holds: Bool, _ message: String) throws(ConfigurationError) {
     guard !holds else { return }
-    throw ConfigurationError("\(key) (\(values[key].origin)): \(message)")
+    throw ConfigurationError("\(key) (\(values[key].place)): \(message)")
   }
 
-  private func wrong(_ key: String, _ expected: String) -> ConfigurationError {
-    ConfigurationError(
-      "\(key) (\(values[key].origin)): \"\(values[key].text)\" is not \(expected)")
+  private func wrong(_ key: String, _ expected: String, because: String? = nil)
+    -> ConfigurationError
+  {
+    let cause = because.map { "; \($0)" } ?? ""
+    return ConfigurationError(
+      "\(key) (\(values[key].place)): \"\(values[key].text)\" is not \(expected)\(cause)")
   }
 
   func text(_ key: String) throws(ConfigurationError) -> String {
@@ -249,14 +304,22 @@ private struct Reader {
   }
 
   func integer(_ key: String, _ range: ClosedRange<Int>) throws(ConfigurationError) -> Int {
-    guard let number = Int(values[key].text), range.contains(number) else {
+    guard let number = CountText.parse(values[key].text).flatMap({ Int(exactly: $0) }),
+      range.contains(number)
+    else {
       throw wrong(key, "a number from \(range.lowerBound) to \(range.upperBound)")
     }
     return number
   }
 
+  private func percentage(_ key: String) -> Double? {
+    trimmed(key).hasSuffix("%") ? Double(TypedText.trimmed(trimmed(key).dropLast())) : nil
+  }
+
   func share(_ key: String) throws(ConfigurationError) -> Double {
-    guard let share = Double(values[key].text), (0...1).contains(share) else {
+    guard let share = percentage(key).map({ $0 / 100 }) ?? Double(trimmed(key)),
+      (0...1).contains(share)
+    else {
       throw wrong(key, "a number from 0 to 1, such as 0.01")
     }
     return share
@@ -267,23 +330,26 @@ private struct Reader {
       range.contains(size)
     else {
       throw wrong(
-        key, "a size such as 64MiB, from \(range.lowerBound) to \(range.upperBound) bytes")
+        key, "a size such as 64MiB, from \(range.lowerBound) to \(range.upperBound) bytes",
+        because: ByteCountText.ambiguity(of: values[key].text))
     }
     return size
   }
 
   /// Parses a limit for free disk space: a size, or a percentage of the disk. An empty setting means `defaultMark`.
   func mark(_ key: String, _ defaultMark: DiskMark) throws(ConfigurationError) -> DiskMark {
-    let text = values[key].text
+    let text = trimmed(key)
     if text.isEmpty { return defaultMark }
     if text.hasSuffix("%") {
-      guard let percent = Double(text.dropLast()), (0...50).contains(percent) else {
+      guard let percent = percentage(key), (0...50).contains(percent) else {
         throw wrong(key, "a percentage from 0% to 50%")
       }
       return DiskMark(share: percent / 100, maxBytes: .max)
     }
     guard let size = ByteCountText.parse(text) else {
-      throw wrong(key, "a size such as 2GiB or a percentage such as 5%")
+      throw wrong(
+        key, "a size such as 2GiB or a percentage such as 5%",
+        because: ByteCountText.ambiguity(of: text))
     }
     // On a disk that is smaller than this size, the free space is always below the limit.
     return DiskMark(share: 1, maxBytes: size)
@@ -291,7 +357,9 @@ private struct Reader {
 
   func duration(_ key: String, _ least: Duration) throws(ConfigurationError) -> Duration {
     guard let duration = DurationText.parse(values[key].text), duration >= least else {
-      throw wrong(key, "a duration such as 500ms or 10min, at least \(least)")
+      throw wrong(
+        key, "a duration such as 500ms or 10min, at least \(least)",
+        because: DurationText.ambiguity(of: values[key].text))
     }
     return duration
   }
@@ -299,25 +367,31 @@ private struct Reader {
   func choice<Choice: RawRepresentable<String> & CaseIterable>(
     _ key: String, _ type: Choice.Type
   ) throws(ConfigurationError) -> Choice {
-    guard let choice = Choice(rawValue: values[key].text) else {
+    guard let choice = Choice(rawValue: trimmed(key).lowercased()) else {
       throw wrong(key, "one of \(Choice.allCases.map(\.rawValue).joined(separator: ", "))")
     }
     return choice
   }
 
   func list(_ key: String) -> [String] {
-    values[key].text.split(separator: ",").map { String($0.drop { $0 == " " }) }
+    if let items = values[key].items { return items }
+    let items = values[key].text.split(separator: ",").map { String($0.drop { $0 == " " }) }
+    // Not trimmed: a name that has matched nobody must not begin to match after an upgrade.
+    for item in items where item != TypedText.trimmed(item) {
+      warn(key, "the blanks around \(item.debugDescription) are part of the name")
+    }
+    return items
   }
 
   /// An address that may have port 0, for any free port; nil if the setting is empty or "off".
   func optionalAddress(_ key: String) throws(ConfigurationError) -> PeerAddress? {
-    ["", "off"].contains(values[key].text) ? nil : try address(key, ports: 0...65535)
+    isOff(key) ? nil : try address(key, ports: 0...65535)
   }
 
   /// `http://host:port` or `https://host:port`; nil if the setting is empty or "off".
   func optionalURL(_ key: String) throws(ConfigurationError) -> (PeerAddress, usesTLS: Bool)? {
-    let text = values[key].text
-    if ["", "off"].contains(text) { return nil }
+    let text = trimmed(key)
+    if isOff(key) { return nil }
     for scheme in ["http://", "https://"] where text.hasPrefix(scheme) {
       let rest = text.dropFirst(scheme.count).dropLast(text.hasSuffix("/") ? 1 : 0)
       if !rest.contains(where: "/@".contains), let address = PeerAddress(String(rest)) {
@@ -329,7 +403,7 @@ private struct Reader {
 
   func addresses(_ key: String) throws(ConfigurationError) -> [PeerAddress] {
     var addresses: [PeerAddress] = []
-    for text in list(key) { addresses.append(try address(key, text)) }
+    for text in TypedText.words(values[key].text) { addresses.append(try address(key, text)) }
     return addresses
   }
 
@@ -337,10 +411,18 @@ private struct Reader {
   func address(
     _ key: String, _ text: String? = nil, ports: ClosedRange<Int> = 1...65535
   ) throws(ConfigurationError) -> PeerAddress {
-    guard let address = PeerAddress(text ?? values[key].text, ports: ports) else {
+    var text = text ?? trimmed(key)
+    var binary = in6_addr()
+    if let colon = text.lastIndex(of: ":"),
+      inet_pton(AF_INET6, String(text[..<colon]), &binary) == 1
+    {
+      text = "[\(text[..<colon])]\(text[colon...])"
+      warn(key, "an IPv6 address without brackets is deprecated; it is read as \"\(text)\"")
+    }
+    guard let address = PeerAddress(text, ports: ports) else {
       throw wrong(key, "host:port, with a port from \(ports.lowerBound) to 65535")
     }
-    return address
+    return PeerAddress(host: TypedText.host(address.host), port: address.port)
   }
 }
 

@@ -66,11 +66,14 @@ extension Setting {
     logs.retainForCursorsBytes  | 1GiB           | Maximum size of what is kept for cursors alone.
     logs.autoCreate             | off            | Create a log with its first record, if the rules allow the client to create it: on or off.
     logs.maxRecordBytes         | 1MiB           | Maximum record size: value, key and headers; up to 3MiB.
+    raft.heartbeat              |                | Deprecated. Heartbeat interval of the leader (default: an eighth of raft.electionTimeout, 50ms at most).
     raft.electionTimeout        | 400ms          | Election timeout; each server waits 1 to 1.5 times this.
     raft.slowDiskTimeout        | 2s             | A leader steps down when its disk hangs for this long.
-    limits.memoryBytes          |                | Memory for requests and responses in progress (default: a quarter of the machine's, 1GiB at most).
+    limits.messageBytes         | 4MiB           | Deprecated. Maximum size of a gRPC message from a client, up to 12MiB.
+    limits.memoryBytes          |                | Memory for requests and responses in progress (default: a quarter of the machine's or cgroup's, 1GiB at most).
     limits.connections          | 10000          | Maximum number of client connections.
     limits.httpConnections      | 4096           | Maximum number of connections to listen.http; at most a quarter of the limit of open files.
+    limits.streamsPerConnection | 256            | Deprecated. Maximum open calls per connection.
     limits.consumerStall        | 10min          | Close a stream whose client reads nothing for this long.
     rpc.reflection              | on             | gRPC server reflection, on or off.
     log.level                   | info           | Log only messages of at least this level: trace, debug, info, notice, warning, error or critical.

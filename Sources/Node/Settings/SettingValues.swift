@@ -1,6 +1,5 @@
-internal import AccessControl
 internal import Foundation
-internal import Yams
+internal import LogAPI
 
 /// The values of all settings as text, with their origin. Precedence: flag, environment, file, default.
 package struct SettingValues: Sendable {
@@ -8,9 +7,18 @@ package struct SettingValues: Sendable {
     package var text: String
     /// Where the value was set, for messages, such as `flag --node-id`.
     package var origin: String
+    /// The line in the file, if the value is from there.
+    var line: Int?
+    /// The items, if the file has the value as a list.
+    var items: [String]?
+
+    /// The origin, with the line.
+    var place: String { line.map { "\(origin):\($0)" } ?? origin }
   }
 
   private var values: [String: Value] = [:]
+  /// What is accepted, but may not do what was meant.
+  package private(set) var warnings: [String] = []
 
   /// - Parameters:
   ///   - flags: the values of the flags that were given, by setting key.
@@ -18,18 +26,33 @@ package struct SettingValues: Sendable {
   package init(
     flags: [String: String], environment: [String: String], file: String?
   ) throws(ConfigurationError) {
-    let fromFile = try file.map { path throws(ConfigurationError) in try Self.read(path) } ?? [:]
+    let home = environment["HOME"].flatMap { $0.isEmpty ? nil : $0 } ?? NSHomeDirectory()
+    let file = try file.map { path throws(ConfigurationError) in
+      try ConfigurationFile(
+        Self.isInUse(path) ? path : TypedText.expandingHome(in: path, to: home) ?? path)
+    }
+    warnings = (file?.warnings ?? []) + UnknownVariables.warnings(Array(environment.keys))
     for setting in Setting.all {
-      values[setting.key] =
+      var value =
         if let text = flags[setting.key] {
           Value(text: text, origin: "flag \(setting.flag)")
         } else if let text = environment[setting.environment] {
           Value(text: text, origin: "environment \(setting.environment)")
-        } else if let text = fromFile[setting.key] {
-          Value(text: text, origin: "file \(file ?? "")")
         } else {
-          Value(text: setting.standard, origin: "default")
+          read(setting, from: file) ?? Value(text: setting.standard, origin: "default")
         }
+      if setting.isPath, let expanded = TypedText.expandingHome(in: value.text, to: home) {
+        if Self.isInUse(value.text) {
+          let path = "\(FileManager.default.currentDirectoryPath)/\(value.text)"
+          warn(setting, value, "~ is not expanded, because \(path) exists; write that path")
+        } else {
+          value.text = expanded
+        }
+      }
+      if setting.isDeprecated, value.origin != "default" {
+        warn(setting, value, "this setting is deprecated")
+      }
+      values[setting.key] = value
     }
   }
 
@@ -38,67 +61,36 @@ package struct SettingValues: Sendable {
     return value
   }
 
-  /// Reads the values of a YAML file, by dotted key.
-  private static func read(_ path: String) throws(ConfigurationError) -> [String: String] {
-    guard let content = FileManager.default.contents(atPath: path) else {
-      throw ConfigurationError("\(path): the configuration file does not exist or cannot be read")
-    }
-    guard let text = String(data: content, encoding: .utf8) else {
-      throw ConfigurationError("\(path): the configuration file is not UTF-8 text")
-    }
-    let node: Node?
-    do {
-      node = try Yams.compose(yaml: text)
-    } catch YamlError.duplicatedKeysInMapping(let keys, _) {
-      throw ConfigurationError("\(path)\(Self.repetition(of: keys.first ?? "", in: text))")
-    } catch YamlError.scanner(_, let problem, let mark, _) {
-      throw ConfigurationError("\(path):\(mark.line): not valid YAML: \(problem)")
-    } catch YamlError.parser(_, let problem, let mark, _) {
-      throw ConfigurationError("\(path):\(mark.line): not valid YAML: \(problem)")
-    } catch {
-      throw ConfigurationError("\(path): not valid YAML: \(error)")
-    }
-    guard let node else { return [:] }
-    var scalars: [String: String] = [:]
-    try flatten(node, "", path, &scalars)
-    return scalars
+  /// The value in the file; nil if it has none, or null.
+  private mutating func read(_ setting: Setting, from file: ConfigurationFile?) -> Value? {
+    guard let file, let entry = file.entries[setting.key] else { return nil }
+    let value = Value(
+      text: entry.text, origin: "file \(file.path)", line: entry.line, items: entry.items)
+    guard entry.isNull else { return value }
+    // A folder named ~ is no reason to read `tls.crl: ~` as a path.
+    let isPath =
+      setting.key == "node.dataDir"
+      ? Self.isInUse(entry.text) : setting.isPath && Self.isFile(entry.text)
+    guard !entry.text.isEmpty, isPath || setting.takesAsName(entry.text) else { return nil }
+    warn(
+      setting, value,
+      "\(entry.text) is taken as a name; put it in quotes, or remove the line for the default")
+    return value
   }
 
-  /// The end of an error message about a key that the file sets twice.
-  private static func repetition(of key: String, in text: String) -> String {
-    let lines = text.split(separator: "\n", omittingEmptySubsequences: false).enumerated()
-      .filter { $0.element.drop { $0 == " " }.hasPrefix(key + ":") }.map { $0.offset + 1 }
-    guard let first = lines.first, let last = lines.last, first < last else {
-      return ": \(key) is set twice"
-    }
-    return ":\(last): \(key) is set twice, first in line \(first)"
+  private mutating func warn(_ setting: Setting, _ value: Value, _ text: String) {
+    warnings.append("\(setting.key) (\(value.place)): \(text)")
   }
 
-  private static func flatten(
-    _ node: Node, _ prefix: String, _ path: String, _ scalars: inout [String: String]
-  ) throws(ConfigurationError) {
-    let line = node.mark.map { ":\($0.line)" } ?? ""
-    switch node {
-    case .mapping(let mapping):
-      for (key, value) in mapping {
-        guard let name = key.scalar?.string else {
-          throw ConfigurationError("\(path)\(line): a key must be text, not a list or a map")
-        }
-        try flatten(value, prefix.isEmpty ? name : "\(prefix).\(name)", path, &scalars)
-      }
-    case .scalar(let scalar) where scalar.string.isEmpty && Setting.isGroup(prefix):
-      // A group such as "tls" without settings, for example because all of them are commented out.
-      return
-    case .scalar(let scalar):
-      guard Setting.named(prefix) != nil else {
-        let nearest = Nearest.name(to: prefix, among: Setting.all.map(\.key))
-        let hint = nearest.map { "did you mean \($0)?" } ?? "`distlogd check` lists all keys"
-        throw ConfigurationError("\(path)\(line): unknown key \(prefix); \(hint)")
-      }
-      scalars[prefix] = scalar.string
-    default:
-      throw ConfigurationError("\(path)\(line): \(prefix) must be one value, not a list")
-    }
+  /// Whether anything but an empty folder has this very path. A server must not leave the files that it has used.
+  private static func isInUse(_ path: String) -> Bool {
+    // Foundation might expand a leading ~.
+    access(path, F_OK) == 0
+      && (try? FileManager.default.contentsOfDirectory(atPath: "./" + path))?.isEmpty != true
+  }
+
+  private static func isFile(_ path: String) -> Bool {
+    access(path, F_OK) == 0 && access(path + "/", F_OK) != 0
   }
 }
 

@@ -25,6 +25,10 @@ struct Check: AsyncParsableCommand {
       let padded = setting.key.padding(toLength: width, withPad: " ", startingAt: 0)
       print("\(padded)  \(value.text.isEmpty ? "-" : value.text)  (\(value.origin))")
     }
+    // Also if the settings are not valid: a misspelt variable may be the cause.
+    for warning in (try? AgentConfiguration(values))?.warnings ?? values.warnings {
+      FileHandle.standardError.write(Data("warning: \(warning)\n".utf8))
+    }
     do {
       let configuration = try AgentConfiguration(values)
       _ = try Agent.prepare(configuration)

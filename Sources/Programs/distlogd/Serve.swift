@@ -25,6 +25,7 @@ struct Serve: AsyncParsableCommand {
     let signals = Exit.orLeave { try Signals(endsWithInput: stopWithStdin) }
     let configuration = Exit.orLeave { try AgentConfiguration(options.values()) }
     let logger = Self.logger(configuration)
+    for warning in configuration.warnings { logger.warning("\(warning)") }
     let starting = Task { try await Agent.start(configuration, logger: logger) }
     let stopRequests = Self.stopSignal(signals, starting, logger)
     let agent: Agent

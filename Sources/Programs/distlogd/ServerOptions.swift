@@ -90,6 +90,12 @@ struct ServerOptions: ParsableArguments {
   var raftElectionTimeout: String?
   @Option(name: .long, help: help("raft.slowDiskTimeout"))
   var raftSlowDiskTimeout: String?
+  @Option(name: .long, help: help("raft.heartbeat"))
+  var raftHeartbeat: String?
+  @Option(name: .long, help: help("limits.messageBytes"))
+  var limitsMessageBytes: String?
+  @Option(name: .long, help: help("limits.streamsPerConnection"))
+  var limitsStreamsPerConnection: String?
   @Option(name: .long, help: help("limits.memoryBytes"))
   var limitsMemoryBytes: String?
   @Option(name: .long, help: help("limits.connections"))
@@ -134,6 +140,8 @@ struct ServerOptions: ParsableArguments {
       "logs.retainForCursors": logsRetainForCursors,
       "logs.retainForCursorsBytes": logsRetainForCursorsBytes,
       "logs.maxRecordBytes": logsMaxRecordBytes,
+      "raft.heartbeat": raftHeartbeat, "limits.messageBytes": limitsMessageBytes,
+      "limits.streamsPerConnection": limitsStreamsPerConnection,
       "limits.memoryBytes": limitsMemoryBytes, "limits.connections": limitsConnections,
       "limits.consumerStall": limitsConsumerStall, "rpc.reflection": rpcReflection,
       "log.level": logLevel,

@@ -1,0 +1,105 @@
+internal import AccessControl
+internal import Foundation
+internal import LogAPI
+internal import Yams
+
+/// The settings of a YAML file. Keys are flat (`tls.ca`), nested, or both.
+struct ConfigurationFile {
+  struct Entry {
+    var text: String
+    /// The items, if the value is a YAML list.
+    var items: [String]?
+    /// Whether the value is YAML's null: nothing, `~` or `null`, without quotes.
+    var isNull = false
+    var line: Int
+  }
+
+  let path: String
+  /// By dotted key.
+  private(set) var entries: [String: Entry] = [:]
+  private(set) var warnings: [String] = []
+
+  init(_ path: String) throws(ConfigurationError) {
+    self.path = path
+    guard let content = FileManager.default.contents(atPath: path) else {
+      throw ConfigurationError("\(path): the configuration file does not exist or cannot be read")
+    }
+    guard let text = TypedText.decoded(Array(content)) else {
+      throw ConfigurationError("\(path): the configuration file is not UTF-8 text")
+    }
+    let node: Node?
+    do {
+      node = try Yams.compose(yaml: text)
+    } catch YamlError.duplicatedKeysInMapping(let keys, _) {
+      throw ConfigurationError("\(path)\(Self.repetition(of: keys.first ?? "", in: text))")
+    } catch YamlError.scanner(_, let problem, let mark, _) {
+      throw Self.invalid(problem, path, line: mark.line, of: text)
+    } catch YamlError.parser(_, let problem, let mark, _) {
+      throw Self.invalid(problem, path, line: mark.line, of: text)
+    } catch {
+      throw ConfigurationError("\(path): not valid YAML: \(error)")
+    }
+    if let node { try add(node, key: "", line: node.mark?.line ?? 1) }
+  }
+
+  private static func invalid(
+    _ problem: String, _ path: String, line number: Int, of text: String
+  ) -> ConfigurationError {
+    let line = TypedText.lines(text).dropFirst(max(0, number - 1)).first ?? ""
+    var hint = ""
+    if line.contains("]:") { hint = "; an IPv6 address needs quotes, as in \"[::1]:8400\"" }
+    if line.prefix(while: \.isWhitespace).contains("\t") { hint = "; indent with spaces, not tabs" }
+    return ConfigurationError("\(path):\(number): not valid YAML: \(problem)\(hint)")
+  }
+
+  /// The end of an error message about a key that the file sets twice.
+  private static func repetition(of key: String, in text: String) -> String {
+    let lines = TypedText.lines(text).enumerated()
+      .filter { $0.element.drop { $0 == " " }.hasPrefix(key + ":") }.map { $0.offset + 1 }
+    guard let first = lines.first, let last = lines.last, first < last else {
+      return ": \(key) is set twice"
+    }
+    return ":\(last): \(key) is set twice, first in line \(first)"
+  }
+
+  private mutating func add(_ node: Node, key: String, line: Int) throws(ConfigurationError) {
+    let place = "\(path):\(line)"
+    if case .mapping(let mapping) = node {
+      for (inner, value) in mapping {
+        guard let name = inner.scalar?.string else {
+          throw ConfigurationError("\(place): a key must be text, not a list or a map")
+        }
+        try add(value, key: key.isEmpty ? name : "\(key).\(name)", line: inner.mark?.line ?? line)
+      }
+      return
+    }
+    if key.isEmpty || Setting.isGroup(key) {
+      // A group such as "tls" without settings, for example because all of them are commented out.
+      if Self.isNull(node) || node.scalar?.string == "" { return }
+      if key.isEmpty { throw ConfigurationError("\(place): expected lines such as node.id: a") }
+    }
+    guard let setting = Setting.named(key) else {
+      let nearest = Nearest.name(to: key, among: Setting.all.map(\.key))
+      let hint = nearest.map { "did you mean \($0)?" } ?? "`distlogd check` lists all keys"
+      throw ConfigurationError("\(place): unknown key \(key); \(hint)")
+    }
+    var entry = Entry(text: node.scalar?.string ?? "", isNull: Self.isNull(node), line: line)
+    if node.scalar == nil {
+      guard setting.isList, case .sequence(let list) = node else {
+        throw ConfigurationError("\(place): \(key) must be one value, not a list")
+      }
+      guard list.allSatisfy({ $0.scalar != nil }) else {
+        throw ConfigurationError("\(place): each item of \(key) must be one value; try quotes")
+      }
+      let items = list.compactMap { Self.isNull($0) ? nil : $0.scalar?.string }
+      (entry.text, entry.items) = (items.joined(separator: ","), items)
+    }
+    if let earlier = entries.updateValue(entry, forKey: key) {
+      warnings.append("\(place): \(key) is set twice; line \(earlier.line) has no effect")
+    }
+  }
+
+  private static func isNull(_ node: Node) -> Bool {
+    node.scalar.flatMap { NSNull.construct(from: $0) } != nil
+  }
+}
