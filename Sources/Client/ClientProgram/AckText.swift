@@ -15,7 +15,7 @@ enum AckText {
       var object = JSONObject()
       object.set("offset", acknowledgement.offsets.lowerBound)
       object.set("lastOffset", acknowledgement.offsets.upperBound)
-      object.set("timestamp", time: acknowledgement.timestamp)
+      object.set("timestamp", timeAndUnixNano: acknowledgement.timestamp)
       object.set("term", acknowledgement.term)
       object.set(
         "durability",

@@ -226,7 +226,7 @@ package struct ClusterView {
     var limits = JSONObject()
     for (key, value) in status.limits.sorted(by: { $0.key < $1.key }) { limits.set(key, value) }
     object.set("limits", limits)
-    object.set("started", time: status.started)
+    object.set("started", timeAndUnixNano: status.started)
     object.set("servers", servers.servers.map { json(of: $0) })
     object.set(
       "alarms",
@@ -235,7 +235,7 @@ package struct ClusterView {
         entry.set("serverId", alarm.server)
         entry.set("kind", alarm.kind)
         entry.set("message", alarm.message)
-        entry.set("since", time: alarm.since)
+        entry.set("since", timeAndUnixNano: alarm.since)
         return entry
       })
     return object

@@ -17,6 +17,12 @@ package struct JSONObject {
     raw(name, time == 0 ? "null" : JSONText.quoted(CalendarTime.format(time)))
   }
 
+  /// Adds a time, and also the deprecated member of version 0.3: `<name>UnixNano`, with the nanoseconds as a string.
+  package mutating func set(_ name: String, timeAndUnixNano time: UInt64) {
+    set(name, time: time)
+    set(name + "UnixNano", String(time))
+  }
+
   package mutating func set(_ name: String, _ value: JSONObject) { raw(name, value.text) }
 
   package mutating func set(_ name: String, _ values: [JSONObject]) {
