@@ -1,6 +1,9 @@
+import LogAPI
+
 /// Rewrites arguments that ArgumentParser cannot express, such as `tail -5`, into a form that it accepts.
 package enum ArgumentRewriting {
   package static func rewritten(_ arguments: [String]) throws(ProgramFailure) -> [String] {
+    let arguments = withPlainValues(arguments)
     guard let verb = verbIndex(arguments[...]) else { return arguments }
     let before = Array(arguments[...verb])
     let after = arguments[(verb + 1)...]
@@ -12,6 +15,57 @@ package enum ArgumentRewriting {
     case "tail": return before + countingLines(after)
     default: return arguments
     }
+  }
+
+  /// The options whose values are counts or offsets, which ArgumentParser reads only as digits.
+  private static let counts: Set = [
+    "-n", "--max", "--lag", "--batch", "--rate", "--max-in-flight", "--in-flight", "--clients",
+    "--kills", "--days", "--before", "--expect-offset", "--retention-records", "--records",
+  ]
+  private static let switches: Set = ["--read-only", "--retain-for-cursors"]
+  private static let limits: Set = [
+    "--retention-bytes", "--retention-age", "--retention-records", "--expires-in",
+  ]
+  private static let paths: Set = [
+    "--ca", "--tls-ca", "--cert", "--tls-cert", "--tls-key", "--token-file", "--file",
+    "--signing-key",
+  ]
+
+  /// Separates values from short options (`-n1`, `-ojson`), and gives values their plain spelling.
+  package static func withPlainValues(_ arguments: [String]) -> [String] {
+    let end = arguments.firstIndex(of: "--") ?? arguments.endIndex
+    var result: [String] = []
+    for argument in arguments[..<end] {
+      let (short, joined) = (String(argument.prefix(2)), String(argument.dropFirst(2)))
+      if !argument.hasPrefix("-") {
+        result.append(plain(argument, of: result.last ?? ""))
+      } else if isJoined(joined, to: short) {
+        result += [short, plain(joined, of: short)]
+      } else if let equals = argument.firstIndex(of: "=") {
+        let option = String(argument[..<equals])
+        result.append(option + "=" + plain(String(argument[equals...].dropFirst()), of: option))
+      } else {
+        result.append(argument)
+      }
+    }
+    return result + arguments[end...]
+  }
+
+  private static func isJoined(_ value: String, to option: String) -> Bool {
+    switch option {
+    case "-n": CountText.parse(value) != nil
+    case "-o": ["json", "table"].contains(value)
+    case "-H": value.contains("=") && !value.hasPrefix("=")
+    default: false
+    }
+  }
+
+  private static func plain(_ value: String, of option: String) -> String {
+    if counts.contains(option), let count = CountText.parse(value) { return String(count) }
+    if switches.contains(option), let isOn = TypedText.isOn(value) { return isOn ? "on" : "off" }
+    // `log show` prints "no limit".
+    if limits.contains(option), ["none", "no limit"].contains(value.lowercased()) { return "none" }
+    return paths.contains(option) ? HomePath.expanded(value) : value
   }
 
   /// Renames `--key` after a command that has a key of its own. Before the command, `--key` is the certificate's private
@@ -44,12 +98,12 @@ package enum ArgumentRewriting {
       hint: "use --tls-key FILE for the certificate's key, --record-key TEXT for the records'")
   }
 
-  /// Rewrites `tail -5` and `tail -n5` to `tail -n 5`.
+  /// Rewrites `tail -5` to `tail -n 5`.
   private static func countingLines(_ arguments: ArraySlice<String>) -> [String] {
     var result: [String] = []
     let flags: Set = ["-f", "--follow", "--linearizable"]
     for argument in arguments {
-      let digits = argument.dropFirst(argument.hasPrefix("-n") ? 2 : 1)
+      let digits = argument.dropFirst()
       let isValue = result.last.map {
         $0.hasPrefix("-") && !$0.contains("=") && !flags.contains($0)
       }

@@ -1,3 +1,5 @@
+import LogAPI
+
 /// The start position of a read, as given by `--from`.
 package enum StartPosition: Equatable, Sendable {
   case earliest
@@ -18,11 +20,18 @@ package enum StartPosition: Equatable, Sendable {
     case "latest", "next", "end": return .next
     default: break
     }
-    if text.hasPrefix("tail:") { return UInt64(text.dropFirst(5)).map { .tail($0) } }
+    if text.hasPrefix("tail:") {
+      return CountText.parse(String(text.dropFirst(5))).map { .tail($0) }
+    }
     if text.hasPrefix("cursor:"), text.count > 7 { return .cursor(String(text.dropFirst(7))) }
-    if text.hasPrefix("@") { return TimePoint.parse(text).map { .time($0) } }
-    return UInt64(text).map { .offset($0) }
+    if isTime(text) { return TimePoint.parse(text).map { .time($0) } }
+    return CountText.parse(text).map { .offset($0) }
   }
+}
+
+/// A date needs no `@`, because it cannot be taken for an offset.
+private func isTime(_ text: String) -> Bool {
+  text.hasPrefix("@") || text.dropFirst(4).first == "-"
 }
 
 /// The stop position of a read, as given by `--to`.
@@ -38,7 +47,7 @@ package enum StopPosition: Equatable, Sendable {
 
   package static func parse(_ text: String) -> StopPosition? {
     if text == "end" { return .end }
-    if text.hasPrefix("@") { return TimePoint.parse(text).map { .time($0) } }
-    return UInt64(text).map { .offset($0) }
+    if isTime(text) { return TimePoint.parse(text).map { .time($0) } }
+    return CountText.parse(text).map { .offset($0) }
   }
 }

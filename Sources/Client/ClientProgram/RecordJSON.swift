@@ -1,5 +1,6 @@
 package import DistlogClient
 internal import GRPCWire
+internal import Glibc
 package import JSON
 
 /// Converts records from and to JSON, with bytes in base64. Also reads the protobuf JSON form of log.v1.Record.
@@ -18,13 +19,30 @@ package enum RecordJSON {
   private static let recordNames =
     ["value", "key", "headers", "offset", "term", "type", "log"] + timeNames
 
+  /// In 1973. A smaller number is more likely a count of seconds, milliseconds or microseconds.
+  private static let earliestPlausible: UInt64 = 100_000_000_000_000_000
+
+  /// Whether records are printed in the deprecated form of version 0.3: with `timestampUnixNano`, and numbers as
+  /// strings. One form cannot have both timestamps, because `produce` refuses such a line.
+  package static let usesOldForm =
+    getenv("DISTLOG_RECORD_JSON").map { String(cString: $0) } == "0.3"
+
   /// Parses a record from one JSON object. Numbers may be quoted. Throws if a member is unknown or repeated, because
   /// ignoring it would silently lose data.
-  package static func read(_ bytes: UnsafeRawBufferPointer) throws(Unreadable) -> Record {
+  ///
+  /// - Parameter warn: called if the line is valid, but probably meant otherwise.
+  package static func read(_ bytes: UnsafeRawBufferPointer, warn: (String) -> Void = { _ in })
+    throws(Unreadable) -> Record
+  {
     let json: JSONValue
     do {
       json = try JSONValue(parsing: bytes)
     } catch {
+      if bytes.prefix(4).contains(0) {
+        throw Unreadable(
+          reason: "the input is not UTF-8, but may be UTF-16",
+          hint: "convert it with `iconv -f UTF-16 -t UTF-8`")
+      }
       throw Unreadable(reason: "\(error.reason), at byte \(error.position)")
     }
     guard case .object(let members) = json else {
@@ -39,6 +57,16 @@ package enum RecordJSON {
       throw Unreadable(reason: "the timestamp appears more than once", isUsage: true)
     }
     record.timestamp = try time(times.first)
+    if (1..<earliestPlausible).contains(record.timestamp) {
+      switch json["timestamp"] {
+      case .number(let text)?, .string(let text)?:
+        guard UInt64(text) != nil else { break }
+        warn(
+          "\"timestamp\" counts nanoseconds, so \(text) is \(CalendarTime.format(record.timestamp));"
+            + " write nanoseconds, or a time such as \"2026-01-31T12:00:00Z\"")
+      default: break
+      }
+    }
     record.headers = try headers(json["headers"])
     return record
   }
@@ -122,9 +150,13 @@ package enum RecordJSON {
     _ record: borrowing RecordView, headers: [Record.Header], log: String? = nil,
     to output: inout OutputBuffer
   ) {
-    let time = CalendarTime.format(record.timestamp)
     output.append(log.map { "{\"log\":\(JSONText.quoted($0))," } ?? "{")
-    output.append("\"offset\":\(record.offset),\"timestamp\":\"\(time)\"")
+    if usesOldForm {
+      output.append("\"offset\":\"\(record.offset)\",\"timestampUnixNano\":\"\(record.timestamp)\"")
+    } else {
+      let time = CalendarTime.format(record.timestamp)
+      output.append("\"offset\":\(record.offset),\"timestamp\":\"\(time)\"")
+    }
     if !record.key.isEmpty {
       output.append(",\"key\":\"")
       output.appendBase64(record.key)
@@ -141,7 +173,8 @@ package enum RecordJSON {
       }
       output.append("]")
     }
-    output.append(",\"term\":\(record.term),\"value\":\"")
+    let quote = usesOldForm ? "\"" : ""
+    output.append(",\"term\":\(quote)\(record.term)\(quote),\"value\":\"")
     output.appendBase64(record.value)
     output.append("\"}")
   }

@@ -112,7 +112,11 @@ package struct RecordSplitter: ~Copyable {
   }
 
   private mutating func nonBlankLine() throws(SplitError) -> UnsafeRawBufferPointer? {
-    while let line = try terminated(by: 0x0A) {
+    while var line = try terminated(by: 0x0A) {
+      // A byte order mark. Files that were concatenated have one in later lines, too.
+      if line.count >= 3, line[0] == 0xEF, line[1] == 0xBB, line[2] == 0xBF {
+        line = UnsafeRawBufferPointer(rebasing: line[3...])
+      }
       if line.contains(where: { $0 != 0x20 && $0 != 0x09 && $0 != 0x0D }) { return line }
     }
     return nil

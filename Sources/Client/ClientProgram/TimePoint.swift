@@ -15,7 +15,7 @@ package enum TimePoint: Equatable, Sendable {
   /// determines the unit: up to 11 for seconds, 12 to 14 for ms, 15 to 17 for us, more for ns. So every time from
   /// 1973 to 5138 can be given in each unit. A leading `@` is ignored.
   package static func parse(_ text: String) -> TimePoint? {
-    let text = text.hasPrefix("@") ? String(text.dropFirst()) : text
+    let text = TypedText.trimmed(text.dropFirst(text.hasPrefix("@") ? 1 : 0))
     if text.hasPrefix("-") {
       return DurationText.parse(String(text.dropFirst())).map { .before($0) }
     }
@@ -32,8 +32,29 @@ package enum TimePoint: Equatable, Sendable {
       let (nanoseconds, overflow) = count.multipliedReportingOverflow(by: unit)
       return overflow ? nil : .at(nanoseconds)
     }
-    guard let nanoseconds = CalendarTime.nanoseconds(text) else { return nil }
+    guard let nanoseconds = CalendarTime.nanoseconds(asRFC3339(text)) else { return nil }
     return UInt64(exactly: max(0, nanoseconds)).map { .at($0) }
+  }
+
+  /// Why `parse` refuses a text that could mean several times; nil for other texts.
+  package static func ambiguity(of text: String) -> String? {
+    let text = String(text.drop { $0 == "@" })
+    guard parse(text) == nil else { return nil }
+    if parse(text + "Z") != nil { return "the time zone is missing: add Z for UTC, or +02:00" }
+    if DurationText.parse(text) != nil { return "a time before now is written as @-\(text)" }
+    let isDuration = text.hasPrefix("-") && text.contains(where: \.isLetter)
+    return isDuration ? DurationText.ambiguity(of: String(text.dropFirst())) : nil
+  }
+
+  /// Rewrites a time without seconds, or with a zone such as ` UTC` (as `cert show` prints it), `+0200` or `+02`.
+  private static func asRFC3339(_ text: String) -> String {
+    let time = text.dropFirst(11).prefix { $0.isNumber || $0 == ":" || $0 == "." }
+    guard !time.isEmpty else { return text }
+    var zone = TypedText.trimmed(text[time.endIndex...])
+    if zone.uppercased() == "UTC" { zone = "Z" }
+    if zone.count == 3 { zone += "00" }
+    if zone.count == 5 { zone = "\(zone.prefix(3)):\(zone.suffix(2))" }
+    return "\(text.prefix(11))\(time)\(time.count == 5 ? ":00" : "")\(zone)"
   }
 
   /// The time in nanoseconds since 1970; 0 for times before 1970. `now` has the same unit.

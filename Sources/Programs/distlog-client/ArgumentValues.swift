@@ -13,17 +13,29 @@ protocol ArgumentValue: SendableMetatype {
   /// The accepted forms, for help texts and errors.
   static var forms: String { get }
   static func parse(_ text: String) -> Self?
+  /// Why a refused text could mean several values; nil if it is simply wrong.
+  static func ambiguity(of text: String) -> String?
 }
 
 extension ArgumentValue {
+  static func ambiguity(of text: String) -> String? { nil }
+
   @Sendable static func read(_ text: String) throws -> Self {
-    guard let value = parse(text) else { throw ValidationError("expected \(forms)") }
+    guard let value = parse(text) else {
+      throw ValidationError((ambiguity(of: text).map { "\($0); " } ?? "") + "expected \(forms)")
+    }
     return value
   }
 }
 
-extension StartPosition: ArgumentValue {}
-extension StopPosition: ArgumentValue {}
+extension StartPosition: ArgumentValue {
+  static func ambiguity(of text: String) -> String? { TimePoint.ambiguity(of: text) }
+}
+
+extension StopPosition: ArgumentValue {
+  static func ambiguity(of text: String) -> String? { TimePoint.ambiguity(of: text) }
+}
+
 extension TimePoint: ArgumentValue {}
 
 struct HeaderValue: ArgumentValue {

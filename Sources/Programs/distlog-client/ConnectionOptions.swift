@@ -100,15 +100,16 @@ struct ConnectionOptions: ParsableArguments {
         .configuration, code: "BAD_SETTING", "DISTLOG_OUTPUT \"\(text)\" is not valid",
         hint: "use \(forms)")
     }
-    guard let ca = ca ?? environment["CA"] else {
+    func path(_ text: String?) -> String? { text.map { HomePath.expanded($0) } }
+    guard let ca = path(ca ?? environment["CA"]) else {
       throw ProgramFailure(
         .configuration, code: "NO_CA", "no CA certificate is set to verify the servers with",
         hint: "give --ca FILE or set DISTLOG_CA; servers always use TLS")
     }
     let tls = ClientConfiguration.TLSFiles(
-      ca: ca, certificate: cert ?? environment["CERT"], key: try keyFile(environment))
+      ca: ca, certificate: path(cert ?? environment["CERT"]), key: path(try keyFile(environment)))
     var configuration = ClientConfiguration(servers: try addresses(environment), tls: tls)
-    configuration.accessToken = (tokenFile ?? environment.tokenFile(forCA: ca)).map(
+    configuration.accessToken = path(tokenFile ?? environment.tokenFile(forCA: ca)).map(
       AccessToken.file)
     configuration.serverName = serverName ?? environment["SERVER_NAME"]
     if let text = timeout ?? environment["TIMEOUT"] {
@@ -129,10 +130,13 @@ struct ConnectionOptions: ParsableArguments {
     var settings: [String: String] = [:]
     for key in Contexts.keys { settings[key] = environment[key] }
     if !servers.isEmpty { settings["SERVERS"] = servers.joined(separator: ",") }
+    settings["SERVERS"] = settings["SERVERS"].map { TypedText.words($0).joined(separator: ",") }
     settings["SERVER_NAME"] = serverName ?? settings["SERVER_NAME"]
     settings["TIMEOUT"] = timeout ?? settings["TIMEOUT"]
     for (key, flag) in [("CA", ca), ("CERT", cert), ("KEY", key), ("TOKEN_FILE", tokenFile)] {
-      settings[key] = (flag ?? settings[key]).map { URL(fileURLWithPath: $0).path }
+      settings[key] = (flag ?? settings[key]).map {
+        URL(fileURLWithPath: HomePath.expanded($0)).path
+      }
     }
     return settings
   }
@@ -166,6 +170,6 @@ struct ConnectionOptions: ParsableArguments {
 
   private func addresses(_ environment: ProgramEnvironment) throws -> [ServerAddress] {
     let texts = servers.isEmpty ? [environment["SERVERS"] ?? "localhost:8400"] : servers
-    return try texts.flatMap { $0.split(separator: ",") }.map { try ServerAddress(String($0)) }
+    return try texts.flatMap(TypedText.words).map { try ServerAddress($0) }
   }
 }

@@ -1,13 +1,12 @@
 import ClientProgram
 import Foundation
+import LogAPI
 
 /// Named sets of connection settings, so that nobody has to type them. Each is a file with a line for each setting, as in
 /// `SERVERS=host:8400`: the names of the environment variables without `DISTLOG_`.
 struct Contexts {
   /// The settings that a context can have.
-  static let keys = [
-    "SERVERS", "CA", "CERT", "KEY", "TOKEN_FILE", "SERVER_NAME", "TIMEOUT", "LOG",
-  ]
+  static let keys = ClientVariables.ofContext
 
   private let folder: URL
 
@@ -33,8 +32,8 @@ struct Contexts {
 
   /// The name of the context in use; nil if there is none.
   var current: String? {
-    guard let text = try? String(contentsOf: currentFile, encoding: .utf8) else { return nil }
-    let name = text.trimmingCharacters(in: .whitespacesAndNewlines)
+    guard let bytes = try? [UInt8](Data(contentsOf: currentFile)) else { return nil }
+    let name = TypedText.trimmed(TypedText.decoded(bytes) ?? String(decoding: bytes, as: UTF8.self))
     return name.isEmpty ? nil : name
   }
 
@@ -44,26 +43,15 @@ struct Contexts {
     try write((name ?? "") + "\n", to: currentFile)
   }
 
-  func read(_ name: String) throws(ProgramFailure) -> [String: String] {
-    guard Self.isName(name), let text = try? String(contentsOf: file(name), encoding: .utf8) else {
+  func read(_ name: String) throws(ProgramFailure) -> [String: String] { try open(name).settings }
+
+  func open(_ name: String) throws(ProgramFailure) -> ContextFile {
+    guard Self.isName(name), let content = try? Data(contentsOf: file(name)) else {
       throw ProgramFailure(
         .configuration, code: "NO_CONTEXT", "there is no context \"\(name)\"",
         hint: "`distlog-client context list` shows them")
     }
-    var settings: [String: String] = [:]
-    for line in text.split(separator: "\n") where !line.hasPrefix("#") {
-      guard let equals = line.firstIndex(of: "="),
-        case let key = String(line[..<equals]), Self.keys.contains(key)
-      else {
-        throw ProgramFailure(
-          .configuration, code: "BAD_CONTEXT", "\(file(name).path): \"\(line)\" is not a setting",
-          hint:
-            "use lines such as SERVERS=host:8400; the names are \(Self.keys.joined(separator: ", "))"
-        )
-      }
-      settings[key] = String(line[line.index(after: equals)...])
-    }
-    return settings
+    return try ContextFile(Array(content), path: file(name).path)
   }
 
   func save(_ name: String, _ settings: [String: String]) throws {

@@ -128,6 +128,7 @@ struct CursorSetCommand: Verb {
     discussion: """
         distlog-client cursor set billing --to 5000
         distlog-client cursor set billing --to @-1h --yes
+        distlog-client cursor set billing --by 1 --yes     skip one record
 
       Stop the consumer first: it fails when it notices that its cursor was moved.
       """)
@@ -142,7 +143,14 @@ struct CursorSetCommand: Verb {
     help: ArgumentHelp(
       "The next record to read: \(StartPosition.forms).", valueName: "position"),
     transform: StartPosition.read)
-  var to: StartPosition
+  var to: StartPosition?
+
+  @Option(
+    parsing: .unconditional,
+    help: ArgumentHelp(
+      "Instead of --to: records to skip, or with a minus sign to repeat.", valueName: "n"),
+    transform: DistanceValue.read)
+  var by: DistanceValue?
 
   @OptionGroup var log: LogOption
   @OptionGroup var confirmation: Confirmation
@@ -151,7 +159,7 @@ struct CursorSetCommand: Verb {
   func run(_ context: VerbContext) async throws {
     let client = try context.client()
     let log = try log.name(context)
-    let offset = try await client.offset(of: to.resolved(by: client, in: log), in: log)
+    let (offset, revision) = try await target(client, in: log)
     let goesOn = try await confirmation.permits(context) {
       var effect = Confirmation.Effect()
       effect.json.set("nextOffset", offset)
@@ -169,8 +177,29 @@ struct CursorSetCommand: Verb {
       return effect
     }
     guard goesOn else { return }
-    let cursor = try await client.commit(offset, to: name, in: log, allowsRewind: true)
+    let cursor = try await client.commit(
+      offset, to: name, in: log, expectedRevision: revision, allowsRewind: true)
     try context.show(json: cursor.json.text, table: cursor.table)
+  }
+
+  func validate() throws {
+    guard (to == nil) != (by == nil) else { throw ValidationError("Give either --to or --by.") }
+  }
+
+  /// The new position. With --by also the revision that it is based on, so that no commit in between is undone.
+  @MainActor
+  private func target(_ client: DistlogClient, in log: String) async throws -> (UInt64, UInt64?) {
+    if let to {
+      return (try await client.offset(of: to.resolved(by: client, in: log), in: log), nil)
+    }
+    let cursor = try await client.existingCursor(name, in: log)
+    let records = by?.records ?? 0
+    guard let offset = UInt64(exactly: Int128(cursor.nextOffset) + records) else {
+      throw ProgramFailure(
+        .offsetOutOfRange, code: "OFFSET_OUT_OF_RANGE",
+        "\(name) is at offset \(cursor.nextOffset), and cannot move by \(records)")
+    }
+    return (try await client.offset(of: .offset(offset), in: log), cursor.revision)
   }
 }
 

@@ -56,7 +56,9 @@ struct Main {
   ) async -> ClientProgram.ExitCode {
     let asJSON = verb.connection.outputForm(environment) == .json
     do {
-      try await VerbContext(verb.connection, environment).run(verb)
+      let context = VerbContext(verb.connection, environment)
+      try context.checkInput(of: verb)
+      try await context.run(verb)
       return Interrupt.shared.isRaised ? .interrupted : .success
     } catch {
       var failure = ProgramFailure(reporting: error)

@@ -7,6 +7,8 @@ struct ProgramEnvironment: Sendable {
   private var named: [String: String] = [:]
   /// Settings of the context in use. They replace variables that are not set.
   private var current: [String: String] = [:]
+  /// What the context may have meant otherwise.
+  private(set) var warnings: [String] = []
 
   subscript(name: String) -> String? { named[name] ?? variable(name) ?? current[name] }
 
@@ -14,7 +16,8 @@ struct ProgramEnvironment: Sendable {
   func tokenFile(forCA ca: String) -> String? {
     func token(of context: [String: String]) -> String? {
       let path = URL(fileURLWithPath: ca).path
-      return context["CA"] ?? path == path ? context["TOKEN_FILE"] : nil
+      return context["CA"].map({ HomePath.expanded($0) }) ?? path == path
+        ? context["TOKEN_FILE"] : nil
     }
     return token(of: named) ?? variable("TOKEN_FILE") ?? token(of: current)
   }
@@ -29,9 +32,15 @@ struct ProgramEnvironment: Sendable {
   func using(context flag: String?) throws -> ProgramEnvironment {
     var environment = self
     if let name = flag ?? variable("CONTEXT") {
-      environment.named = try Contexts().read(name)
+      let file = try Contexts().open(name)
+      (environment.named, environment.warnings) = (file.settings, file.warnings)
+      if file.settings["SERVERS"] == nil, variable("SERVERS") != nil {
+        environment.warnings.append(
+          "the context \(name) has no SERVERS, but DISTLOG_SERVERS is set")
+      }
     } else if let contexts = try? Contexts(), let name = contexts.current {
-      environment.current = try contexts.read(name)
+      let file = try contexts.open(name)
+      (environment.current, environment.warnings) = (file.settings, file.warnings)
     }
     return environment
   }

@@ -7,6 +7,8 @@ struct DurationValue: ArgumentValue {
   static func parse(_ text: String) -> DurationValue? {
     DurationText.parse(text).map { DurationValue(duration: $0) }
   }
+
+  static func ambiguity(of text: String) -> String? { DurationText.ambiguity(of: text) }
 }
 
 struct ByteCountValue: ArgumentValue {
@@ -15,5 +17,23 @@ struct ByteCountValue: ArgumentValue {
 
   static func parse(_ text: String) -> ByteCountValue? {
     ByteCountText.parse(text).map { ByteCountValue(bytes: $0) }
+  }
+
+  static func ambiguity(of text: String) -> String? { ByteCountText.ambiguity(of: text) }
+}
+
+extension Limit {
+  static func ambiguity(of text: String) -> String? { Value.ambiguity(of: text) }
+}
+
+/// A number of records forwards, or backwards with a minus sign.
+struct DistanceValue: ArgumentValue {
+  static let forms = "a number of records, such as 1 or -100"
+  let records: Int128
+
+  static func parse(_ text: String) -> DistanceValue? {
+    let isBack = text.hasPrefix("-")
+    return CountText.parse(String(text.dropFirst(isBack || text.hasPrefix("+") ? 1 : 0)))
+      .map { DistanceValue(records: isBack ? -Int128($0) : Int128($0)) }
   }
 }

@@ -45,7 +45,12 @@ struct Distlogd: AsyncParsableCommand {
       Exit.leave(CommandName.unknown(word, among: names, after: "distlogd"))
     }
     do {
-      var command = try await asyncParseAsRoot(arguments)
+      // Settings have their own parsers, which also serve the configuration file.
+      let hasSettings = ["serve", "check"].contains(word ?? "serve")
+      var command = try await asyncParseAsRoot(
+        hasSettings
+          ? arguments
+          : ArgumentRewriting.withPlainValues(arguments).map { HomePath.expanded(argument: $0) })
       if var command = command as? any AsyncParsableCommand {
         try await command.run()
       } else {

@@ -1,0 +1,54 @@
+internal import Glibc
+import LogAPI
+
+/// The settings in the file of a context: lines such as `SERVERS=host:8400`, also as a shell script would have them.
+package struct ContextFile {
+  private static let paths = ["CA", "CERT", "KEY", "TOKEN_FILE"]
+
+  package private(set) var settings: [String: String] = [:]
+  package private(set) var warnings: [String] = []
+
+  package init(_ bytes: [UInt8], path: String) throws(ProgramFailure) {
+    let text = TypedText.decoded(bytes) ?? String(decoding: bytes, as: UTF8.self)
+    for (index, line) in TypedText.lines(text).enumerated() {
+      let (line, place) = (line.drop(while: \.isWhitespace), "\(path):\(index + 1)")
+      // A file in UTF-16 without a byte order mark must not pass as one long comment.
+      if line.isEmpty || line.hasPrefix("#") && !line.contains("\0") { continue }
+      guard let equals = line.firstIndex(of: "="), let key = Self.key(line[..<equals]) else {
+        let names = ClientVariables.ofContext.joined(separator: ", ")
+        throw ProgramFailure(
+          .configuration, code: "BAD_CONTEXT",
+          "\(place): \(String(line).debugDescription) is not a setting",
+          hint: "use lines such as SERVERS=host:8400, in UTF-8; the names are \(names)")
+      }
+      let written = String(line[equals...].dropFirst())
+      // The name of a file may well have blanks, quotes or a #.
+      let isFile = Self.paths.contains(key) && access(written, F_OK) == 0
+      if settings.updateValue(isFile ? written : Self.value(written), forKey: key) != nil {
+        warnings.append("\(place): \(key) is set twice; this line counts")
+      }
+    }
+  }
+
+  private static func key(_ text: Substring) -> String? {
+    let words = text.uppercased().split(whereSeparator: \.isWhitespace).drop { $0 == "EXPORT" }
+    guard words.count == 1, let word = words.first else { return nil }
+    return ClientVariables.ofContext.first { word == $0 || word == "DISTLOG_\($0)" }
+  }
+
+  /// The value without blanks and quotes around it, and without a comment after it.
+  private static func value(_ written: String) -> String {
+    let text = TypedText.trimmed(written)
+    if let quote = text.first, quote == "\"" || quote == "'",
+      let end = text.dropFirst().firstIndex(of: quote),
+      case let rest = TypedText.trimmed(text[end...].dropFirst()),
+      rest.isEmpty || rest.hasPrefix("#")
+    {
+      return String(text[..<end].dropFirst())
+    }
+    let comment = written.indices.first {
+      written[$0].isWhitespace && written[$0...].dropFirst().first == "#"
+    }
+    return TypedText.trimmed(written[..<(comment ?? written.endIndex)])
+  }
+}
