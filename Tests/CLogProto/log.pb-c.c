@@ -3050,7 +3050,7 @@ const ProtobufCMessageDescriptor log__v1__failure__descriptor =
   (ProtobufCMessageInit) log__v1__failure__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__consume_request__field_descriptors[19] =
+static const ProtobufCFieldDescriptor log__v1__consume_request__field_descriptors[20] =
 {
   {
     "offset",
@@ -3280,11 +3280,24 @@ static const ProtobufCFieldDescriptor log__v1__consume_request__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "history",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Log__V1__ConsumeRequest, resume_case),
+    offsetof(Log__V1__ConsumeRequest, history),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__consume_request__field_indices_by_name[] = {
   7,   /* field[7] = consistency */
   6,   /* field[6] = cursor */
   13,   /* field[13] = heartbeat_ms */
+  19,   /* field[19] = history */
   15,   /* field[15] = key_filter */
   1,   /* field[1] = log */
   18,   /* field[18] = log_id */
@@ -3302,11 +3315,12 @@ static const unsigned log__v1__consume_request__field_indices_by_name[] = {
   11,   /* field[11] = stop_timestamp_unix_nano */
   8,   /* field[8] = wait_ms */
 };
-static const ProtobufCIntRange log__v1__consume_request__number_ranges[2 + 1] =
+static const ProtobufCIntRange log__v1__consume_request__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 8, 1 },
-  { 0, 19 }
+  { 30, 19 },
+  { 0, 20 }
 };
 const ProtobufCMessageDescriptor log__v1__consume_request__descriptor =
 {
@@ -3316,14 +3330,14 @@ const ProtobufCMessageDescriptor log__v1__consume_request__descriptor =
   "Log__V1__ConsumeRequest",
   "log.v1",
   sizeof(Log__V1__ConsumeRequest),
-  19,
+  20,
   log__v1__consume_request__field_descriptors,
   log__v1__consume_request__field_indices_by_name,
-  2,  log__v1__consume_request__number_ranges,
+  3,  log__v1__consume_request__number_ranges,
   (ProtobufCMessageInit) log__v1__consume_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__consume_response__field_descriptors[12] =
+static const ProtobufCFieldDescriptor log__v1__consume_response__field_descriptors[13] =
 {
   {
     "record",
@@ -3469,11 +3483,24 @@ static const ProtobufCFieldDescriptor log__v1__consume_response__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "history",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ConsumeResponse, history),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__consume_response__field_indices_by_name[] = {
   3,   /* field[3] = end_offset */
   11,   /* field[11] = gap */
   5,   /* field[5] = heartbeat */
+  12,   /* field[12] = history */
   7,   /* field[7] = log */
   10,   /* field[10] = log_id */
   6,   /* field[6] = lost_records */
@@ -3484,11 +3511,12 @@ static const unsigned log__v1__consume_response__field_indices_by_name[] = {
   9,   /* field[9] = stalled */
   4,   /* field[4] = start_offset */
 };
-static const ProtobufCIntRange log__v1__consume_response__number_ranges[2 + 1] =
+static const ProtobufCIntRange log__v1__consume_response__number_ranges[3 + 1] =
 {
   { 2, 0 },
   { 8, 1 },
-  { 0, 12 }
+  { 30, 12 },
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor log__v1__consume_response__descriptor =
 {
@@ -3498,10 +3526,10 @@ const ProtobufCMessageDescriptor log__v1__consume_response__descriptor =
   "Log__V1__ConsumeResponse",
   "log.v1",
   sizeof(Log__V1__ConsumeResponse),
-  12,
+  13,
   log__v1__consume_response__field_descriptors,
   log__v1__consume_response__field_indices_by_name,
-  2,  log__v1__consume_response__number_ranges,
+  3,  log__v1__consume_response__number_ranges,
   (ProtobufCMessageInit) log__v1__consume_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

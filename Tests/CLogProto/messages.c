@@ -100,6 +100,7 @@ static const ProtobufCMessageDescriptor *const messages[] = {
     &raft__v1__member__descriptor,
     &raft__v1__members__descriptor,
     &raft__v1__checkpoint__descriptor,
+    &raft__v1__history__descriptor,
     &raft__v1__level__descriptor,
     &raft__v1__log_start__descriptor,
     &raft__v1__log_settings__descriptor,

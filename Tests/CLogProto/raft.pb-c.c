@@ -1183,6 +1183,51 @@ void   raft__v1__checkpoint__free_unpacked
   assert(message->base.descriptor == &raft__v1__checkpoint__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raft__v1__history__init
+                     (Raft__V1__History         *message)
+{
+  static const Raft__V1__History init_value = RAFT__V1__HISTORY__INIT;
+  *message = init_value;
+}
+size_t raft__v1__history__get_packed_size
+                     (const Raft__V1__History *message)
+{
+  assert(message->base.descriptor == &raft__v1__history__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__history__pack
+                     (const Raft__V1__History *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__history__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__history__pack_to_buffer
+                     (const Raft__V1__History *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__history__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__History *
+       raft__v1__history__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__History *)
+     protobuf_c_message_unpack (&raft__v1__history__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__history__free_unpacked
+                     (Raft__V1__History *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__history__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raft__v1__level__init
                      (Raft__V1__Level         *message)
 {
@@ -4060,7 +4105,7 @@ const ProtobufCMessageDescriptor raft__v1__members__descriptor =
   (ProtobufCMessageInit) raft__v1__members__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[15] =
+static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[16] =
 {
   {
     "index",
@@ -4242,11 +4287,24 @@ static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[15
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "histories",
+    20,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__Checkpoint, n_histories),
+    offsetof(Raft__V1__Checkpoint, histories),
+    &raft__v1__history__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   10,   /* field[10] = cursors */
   14,   /* field[14] = deletions */
   9,   /* field[9] = feature_level */
+  15,   /* field[15] = histories */
   0,   /* field[0] = index */
   13,   /* field[13] = is_packed */
   12,   /* field[12] = last_log */
@@ -4260,11 +4318,12 @@ static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   7,   /* field[7] = start */
   1,   /* field[1] = term */
 };
-static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[2 + 1] =
+static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 16, 14 },
-  { 0, 15 }
+  { 20, 15 },
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
 {
@@ -4274,11 +4333,75 @@ const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
   "Raft__V1__Checkpoint",
   "raft.v1",
   sizeof(Raft__V1__Checkpoint),
-  15,
+  16,
   raft__v1__checkpoint__field_descriptors,
   raft__v1__checkpoint__field_indices_by_name,
-  2,  raft__v1__checkpoint__number_ranges,
+  3,  raft__v1__checkpoint__number_ranges,
   (ProtobufCMessageInit) raft__v1__checkpoint__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__history__field_descriptors[3] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__History, id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "index",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__History, index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "ends",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__History, n_ends),
+    offsetof(Raft__V1__History, ends),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__history__field_indices_by_name[] = {
+  2,   /* field[2] = ends */
+  0,   /* field[0] = id */
+  1,   /* field[1] = index */
+};
+static const ProtobufCIntRange raft__v1__history__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raft__v1__history__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.History",
+  "History",
+  "Raft__V1__History",
+  "raft.v1",
+  sizeof(Raft__V1__History),
+  3,
+  raft__v1__history__field_descriptors,
+  raft__v1__history__field_indices_by_name,
+  1,  raft__v1__history__number_ranges,
+  (ProtobufCMessageInit) raft__v1__history__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raft__v1__level__field_descriptors[1] =

@@ -19,7 +19,7 @@ let codecMessages: [any ProtobufMessage.Type] = [
   PeerProgress.self, ReplicaStatus.self, AddServerRequest.self, PromoteServerRequest.self,
   RemoveServerRequest.self, TransferLeadershipRequest.self, ChecksumRequest.self,
   FinishUpgradeRequest.self, LevelEntry.self, ChecksumResponse.self, Checkpoint.self,
-  ProducerState.self, CursorState.self, CursorsEntry.self, CursorInfo.self,
+  HistoryState.self, ProducerState.self, CursorState.self, CursorsEntry.self, CursorInfo.self,
   CommitCursorRequest.self,
   GetCursorRequest.self, ListCursorsRequest.self, ListCursorsResponse.self,
   DeleteCursorRequest.self, DeleteCursorResponse.self,

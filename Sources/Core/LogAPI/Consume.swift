@@ -33,6 +33,8 @@ package struct ConsumeRequest: ProtobufMessage {
   package var position: [UInt8] = []
   /// If not 0, the call fails unless `log` is still the log with this id.
   package var logID: UInt64 = 0
+  /// The `history` of the response whose `nextOffset` is `offset`; nil if the offset is from elsewhere.
+  package var history: UInt64?
 
   package init() {}
 
@@ -57,6 +59,7 @@ package struct ConsumeRequest: ProtobufMessage {
     FieldDescription(23, "logs", .string, repeated: true),
     FieldDescription(24, "position", .bytes),
     FieldDescription(25, "log_id", .uint64),
+    FieldDescription(30, "history", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -81,6 +84,7 @@ package struct ConsumeRequest: ProtobufMessage {
       case .length(23): logs.append(try reader.string(field: 23))
       case .length(24): position = try reader.byteArray()
       case .varint(25): logID = try reader.varint()
+      case .varint(30): history = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -106,6 +110,7 @@ package struct ConsumeRequest: ProtobufMessage {
     for log in logs { writer.string(23, log, always: true) }
     writer.bytes(24, position)
     writer.varint(25, logID)
+    if let history { writer.varint(30, history, always: true) }
   }
 }
 
@@ -130,6 +135,8 @@ package struct ConsumeResponse: ProtobufMessage {
   package var position: [UInt8] = []
   /// Differs for each log that has had the name; 0 for the default log.
   package var logID: UInt64 = 0
+  /// Tells `nextOffset` from the same offset before a restore or a recovery.
+  package var history: UInt64 = 0
   /// Why a read of several logs goes on without some records; empty in other responses.
   package var gap = ""
 
@@ -149,6 +156,7 @@ package struct ConsumeResponse: ProtobufMessage {
     FieldDescription(16, "stalled", .bool),
     FieldDescription(17, "log_id", .uint64),
     FieldDescription(18, "gap", .string),
+    FieldDescription(30, "history", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -165,6 +173,7 @@ package struct ConsumeResponse: ProtobufMessage {
       case .length(15): position = try reader.byteArray()
       case .varint(16): stalled = try reader.bool()
       case .varint(17): logID = try reader.varint()
+      case .varint(30): history = try reader.varint()
       case .length(18): gap = try reader.string(field: 18)
       default: try reader.skip(tag)
       }
@@ -184,5 +193,6 @@ package struct ConsumeResponse: ProtobufMessage {
     writer.bool(16, stalled)
     writer.varint(17, logID)
     writer.string(18, gap)
+    writer.varint(30, history)
   }
 }

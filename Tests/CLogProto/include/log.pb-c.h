@@ -355,6 +355,12 @@ struct  Log__V1__Failure
     , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL }
 
 
+typedef enum {
+  LOG__V1__CONSUME_REQUEST__RESUME__NOT_SET = 0,
+  LOG__V1__CONSUME_REQUEST__RESUME_HISTORY = 30
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(LOG__V1__CONSUME_REQUEST__RESUME__CASE)
+} Log__V1__ConsumeRequest__ResumeCase;
+
 struct  Log__V1__ConsumeRequest
 {
   ProtobufCMessage base;
@@ -410,10 +416,14 @@ struct  Log__V1__ConsumeRequest
    * to resume: that of an earlier response. LOG_NOT_FOUND if that log was deleted, also if its name is used again
    */
   uint64_t log_id;
+  Log__V1__ConsumeRequest__ResumeCase resume_case;
+  union {
+    uint64_t history;
+  };
 };
 #define LOG__V1__CONSUME_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__consume_request__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, LOG__V1__START_FROM__START_OFFSET, 0, 0, LOG__V1__STOP_AT__STOP_NEVER, (char *)protobuf_c_empty_string, LOG__V1__READ_CONSISTENCY__READ_LOCAL, 0, 0, 0, 0, LOG__V1__ON_TRUNCATED__ON_TRUNCATED_FAIL, 0, 0, {0,NULL}, 0,NULL, {0,NULL}, 0 }
+    , 0, (char *)protobuf_c_empty_string, LOG__V1__START_FROM__START_OFFSET, 0, 0, LOG__V1__STOP_AT__STOP_NEVER, (char *)protobuf_c_empty_string, LOG__V1__READ_CONSISTENCY__READ_LOCAL, 0, 0, 0, 0, LOG__V1__ON_TRUNCATED__ON_TRUNCATED_FAIL, 0, 0, {0,NULL}, 0,NULL, {0,NULL}, 0, LOG__V1__CONSUME_REQUEST__RESUME__NOT_SET, {0} }
 
 
 struct  Log__V1__ConsumeResponse
@@ -465,6 +475,10 @@ struct  Log__V1__ConsumeResponse
    */
   uint64_t log_id;
   /*
+   * without `logs`: belongs to next_offset, for ConsumeRequest.history
+   */
+  uint64_t history;
+  /*
    * With `logs`, in a heartbeat: the read goes on without records of `log`, or of any logs if that is empty, whatever
    * on_truncated says. LOG_DELETED, ACCESS_CHANGED or OFFSET_TRUNCATED. lost_records is 1 for "an unknown number", or 0 if
    * a deleted log was read to its end; that is sent only with heartbeat_ms.
@@ -473,7 +487,7 @@ struct  Log__V1__ConsumeResponse
 };
 #define LOG__V1__CONSUME_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__consume_response__descriptor) \
-    , NULL, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, {0,NULL}, 0, 0, (char *)protobuf_c_empty_string }
+    , NULL, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, {0,NULL}, 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Log__V1__GetServersRequest
@@ -536,7 +550,7 @@ struct  Log__V1__InitProducerRequest
 {
   ProtobufCMessage base;
   /*
-   * "" = anonymous; a named producer keeps its id and gets a new epoch
+   * "" = anonymous; a named producer keeps its id and gets a new epoch,
    */
   char *name;
 };

@@ -42,6 +42,7 @@ typedef struct Raft__V1__Founding Raft__V1__Founding;
 typedef struct Raft__V1__Member Raft__V1__Member;
 typedef struct Raft__V1__Members Raft__V1__Members;
 typedef struct Raft__V1__Checkpoint Raft__V1__Checkpoint;
+typedef struct Raft__V1__History Raft__V1__History;
 typedef struct Raft__V1__Level Raft__V1__Level;
 typedef struct Raft__V1__LogStart Raft__V1__LogStart;
 typedef struct Raft__V1__LogSettings Raft__V1__LogSettings;
@@ -760,6 +761,11 @@ struct  Raft__V1__Checkpoint
   size_t n_logs;
   Raft__V1__NamedLogState **logs;
   /*
+   * the latest ones, oldest first; derived from the terms, so it needs no feature level
+   */
+  size_t n_histories;
+  Raft__V1__History **histories;
+  /*
    * highest id that a named log has had
    */
   uint64_t last_log;
@@ -774,7 +780,32 @@ struct  Raft__V1__Checkpoint
 };
 #define RAFT__V1__CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__checkpoint__descriptor) \
-    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0, 0, NULL }
+    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL }
+
+
+/*
+ * What follows a restore or a recovery: it begins with the entry at which the term jumps.
+ */
+struct  Raft__V1__History
+{
+  ProtobufCMessage base;
+  /*
+   * also the first producer id, cursor revision and log id
+   */
+  uint64_t id;
+  /*
+   * its first entry
+   */
+  uint64_t index;
+  /*
+   * id and end offset of each log that had records before that entry
+   */
+  size_t n_ends;
+  uint64_t *ends;
+};
+#define RAFT__V1__HISTORY__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__history__descriptor) \
+    , 0, 0, 0,NULL }
 
 
 /*
@@ -1057,7 +1088,7 @@ struct  Raft__V1__CursorState
    */
   uint64_t next_offset;
   /*
-   * index of the entry with the last commit; 0 in an entry = delete the cursor
+   * number of the entry with the last commit; 0 in an entry = delete the cursor
    */
   uint64_t revision;
   /*
@@ -1625,6 +1656,25 @@ Raft__V1__Checkpoint *
 void   raft__v1__checkpoint__free_unpacked
                      (Raft__V1__Checkpoint *message,
                       ProtobufCAllocator *allocator);
+/* Raft__V1__History methods */
+void   raft__v1__history__init
+                     (Raft__V1__History         *message);
+size_t raft__v1__history__get_packed_size
+                     (const Raft__V1__History   *message);
+size_t raft__v1__history__pack
+                     (const Raft__V1__History   *message,
+                      uint8_t             *out);
+size_t raft__v1__history__pack_to_buffer
+                     (const Raft__V1__History   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__History *
+       raft__v1__history__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__history__free_unpacked
+                     (Raft__V1__History *message,
+                      ProtobufCAllocator *allocator);
 /* Raft__V1__Level methods */
 void   raft__v1__level__init
                      (Raft__V1__Level         *message);
@@ -1977,6 +2027,9 @@ typedef void (*Raft__V1__Members_Closure)
 typedef void (*Raft__V1__Checkpoint_Closure)
                  (const Raft__V1__Checkpoint *message,
                   void *closure_data);
+typedef void (*Raft__V1__History_Closure)
+                 (const Raft__V1__History *message,
+                  void *closure_data);
 typedef void (*Raft__V1__Level_Closure)
                  (const Raft__V1__Level *message,
                   void *closure_data);
@@ -2141,6 +2194,7 @@ extern const ProtobufCMessageDescriptor raft__v1__founding__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__member__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__members__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__history__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__level__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__log_start__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor;

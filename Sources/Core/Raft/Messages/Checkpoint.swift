@@ -18,6 +18,7 @@ package struct Checkpoint: ProtobufMessage {
   package var lastLog: UInt64 = 0
   /// Only between servers: whether the entries up to `index` may have live records, which the receiver has to fetch.
   package var isPacked = false
+  package var histories: [HistoryState] = []
   package var deletions: Deletions?
 
   package init() {}
@@ -42,6 +43,7 @@ package struct Checkpoint: ProtobufMessage {
     FieldDescription(13, "last_log", .uint64),
     FieldDescription(14, "is_packed", .bool),
     FieldDescription(16, "deletions", .message, of: "raft.v1.Deletions"),
+    FieldDescription(20, "histories", .message, of: "raft.v1.History", repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -61,6 +63,7 @@ package struct Checkpoint: ProtobufMessage {
       case .length(12): try reader.message(appendingTo: &logs)
       case .varint(13): lastLog = try reader.varint()
       case .varint(14): isPacked = try reader.bool()
+      case .length(20): try reader.message(appendingTo: &histories)
       case .length(16): try reader.message(into: &deletions)
       default: try reader.skip(tag)
       }
@@ -83,6 +86,7 @@ package struct Checkpoint: ProtobufMessage {
     writer.varint(13, lastLog)
     writer.bool(14, isPacked)
     writer.message(16, deletions)
+    writer.messages(20, histories)
   }
 
   /// Field number of `logs`.

@@ -1,0 +1,38 @@
+package import Protobuf
+
+/// Where the log went on after a restore or a recovery.
+package struct HistoryState: ProtobufMessage {
+  package var id: UInt64 = 0
+  /// The first entry.
+  package var index: UInt64 = 0
+  /// Id and end offset of each log that had records before that entry.
+  package var ends: [UInt64] = []
+
+  package init() {}
+
+  package static let descriptorName = "raft.v1.History"
+  package static let fields = [
+    FieldDescription(1, "id", .uint64),
+    FieldDescription(2, "index", .uint64),
+    FieldDescription(3, "ends", .uint64, repeated: true),
+  ]
+
+  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
+    while let tag = try reader.next() {
+      switch tag {
+      case .varint(1): id = try reader.varint()
+      case .varint(2): index = try reader.varint()
+      case .varint(3): ends.append(try reader.varint())
+      case .length(3):
+        try reader.packed { number throws(ProtobufError) in ends.append(try number.varint()) }
+      default: try reader.skip(tag)
+      }
+    }
+  }
+
+  package func write(to writer: inout WireWriter) {
+    writer.varint(1, id)
+    writer.varint(2, index)
+    writer.packed(3, ends) { $0.rawVarint($1) }
+  }
+}
