@@ -76,6 +76,7 @@ check 'shell files pass shellcheck' scripts/lint.sh shellcheck
 check 'the Python library passes mypy' scripts/lint.sh mypy
 check 'links, paths, examples and tests named in the documents exist' python3 scripts/check-docs.py
 check 'protos, generated code and codec agree' scripts/check-protos.sh
+check 'the comparison with releases finds breaks' python3 -B Tests/Interfaces/test_comparison.py
 check 'the Kubernetes manifests are valid' .tools/venv/bin/python Tests/Deployment/manifests.py
 
 [ $faults -eq 0 ] || { echo "$faults checks failed; make fix repairs the format" >&2; exit 1; }

@@ -1,0 +1,105 @@
+"""Lists the public declarations of the libraries."""
+
+import importlib
+import inspect
+import json
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from typing import Any
+
+from comparison import DEFAULT
+
+
+def swift(tree: pathlib.Path, products: pathlib.Path, module: str) -> Iterator[str]:
+    """From the compiler's symbol graph of a module that is built."""
+    target = json.loads(subprocess.check_output(["swiftc", "-print-target-info"]))["target"]["triple"]
+    maps = [*products.glob("*.build/module.modulemap"), *tree.glob("Sources/*/*/module.modulemap"),
+            *tree.glob(".build/checkouts/*/Sources/*/include/module.modulemap")]
+    with tempfile.TemporaryDirectory() as folder:
+        subprocess.run(["swift", "symbolgraph-extract", "-module-name", module, "-target", target, "-I", products / "Modules",
+                        "-minimum-access-level", "public", "-skip-synthesized-members", "-output-dir", folder,
+                        *(word for each in maps for word in ("-Xcc", f"-fmodule-map-file={each.resolve()}"))], check=True)
+        graphs = [json.loads(path.read_text()) for path in pathlib.Path(folder).iterdir()]
+    for graph in graphs:
+        protocols: dict[str, set[str]] = {}
+        for relation in graph["relationships"]:
+            name = relation.get("targetFallback", "").rpartition(".")[2]
+            # Which of these the compiler adds depends on its version.
+            if relation["kind"] == "conformsTo" and name not in ("", "Copyable", "Escapable", "SendableMetatype"):
+                protocols.setdefault(relation["source"], set()).add(name)
+        for symbol in graph["symbols"]:
+            if "::SYNTHESIZED::" not in symbol["identifier"]["precise"]:
+                yield from _declaration(module, symbol, protocols.get(symbol["identifier"]["precise"], set()))
+
+
+def _declaration(module: str, symbol: Any, protocols: set[str]) -> Iterator[str]:
+    kind = symbol["kind"]["identifier"].removeprefix("swift.")
+    path = [part.partition("(")[0] for part in symbol["pathComponents"]]
+    name = f"swift {module} {'.'.join(path)}"
+    text = "".join(part["spelling"] for part in symbol["declarationFragments"] if part["kind"] != "internalParam")
+    text = text[re.search(r"\b(func|init|subscript|var|let|case|typealias)\b|$", text).start():].replace(" :", ":")
+    static = " static" if kind.startswith("type.") or kind == "enum.case" else ""
+    if kind in ("struct", "class", "enum", "protocol", "associatedtype"):
+        yield f"{name}: {' '.join([kind, *sorted(protocols)])}"
+    elif kind == "typealias":
+        meaning = text.partition(" = ")[2]
+        yield f"alias {path[0]}: {meaning}" if len(path) == 1 else f"{name}{{}} = {meaning}"
+    elif text.startswith(("var", "let")):
+        type_, _, accessors = text.partition(": ")[2].partition(" {")
+        yield " ".join([f"{name}{{}}{static} var {type_}", *re.findall("async|throws", accessors)])
+        if text.startswith("var") and (not accessors or "set" in accessors):
+            yield f"{name}: settable"
+    elif "(" not in text:  # callers write a case without values as they write a static property
+        yield f"{name}{{}} static var {'.'.join(path[:-1])}"
+    else:
+        parameters, result = _parameters(text.partition("(")[2])
+        yield f"{name}{'?' * text.startswith('init?')}{{{'; '.join(parameters)}}}{static}{result.partition(' {')[0]}"
+
+
+def _parameters(text: str) -> tuple[list[str], str]:
+    """Splits what follows an opening parenthesis into the parameters and the rest."""
+    parameters, depth, start = [], 0, 0
+    for token in re.finditer(r'"[^"]*"|->| [<>]+ |\.\.<|[][(){}<>,]', text):
+        depth += (token[0] in "([{<") - (token[0] in ")]}>")
+        if depth < 0 or depth == 0 and token[0] == ",":
+            if parameter := text[start:token.start()].strip():
+                parameters.append(re.sub(" = .*", DEFAULT, parameter, flags=re.DOTALL))
+            start = token.end()
+        if depth < 0:
+            return parameters, text[start:]
+    raise ValueError(f"no end of the parameters in {text}")
+
+
+def python(folder: pathlib.Path) -> Iterator[str]:
+    """What the package exports, and the client and producer for asyncio."""
+    sys.path.insert(0, str(folder))
+    package = importlib.import_module("distlog")
+    yield f"python distlog: {' '.join(package.__all__)}"
+    exported = {name: getattr(package, name) for name in package.__all__}
+    for owner, kind in {**exported, "aio.Client": package.aio.Client, "aio.Producer": package.aio.Producer}.items():
+        if not inspect.isclass(kind):
+            continue
+        attributes = {*getattr(kind, "__annotations__", ()), *re.findall(r"self\.([a-z]\w*)(?:: | = )", inspect.getsource(kind))}
+        attributes |= {name for name, member in vars(kind).items() if isinstance(member, property)}
+        yield f"python {owner}: {' '.join(sorted(attributes))}".removesuffix(": ")
+        for name, function in inspect.getmembers(kind, lambda member: inspect.isfunction(member) or inspect.ismethod(member)):
+            if re.fullmatch(r"[a-z]\w*|__(init|a?enter|a?exit)__", name):
+                yield f"python {owner}.{name}: {' '.join(_arguments(function))}"
+
+
+def _arguments(function: Any) -> Iterator[str]:
+    yield "async" if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function) else "def"
+    for place, each in enumerate(each for each in inspect.signature(function).parameters.values() if each.name != "self"):
+        if each.kind in (each.VAR_POSITIONAL, each.VAR_KEYWORD):
+            yield "*" if each.kind == each.VAR_POSITIONAL else "**"
+            continue
+        if each.kind != each.POSITIONAL_ONLY:
+            yield f"{each.name}="
+        if each.kind != each.KEYWORD_ONLY:
+            yield f"{each.name}@{place}"
+        if each.default is each.empty:
+            yield f"!{each.name}"
