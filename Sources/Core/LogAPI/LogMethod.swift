@@ -116,8 +116,8 @@ package enum LogMethod: String, CaseIterable, Sendable {
   package func log(in request: UnsafeRawBufferPointer) -> String? {
     switch scope {
     case .cluster: LogName.default
-    // If this fails, so does decoding the whole request.
-    case .firstField: LogName.meant(by: (try? DescribeLogRequest(reading: request))?.name ?? "")
+    // This message has no other field. So if this fails, so does decoding the whole request.
+    case .firstField: LogName.meant(by: (try? CloseLogRequest(reading: request))?.name ?? "")
     case .handler: nil
     }
   }

@@ -2,6 +2,8 @@ package import Protobuf
 
 package struct DescribeLogRequest: TableDrivenMessage {
   package var name = ""
+  /// A change as in `UpdateLogRequest`. It is not made; the response says what it would delete.
+  package var preview: LogConfig?
 
   package init() {}
 
@@ -9,7 +11,7 @@ package struct DescribeLogRequest: TableDrivenMessage {
 
   package static let descriptorName = "log.v1.DescribeLogRequest"
   package static let table: [TableField<Self>] = [
-    .string(1, "name", \.name)
+    .string(1, "name", \.name), .message(2, "preview", \.preview),
   ]
 }
 
@@ -30,6 +32,10 @@ package struct LogInfo: TableDrivenMessage {
   package var instanceId = ""
   /// Whether the log takes no more records, for good.
   package var closed = false
+  /// Whether the request had a preview. Versions before 1.1 ignore one.
+  package var previewed = false
+  /// The records before this offset would be past the limits of the preview, and held by no cursor.
+  package var previewStartOffset: UInt64 = 0
 
   package init() {}
 
@@ -46,6 +52,8 @@ package struct LogInfo: TableDrivenMessage {
     .fixed64(9, "last_timestamp_unix_nano", \.lastTimestampUnixNano),
     .string(11, "instance_id", \.instanceId),
     .bool(12, "closed", \.closed),
+    .bool(20, "previewed", \.previewed),
+    .uint64(21, "preview_start_offset", \.previewStartOffset),
   ]
 }
 

@@ -41,6 +41,8 @@ package struct GetServersResponse: TableDrivenMessage {
   package var clusterId = ""
   /// Id of the leader; empty if none is known.
   package var leaderId = ""
+  /// The same on all members. Differs between clusters that were restored with one cluster id. Empty before 1.1.
+  package var instanceId = ""
 
   package init() {}
 
@@ -51,6 +53,7 @@ package struct GetServersResponse: TableDrivenMessage {
     .uint64(9, "term", \.term),
     .string(10, "cluster_id", \.clusterId),
     .string(11, "leader_id", \.leaderId),
+    .string(12, "instance_id", \.instanceId),
   ]
 }
 

@@ -100,6 +100,12 @@ package struct ReplicaStatus: TableDrivenMessage {
   package var writeDurations = NumberMap()
   package var term: UInt64 = 0
   package var appliedIndex: UInt64 = 0
+  /// Number of logs, with the default log; 0 before version 1.1.
+  package var logs: UInt64 = 0
+  /// Committed records of all logs that are not deleted.
+  package var records: UInt64 = 0
+  /// Whether the server lacks old records, unless entries that it has not applied yet delete them.
+  package var mayBeIncomplete = false
 
   package init() {}
 
@@ -119,5 +125,8 @@ package struct ReplicaStatus: TableDrivenMessage {
     .numbers(12, "write_durations", of: "log.v1.Replica.WriteDurationsEntry", \.writeDurations),
     .uint64(13, "term", \.term),
     .uint64(14, "applied_index", \.appliedIndex),
+    .uint64(15, "logs", \.logs),
+    .uint64(16, "records", \.records),
+    .bool(17, "may_be_incomplete", \.mayBeIncomplete),
   ]
 }

@@ -40,6 +40,12 @@ package struct ServerReport: ProtobufMessage {
   package var writeDurations = NumberMap()
   /// One more than the sum of the named logs' end offsets; 0 if unknown.
   package var namedRecords: UInt64 = 0
+  /// Number of logs, with the default log; 0 before version 1.1.
+  package var logs: UInt64 = 0
+  /// Committed records of all logs that are not deleted.
+  package var records: UInt64 = 0
+  /// Whether the server lacks old records, unless entries that it has not applied yet delete them.
+  package var mayBeIncomplete = false
 
   package init() {}
 
@@ -64,6 +70,8 @@ package struct ServerReport: ProtobufMessage {
       18, "write_durations", .message, of: "raft.v1.ServerReport.WriteDurationsEntry",
       repeated: true),
     FieldDescription(19, "named_records", .uint64),
+    FieldDescription(20, "logs", .uint64), FieldDescription(21, "records", .uint64),
+    FieldDescription(22, "may_be_incomplete", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -88,6 +96,9 @@ package struct ServerReport: ProtobufMessage {
       case .varint(17): certificateNotAfter = try reader.varint()
       case .length(18): try reader.entry(into: &writeDurations, field: 18)
       case .varint(19): namedRecords = try reader.varint()
+      case .varint(20): logs = try reader.varint()
+      case .varint(21): records = try reader.varint()
+      case .varint(22): mayBeIncomplete = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -113,5 +124,8 @@ package struct ServerReport: ProtobufMessage {
     writer.varint(17, certificateNotAfter)
     writer.map(18, writeDurations)
     writer.varint(19, namedRecords)
+    writer.varint(20, logs)
+    writer.varint(21, records)
+    writer.bool(22, mayBeIncomplete)
   }
 }
