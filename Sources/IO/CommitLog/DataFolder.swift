@@ -2,6 +2,8 @@
 package struct DataFolder {
   /// Format version of identity files that contain a feature level. Files without one have format 1.
   static let format = 2
+  /// What file systems put into a new volume. A folder with nothing else counts as empty.
+  package static let volumeNames: Set<String> = ["lost+found", ".snapshot", ".zfs"]
   let path: String
 
   package init(path: String) { self.path = path }
@@ -10,6 +12,8 @@ package struct DataFolder {
   var identityFile: String { path + "/identity" }
   /// A repair creates this before it gives up entries of a server's log. The server does not start while it exists.
   package var unfinishedRepairFile: String { path + "/unfinished-repair" }
+  /// The temporary folder of a restore into an existing folder.
+  var unfinishedRestore: String { path + "/unfinished-restore" }
   var logsFolder: String { path + "/logs" }
 
   func logFolder(_ id: UniqueID) -> String { "\(logsFolder)/\(id)" }
@@ -113,7 +117,11 @@ extension LogIdentity {
   /// damaged, unreadable, or needs a later version.
   package init?<D: Disk>(ofDataFolder path: String, disk: D) throws(CommitLogError) {
     let folder = DataFolder(path: path)
-    guard disk.exists(folder.identityFile) else { return nil }
+    guard disk.exists(folder.identityFile) else {
+      guard disk.exists(folder.unfinishedRestore) else { return nil }
+      throw .notADataFolder(
+        folder: path, why: "a restore is not finished; wait for it, or restore the backup again")
+    }
     do throws(CommitLogError) {
       self = try folder.readIdentity(disk)
     } catch {

@@ -13,8 +13,8 @@ package protocol Disk: Sendable {
   /// Creates the folder and its missing parents, accessible only to their owner.
   func makeFolder(_ path: String) throws(CommitLogError)
   func exists(_ path: String) -> Bool
-  /// Why a rename cannot replace `folder` by another folder; nil if it can.
-  func reasonAgainstReplacing(_ folder: String) -> String?
+  /// Why a backup cannot be restored at the path `folder`; nil if that is a folder, or does not exist.
+  func reasonAgainstRestoring(_ folder: String) -> String?
   /// The names of all files and folders in `folder`, sorted.
   func names(in folder: String) throws(CommitLogError) -> [String]
   /// Creates an empty file that only its owner can access, and replaces any existing one. Errors mention the path
@@ -35,7 +35,7 @@ package protocol Disk: Sendable {
 }
 
 extension Disk {
-  package func reasonAgainstReplacing(_ folder: String) -> String? { nil }
+  package func reasonAgainstRestoring(_ folder: String) -> String? { nil }
 
   package func create(_ path: String) throws(CommitLogError) -> File {
     try create(path, named: path)

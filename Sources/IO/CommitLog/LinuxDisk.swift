@@ -37,18 +37,13 @@ package struct LinuxDisk: Disk {
     return lstat(path, &status) == 0
   }
 
-  package func reasonAgainstReplacing(_ folder: String) -> String? {
-    var (status, above) = (stat(), stat())
+  package func reasonAgainstRestoring(_ folder: String) -> String? {
+    var status = stat()
     guard !folder.isEmpty, lstat(folder, &status) == 0 else {
       return folder.isEmpty ? "its path is empty" : nil
     }
-    let remedy = "; choose a folder that does not exist yet"
-    guard status.st_mode & S_IFMT == S_IFDIR else { return "it is a file or a link\(remedy)" }
-    guard stat(folder + "/..", &above) == 0, status.st_dev == above.st_dev,
-      status.st_ino != above.st_ino
-    else { return "it is a mount point\(remedy), for example inside it" }
-    return folder == "." || folder.hasSuffix("/.") || folder.hasSuffix("..")
-      ? "its path ends in . or ..\(remedy)" : nil
+    return status.st_mode & S_IFMT == S_IFDIR
+      ? nil : "it is a file or a link; choose a folder that is empty or does not exist yet"
   }
 
   private func isFolder(_ path: String) -> Bool {
@@ -75,7 +70,8 @@ package struct LinuxDisk: Disk {
   package func create(
     _ path: String, named name: String
   ) throws(CommitLogError) -> LinuxFile {
-    try openFile(path, O_RDWR | O_CREAT | O_TRUNC, named: name)
+    guard !isReadOnly else { throw failure(name, "open", EROFS) }
+    return try openFile(path, O_RDWR | O_CREAT | O_TRUNC, named: name)
   }
 
   package func open(_ path: String) throws(CommitLogError) -> LinuxFile {

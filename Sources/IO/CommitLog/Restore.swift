@@ -1,5 +1,5 @@
-/// Creates a data folder from a backup. Writes and syncs everything in a temporary folder, which then gets the target's
-/// name in one step. After an error or a crash, the target is therefore either unchanged or complete.
+/// Creates a data folder from a backup. Writes and syncs everything in a temporary folder. That gets the target's name in
+/// one step or, if the target exists, lies inside it: a mount point cannot be replaced. No log opens a part of a restore.
 struct Restore<D: Disk> {
   /// Frames are written and synced in groups of this size, in bytes.
   private static var groupBytes: Int { 4 << 20 }
@@ -9,15 +9,19 @@ struct Restore<D: Disk> {
   let options: CommitLog.Options
   let keepsClusterID: Bool
 
-  /// The temporary folder. Its random name belongs to this restore alone, so that it can be removed safely.
+  /// The temporary folder. It belongs to this restore alone, by its random name or the target's lock.
   private let draft: String
+  private let isInPlace: Bool
 
   init(disk: D, target: String, options: CommitLog.Options, keepsClusterID: Bool) {
     self.disk = disk
     self.target = target
     self.options = options
     self.keepsClusterID = keepsClusterID
-    draft = "\(target).restoring-\(UniqueID.random())"
+    isInPlace = disk.exists(target)
+    draft =
+      isInPlace
+      ? DataFolder(path: target).unfinishedRestore : "\(target).restoring-\(UniqueID.random())"
   }
 
   func run(_ reader: inout BackupReader, _ source: BackupReader.Source) throws
@@ -25,6 +29,7 @@ struct Restore<D: Disk> {
   {
     try checkTarget()
     noteLeftovers()
+    if isInPlace { return try runInPlace(&reader, source) }
     let summary: BackupSummary
     do {
       summary = try write(&reader, source)
@@ -35,6 +40,40 @@ struct Restore<D: Disk> {
       throw error
     }
     try disk.syncFolder(parent)
+    return summary
+  }
+
+  /// Moves the files out of the temporary folder, the identity file last: it makes the target a data folder.
+  private func runInPlace(_ reader: inout BackupReader, _ source: BackupReader.Source) throws
+    -> BackupSummary
+  {
+    let (from, to) = (DataFolder(path: draft), DataFolder(path: target))
+    let lock = try disk.lock(to.lockFile, folder: target)
+    defer { withExtendedLifetime(lock) {} }
+    // Another process may have filled the folder before this one had the lock.
+    try checkTarget()
+    func clear() throws(CommitLogError) {
+      try removeLogs(of: to)
+      try disk.syncFolder(target)
+      try removeDraft()
+    }
+    let summary: BackupSummary
+    do {
+      try clear()
+      summary = try write(&reader, source)
+      try disk.syncFolder(target)
+      try disk.rename(from.logsFolder, to: to.logsFolder)
+      try disk.syncFolder(target)
+      try disk.rename(from.identityFile, to: to.identityFile)
+    } catch {
+      // Throw the first error, not one from the cleanup.
+      try? clear()
+      try? disk.remove(to.lockFile)
+      throw error
+    }
+    try disk.syncFolder(target)
+    try removeDraft()
+    try disk.syncFolder(target)
     return summary
   }
 
@@ -54,11 +93,18 @@ struct Restore<D: Disk> {
   }
 
   private func checkTarget() throws(CommitLogError) {
-    if let why = disk.reasonAgainstReplacing(target) {
+    if let why = disk.reasonAgainstRestoring(target) {
       throw .notADataFolder(folder: target, why: why)
     }
     guard disk.exists(target) else { return }
-    guard try disk.names(in: target).isEmpty else {
+    let folder = DataFolder(path: target)
+    // What an interrupted restore has left is replaced.
+    var own = [folder.lockFile, folder.unfinishedRestore]
+    if disk.exists(DataFolder(path: folder.unfinishedRestore).identityFile) {
+      own.append(folder.logsFolder)
+    }
+    let names = try disk.names(in: target).filter { !DataFolder.volumeNames.contains($0) }
+    guard names.allSatisfy({ own.contains(target + "/" + $0) }) else {
       throw .notADataFolder(
         folder: target, why: "it is not empty, and restoring never overwrites; choose a new folder")
     }
@@ -105,17 +151,19 @@ struct Restore<D: Disk> {
   /// Removes the temporary folder and its contents.
   private func removeDraft() throws(CommitLogError) {
     guard disk.exists(draft) else { return }
-    let folder = DataFolder(path: draft)
-    if disk.exists(folder.logsFolder) {
-      for log in try disk.names(in: folder.logsFolder) {
-        let path = folder.logsFolder + "/" + log
-        for name in try disk.names(in: path) { try disk.remove(path + "/" + name) }
-        try disk.removeFolder(path)
-      }
-      try disk.removeFolder(folder.logsFolder)
-    }
+    try removeLogs(of: DataFolder(path: draft))
     for name in try disk.names(in: draft) { try disk.remove(draft + "/" + name) }
     try disk.removeFolder(draft)
+  }
+
+  private func removeLogs(of folder: DataFolder) throws(CommitLogError) {
+    guard disk.exists(folder.logsFolder) else { return }
+    for log in try disk.names(in: folder.logsFolder) {
+      let path = folder.logsFolder + "/" + log
+      for name in try disk.names(in: path) { try disk.remove(path + "/" + name) }
+      try disk.removeFolder(path)
+    }
+    try disk.removeFolder(folder.logsFolder)
   }
 }
 
@@ -200,7 +248,7 @@ struct LogOrigin {
 extension CommitLog {
   /// Creates the data folder `folder` from a backup. Records keep their offsets.
   ///
-  /// `folder` must not exist, or must be empty. Throws `corrupt` if the backup is damaged or incomplete, and
+  /// `folder` must not exist, or must be empty but for `lost+found`. Throws `corrupt` if the backup is damaged or incomplete, and
   /// `unsupportedFormat` if its format is unknown; `folder` then stays as it was.
   ///
   /// - Parameters:

@@ -32,15 +32,13 @@ struct FolderOwner {
     Exit.leave(CommitLogError.io(file: folder, call: "access", code: EACCES))
   }
 
-  /// Gives the owner the folder, which root has just made anew in a folder of its own.
-  func receiveFolder() throws {
-    let paths = try FileManager.default.subpathsOfDirectory(atPath: folder).map {
-      "\(folder)/\($0)"
-    }
-    // The contents first, while the owner cannot change them.
-    for path in paths.sorted(by: >) + [folder] {
-      try FileManager.default.setAttributes(
-        [.ownerAccountID: user, .groupOwnerAccountID: group], ofItemAtPath: path)
-    }
+  /// Makes this process the owner of a data folder that it is about to fill. An empty folder that root has made inside a
+  /// user's folder is meant for that user, who makes it anew. `rmdir` fails for any other folder, and for a mount point.
+  static func becomeOwner(ofNew folder: String) {
+    if let owner = FolderOwner(of: folder) { return owner.become() }
+    guard let owner = FolderOwner(of: folder + "/..") else { return }
+    guard rmdir(folder) == 0 else { return }
+    owner.become()
+    mkdir(folder, 0o700)
   }
 }

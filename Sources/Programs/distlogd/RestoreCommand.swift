@@ -7,12 +7,16 @@ import Observability
 struct RestoreCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "restore",
-    abstract: "Create a data folder from a backup.",
+    abstract: "Create the data folder of one server from a backup.",
     discussion: """
         distlogd restore orders.backup --data-dir ./restored
 
-      The folder must be empty or not exist. It appears only when everything is verified and on disk; a damaged backup is \
-      rejected. Records keep their offsets. The folder gets a new cluster id unless --keep-cluster-id is given.
+      Restore on one server only: each restored folder is a cluster of its own. Start the other servers with empty data \
+      folders and --join; they get the records from this one.
+
+      The folder must not exist, or be empty; it may be a mount point, and have lost+found. It can be used only when \
+      everything is verified and on disk; a damaged backup is rejected. Records keep their offsets. The folder gets a new \
+      cluster id unless --keep-cluster-id is given.
       """)
 
   @Argument(help: "The backup file; - is standard input.")
@@ -41,9 +45,7 @@ struct RestoreCommand: ParsableCommand {
       Exit.leave(CommitLogError.io(file: file, call: "open", code: errno))
     }
     defer { close(descriptor) }
-    // The new folder is made beside the data folder, and then renamed. If only root may do that, it is handed over afterwards.
-    if let dataDir, !dryRun { FolderOwner(of: dataDir + "/..")?.become() }
-    let owner = dryRun ? nil : dataDir.flatMap(FolderOwner.init)
+    if let dataDir, !dryRun { FolderOwner.becomeOwner(ofNew: dataDir) }
     var status = stat()
     fstat(descriptor, &status)
     let meter = Progress.meter("restore")
@@ -62,12 +64,15 @@ struct RestoreCommand: ParsableCommand {
       return try CommitLog.restore(
         file, into: dataDir ?? "", options: options, keepsClusterID: keepClusterId, source)
     }
-    Exit.orLeave { () throws(any Error) in try owner?.receiveFolder() }
     Progress.clear()
     LogSink.standardError.flush(seconds: 1)
     print(
       "\(dryRun ? "verified" : "restored") \(RecordsText.format(summary.offsets, named: summary.namedRecords)), "
         + "\(summary.bytes) bytes, from cluster "
         + summary.clusterID)
+    guard !dryRun else { return }
+    note(
+      "This folder is for one server. Do not restore on the others: each would be a cluster of its own. "
+        + "Start them with empty data folders and --join.")
   }
 }

@@ -1,4 +1,5 @@
 import AccessTokens
+import CommitLog
 import Foundation
 import TLS
 
@@ -34,7 +35,7 @@ final class DevFolder {
       throw DevFolderError(
         description: "\(self.path) cannot be created or read: \(error.localizedDescription)")
     }
-    guard there.isEmpty || there.contains("lock") else {
+    guard there.isSubset(of: DataFolder.volumeNames) || there.contains("lock") else {
       throw DevFolderError(
         description: "\(self.path) contains other files; choose a new or empty folder")
     }
