@@ -28,8 +28,11 @@ struct BackupWriter<D: Disk> {
   /// - Parameters:
   ///   - committedEnd: records below this offset are known to be committed.
   ///   - state: the replicated state before the log's first entry. With it, the backup has all entries.
-  init(_ engine: LogEngine<D>, committedEnd: UInt64 = 0, state: [UInt8] = []) throws(CommitLogError)
-  {
+  ///   - stateIndex: the last entry that `state` includes, if that is a committed entry of the log. Of the entries up to
+  ///     it, the backup has only the records, as if they were packed.
+  init(
+    _ engine: LogEngine<D>, committedEnd: UInt64 = 0, state: [UInt8] = [], stateIndex: UInt64 = 0
+  ) throws(CommitLogError) {
     self.engine = engine
     self.state = state[...]
     (view, header, firstSegment, firstPosition) = try engine.consistently {
@@ -41,6 +44,19 @@ struct BackupWriter<D: Disk> {
         featureLevel: engine.featureLevel)
       try view.checkReadable(view.packsBelowFloor)
       header.hasPacks = !view.packsBelowFloor.isEmpty
+      if stateIndex >= view.firstIndex {
+        guard stateIndex < tail.nextIndex else { throw .changedDuringBackup }
+        let before = try view.tail(before: stateIndex + 1)
+        header.hasPacks = true
+        header.stateBytes = UInt64(state.count)
+        header.baseOffset = before.nextOffset
+        header.firstIndex = before.nextIndex
+        header.termBefore = before.lastTerm
+        let number = view.segment(ofIndex: stateIndex)
+        let segment = view.segments[number]
+        let last = try segment.frame(at: Int(stateIndex - segment.firstIndex))
+        return (view, header, number, last.end)
+      }
       guard state.isEmpty, !header.hasPacks else {
         let first = view.segments[0].header
         header.stateBytes = UInt64(state.count)
@@ -88,6 +104,8 @@ struct BackupWriter<D: Disk> {
 
   /// Estimated total size of the backup's frames in bytes.
   var frameBytes: UInt64 {
+    let (firstSegment, firstPosition): (Int, UInt64) =
+      header.hasPacks ? (0, UInt64(SegmentHeader.size)) : (self.firstSegment, self.firstPosition)
     let bytes =
       view.segments[firstSegment...].reduce(0) { $0 + $1.end }
       + view.packsBelowFloor.reduce(0) { $0 + $1.header.end }
@@ -244,10 +262,12 @@ extension CommitLog {
   /// - Parameter committedEnd: records below this offset are known to be committed. A backup of a replicated log
   ///   contains only entries that are never replaced (rule 31).
   /// - Parameter state: see `BackupWriter`.
-  package func backupStream(committedEnd: UInt64, state: [UInt8] = []) throws(CommitLogError)
+  package func backupStream(committedEnd: UInt64, state: [UInt8] = [], stateIndex: UInt64 = 0)
+    throws(CommitLogError)
     -> BackupStream
   {
-    BackupStream(try BackupWriter(engine, committedEnd: committedEnd, state: state))
+    BackupStream(
+      try BackupWriter(engine, committedEnd: committedEnd, state: state, stateIndex: stateIndex))
   }
 }
 

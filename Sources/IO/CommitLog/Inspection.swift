@@ -20,6 +20,10 @@ package struct Finding: Sendable, Equatable {
     case remake
     /// Do the last steps of an earlier repair, which need the server's replica. Nothing more is lost.
     case finishRepair
+    /// Change nothing: the oldest checkpoint is lost, and a later one serves in its place.
+    case useLaterCheckpoint
+    /// Change nothing: all checkpoints are lost, and the server has to get the state from another one.
+    case fetchState
     /// Do nothing: this fault cannot be repaired, only a backup helps.
     case none
   }
@@ -34,9 +38,10 @@ package struct Finding: Sendable, Equatable {
   /// Whether acknowledged records are lost, or may be.
   package var isDamage: Bool {
     switch remedy {
-    case .rebuildIndex, .rebuildHeader, .cutTornTail, .cutExtraBytes, .moveAside, .finishRepair:
+    case .rebuildIndex, .rebuildHeader, .cutTornTail, .cutExtraBytes, .moveAside, .finishRepair,
+      .useLaterCheckpoint:
       false
-    case .cutLog, .leave, .remake, .none: true
+    case .cutLog, .leave, .remake, .fetchState, .none: true
     }
   }
 }
@@ -59,10 +64,17 @@ package struct Inspection: Sendable {
   /// Whether the folder belongs to a server, and not to a log of the library or a backup that was just restored.
   var isReplicated = false
   /// The log's first index according to the meta file; nil if that file is unreadable.
-  var firstIndex: UInt64?
+  package internal(set) var firstIndex: UInt64?
   package var segments: [SegmentReport] = []
   package var findings: [Finding] = []
   package var isSound: Bool { findings.isEmpty }
+
+  /// Adds a fault in a file that only the log's owner can check.
+  package mutating func add(_ what: String, in file: String, _ remedy: Finding.Remedy) {
+    findings.append(
+      Finding(file: file, position: 0, offset: offsets.lowerBound, what: what, remedy: remedy))
+  }
+
   /// Whether a repair removes entries of a server's log, or rebuilds the meta file, which would show that some are missing.
   package var mayLoseReplicatedEntries: Bool {
     isReplicated

@@ -13,7 +13,7 @@ struct Checkpoints<D: Disk> {
   let folder: String
   let disk: D
 
-  private static func name(_ index: UInt64) -> String {
+  static func name(_ index: UInt64) -> String {
     let digits = String(index)
     return String(repeating: "0", count: 20 - digits.count) + digits + suffix
   }

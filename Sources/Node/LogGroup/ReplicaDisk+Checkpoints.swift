@@ -213,6 +213,19 @@ extension ReplicaDisk {
     }
   }
 
+  /// Calls `begin` with the serialized state before the log's first entry, or the earliest later one if that is lost,
+  /// and with the last entry that the state includes. No segment is removed meanwhile.
+  package func withFirstState<Value: Sendable>(
+    _ begin: ([UInt8], _ index: UInt64) throws(CommitLogError) -> Value
+  ) throws(CommitLogError) -> Value {
+    try checkpointed.withLock { (known) throws(CommitLogError) in
+      let first = engine.firstIndex
+      let state = try state(through: first - 1, known)
+      engine.noteCommitted(state.position.index)
+      return try begin(state.serialized(), state.position.index)
+    }
+  }
+
   static func reserve(in logFolder: String) -> String { logFolder + "/reserve" }
   private var reserve: String { Self.reserve(in: engine.folder) }
 

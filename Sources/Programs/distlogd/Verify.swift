@@ -40,7 +40,7 @@ struct Verify: ParsableCommand {
     OpenFiles.raiseLimit()
     if repair { FolderOwner(of: folder)?.become() }
     let inspection = Exit.orLeave { () throws(CommitLogError) in
-      try CommitLog.inspect(folder: folder, progress: Progress.meter("verify"))
+      try inspect(progress: Progress.meter("verify"))
     }
     Progress.clear()
     Exit.write(
@@ -48,6 +48,14 @@ struct Verify: ParsableCommand {
     if inspection.isSound { return }
     guard repair else { throw ExitCode(10) }
     try repair(inspection)
+  }
+
+  private func inspect(
+    progress: @escaping (UInt64, UInt64) -> Void
+  ) throws(CommitLogError) -> Inspection {
+    var inspection = try CommitLog.inspect(folder: folder, progress: progress)
+    try inspection.checkOldestCheckpoint(in: folder)
+    return inspection
   }
 
   private func repair(_ inspection: Inspection) throws {
@@ -75,8 +83,8 @@ struct Verify: ParsableCommand {
         """)
       throw ExitCode(10)
     }
-    let after = Exit.orLeave { () throws(CommitLogError) in try CommitLog.inspect(folder: folder) }
-    let left = after.findings.filter { $0.remedy != .leave }
+    let after = Exit.orLeave { () throws(CommitLogError) in try inspect { _, _ in } }
+    let left = after.findings.filter { $0.remedy != .leave && $0.remedy != .useLaterCheckpoint }
     note(
       left.isEmpty
         ? "The folder is ready for use. It holds \(RecordsText.format(after.offsets, named: after.namedRecords))."
@@ -202,6 +210,11 @@ enum InspectionText {
       "reads of these records fail with DATA_LOSS, all others work; --repair does not change them"
     case .remake: "--repair rebuilds this file from the segments"
     case .finishRepair: "no more records are lost: --repair finishes it, or says how to"
+    case .useLaterCheckpoint:
+      "no records are lost: the server and its backups use a later checkpoint. --repair changes nothing; the fault ends when "
+        + "the oldest segment is removed, the server is replaced, or its backup is restored"
+    case .fetchState:
+      "in a cluster, start this server with --join: it gets the state from the others. Otherwise restore a backup"
     case .none: "cannot be repaired: restore from a backup"
     }
   }
