@@ -12,28 +12,6 @@ struct OperatorTextTests {
     #expect(RecordsText.offsets(0..<200_000) == "0-199999")
   }
 
-  @Test func `a shorter retention time removes the older records`() {
-    func cut(_ firstYoung: UInt64?) -> RetentionCut {
-      RetentionCut(
-        offsets: 60..<205_840, bytes: 1 << 20, segments: 1, limit: nil, firstYoung: firstYoung)
-    }
-    #expect(cut(205_840).text == "205,780 records, offsets 60-205839")
-    #expect(cut(100).removed == 60..<100)
-    #expect(cut(60).removed.isEmpty)
-    #expect(cut(0).removed.isEmpty)
-    #expect(cut(nil).removed.isEmpty)
-  }
-
-  @Test func `a smaller retention size removes about its share, and never the only segment`() {
-    func cut(_ limit: UInt64, segments: UInt32) -> RetentionCut {
-      RetentionCut(
-        offsets: 1000..<2000, bytes: 4000, segments: segments, limit: limit, firstYoung: nil)
-    }
-    #expect(cut(1000, segments: 4).text == "at most the oldest 2.9 KiB of 3.9 KiB")
-    #expect(cut(1000, segments: 1).removed.isEmpty)
-    #expect(cut(4000, segments: 4).removed.isEmpty)
-  }
-
   @Test func `before a server is removed, the text says how many failures would stop writes`() {
     #expect(
       RemovalText.format("node1", leads: true, votersLeft: 2)

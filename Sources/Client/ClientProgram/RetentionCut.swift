@@ -1,35 +1,41 @@
-import LogAPI
+package import DistlogClient
 
-/// The records that a stricter retention removes immediately. It may remove fewer, because retention removes only
-/// whole segments, whose boundaries a client does not know.
+/// The records that new settings of a log remove.
 package struct RetentionCut: Equatable, Sendable {
   package let removed: Range<UInt64>
-  /// The text for users if the size limit removes more than the age limit, else nil. `removed` is then only an
-  /// estimate from the mean record size.
-  private let bytesText: String?
+  /// Whether fewer records may be removed, because the server cannot preview settings.
+  package let isEstimate: Bool
 
-  package var isEstimate: Bool { bytesText != nil }
-
-  /// - Parameters:
-  ///   - offsets: the offsets in the log, stored in `bytes` bytes and `segments` segments.
-  ///   - limit: the new limit in bytes; nil if it is not stricter than the old one.
-  ///   - firstYoung: offset of the first record that the new maximum age keeps; nil if it is not stricter than the old.
-  package init(
-    offsets: Range<UInt64>, bytes: UInt64, segments: UInt32, limit: UInt64?, firstYoung: UInt64?
-  ) {
-    let byAge = min(max(firstYoung ?? 0, offsets.lowerBound), offsets.upperBound)
-    var bySize = offsets.lowerBound
-    // The newest segment is never removed, whatever its size, because records are appended to it.
-    if let limit, bytes > limit, segments > 1 {
-      let share = Double(bytes - limit) / Double(bytes)
-      bySize += min(UInt64(offsets.count), UInt64((Double(offsets.count) * share).rounded(.up)))
-    }
-    removed = offsets.lowerBound..<max(byAge, bySize)
-    bytesText =
-      bySize > byAge
-      ? "at most the oldest \(ByteCountText.format(bytes - (limit ?? 0))) of \(ByteCountText.format(bytes))"
-      : nil
+  /// Whether these options set a limit, or end the protection by cursors.
+  package static func mayRemove(_ options: LogOptions) -> Bool {
+    options.retainsForCursors == false
+      || [options.retentionBytes, options.retentionMilliseconds, options.retentionRecords]
+        .contains { $0 ?? 0 > 0 }
   }
 
-  package var text: String { bytesText ?? RecordsText.format(removed) }
+  /// - Parameters:
+  ///   - start: the leader's preview. Without one, all records count that a stricter limit can reach.
+  ///   - now: nanoseconds since 1970.
+  package init(_ log: LogDescription, _ options: LogOptions, start: UInt64?, now: UInt64) {
+    let end = start ?? Self.latestStart(log, options, now: now)
+    removed = (0..<end).clamped(to: log.offsets)
+    isEstimate = start == nil && !removed.isEmpty
+  }
+
+  package var text: String { (isEstimate ? "at most " : "") + RecordsText.format(removed) }
+
+  private static func latestStart(
+    _ log: LogDescription, _ options: LogOptions, now: UInt64
+  ) -> UInt64 {
+    let endsHold = log.retainsForCursors && options.retainsForCursors == false
+    func stricter(_ new: Int64?, than old: Int64) -> UInt64 {
+      let new = new ?? old
+      return new > 0 && (old <= 0 || new < old || endsHold) ? UInt64(new) : .max
+    }
+    let (end, age) = (log.offsets.upperBound, (now - min(now, log.firstTimestamp)) / 1_000_000)
+    guard log.bytes <= stricter(options.retentionBytes, than: log.retentionBytes),
+      age <= stricter(options.retentionMilliseconds, than: log.retentionMilliseconds)
+    else { return end }
+    return end - min(end, stricter(options.retentionRecords, than: log.retentionRecords))
+  }
 }

@@ -22,7 +22,7 @@ public struct LogOptions: Sendable, Equatable {
   /// Creates options that change nothing.
   public init() {}
 
-  fileprivate var config: LogConfig {
+  var config: LogConfig {
     var config = LogConfig(
       retentionBytes: retentionBytes ?? 0, retentionMs: retentionMilliseconds ?? 0,
       retainForCursors: retainsForCursors.map { Toggle($0) } ?? .unspecified)

@@ -233,6 +233,13 @@ extension LogEngine {
   ) throws(CommitLogError) -> (offset: UInt64, index: UInt64, cause: RetentionStep.Cause)? {
     guard !retention.keepsEverything else { return nil }
     try rollIfOld(retention.age, now: now)
+    return try targetInClosedSegments(retention, now: now, keeping: hold, isShared: isShared)
+  }
+
+  /// Like `retentionTarget`, but changes nothing.
+  func targetInClosedSegments(
+    _ retention: Retention, now: UInt64?, keeping hold: RetentionHold?, isShared: Bool
+  ) throws(CommitLogError) -> (offset: UInt64, index: UInt64, cause: RetentionStep.Cause)? {
     let whole = currentView
     let view = isShared ? whole.fromStart : whole
     let sizes = isShared ? view.defaultBytes : view.segments.map(\.end)

@@ -48,7 +48,7 @@ package struct RetentionRun: Sendable {
 }
 
 extension LogSettings {
-  fileprivate func retainsForCursors(orElse configured: Bool) -> Bool {
+  func retainsForCursors(orElse configured: Bool) -> Bool {
     retainForCursors == 0 ? configured : retainForCursors > 0
   }
 }
@@ -295,7 +295,7 @@ extension ReplicaDisk {
   }
 
   /// The default log's first offset by its limit on records.
-  private func firstKeptRecord(_ run: RetentionRun) -> UInt64 {
+  func firstKeptRecord(_ run: RetentionRun) -> UInt64 {
     let first = run.settings.firstKept(of: run.end)
     guard let hold = run.hold, hold.offset < first else { return first }
     return engine.firstOffset(keeping: hold, before: first)

@@ -80,7 +80,19 @@ extension LogServiceCore {
   // MARK: - Descriptions
 
   @Sendable func describeLog(_ request: DescribeLogRequest) throws(Status) -> LogInfo {
-    describe(try log(named: request.name, field: "name"))
+    let log = try log(named: request.name, field: "name")
+    var info = describe(log)
+    guard let change = try request.preview?.settings(isNew: false, now: validator.clock()) else {
+      return info
+    }
+    do throws(CommitLogError) {
+      let start = try runner.previewStart(of: log?.id ?? 0, after: change)
+      info.previewed = true
+      info.previewStartOffset = min(max(start, info.startOffset), info.endOffset)
+      return info
+    } catch {
+      throw status(of: error)
+    }
   }
 
   /// Default and maximum number of logs in a response.

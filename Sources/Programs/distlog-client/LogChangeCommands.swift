@@ -42,36 +42,20 @@ struct LogSetCommand: Verb {
     try context.show(json: description.json.text, table: description.table)
   }
 
-  /// Returns which records the new limits remove immediately. Only limits stricter than the old ones remove any.
+  /// Returns which records are past the new limits, unless the old limits remove them, too.
   @MainActor
   private func effect(
     _ client: DistlogClient, _ options: LogOptions, on log: String
   ) async throws(DistlogError) -> Confirmation.Effect {
-    func isStricter(_ new: Int64, than old: Int64) -> Bool { new > 0 && (old <= 0 || new < old) }
-    let there = try await client.describeLog(log)
-    let (bytes, age) = (options.retentionBytes, options.retentionMilliseconds)
-    var limit: UInt64?
-    if let bytes, isStricter(bytes, than: there.retentionBytes) { limit = UInt64(bytes) }
-    var firstYoung: UInt64?
-    if let age, isStricter(age, than: there.retentionMilliseconds) {
-      let now = WallClock.now
-      let (nanoseconds, isBeforeAll) = UInt64(age).multipliedReportingOverflow(by: 1_000_000)
-      if !isBeforeAll, nanoseconds < now {
-        firstYoung = try await client.findOffset(in: log, at: now - nanoseconds).offset
-      }
-    }
-    if let count = options.retentionRecords, count > 0, count < there.offsets.count {
-      firstYoung = max(firstYoung ?? 0, there.offsets.upperBound - UInt64(count))
-    }
-    // Named logs do not wait for the end of a segment.
-    let cut = RetentionCut(
-      offsets: there.offsets, bytes: there.bytes,
-      segments: LogName.isDefault(log) ? there.segments : .max, limit: limit,
-      firstYoung: firstYoung)
+    let mayRemove = RetentionCut.mayRemove(options)
+    let (there, start) = try await client.preview(log, mayRemove ? options : nil)
+    let cut = RetentionCut(there, options, start: start, now: WallClock.now)
     var effect = Confirmation.Effect()
     if !cut.removed.isEmpty {
+      let hasAge = options.retentionMilliseconds ?? there.retentionMilliseconds > 0
+      let when = hasAge && LogName.isDefault(log) ? "as their segments expire" : "within seconds"
       effect.text =
-        "permanently remove records from log \"\(there.name)\" on every server, within seconds: \(cut.text)"
+        "permanently remove records from log \"\(there.name)\" on every server, \(when): \(cut.text)"
     }
     if let time = options.expires, time < .max {
       let deletion = "permanently delete log \"\(there.name)\" at \(CalendarTime.format(time))"
@@ -120,7 +104,7 @@ struct LogTruncateCommand: Verb {
 
   @MainActor
   private func effect(_ context: VerbContext) async throws -> Confirmation.Effect {
-    let there = try await context.client().describeLog(target.name(context))
+    let there = try await context.client().preview(target.name(context)).log
     guard before <= there.offsets.upperBound else {
       throw Self.beyondEnd(before, end: there.offsets.upperBound)
     }

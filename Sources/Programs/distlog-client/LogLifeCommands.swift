@@ -181,7 +181,7 @@ struct LogDeleteCommand: Verb {
   func run(_ context: VerbContext) async throws {
     context.namedLog = log
     let goesOn = try await confirmation.permits(context) {
-      let there = try await context.client().describeLog(log)
+      let there = try await context.client().preview(log).log
       var effect = Confirmation.Effect()
       effect.text =
         "permanently delete log \"\(there.name)\" with its cursors: \(RecordsText.format(there.offsets))"

@@ -138,7 +138,7 @@ extension ReplicaDisk {
 
   /// The first offset that a log's limits keep. As with the default log, at least the bytes of the limit are kept.
   /// - Parameter lastOld: the last entry that may expire.
-  private func firstKept(
+  func firstKept(
     of log: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: PartReader<D>
   ) throws(CommitLogError) -> UInt64 {
     let (limits, end) = (retention(log.settings), log.offsets.upperBound)

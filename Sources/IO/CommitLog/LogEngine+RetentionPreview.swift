@@ -1,0 +1,28 @@
+extension LogEngine {
+  /// The offset after the records that are past the limits of `retention`; 0 if none is. These are the records before
+  /// `retentionTarget`, and those that are too old and only wait for the rest of their segment. Changes nothing.
+  package func endOfExpired(
+    _ retention: Retention, now: UInt64?, keeping hold: RetentionHold?, isShared: Bool
+  ) throws(CommitLogError) -> UInt64 {
+    let target =
+      try targetInClosedSegments(retention, now: now, keeping: hold, isShared: isShared)?.offset
+      ?? 0
+    guard retention.age > 0, let now, now > retention.age else { return target }
+    return try consistently { (view) throws(CommitLogError) in
+      let young = try view.firstFrame { $0.logTime >= now - retention.age }?.header
+      var end = young?.baseOffset ?? view.tail.nextOffset
+      // A time from a fast clock does not keep the active segment open.
+      if let young, young.logTime > now, young.logTime - now > retention.age,
+        try view.activeIsOld(retention.age, now: now)
+      {
+        end = view.tail.nextOffset
+      }
+      guard end > max(target, view.floorOffset) else { return target }
+      let sizes = isShared ? view.defaultBytes : view.segments.map(\.end)
+      let ends = view.segments.dropFirst().map(\.baseOffset) + [view.tail.nextOffset]
+      let expired = (0...view.segment(ofOffset: end - 1)).map { (end: ends[$0], bytes: sizes[$0]) }
+      let last = expired.prefix(hold?.removable(expired) ?? expired.count).last
+      return max(target, min(end, last?.end ?? 0))
+    }
+  }
+}
