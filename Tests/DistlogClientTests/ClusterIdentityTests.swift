@@ -41,7 +41,9 @@ import Testing
     ]
     var servers: [ScriptedServer] = []
     for cluster in ["one", "two"] {
-      let list = Self.getServers(cluster: cluster, leader: "node1", Self.leader)
+      // With a leader in both, the client would use neither.
+      let list = Self.getServers(
+        cluster: cluster, leader: cluster == "one" ? "node1" : "", Self.leader)
       servers.append(try await ScriptedServer.start(methods + [list]))
     }
     let client = try ScriptedServer.client(of: servers.map(\.port), timeout: .seconds(2))
@@ -71,7 +73,7 @@ import Testing
     for cluster in ["one", "two"] {
       servers.append(
         try await ScriptedServer.start([
-          Self.getServers(cluster: cluster, leader: "node1", Self.leader),
+          Self.getServers(cluster: cluster, leader: cluster == "one" ? "node1" : "", Self.leader),
           .consumeStream { _ in Script { _, _, _ in isServed.happened() } },
         ]))
     }

@@ -29,6 +29,10 @@ actor Seeds {
   private var verified: [ServerAddress: Int] = [:]
   /// The id of the cluster that this client uses: that of the first server that answered.
   private var cluster = ""
+  /// The last answer of each server to GetServers.
+  private var lists: [ServerAddress: GetServersResponse] = [:]
+  /// The cluster for which `survey` has found no rival.
+  private var surveyed: ClusterSurvey.Identity?
   /// Whether any server has answered. The configuration is then right, and later failures count as temporary.
   private var hasAnswered = false
   private var isClosed = false
@@ -166,6 +170,7 @@ actor Seeds {
       do throws(DistlogError) {
         let channel = try await find(self)
         let address = Self.address(of: channel)
+        try await survey(beforeUsing: address)
         guard let backoff = backoffs[address], backoff.until > .now else {
           backoffs[address] = nil
           hasAnswered = true
@@ -177,6 +182,7 @@ actor Seeds {
         wait = min(pause, backoff.until - .now)
       } catch {
         guard !isClosed else { throw .closed }
+        if error.origin == .configuration, error.reason == "CLUSTER_MISMATCH" { throw error }
         let isRetryable = error.isTransient && error.reason != "UNKNOWN_HOST"
         guard retries, hasAnswered || isRetryable else { throw error }
         failure = error
@@ -187,6 +193,25 @@ actor Seeds {
       guard (try? await Task.sleep(for: wait)) != nil else { throw .cancelled }
       pause = min(pause * 2, Self.longestPause)
     }
+  }
+
+  /// Throws if the configured addresses lead to several clusters. Asks them before the first request, and again when a
+  /// server has a restored copy of the cluster: the client may follow it there only if no other copy is in use.
+  private func survey(beforeUsing address: ServerAddress) async throws(DistlogError) {
+    guard let list = lists[address], !list.clusterId.isEmpty,
+      case let identity = ClusterSurvey.Identity(list), identity != surveyed
+    else { return }
+    // Usually all addresses are those of members, and nobody is asked.
+    let isCopy = surveyed?.differs(from: identity) == true
+    let members = isCopy ? [] : list.servers.compactMap { try? ServerAddress($0.rpcAddr) }
+    let others = configuration.servers.filter { $0 != address && !members.contains($0) }
+    if !others.isEmpty {
+      let answers = await ClusterSurvey.ask(
+        others.map { ($0, channel(to: $0)) }, timeout: min(configuration.timeout / 10, .seconds(2)))
+      guard !Task.isCancelled else { throw .cancelled }
+      try ClusterSurvey.check(answers + [(address, list)])
+    }
+    surveyed = identity
   }
 
   /// Connects to the first server that answers. If all fail, throws the most specific error, with the messages of all.
@@ -386,6 +411,7 @@ extension Seeds {
       throw .otherCluster(address, list.clusterId, expected: cluster)
     }
     verified[address] = channel.connection
+    lists[address] = list
     if list.term > leaderTerm, list.servers.contains(where: \.isLeader) {
       // The election is over. Its winner may be a server that has just asked this client to wait for it.
       leaderTerm = list.term
