@@ -97,12 +97,14 @@ package final class RaftEndpoint: Sendable {
       },
       method(.call, maxBytes: 128 << 10) { [self] call in
         services.withLock { $0 }.map { services in
-          admit(call) { _, _ in
+          admit(call) { runner, _ in
             AsyncCall(
               UnknownOutcomeStatuses(atDeadline: .lostLeader, whenStopping: .lostLeader),
               serialized: { request in
                 await AsyncCall.answer(request) { (call: ForwardedCall) in
-                  await services.run(call).map { ForwardedResponse($0) }
+                  call.method == GroupRunner.repeatDeletionsMethod
+                    ? runner.repeatDeletions(call.request)
+                    : await services.run(call).map { ForwardedResponse($0) }
                 }
               })
           }

@@ -44,57 +44,10 @@ package final class ClusterRecovery<D: Disk> {
   /// every committed entry that any of them has (paper 5.4.1), unless its older records are damaged or missing.
   package var lastEntry: LogPosition { replica.latest.position }
 
-  /// Records that were deleted by an entry that this server has not received, or has lost.
-  package struct MissedDeletion: CustomStringConvertible {
-    /// The log's id; 0 for the default log.
-    let log: UInt64
-    let name: String
-    /// The records before this offset were deleted.
-    let start: UInt64
-
-    package var description: String {
-      "\(name): the records before offset \(start) were deleted earlier, and some are gone; the others go, too"
-    }
-  }
-
-  /// Finds the deletions that `run` repeats. A pack omits deleted records, which leaves a hole in a log whose older
-  /// records are still here. Only the oldest records can be deleted, so all before the hole were deleted, too.
+  /// Finds the deletions that `run` repeats.
   package func missedDeletions() throws(CommitLogError) -> [MissedDeletion] {
-    let (engine, state) = (replica.engine, replica.latest)
-    guard engine.lastPacked > 0 else { return [] }
-    let start = min(max(state.start.offset, engine.offsets.lowerBound), state.tail.nextOffset)
-    let logs =
-      [(id: 0, name: "default", offsets: start..<state.tail.nextOffset)]
-      + state.logs.all.map { (id: $0.id, name: $0.name, offsets: $0.offsets) }
-    // For each log, the records after its last hole so far.
-    var runs = Dictionary(
-      uniqueKeysWithValues: logs.map { ($0.id, $0.offsets.lowerBound..<$0.offsets.lowerBound) })
-    let (reader, last) = (PieceReader(engine), state.position.index)
-    var next: UInt64 = 1
-    do throws(CommitLogError) {
-      while next <= last {
-        let read = try reader.read(next...last) { part in
-          if let run = runs[part.log], part.endOffset > run.upperBound {
-            let first = part.baseOffset > run.upperBound ? part.baseOffset : run.lowerBound
-            runs[part.log] = first..<part.endOffset
-          }
-          return false
-        }
-        next = read.indexes.upperBound + 1
-      }
-    } catch {
-      switch error {
-      // Records that are missing from here on may be live.
-      case .corrupt, .incomplete: break
-      default: throw error
-      }
-    }
-    return logs.compactMap { id, name, offsets in
-      guard let run = runs[id] else { return nil }
-      let lacksLast = next > last && run.upperBound < offsets.upperBound
-      let start = lacksLast ? offsets.upperBound : run.lowerBound
-      return start > offsets.lowerBound ? MissedDeletion(log: id, name: name, start: start) : nil
-    }
+    var search = HoleSearch(replica.engine, replica.latest)
+    return try search.run()
   }
 
   /// Makes this server the only member of a new cluster, and returns the new cluster id; durable on return.
@@ -103,7 +56,7 @@ package final class ClusterRecovery<D: Disk> {
   /// servers reject it, until this method is run again.
   package func run() throws(CommitLogError) -> String {
     let deletions = try missedDeletions()
-    try acceptLoss()
+    try endDoubt()
     let cluster = UniqueID.random()
     try replica.engine.writeIdentity(of: cluster)
     var state = state
@@ -159,7 +112,18 @@ package final class ClusterRecovery<D: Disk> {
   package var loss: TailLoss? { replica.core.isInDoubt ? replica.loss : nil }
 
   /// Lets the server vote again although its log may lack acknowledged records (rule 32); durable on return.
-  package func acceptLoss() throws(CommitLogError) {
+  ///
+  /// - Returns: lost deletions that the packs have applied already. The server has its next leader repeat them.
+  @discardableResult
+  package func acceptLoss() throws(CommitLogError) -> [MissedDeletion] {
+    // Readable packs lack only what committed entries of this log have deleted.
+    let deletions = (try? replica.engine.checkPacksReadable()) == nil ? try missedDeletions() : []
+    if !deletions.isEmpty { try replica.disk.save(deletions) }
+    try endDoubt()
+    return deletions
+  }
+
+  private func endDoubt() throws(CommitLogError) {
     try replica.engine.acceptPacks()
     try replica.engine.checkpoints.remove(from: replica.engine.tail.nextIndex)
     if case .failed(let error) = replica.disk.perform(.confirmTail) { throw error }

@@ -38,7 +38,7 @@ struct AcceptLoss: ParsableCommand {
     try requireConfirmation(
       recovery.clusterID, typed: confirm, prompt: "To accept the loss, type the cluster id:")
     Exit.orLeave { () throws(CommitLogError) in
-      try recovery.acceptLoss()
+      for missed in try recovery.acceptLoss() { note("deleted  \(missed)") }
       try recovery.close()
     }
     note("Done. Start the server; it votes again.")

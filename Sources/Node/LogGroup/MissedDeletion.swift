@@ -1,0 +1,87 @@
+package import CommitLog
+import Protobuf
+package import Raft
+
+/// Records that were deleted by an entry that this server has not received, or has lost.
+package struct MissedDeletion: CustomStringConvertible {
+  /// The log's id; 0 for the default log.
+  let log: UInt64
+  let name: String
+  /// The records before this offset were deleted.
+  let start: UInt64
+
+  package var description: String {
+    "\(name): the records before offset \(start) were deleted earlier, and some are gone; the others go, too"
+  }
+}
+
+/// The file `missed-deletions`, which `accept-loss` leaves because only a leader can append entries. It has a CRC-32C,
+/// then a `raft.v1.LogChanges` with the new starts.
+extension ReplicaDisk {
+  private var deletionsFile: String { engine.folder + "/missed-deletions" }
+
+  /// Durable on return.
+  func save(_ deletions: [MissedDeletion]) throws(CommitLogError) {
+    let changes = deletions.map { missed in
+      var change = LogChange(of: missed.log)
+      change.start = NamedLogStart(roughly: missed.start)
+      return change
+    }
+    let body = LogChanges(changes).serialized()
+    var checksum = LittleEndianWriter()
+    checksum.add(CRC32C.checksum(body))
+    let file = try engine.disk.create(deletionsFile + ".new")
+    try file.write(checksum.bytes + body, at: 0)
+    try file.sync()
+    try engine.disk.rename(deletionsFile + ".new", to: deletionsFile)
+    try engine.disk.syncFolder(engine.folder)
+  }
+
+  package var hasSavedDeletions: Bool { engine.disk.exists(deletionsFile) }
+
+  package func savedDeletions() throws(CommitLogError) -> [LogChange] {
+    let file = try engine.disk.open(deletionsFile)
+    let bytes = try file.readBytes(Int(file.size()), at: 0)
+    var reader = LittleEndianReader(bytes[...])
+    let body = Array(bytes.dropFirst(4))
+    guard !body.isEmpty, reader.number(UInt32.self) == CRC32C.checksum(body),
+      let saved = try? LogChanges(serialized: body)
+    else { throw .corrupt(file: deletionsFile, position: 0, offset: 0, what: "wrong checksum") }
+    return saved.changes
+  }
+
+  package func removeSavedDeletions() throws(CommitLogError) {
+    try engine.disk.remove(deletionsFile)
+  }
+}
+
+extension ReplicatedState {
+  /// Whether the log of a saved deletion still starts before it.
+  package func lacks(_ deletion: LogChange) -> Bool {
+    let first = deletion.log == 0 ? start.offset : logs[id: deletion.log]?.offsets.lowerBound
+    return (first ?? .max) < (deletion.start?.offset ?? 0)
+  }
+}
+
+extension Replica {
+  /// Appends the entries for deletions that a server has saved, if this server leads and can write.
+  package func repeatDeletions(_ deletions: [LogChange], at now: Instant) -> [ReplicaEffect] {
+    within(now) {
+      guard (try? requireWritable()) != nil else { return }
+      var changes: [LogChange] = []
+      for deletion in deletions where latest.lacks(deletion) {
+        let id = deletion.log
+        let end = id == 0 ? committedEnd : applied.logs[id: id]?.offsets.upperBound
+        guard let end, let offset = deletion.start?.offset, offset <= end else { continue }
+        if id == 0 {
+          proposeStart(LogStart(offset: offset, index: 0, cause: .request))
+        } else {
+          var change = LogChange(of: id)
+          change.start = NamedLogStart(roughly: offset)
+          changes.append(change)
+        }
+      }
+      if !changes.isEmpty { propose(.logs, LogChanges(changes)) }
+    }
+  }
+}
