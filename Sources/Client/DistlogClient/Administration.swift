@@ -23,6 +23,12 @@ public struct ClusterStatus: Sendable, Equatable {
     public var featureLevel: Int
     /// Index of the last log entry that the server has applied; 0 for versions before 0.12.
     public var appliedIndex: UInt64
+    /// Number of logs, with the default log; 0 for versions before 1.1.
+    public var logs: UInt64 = 0
+    /// Number of committed records in all logs, without the deleted ones; 0 for versions before 1.1.
+    public var records: UInt64 = 0
+    /// Whether the server lacks old records, unless entries that it has not applied yet delete them.
+    public var mayBeIncomplete = false
   }
 
   /// Replication progress of one follower, as seen by the leader.
@@ -114,7 +120,8 @@ public struct ClusterStatus: Sendable, Equatable {
         lagRecords: $0.lagRecords, lagMilliseconds: $0.lagMs,
         answeredMilliseconds: $0.lastContactMs, diskFreeBytes: $0.diskFreeBytes,
         diskUsedBytes: $0.diskUsedBytes, featureLevel: Int($0.featureLevel),
-        appliedIndex: $0.appliedIndex)
+        appliedIndex: $0.appliedIndex, logs: $0.logs, records: $0.records,
+        mayBeIncomplete: $0.mayBeIncomplete)
     }
     alarms = response.alarms.map {
       Alarm(server: $0.serverID, kind: $0.kind, message: $0.message, since: $0.sinceUnixNano)

@@ -142,6 +142,9 @@ package struct ClusterAdministrator: ClusterOperations {
       replica.writeDurations = report.writeDurations
       replica.term = report.term
       replica.appliedIndex = report.appliedIndex
+      replica.logs = report.logs
+      replica.records = report.records
+      replica.mayBeIncomplete = report.mayBeIncomplete
       replica.lastContactMs = UInt64(clamping: took.inNanoseconds) / 1_000_000
       if let leader {
         replica.lagRecords = leader.endOffset - min(leader.endOffset, report.endOffset)
@@ -368,7 +371,9 @@ package struct ClusterAdministrator: ClusterOperations {
     // changes when a server is upgraded.
     let others = runner.status.members.map(\.id).filter { $0 != runner.id }
     _ = await runner.responding(among: Set(others))
+    let level = runner.logs.featureLevel
     let outcome = await runner.request(.finishUpgrade, by: rights)
+    if runner.logs.featureLevel > level { await runner.awaitLevelOnMembers() }
     guard case .refused(.featureLevel) = outcome else { return refusal(outcome, about.nodeID) }
     let known = await status().replicas.filter { $0.featureLevel > runner.status.featureLevel }
     let behind = runner.status.members.map(\.name).filter { name in

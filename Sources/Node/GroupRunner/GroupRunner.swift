@@ -189,6 +189,7 @@ package final class GroupRunner: @unchecked Sendable {
       connect()
       publish()
       arm()
+      repeatSavedDeletions()
       stallCheck = eventLoop.scheduleRepeatedTask(
         initialDelay: .milliseconds(250), delay: .milliseconds(250)
       ) { [weak self] _ in self?.maintainLinks() }
@@ -401,6 +402,7 @@ package final class GroupRunner: @unchecked Sendable {
     now.diskFailure = replica.diskFailure
     now.isDiskStalled = replica.isDiskStalled
     now.awaitsPacks = replica.awaitsPacks
+    now.mayBeIncomplete = replica.mayBeIncomplete
     now.isReady = replica.core.role == .leader && replica.core.hasCommittedInTerm
     now.membershipIndex = replica.core.membershipIndex
     for (node, link) in links where link.isConnected && !reachable.contains(node) {

@@ -106,6 +106,9 @@ extension GroupRunner {
     report.startOffset = log.offsets.lowerBound
     report.endOffset = status.committedEnd
     report.namedRecords = logs.named.recordsEver &+ 1
+    report.logs = UInt64(logs.named.count) + 1
+    report.records = logs.named.records &+ UInt64(available.count)
+    report.mayBeIncomplete = status.mayBeIncomplete
     report.newestLogTime = log.tail.lastLogTime
     let space = DiskSpace(replica.disk.engine.folder)
     report.diskFreeBytes = space.free

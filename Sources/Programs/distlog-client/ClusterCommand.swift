@@ -22,6 +22,7 @@ struct ClusterStatusCommand: Verb {
         distlog-client cluster status
         distlog-client cluster status -o json
 
+      START and END are offsets of the log "default"; LAG and RECORDS count the records of all logs.
       If writes have stopped, the first line says why, and the exit code is 10.
       """)
 

@@ -12,7 +12,7 @@ struct ClusterVerifyCommand: Verb {
         distlog-client cluster verify
 
       Every server reads its records from disk and computes checksums; this command compares them. Exits 0 if they are \
-      equal; 10 if they differ, a server is damaged, incomplete or does not answer, or the servers have no records in common.
+      equal; 10 if they differ, a server is damaged, is or may be incomplete, or does not answer, or the servers have no records in common.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
@@ -24,18 +24,21 @@ struct ClusterVerifyCommand: Verb {
 
   @MainActor
   func run(_ context: VerbContext) async throws {
-    let view = try await ClusterView(context.client())
+    let view = try await settledView(context.client())
     let replicas = view.status.replicas
     let servers = view.servers.servers.filter { server in replicas.contains { $0.id == server.id } }
     let missing = view.servers.servers.map(\.id).filter { id in !servers.contains { $0.id == id } }
     var clients: [String: DistlogClient] = [:]
     for server in servers { clients[server.id] = try context.client(at: server.address) }
     let only = try context.log(log)
-    var named = try await namedLogs(clients, only: only)
-    var starts = StartCheck(named)
+    var named = try await describeLogs(clients, only: only)
+    // A server's own report says more than the start of its default log.
+    let isReported = replicas.contains(where: \.mayBeIncomplete)
+    var starts = StartCheck(named.filter { $0.key != LogName.default || !isReported })
     let first = LogName.meant(by: only)
+    let copies = named.removeValue(forKey: first)
     let held =
-      try named.removeValue(forKey: first).map(offsets)
+      try (first == LogName.default ? nil : copies).map(offsets)
       ?? Dictionary(replicas.map { ($0.id, $0.offsets) }) { $1 }
     for replica in replicas where replica.lagRecords > 1000 {
       context.notes.warn(
@@ -43,13 +46,10 @@ struct ClusterVerifyCommand: Verb {
       )
     }
     let result = try await compare(first, held, clients, &starts)
-    var (others, differing) = (0, [String]())
+    var summary = VerifySummary(first, result)
     for (name, copies) in named.sorted(by: { $0.key < $1.key }) {
       do {
-        if try await !compare(name, offsets(copies), clients, &starts).isSame {
-          differing.append(name)
-        }
-        others += 1
+        summary.add(name, try await compare(name, offsets(copies), clients, &starts))
       } catch let failure as ProgramFailure
         where ["NOTHING_IN_COMMON", "LOG_NOT_FOUND"].contains(failure.code)
       {
@@ -57,13 +57,12 @@ struct ClusterVerifyCommand: Verb {
       }
     }
     try await starts.run(clients, context)
-    let isSame = result.isSame && differing.isEmpty
+    let isSame = summary.isSame
     // Only records that all servers had at the start were compared. The alarm does not say which logs lack some.
     let incomplete = view.status.alarms.filter { $0.kind == "INCOMPLETE" }
-    try show(
-      result.parts, of: result.offsets, isSame: isSame, missing: missing,
-      incomplete: incomplete.map(\.server),
-      others: (others, differing), context)
+    summary.missing = missing
+    summary.incomplete = incomplete.map(\.server) + view.undecided
+    try context.show(json: summary.json.text, table: summary.table)
     guard isSame, missing.isEmpty else {
       let what =
         isSame
@@ -76,22 +75,38 @@ struct ClusterVerifyCommand: Verb {
         .unhealthy, code: alarm.kind, "\(alarm.server): \(alarm.message)",
         hint: "verify again when `cluster status` no longer shows this alarm")
     }
+    if let id = view.undecided.first {
+      throw ProgramFailure(
+        .unhealthy, code: "INCOMPLETE", "\(id) is catching up, and may lack old records",
+        hint: "verify again when `cluster health` succeeds")
+    }
   }
 
-  /// The named logs, by name and server: the log `only`, or all if that is empty.
-  private func namedLogs(
+  /// The cluster's state when each server knows whether it lacks old records, or at the timeout.
+  @MainActor
+  private func settledView(_ client: DistlogClient) async throws -> ClusterView {
+    let end = ContinuousClock.now + client.configuration.timeout
+    while true {
+      let view = try await ClusterView(client)
+      guard !view.undecided.isEmpty, .now < end else { return view }
+      try await Task.sleep(for: .milliseconds(100))
+    }
+  }
+
+  /// The logs, by name and server: the log `only`, or all if that is empty.
+  private func describeLogs(
     _ clients: [String: DistlogClient], only: String
   ) async throws -> [String: [String: LogDescription]] {
     var held: [String: [String: LogDescription]] = [:]
-    for (id, client) in clients where only != LogName.default {
+    for (id, client) in clients {
       let logs: [LogDescription]
       do {
         logs = only.isEmpty ? try await client.logs() : [try await client.describeLog(only)]
       } catch {
-        guard only.isEmpty, error.reason == "ACL_DENIED" else { throw error }
+        guard LogName.isDefault(only), error.reason == "ACL_DENIED" else { throw error }
         return [:]
       }
-      for log in logs where log.name != LogName.default {
+      for log in logs {
         held[log.name, default: [:]][id] = log
       }
     }
@@ -115,7 +130,7 @@ struct ClusterVerifyCommand: Verb {
   private func compare(
     _ log: String, _ held: [String: Range<UInt64>], _ clients: [String: DistlogClient],
     _ starts: inout StartCheck
-  ) async throws -> (parts: [String: [LogChecksum]], offsets: Range<UInt64>, isSame: Bool) {
+  ) async throws -> VerifySummary.Comparison {
     let servers = clients.sorted { $0.key < $1.key }
     let common = CommonOffsets(servers.map { held[$0.key] ?? 0..<0 })
     guard !common.isNothing else {
@@ -185,50 +200,5 @@ struct ClusterVerifyCommand: Verb {
       throw failure
     }
     return parts
-  }
-
-  /// Combines all checksums of a server into one number to print. The comparison uses the single checksums.
-  private func digest(_ parts: [LogChecksum]) -> String {
-    let mixed = parts.reduce(UInt32(0)) { ($0 << 1 | $0 >> 31) ^ $1.crc32c }
-    let digits = String(mixed, radix: 16)
-    return String(repeating: "0", count: 8 - digits.count) + digits
-  }
-
-  @MainActor
-  private func show(
-    _ parts: [String: [LogChecksum]], of offsets: Range<UInt64>, isSame: Bool,
-    missing: [String], incomplete: [String], others: (count: Int, differing: [String]),
-    _ context: VerbContext
-  ) throws {
-    var table = Table([("ID", .left), ("OFFSETS", .left), ("CRC32C", .left)])
-    var servers: [JSONObject] = []
-    for (id, checksums) in parts.sorted(by: { $0.key < $1.key }) {
-      let digest = digest(checksums)
-      table.add([id, RecordsText.offsets(offsets), digest])
-      var entry = JSONObject()
-      entry.set("id", id)
-      entry.set("crc32c", digest)
-      servers.append(entry)
-    }
-    for id in missing { table.add([id, "-", "did not answer"]) }
-    var verdict =
-      isSame ? "the same on \(parts.count) server\(parts.count == 1 ? "" : "s")" : "not the same"
-    if others.count > 0 {
-      verdict += "; \(DecimalText.grouped(others.count)) other logs were compared, too"
-    }
-    if !others.differing.isEmpty {
-      verdict += "; these differ: \(others.differing.joined(separator: ", "))"
-    }
-    if !incomplete.isEmpty { verdict += "; incomplete: \(incomplete.joined(separator: ", "))" }
-    var object = JSONObject()
-    object.set("same", isSame)
-    object.set("startOffset", offsets.lowerBound)
-    object.set("endOffset", offsets.upperBound)
-    object.set("servers", servers)
-    object.set("missing", missing)
-    object.set("incomplete", incomplete)
-    object.set("otherLogs", others.count)
-    object.set("differingLogs", others.differing)
-    try context.show(json: object.text, table: table.text + verdict + "\n")
   }
 }

@@ -1,7 +1,7 @@
 import ClientProgram
 import DistlogClient
 
-/// The part of `cluster verify` that finds a server which lacks the first records of a named log.
+/// The part of `cluster verify` that finds a server which lacks the first records of a log.
 ///
 /// Starts also differ while a deletion is replicated. So a record counts as missing only if another server still has it
 /// after applying all entries that any server had applied.

@@ -45,7 +45,7 @@ extension Replica {
   }
 
   /// Whether this server counts as down in decisions about members.
-  var mayBeIncomplete: Bool { isIncomplete || dropped == .possible }
+  package var mayBeIncomplete: Bool { isIncomplete || dropped == .possible }
 
   /// Whether a snapshot waits for packed records. No entries arrive meanwhile.
   package var awaitsPacks: Bool { packing.snapshot != nil }
