@@ -107,6 +107,9 @@ package struct ClusterView {
           "\(server.id) is up, but has not answered the leader for \(silence) s: see the log of \(server.id)"
         )
       }
+      if undecided.contains(server.id) {
+        problems.append("\(server.id) is catching up, and may lack old records")
+      }
       if replica.lagRecords > lag {
         problems.append(
           "\(server.id) is \(DecimalText.grouped(replica.lagRecords)) records behind the leader")
@@ -131,7 +134,8 @@ package struct ClusterView {
   package var table: String {
     var table = Table([
       ("ID", .left), ("ADDRESS", .left), ("ROLE", .left), ("START", .right), ("END", .right),
-      ("LAG", .right), ("LAG MS", .right), ("DISK FREE", .right), ("STATE", .left),
+      ("LAG", .right), ("LAG MS", .right), ("DISK FREE", .right), ("LOGS", .right),
+      ("RECORDS", .right), ("STATE", .left),
     ])
     for server in servers.servers {
       let replica = status.replicas.first { $0.id == server.id }
@@ -142,13 +146,16 @@ package struct ClusterView {
         : isElsewhere(server)
           ? "other cluster"
           : replica == nil ? "does not answer" : progress.map { "\($0.state)" } ?? "up"
+      let sums = replica?.logs == 0 ? nil : replica
       table.add([
         server.id, server.address, role(server),
         replica.map { String($0.offsets.lowerBound) } ?? "-",
         replica.map { String($0.offsets.upperBound) } ?? "-",
         replica.map { DecimalText.grouped($0.lagRecords) } ?? "-",
         replica.map { DecimalText.grouped($0.lagMilliseconds) } ?? "-",
-        replica.map { ByteCountText.format($0.diskFreeBytes) } ?? "-", state,
+        replica.map { ByteCountText.format($0.diskFreeBytes) } ?? "-",
+        sums.map { DecimalText.grouped($0.logs) } ?? "-",
+        sums.map { DecimalText.grouped($0.records) } ?? "-", state,
       ])
     }
     let leader = status.leaderID.isEmpty ? "none" : status.leaderID
@@ -256,6 +263,10 @@ package struct ClusterView {
       entry.set("diskFreeBytes", replica.diskFreeBytes)
       entry.set("diskUsedBytes", replica.diskUsedBytes)
       entry.set("featureLevel", replica.featureLevel)
+      if replica.logs > 0 {
+        entry.set("logs", replica.logs)
+        entry.set("records", replica.records)
+      }
     }
     if let progress = status.progress.first(where: { $0.id == server.id }) {
       entry.set("matchIndex", progress.matchIndex)
