@@ -3584,7 +3584,7 @@ const ProtobufCMessageDescriptor log__v1__get_servers_request__descriptor =
   (ProtobufCMessageInit) log__v1__get_servers_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__get_servers_response__field_descriptors[5] =
+static const ProtobufCFieldDescriptor log__v1__get_servers_response__field_descriptors[6] =
 {
   {
     "servers",
@@ -3646,9 +3646,22 @@ static const ProtobufCFieldDescriptor log__v1__get_servers_response__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "instance_id",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GetServersResponse, instance_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__get_servers_response__field_indices_by_name[] = {
   3,   /* field[3] = cluster_id */
+  5,   /* field[5] = instance_id */
   4,   /* field[4] = leader_id */
   0,   /* field[0] = servers */
   2,   /* field[2] = term */
@@ -3658,7 +3671,7 @@ static const ProtobufCIntRange log__v1__get_servers_response__number_ranges[2 + 
 {
   { 1, 0 },
   { 8, 1 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor log__v1__get_servers_response__descriptor =
 {
@@ -3668,7 +3681,7 @@ const ProtobufCMessageDescriptor log__v1__get_servers_response__descriptor =
   "Log__V1__GetServersResponse",
   "log.v1",
   sizeof(Log__V1__GetServersResponse),
-  5,
+  6,
   log__v1__get_servers_response__field_descriptors,
   log__v1__get_servers_response__field_indices_by_name,
   2,  log__v1__get_servers_response__number_ranges,
@@ -4955,7 +4968,7 @@ const ProtobufCMessageDescriptor log__v1__replica__write_durations_entry__descri
   (ProtobufCMessageInit) log__v1__replica__write_durations_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__replica__field_descriptors[14] =
+static const ProtobufCFieldDescriptor log__v1__replica__field_descriptors[17] =
 {
   {
     "server_id",
@@ -5125,6 +5138,42 @@ static const ProtobufCFieldDescriptor log__v1__replica__field_descriptors[14] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "logs",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Replica, logs),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "records",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Replica, records),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "may_be_incomplete",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Replica, may_be_incomplete),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__replica__field_indices_by_name[] = {
   13,   /* field[13] = applied_index */
@@ -5136,6 +5185,9 @@ static const unsigned log__v1__replica__field_indices_by_name[] = {
   5,   /* field[5] = lag_ms */
   3,   /* field[3] = lag_records */
   4,   /* field[4] = last_contact_ms */
+  14,   /* field[14] = logs */
+  16,   /* field[16] = may_be_incomplete */
+  15,   /* field[15] = records */
   0,   /* field[0] = server_id */
   1,   /* field[1] = start_offset */
   12,   /* field[12] = term */
@@ -5145,7 +5197,7 @@ static const unsigned log__v1__replica__field_indices_by_name[] = {
 static const ProtobufCIntRange log__v1__replica__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor log__v1__replica__descriptor =
 {
@@ -5155,7 +5207,7 @@ const ProtobufCMessageDescriptor log__v1__replica__descriptor =
   "Log__V1__Replica",
   "log.v1",
   sizeof(Log__V1__Replica),
-  14,
+  17,
   log__v1__replica__field_descriptors,
   log__v1__replica__field_indices_by_name,
   1,  log__v1__replica__number_ranges,
@@ -5837,7 +5889,7 @@ const ProtobufCMessageDescriptor log__v1__log_config__descriptor =
   (ProtobufCMessageInit) log__v1__log_config__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__log_info__field_descriptors[11] =
+static const ProtobufCFieldDescriptor log__v1__log_info__field_descriptors[13] =
 {
   {
     "name",
@@ -5971,6 +6023,30 @@ static const ProtobufCFieldDescriptor log__v1__log_info__field_descriptors[11] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "previewed",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogInfo, previewed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "preview_start_offset",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogInfo, preview_start_offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__log_info__field_indices_by_name[] = {
   4,   /* field[4] = bytes */
@@ -5982,14 +6058,17 @@ static const unsigned log__v1__log_info__field_indices_by_name[] = {
   9,   /* field[9] = instance_id */
   8,   /* field[8] = last_timestamp_unix_nano */
   0,   /* field[0] = name */
+  12,   /* field[12] = preview_start_offset */
+  11,   /* field[11] = previewed */
   5,   /* field[5] = segments */
   2,   /* field[2] = start_offset */
 };
-static const ProtobufCIntRange log__v1__log_info__number_ranges[2 + 1] =
+static const ProtobufCIntRange log__v1__log_info__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 11, 9 },
-  { 0, 11 }
+  { 20, 11 },
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor log__v1__log_info__descriptor =
 {
@@ -5999,10 +6078,10 @@ const ProtobufCMessageDescriptor log__v1__log_info__descriptor =
   "Log__V1__LogInfo",
   "log.v1",
   sizeof(Log__V1__LogInfo),
-  11,
+  13,
   log__v1__log_info__field_descriptors,
   log__v1__log_info__field_indices_by_name,
-  2,  log__v1__log_info__number_ranges,
+  3,  log__v1__log_info__number_ranges,
   (ProtobufCMessageInit) log__v1__log_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -6215,7 +6294,7 @@ const ProtobufCMessageDescriptor log__v1__update_log_request__descriptor =
   (ProtobufCMessageInit) log__v1__update_log_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__describe_log_request__field_descriptors[1] =
+static const ProtobufCFieldDescriptor log__v1__describe_log_request__field_descriptors[2] =
 {
   {
     "name",
@@ -6229,14 +6308,27 @@ static const ProtobufCFieldDescriptor log__v1__describe_log_request__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "preview",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__DescribeLogRequest, preview),
+    &log__v1__log_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__describe_log_request__field_indices_by_name[] = {
   0,   /* field[0] = name */
+  1,   /* field[1] = preview */
 };
 static const ProtobufCIntRange log__v1__describe_log_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor log__v1__describe_log_request__descriptor =
 {
@@ -6246,7 +6338,7 @@ const ProtobufCMessageDescriptor log__v1__describe_log_request__descriptor =
   "Log__V1__DescribeLogRequest",
   "log.v1",
   sizeof(Log__V1__DescribeLogRequest),
-  1,
+  2,
   log__v1__describe_log_request__field_descriptors,
   log__v1__describe_log_request__field_indices_by_name,
   1,  log__v1__describe_log_request__number_ranges,

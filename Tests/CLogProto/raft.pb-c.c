@@ -2223,7 +2223,7 @@ const ProtobufCMessageDescriptor raft__v1__server_report__write_durations_entry_
   (ProtobufCMessageInit) raft__v1__server_report__write_durations_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors[19] =
+static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors[22] =
 {
   {
     "name",
@@ -2453,6 +2453,42 @@ static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "logs",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ServerReport, logs),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "records",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ServerReport, records),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "may_be_incomplete",
+    22,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ServerReport, may_be_incomplete),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__server_report__field_indices_by_name[] = {
   11,   /* field[11] = alarms */
@@ -2465,9 +2501,12 @@ static const unsigned raft__v1__server_report__field_indices_by_name[] = {
   7,   /* field[7] = end_offset */
   12,   /* field[12] = feature_level */
   3,   /* field[3] = last_index */
+  19,   /* field[19] = logs */
+  21,   /* field[21] = may_be_incomplete */
   0,   /* field[0] = name */
   18,   /* field[18] = named_records */
   8,   /* field[8] = newest_log_time */
+  20,   /* field[20] = records */
   14,   /* field[14] = rules_hash */
   6,   /* field[6] = start_offset */
   1,   /* field[1] = state */
@@ -2478,7 +2517,7 @@ static const unsigned raft__v1__server_report__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__server_report__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 19 }
+  { 0, 22 }
 };
 const ProtobufCMessageDescriptor raft__v1__server_report__descriptor =
 {
@@ -2488,7 +2527,7 @@ const ProtobufCMessageDescriptor raft__v1__server_report__descriptor =
   "Raft__V1__ServerReport",
   "raft.v1",
   sizeof(Raft__V1__ServerReport),
-  19,
+  22,
   raft__v1__server_report__field_descriptors,
   raft__v1__server_report__field_indices_by_name,
   1,  raft__v1__server_report__number_ranges,

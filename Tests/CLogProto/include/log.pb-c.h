@@ -519,10 +519,14 @@ struct  Log__V1__GetServersResponse
    * "" = unknown
    */
   char *leader_id;
+  /*
+   * the same on all members; differs between clusters restored with one cluster_id. Empty before 1.1
+   */
+  char *instance_id;
 };
 #define LOG__V1__GET_SERVERS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__get_servers_response__descriptor) \
-    , 0,NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , 0,NULL, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Log__V1__Server
@@ -864,10 +868,22 @@ struct  Log__V1__Replica
   Log__V1__Replica__WriteDurationsEntry **write_durations;
   uint64_t term;
   uint64_t applied_index;
+  /*
+   * number of logs, with "default"; 0 before 1.1, which has added this and the following
+   */
+  uint64_t logs;
+  /*
+   * committed records of all logs that are not deleted
+   */
+  uint64_t records;
+  /*
+   * lacks old records, unless entries that it has not applied yet delete them
+   */
+  protobuf_c_boolean may_be_incomplete;
 };
 #define LOG__V1__REPLICA__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__replica__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0, 0, 0, 0 }
 
 
 struct  Log__V1__FinishUpgradeRequest
@@ -1054,10 +1070,18 @@ struct  Log__V1__LogInfo
    * takes no more records, for good
    */
   protobuf_c_boolean closed;
+  /*
+   * the request had a preview, and the server knows previews (1.1)
+   */
+  protobuf_c_boolean previewed;
+  /*
+   * the records before it would be past the new limits, and held by no cursor
+   */
+  uint64_t preview_start_offset;
 };
 #define LOG__V1__LOG_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__log_info__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Log__V1__CreateLogRequest
@@ -1112,14 +1136,18 @@ struct  Log__V1__UpdateLogRequest
     , (char *)protobuf_c_empty_string, NULL }
 
 
+/*
+ * `preview` is a change as in UpdateLog. It is not made; the response says what it would delete. Ask the leader.
+ */
 struct  Log__V1__DescribeLogRequest
 {
   ProtobufCMessage base;
   char *name;
+  Log__V1__LogConfig *preview;
 };
 #define LOG__V1__DESCRIBE_LOG_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__describe_log_request__descriptor) \
-    , (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, NULL }
 
 
 /*

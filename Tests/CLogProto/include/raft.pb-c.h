@@ -255,10 +255,16 @@ struct  Raft__V1__ServerReport
    * one more than the sum of the named logs' end offsets; 0 before version 0.13
    */
   uint64_t named_records;
+  /*
+   * this and the following as in log.v1.Replica; not before version 1.1
+   */
+  uint64_t logs;
+  uint64_t records;
+  protobuf_c_boolean may_be_incomplete;
 };
 #define RAFT__V1__SERVER_REPORT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__server_report__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0, 0, 0 }
 
 
 struct  Raft__V1__ServerAlarm
