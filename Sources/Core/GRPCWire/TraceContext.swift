@@ -17,8 +17,10 @@ package struct TraceContext: Equatable, Sendable {
 
   /// Size of a `traceparent` of version 00: "00-", 32 digits, "-", 16 digits, "-", 2 digits.
   private static let parentBytes = 55
-  /// A longer `tracestate` may be dropped (section 3.3.1.5 of the standard).
+  /// A longer `tracestate` loses whole entries, first the long ones (section 3.3.1.5 of the standard).
   private static let maxStateBytes = 512
+  private static let longEntryBytes = 128
+  private static let maxEntries = 32
 
   /// A new trace, without a span.
   package init(traceID: TraceID) {
@@ -50,12 +52,26 @@ package struct TraceContext: Equatable, Sendable {
     setState(states.joined(separator: ",").utf8)
   }
 
-  /// Keeps a `tracestate`, unless it is too long or not printable ASCII.
+  /// Keeps a `tracestate`, or as much of it as fits, unless it is not printable ASCII.
   package mutating func setState(_ bytes: some Collection<UInt8>) {
-    guard bytes.count <= Self.maxStateBytes, bytes.allSatisfy({ (0x20...0x7e).contains($0) }) else {
-      return
+    // The blanks around an entry may be tabs.
+    let text: [UInt8] = bytes.map { $0 == 0x09 ? 0x20 : $0 }
+    guard text.allSatisfy({ (0x20...0x7e).contains($0) }) else { return }
+    state = String(
+      decoding: text.count > Self.maxStateBytes ? Self.truncated(text) : text, as: UTF8.self)
+  }
+
+  private static func truncated(_ state: [UInt8]) -> [UInt8] {
+    let comma = UInt8(ascii: ",")
+    var entries: [ArraySlice<UInt8>] = []
+    for entry in state.split(separator: comma, maxSplits: maxEntries).prefix(maxEntries) {
+      guard let last = entry.lastIndex(where: { $0 != 0x20 }) else { continue }
+      entries.append(entry[...last].drop { $0 == 0x20 })
     }
-    state = String(decoding: bytes, as: UTF8.self)
+    while entries.reduce(-1, { $0 + $1.count + 1 }) > maxStateBytes {
+      entries.remove(at: entries.lastIndex { $0.count > longEntryBytes } ?? entries.count - 1)
+    }
+    return Array(entries.joined(separator: [comma]))
   }
 
   package var traceIDText: String { Self.digits(traceID.high) + Self.digits(traceID.low) }

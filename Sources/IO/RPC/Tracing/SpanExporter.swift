@@ -12,6 +12,8 @@ package actor SpanExporter {
   private static let timeout = Duration.seconds(10)
   /// How long the last spans may delay the stop of the server.
   private static let lastTimeout = Duration.seconds(1)
+  /// Longest pause that a collector can ask for.
+  private static let maxRetryDelay = Duration.seconds(3600)
   /// Status codes after which OTLP allows another attempt.
   private static let transient: [StatusCode] = [
     .cancelled, .deadlineExceeded, .aborted, .outOfRange, .unavailable, .dataLoss,
@@ -29,6 +31,8 @@ package actor SpanExporter {
   private var round: Task<Void, Never>?
   /// Number of exports in a row that have failed.
   private var failures = 0
+  /// The pause that the collector has asked for with `RetryInfo` (OTLP/gRPC Throttling).
+  private var retryDelay: Duration?
 
   /// - Parameter resource: attributes that describe this process, such as `service.name`.
   package init(
@@ -47,13 +51,23 @@ package actor SpanExporter {
   package func start() {
     logger.info("traces will be exported", metadata: metadata)
     task = Task {
-      // After failures, the pause doubles up to 8 s.
-      while (try? await Task.sleep(for: Self.interval * (1 << min(failures, 3)))) != nil {
+      while (try? await Task.sleep(for: takePause())) != nil {
         tracer.readClocks()
         round = Task { await exportQueued(before: .now + Self.timeout) }
         await round?.value
       }
     }
+  }
+
+  /// After failures, the pause doubles up to 8 s, unless the collector asks for more.
+  private func takePause() -> Duration {
+    max(
+      Self.interval * (1 << min(failures, 3)), min(retryDelay.take() ?? .zero, Self.maxRetryDelay))
+  }
+
+  private static func isRetryable(_ status: Status) -> Bool {
+    transient.contains(status.code)
+      || status.code == .resourceExhausted && status.retryDelay() != nil
   }
 
   /// Uses new certificates from the next export on.
@@ -96,7 +110,8 @@ package actor SpanExporter {
       failures = 0
       return true
     } catch {
-      if case .status(let status) = error, !Self.transient.contains(status.code) {
+      if case .status(let status) = error { retryDelay = status.retryDelay() }
+      if case .status(let status) = error, !Self.isRetryable(status) {
         tracer.done(chunk, rejected: chunk.count)
       } else {
         tracer.putBack(chunk)
