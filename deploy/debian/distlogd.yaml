@@ -9,7 +9,7 @@ tls.ca: /etc/distlog/ca.pem
 acl.policy: /etc/distlog/policy.csv
 
 # For a cluster, set these before the first start. Without them, the server is a cluster of its own.
-# listen.rpc: 0.0.0.0:8400
+# listen.rpc: "[::]:8400"
 # advertise.rpc: 10.0.0.1:8400
 # join.seeds: 10.0.0.1:8400,10.0.0.2:8400,10.0.0.3:8400
 # join.bootstrapExpect: 3

@@ -8,8 +8,9 @@ data:
   distlogd.yaml: |
     node.dataDir: /var/lib/distlog/data
     node.eventLoops: 1
-    listen.rpc: 0.0.0.0:8400
-    listen.health: 0.0.0.0:8081
+    # All addresses of the pod: IPv4, IPv6 or both.
+    listen.rpc: "[::]:8400"
+    listen.health: "[::]:8081"
     # The first three pods form a cluster if all of them are empty. Set this to 0 once it runs, at the latest before you add
     # replicas: then no loss of volumes leads to a new, empty cluster.
     join.bootstrapExpect: 3

@@ -26,7 +26,10 @@ package enum HTTPProbe {
         .connect(host: host, port: port).get()
       let head = HTTPRequestHead(
         version: .http1_1, method: .GET, uri: path,
-        headers: ["host": "\(host):\(port)", "connection": "close"])
+        headers: [
+          "host": host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)",
+          "connection": "close",
+        ])
       channel.write(HTTPClientRequestPart.head(head), promise: nil)
       channel.writeAndFlush(HTTPClientRequestPart.end(nil), promise: nil)
     } catch {

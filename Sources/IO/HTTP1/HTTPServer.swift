@@ -84,7 +84,7 @@ package final class HTTPServer: Sendable {
       .childChannelInitializer { channel in
         channel.eventLoop.makeCompletedFuture { try add(to: channel, all) }
       }
-      .bind(host: configuration.host, port: configuration.port).get()
+      .listen(host: configuration.host, port: configuration.port).get()
     return HTTPServer(listener.localAddress?.port ?? configuration.port, listener, all)
   }
 

@@ -74,7 +74,7 @@ package final class RPCServer: Sendable {
           try add(to: channel, all)
         }
       }
-      .bind(host: configuration.host, port: configuration.port).get()
+      .listen(host: configuration.host, port: configuration.port).get()
     return RPCServer(
       port: listener.localAddress?.port ?? configuration.port, listener: listener, loops: loops,
       router, limit, budget, certificateEnd: configuration.tls?.certificate?.notAfter)

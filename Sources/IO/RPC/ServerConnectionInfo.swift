@@ -24,7 +24,12 @@ package final class ServerConnectionInfo {
 
   /// The `address:port` of a channel's client.
   package static func address(of channel: any Channel) -> String {
-    channel.remoteAddress.map { "\($0.ipAddress ?? "?"):\($0.port ?? 0)" } ?? "?"
+    guard let address = channel.remoteAddress else { return "?" }
+    var host = address.ipAddress ?? "?"
+    // A port for IPv6 shows a client that uses IPv4 with this prefix (RFC 4291 section 2.5.5.2).
+    let mapped = "::ffff:"
+    if host.hasPrefix(mapped), host.contains(".") { host.removeFirst(mapped.count) }
+    return "\(host):\(address.port ?? 0)"
   }
 
   /// The host in an `address:port`.

@@ -52,8 +52,8 @@ struct HealthCheck: AsyncParsableCommand {
       let timeout = DurationText.parse(timeout)
     else { preconditionFailure("validate() accepted a missing address or an invalid duration") }
     // A server that listens on all addresses can be reached at loopback.
-    if target.host == "0.0.0.0" { target.host = "127.0.0.1" }
-    if target.host == "::" { target.host = "::1" }
+    // "::" includes IPv4, and many containers have no ::1.
+    if target.host == "0.0.0.0" || target.host == "::" { target.host = "127.0.0.1" }
     let answer: (status: Int, body: String)
     do {
       answer = try await HTTPProbe.get(
