@@ -97,8 +97,8 @@ def the_te_header_is_optional(target):
 
 @check
 def unknown_encodings_are_refused_and_identity_is_accepted(target):
-    cases = {name: (fields(more=[("grpc-encoding", name)]), ("12", "identity")) for name in (
-        "gzip", "deflate", "snappy", "zstd", "", "IDENTITY", "x" * 5000)}
+    cases = {name: (fields(more=[("grpc-encoding", name)]), ("12", "identity,deflate,gzip")) for name in (
+        "snappy", "zstd", "", "IDENTITY", "x" * 5000)}
     table(target, cases, lambda found: (found.get("grpc-status"), found.get("grpc-accept-encoding")))
     table(target, {"identity": (fields(more=[("grpc-encoding", "identity")]), "0")})
 

@@ -43,13 +43,13 @@ import Testing
   }
 
   @Test func `an unknown encoding is UNIMPLEMENTED, with a list of the supported ones`() {
-    guard case .refuse(let status, let headers) = head(encoding: "gzip").verdict(isKnown: true)
+    guard case .refuse(let status, let headers) = head(encoding: "zstd").verdict(isKnown: true)
     else {
       Issue.record("not refused")
       return
     }
     #expect(status.code == .unimplemented)
-    #expect(headers["grpc-accept-encoding"] == "identity")
+    #expect(headers["grpc-accept-encoding"] == "identity,deflate,gzip")
     #expect(head(encoding: "identity").verdict(isKnown: true) == .accept(timeout: nil))
   }
 

@@ -220,7 +220,7 @@ def an_unknown_encoding_is_refused_and_the_supported_ones_are_listed(c):
         stream, head = connection.headers(PRODUCE, ("grpc-encoding", "snappy"))
         connection.write(head + frame(DATA, END_STREAM, stream, message(b"")))
         reply = connection.reply(stream)
-        equal((reply.status, reply.header("grpc-accept-encoding")), (12, "identity"))
+        equal((reply.status, reply.header("grpc-accept-encoding")), (12, "identity,deflate,gzip"))
 
 
 @check

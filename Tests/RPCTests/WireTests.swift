@@ -24,7 +24,8 @@ import Testing
     #expect(answer.body == WireClient.framed("hi"))
     #expect(
       answer.headers == [
-        ":status": "200", "content-type": "application/grpc", "grpc-accept-encoding": "identity",
+        ":status": "200", "content-type": "application/grpc",
+        "grpc-accept-encoding": "identity,deflate,gzip",
       ])
     #expect(answer.trailers == ["grpc-status": "0"])
     #expect(answer.resetCode == 0)
@@ -82,7 +83,7 @@ import Testing
       ([":method": "GET"], "405", nil),
       (["te": ""], "200", "0"),
       (["grpc-encoding": "identity"], "200", "0"),
-      (["grpc-encoding": "gzip"], "200", "12"),
+      (["grpc-encoding": "zstd"], "200", "12"),
       (["grpc-timeout": "99999999H"], "200", "0"),
       (["grpc-timeout": "0n"], "200", "4"),
       (["grpc-timeout": "123456789S"], "200", "13"),
@@ -130,8 +131,8 @@ import Testing
   }
 
   @Test func `an unknown encoding is answered with a list of the supported ones`() async throws {
-    let answer = try await Self.ask(headers: ["grpc-encoding": "gzip"])
-    #expect(answer.headers["grpc-accept-encoding"] == "identity")
+    let answer = try await Self.ask(headers: ["grpc-encoding": "zstd"])
+    #expect(answer.headers["grpc-accept-encoding"] == "identity,deflate,gzip")
   }
 
   @Test func `a method that expects one message is not called if the request has more`()

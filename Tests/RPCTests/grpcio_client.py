@@ -54,8 +54,7 @@ error = failure(channel.unary_unary("/test.Echo/Fail"), b"x")
 assert error.code() == grpc.StatusCode.FAILED_PRECONDITION, error
 assert error.details() == "no: \u00fcnder 100 %", error.details()
 assert b"TEST" in dict(error.trailing_metadata())["grpc-status-details-bin"]
-error = failure(unary, b"x", compression=grpc.Compression.Gzip)
-assert error.code() == grpc.StatusCode.UNIMPLEMENTED, error
+assert unary(b"x" * 1000, compression=grpc.Compression.Gzip) == b"x" * 1000
 whoami = channel.unary_unary("/test.Echo/Whoami")
 assert whoami(b"x", metadata=[("x-test", "seen")]) == b"root seen"
 assert unary(b"still here") == b"still here"

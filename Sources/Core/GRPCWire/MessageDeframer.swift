@@ -16,6 +16,26 @@
 /// copy. A message across several chunks is buffered, once its length is checked against the limit. The buffer grows as
 /// bytes arrive, not to the length that the prefix claims.
 package struct MessageDeframer: Sendable {
+  /// A complete message, without its prefix.
+  package struct Message {
+    /// Valid only during the call that delivers the message.
+    package let bytes: UnsafeRawBufferPointer
+    package let isCompressed: Bool
+    /// The same bytes, if they are in an array already.
+    private let buffer: ArraySlice<UInt8>?
+
+    package init(
+      _ bytes: UnsafeRawBufferPointer, isCompressed: Bool = false, buffer: ArraySlice<UInt8>? = nil
+    ) {
+      self.bytes = bytes
+      self.isCompressed = isCompressed
+      self.buffer = buffer
+    }
+
+    /// The bytes for later use. A buffered message is not copied.
+    package func kept() -> ArraySlice<UInt8> { buffer ?? [UInt8](bytes)[...] }
+  }
+
   /// Received bytes of an incomplete message, prefix included.
   private var partial: [UInt8] = []
   /// Size in bytes that `partial` will have when the message is complete; 0 while not even the prefix is complete.
@@ -36,18 +56,27 @@ package struct MessageDeframer: Sendable {
   package mutating func feed(
     _ chunk: UnsafeRawBufferPointer, limit: Int, _ body: (UnsafeRawBufferPointer) -> Void
   ) throws(FramingError) {
+    try feed(chunk, limit: limit, hasEncoding: false) { body($0.bytes) }
+  }
+
+  /// - Parameter hasEncoding: whether messages may be compressed.
+  @inline(__always)
+  package mutating func feed(
+    _ chunk: UnsafeRawBufferPointer, limit: Int, hasEncoding: Bool, _ body: (Message) -> Void
+  ) throws(FramingError) {
     var rest = chunk
     if isMidMessage {
-      try resume(&rest, limit: limit, body)
+      try resume(&rest, limit: limit, hasEncoding, body)
     }
     while let base = rest.baseAddress, rest.count >= MessagePrefix.size {
-      let length = try Self.length(base, limit: limit)
+      let length = try Self.length(base, limit: limit, hasEncoding)
       let size = MessagePrefix.size + length
       guard rest.count >= size else {
         expected = size
         break
       }
-      body(UnsafeRawBufferPointer(start: base + MessagePrefix.size, count: length))
+      let bytes = UnsafeRawBufferPointer(start: base + MessagePrefix.size, count: length)
+      body(Message(bytes, isCompressed: rest[0] == 1))
       rest = UnsafeRawBufferPointer(rebasing: rest[size...])
     }
     if !rest.isEmpty { partial.append(contentsOf: rest) }
@@ -55,18 +84,20 @@ package struct MessageDeframer: Sendable {
 
   /// Appends bytes from `rest` to the incomplete message in `partial`, and delivers the message once it is complete.
   private mutating func resume(
-    _ rest: inout UnsafeRawBufferPointer, limit: Int, _ body: (UnsafeRawBufferPointer) -> Void
+    _ rest: inout UnsafeRawBufferPointer, limit: Int, _ hasEncoding: Bool, _ body: (Message) -> Void
   ) throws(FramingError) {
     if expected == 0 {
       buffer(&rest, upTo: MessagePrefix.size)
       guard partial.count == MessagePrefix.size else { return }
       let length = partial[1...].reduce(0 as UInt32) { $0 << 8 | UInt32($1) }
-      expected = MessagePrefix.size + (try Self.check(partial[0], length, limit: limit))
+      expected =
+        MessagePrefix.size + (try Self.check(partial[0], length, limit: limit, hasEncoding))
     }
     buffer(&rest, upTo: expected)
     guard partial.count == expected else { return }
     partial.withUnsafeBytes { whole in
-      body(UnsafeRawBufferPointer(rebasing: whole[MessagePrefix.size...]))
+      let bytes = UnsafeRawBufferPointer(rebasing: whole[MessagePrefix.size...])
+      body(Message(bytes, isCompressed: whole[0] == 1, buffer: partial[MessagePrefix.size...]))
     }
     release()
   }
@@ -89,16 +120,19 @@ package struct MessageDeframer: Sendable {
   private static let keptCapacity = 16 << 10
 
   /// Reads and checks the length in the prefix at `base`.
-  private static func length(_ base: UnsafeRawPointer, limit: Int) throws(FramingError) -> Int {
+  private static func length(_ base: UnsafeRawPointer, limit: Int, _ hasEncoding: Bool)
+    throws(FramingError) -> Int
+  {
     let length = base.loadUnaligned(fromByteOffset: 1, as: UInt32.self)
-    return try check(base.load(as: UInt8.self), UInt32(bigEndian: length), limit: limit)
+    return try check(
+      base.load(as: UInt8.self), UInt32(bigEndian: length), limit: limit, hasEncoding)
   }
 
-  /// Returns `length`. Throws if the flag is not 0, or if the length exceeds the limit.
+  /// Returns `length`. Throws if the flag is not allowed, or if the length exceeds the limit.
   private static func check(
-    _ flag: UInt8, _ length: UInt32, limit: Int
+    _ flag: UInt8, _ length: UInt32, limit: Int, _ hasEncoding: Bool
   ) throws(FramingError) -> Int {
-    guard flag == 0 else {
+    guard flag == 0 || flag == 1 && hasEncoding else {
       throw flag == 1 ? .compressedWithoutEncoding : .unknownFlag(flag)
     }
     guard Int(length) <= limit else { throw .messageTooLarge(size: Int(length), limit: limit) }

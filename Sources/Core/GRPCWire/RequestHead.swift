@@ -11,6 +11,11 @@ package struct RequestHead: Equatable, Sendable {
 
   package init() {}
 
+  /// Whether `encoding` is a compression that servers decode.
+  package var isCompressed: Bool {
+    encoding.map { $0.isExactly("gzip") || $0.isExactly("deflate") } ?? false
+  }
+
   /// How a server responds to the headers of a request.
   package enum Verdict: Equatable, Sendable {
     /// Start the call. Without a timeout the call has no deadline.
@@ -31,10 +36,10 @@ package struct RequestHead: Equatable, Sendable {
     guard isKnown else {
       return .refuse(Status(.unimplemented, "there is no method \(path)"), headers: Metadata())
     }
-    if let encoding, !encoding.isExactly("identity") {
+    if let encoding, !encoding.isExactly("identity"), !isCompressed {
       return .refuse(
         Status(.unimplemented, "grpc-encoding \(encoding) is not supported"),
-        headers: Metadata([("grpc-accept-encoding", "identity")]))
+        headers: Metadata([("grpc-accept-encoding", "identity,deflate,gzip")]))
     }
     for entry in metadata.entries where entry.name.hasSuffix("-bin") {
       // Check each header separately: a lookup by name would take quadratic time if a client repeats a name many times.

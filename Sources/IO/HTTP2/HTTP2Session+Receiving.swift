@@ -5,6 +5,7 @@ extension HTTP2Session {
   /// flood budgets. After an error, call `pump` once, as a GOAWAY may be queued, and close the connection.
   package func receive(_ bytes: UnsafeRawBufferPointer, now: UInt64) throws(HTTP2Error) {
     flood.pointee.refill(now: now)
+    pausedAt = nil
     let taken = nghttp2_session_mem_recv(
       raw, bytes.baseAddress?.assumingMemoryBound(to: UInt8.self), bytes.count)
     if arrivedBytes > 0 {
@@ -18,7 +19,11 @@ extension HTTP2Session {
       if error == .flooded { terminate(.enhanceYourCalm) }
       throw error
     }
+    if pausedAt != nil { pausedAt = taken }
   }
+
+  /// Lets `receive` return before it completes another header block; see `pausedAt`.
+  package func pauseAtNextHeader() { wantsPause = true }
 
   /// Reopens a stream's receive window by `count` bytes, after the owner has processed that much DATA.
   package func giveBack(_ count: Int, on stream: HTTP2Stream) {
@@ -71,7 +76,10 @@ extension HTTP2Session {
   ) -> Int32 {
     block.append(name: name, nameLength, value: value, valueLength)
     // Close the connection if the block is far over the limit: HPACK can expand a few bytes enormously (HPACK bomb).
-    return block.listSize > 16 * settings.maxHeaderListSize ? stopFlood() : 0
+    guard block.listSize <= 16 * settings.maxHeaderListSize else { return stopFlood() }
+    guard wantsPause else { return 0 }
+    (wantsPause, pausedAt) = (false, 0)
+    return NGHTTP2_ERR_PAUSE.rawValue
   }
 
   func dataChunk(

@@ -40,6 +40,9 @@ package final class HTTP2Session {
   var outputLimit = 0
   /// Error that made a callback stop nghttp2; `receive` throws it.
   var failure: HTTP2Error?
+  @exclusivity(unchecked) var wantsPause = false
+  /// How many bytes the last `receive` has processed, if it has paused. The next one must get the rest, even if that is empty.
+  @exclusivity(unchecked) package internal(set) var pausedAt: Int?
 
   package init(
     role: Role, settings: HTTP2Settings = HTTP2Settings(), pool: HTTP2Pool = HTTP2Pool()
@@ -76,6 +79,7 @@ package final class HTTP2Session {
     nghttp2_option_set_no_closed_streams(options, 1)
     nghttp2_option_set_max_outbound_ack(options, 256)
     nghttp2_option_set_max_settings(options, 32)
+    distlog_option_set_no_reset_limit(options)
     if role == .client { nghttp2_option_set_peer_max_concurrent_streams(options, 100) }
     let user = Unmanaged.passUnretained(self).toOpaque()
     var memory = pool.smallBlocks.functions

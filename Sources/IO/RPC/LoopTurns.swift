@@ -9,6 +9,9 @@ package import NIOCore
 ///   exempt.
 /// - Work that many calls start at the same moment, for example when a new record arrives, once the loop has spent
 ///   `inputTime` on it.
+/// - The remaining requests of one read, once that time has passed twice: a few bytes can complete many large requests.
+///
+/// What takes long for a single request runs on another thread (`runInBackground`).
 ///
 /// Input and work are queued by caller, so that many connections of one caller get no more turns than one.
 package final class LoopTurns {
@@ -20,12 +23,21 @@ package final class LoopTurns {
   /// Maximum time for client input between two polls of the sockets: about 1% of the election timeout.
   static let inputTime = TimeAmount.milliseconds(4)
 
+  private enum Background {
+    case idle
+    case running
+    /// A job has ended. The next one begins after a poll, so that their results cannot keep the loop busy.
+    case ended
+  }
+
   private let eventLoop: any EventLoop
   /// The current time. Only tests replace this.
   var clock = NIODeadline.now
   private var senders = CircularBuffer<ServerConnection>()
   private var receivers = FairQueue<[UInt8], ServerConnection>()
   private var work = FairQueue<[UInt8], () -> Void>()
+  private var jobs = FairQueue<[UInt8], BackgroundJob>()
+  private var background = Background.idle
   /// Times from which on input and work have to wait. nil: no input, or no work, since the last poll of the sockets.
   private var inputEnd: NIODeadline?
   private var workEnd: NIODeadline?
@@ -63,14 +75,41 @@ package final class LoopTurns {
     requestTurn()
   }
 
+  /// Runs `work` on another thread, then passes its result to `done` on the event loop. Each loop has one job running at a
+  /// time, and callers take turns.
+  package func runInBackground<Value: Sendable>(
+    for caller: String, _ work: @escaping @Sendable () -> Value,
+    then done: @escaping (Value) -> Void
+  ) -> BackgroundJob {
+    let job = BackgroundJob(work, then: done)
+    jobs.append(job, of: Array(caller.utf8))
+    if background == .idle { startJob() }
+    return job
+  }
+
+  private func startJob() {
+    background = .running
+    while let job = jobs.popFirst() {
+      let isStarted = job.start(on: eventLoop) {
+        self.background = .ended
+        self.requestTurn()
+      }
+      if isStarted { return }
+    }
+    background = .idle
+  }
+
+  /// Whether a connection must stop in the middle of what it has read. Ordinary reads end long before that.
+  func isInputOverdue() -> Bool { isInputOver(by: Self.inputTime) }
+
   /// Whether input from a client may be processed at once. If not, the connection has to wait for its turn.
   func hasTimeForInput() -> Bool { receivers.isEmpty && !isInputOver() }
 
-  private func isInputOver() -> Bool {
+  private func isInputOver(by margin: TimeAmount = .zero) -> Bool {
     let now = clock()
     let end = inputEnd ?? newEnd(now)
     inputEnd = end
-    return now >= end
+    return now >= end + margin
   }
 
   private func isWorkOver() -> Bool {
@@ -89,13 +128,16 @@ package final class LoopTurns {
   }
 
   private func requestTurn() {
-    guard !isTurnPending, !(senders.isEmpty && receivers.isEmpty && work.isEmpty) else { return }
+    guard !isTurnPending,
+      !(senders.isEmpty && receivers.isEmpty && work.isEmpty) || background == .ended
+    else { return }
     isTurnPending = true
     nextTurn.request()
   }
 
   /// Runs one turn: some output, some input, some work.
   func takeTurn() {
+    if background == .ended { startJob() }
     for _ in 0..<(senders.count > 1 ? Self.chunksPerTurn : Self.chunksPerTurnAlone) {
       senders.popFirst()?.sendChunk()
     }

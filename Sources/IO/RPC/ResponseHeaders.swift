@@ -5,7 +5,8 @@ import HTTP2
 final class ResponseHeaders {
   /// Response headers, sent before the first message.
   let begin = HTTP2HeaderList([
-    ":status": "200", "content-type": "application/grpc", "grpc-accept-encoding": "identity",
+    ":status": "200", "content-type": "application/grpc",
+    "grpc-accept-encoding": "identity,deflate,gzip",
   ])
   /// Trailers of a successful call.
   let ok = HTTP2HeaderList(["grpc-status": "0"])
@@ -20,7 +21,8 @@ final class ResponseHeaders {
   /// A Trailers-Only response: a single HEADERS frame with the status, for a call without response messages.
   func trailersOnly(_ status: Status, extra: Metadata = Metadata()) -> HTTP2HeaderList {
     let list = HTTP2HeaderList([
-      ":status": "200", "content-type": "application/grpc", "grpc-accept-encoding": "identity",
+      ":status": "200", "content-type": "application/grpc",
+      "grpc-accept-encoding": "identity,deflate,gzip",
     ])
     for entry in extra.entries where entry.name != "grpc-accept-encoding" {
       list.append(entry.name, entry.value)

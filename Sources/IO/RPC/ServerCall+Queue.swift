@@ -4,7 +4,8 @@ import GRPCWire
 extension ServerCall {
   /// Updates `queuedBytes` after input was buffered. Ends the call if the connection then exceeds its memory limit.
   func countQueued() {
-    let now = state.takesInput ? deframer.bufferedBytes + (heldMessage?.count ?? 0) : 0
+    let incomplete = state.takesInput ? deframer.bufferedBytes + (heldMessage?.bytes.count ?? 0) : 0
+    let now = incomplete + (backlog?.bytes ?? 0)
     guard let owner, now != queuedBytes else { return }
     let growth = now - queuedBytes
     owner.queuedBytes += growth
@@ -20,5 +21,6 @@ extension ServerCall {
     queuedBytes = 0
     deframer = MessageDeframer()
     heldMessage = nil
+    if case .job(let job)? = backlog.take()?.wait { job.cancel() }
   }
 }

@@ -44,7 +44,7 @@ package final class ServerCall {
   unowned(unsafe) var owner: ServerConnection?
   /// Received bytes, except those that the handler holds, that this call still has to return to the flow-control
   /// window. Negative if the handler holds a message whose first parts were returned already.
-  private var unreturnedBytes = 0
+  @exclusivity(unchecked) private(set) var unreturnedBytes = 0
   /// Buffered bytes of the incomplete request. Also part of the connection's `queuedBytes`.
   var queuedBytes = 0
   /// Bytes that the handler has reserved with `reserveMemory`.
@@ -56,7 +56,11 @@ package final class ServerCall {
   private var receivedBytes = 0
   @exclusivity(unchecked) private(set) var startedAt: NIODeadline
   /// The request message of a method with a single request, until the client has half-closed the call.
-  var heldMessage: [UInt8]?
+  var heldMessage: (bytes: ArraySlice<UInt8>, isCompressed: Bool)?
+  /// Nil while the handler gets each message as it arrives.
+  @exclusivity(unchecked) var backlog: RequestBacklog?
+  /// Whether the call has a `grpc-encoding`, so that its messages may be compressed.
+  @exclusivity(unchecked) var hasEncoding = false
   /// Size in bytes of a large response that the client has not completely received; otherwise 0.
   var undeliveredBytes = 0
   /// Whether this call must not respond yet, because the client has not received large responses to its other calls.
@@ -166,6 +170,7 @@ package final class ServerCall {
   /// Lets the client send `bytes` more. Handlers that set `managesFlowControl` call this for each message.
   package func giveBack(_ bytes: Int) {
     unreturnedBytes += bytes
+    if backlog != nil { handlerHasAnswered() }
     updateWindow()
   }
 
@@ -181,7 +186,7 @@ package final class ServerCall {
     if state.isOpen { owner?.loop.countEnd(of: self, status) }
     let ending = state.finish(status)
     handler = nil
-    if queuedBytes > 0 { dropQueued() }
+    if queuedBytes > 0 || backlog != nil { dropQueued() }
     releaseMemory(reservedBytes)
     guard let stream, let owner, let session = owner.session else { return }
     switch ending {
@@ -258,12 +263,15 @@ package final class ServerCall {
         self.deframer = MessageDeframer()
         // If the call accepts no more input, the deframer is dropped with its buffer.
         defer { if state.takesInput { self.deframer = deframer } }
-        try deframer.feed(rest, limit: route.maxMessageBytes) { message in deliver(message) }
+        try deframer.feed(rest, limit: route.maxMessageBytes, hasEncoding: hasEncoding) {
+          message in
+          deliver(message.bytes, isCompressed: message.isCompressed, kept: message.kept)
+        }
       } catch {
-        fail(state.receivedBadFraming(error))
+        failInOrder(state.receivedBadFraming(error))
       }
     }
-    if rest.count > 0 || heldMessage != nil { countQueued() }
+    if rest.count > 0 || heldMessage != nil || backlog != nil { countQueued() }
     updateWindow()
   }
 
@@ -278,7 +286,8 @@ package final class ServerCall {
       let length = Int(UInt32(bigEndian: base.loadUnaligned(fromByteOffset: 1, as: UInt32.self)))
       let end = MessagePrefix.size + length
       guard length <= limit, end <= rest.count else { break }
-      deliver(UnsafeRawBufferPointer(start: base + MessagePrefix.size, count: length))
+      let message = UnsafeRawBufferPointer(start: base + MessagePrefix.size, count: length)
+      deliver(message, isCompressed: false) { [UInt8](message)[...] }
       rest = UnsafeRawBufferPointer(start: base + end, count: rest.count - end)
     }
     return rest
@@ -290,13 +299,20 @@ package final class ServerCall {
       return
     }
     let inbound = state.receivedHalfClose(isMidMessage: deframer.isMidMessage)
-    guard case .deliver = inbound else { return fail(inbound) }
+    guard case .deliver = inbound else { return failInOrder(inbound) }
     if let message = heldMessage {
       if let refusal = refusal() { return fail(state.broke(refusal)) }
       dropQueued()
-      message.withUnsafeBytes { handler?.receive($0, on: self) }
+      message.bytes.withUnsafeBytes {
+        pass($0, isCompressed: message.isCompressed) { message.bytes }
+      }
     }
-    handler?.receiveEnd(on: self)
+    if let backlog {
+      backlog.end = .halfClose
+      countQueued()
+    } else if state.takesInput {
+      handler?.receiveEnd(on: self)
+    }
   }
 
   /// Called when the HTTP/2 stream was closed. If the call had not ended, its handler is notified with `reason`.
@@ -304,7 +320,7 @@ package final class ServerCall {
     if state.isOpen { owner?.loop.countEnd(of: self, Status(.cancelled, "")) }
     let inbound = state.receivedReset()
     if let counted = counted.take() { owner?.loop.openCalls.end(counted) }
-    if queuedBytes > 0 { dropQueued() }
+    if queuedBytes > 0 || backlog != nil { dropQueued() }
     releaseMemory(reservedBytes)
     if undeliveredBytes > 0 { uncountResponse() }
     stream = nil
@@ -337,14 +353,32 @@ package final class ServerCall {
 
   // MARK: - Details
 
-  private func deliver(_ message: UnsafeRawBufferPointer) {
+  @inline(__always)
+  private func deliver(
+    _ message: UnsafeRawBufferPointer, isCompressed: Bool, kept: () -> ArraySlice<UInt8>
+  ) {
     if let refusal = refusal() { return fail(state.broke(refusal)) }
     let inbound = state.receivedMessage()
     guard case .deliver = inbound else { return fail(inbound) }
     guard state.shape.streamsRequests || isWhole(message) else {
-      heldMessage = [UInt8](message)
+      heldMessage = (kept(), isCompressed)
       return
     }
+    pass(message, isCompressed: isCompressed, kept: kept)
+  }
+
+  /// Passes a message to the handler: at once, or through the backlog.
+  @inline(__always)
+  private func pass(
+    _ message: UnsafeRawBufferPointer, isCompressed: Bool, kept: () -> ArraySlice<UInt8>
+  ) {
+    guard backlog == nil, !isCompressed, owner?.hasTime(for: message.count) != false
+    else { return enqueue(kept(), isCompressed: isCompressed) }
+    handle(message)
+  }
+
+  @inline(__always)
+  func handle(_ message: UnsafeRawBufferPointer) {
     handler?.receive(message, on: self)
     if managesFlowControl { unreturnedBytes -= message.count }
   }
@@ -371,8 +405,8 @@ package final class ServerCall {
   /// Maximum unsent response bytes of this call. Above it, the client may not send more requests until it reads.
   private static let maxUnsentBytes = 1 << 20
 
-  private func updateWindow() {
-    guard unreturnedBytes > 0, bufferedBytes <= Self.maxUnsentBytes else { return }
+  func updateWindow() {
+    guard unreturnedBytes > 0, backlog == nil, bufferedBytes <= Self.maxUnsentBytes else { return }
     if let stream, let owner, let session = owner.session {
       session.giveBack(unreturnedBytes, on: stream)
       if !owner.isReading { owner.needsFlush() }

@@ -9,6 +9,8 @@ extension ServerConnection: HTTP2SessionDelegate {
   ) {
     if kind == .request {
       startCall(RequestFields(block, loop.router), block, on: stream)
+      // A few bytes of HPACK can repeat long headers, and a token that has to be verified.
+      if !hasTime(for: Self.workOfHeaders) { session?.pauseAtNextHeader() }
     }
     if endStream { receivedEnd(on: stream) }
   }
@@ -74,7 +76,7 @@ extension ServerConnection: HTTP2SessionDelegate {
       refuse(loop.headers.trailersOnly(status, extra: extra), stream)
     case .accept(let timeout):
       guard let route = fields.route else { return }
-      start(route, timeout: timeout, metadata: metadata, on: stream)
+      start(route, timeout: timeout, metadata: metadata, hasEncoding: head.isCompressed, on: stream)
     }
   }
 
@@ -83,13 +85,15 @@ extension ServerConnection: HTTP2SessionDelegate {
   }
 
   private func start(
-    _ route: ServiceRouter.Route, timeout: Duration?, metadata: Metadata?, on stream: HTTP2Stream
+    _ route: ServiceRouter.Route, timeout: Duration?, metadata: Metadata?,
+    hasEncoding: Bool = false, on stream: HTTP2Stream
   ) {
     if let timeout, timeout <= .zero {
       let status = Status(.deadlineExceeded, "the deadline passed before the call arrived")
       return refuse(loop.headers.trailersOnly(status), stream)
     }
     let call = makeCall(route, on: stream)
+    call.hasEncoding = hasEncoding
     loop.statistics.began(route.position)
     if let metadata { call.metadata = metadata }
     stream.context = Unmanaged.passRetained(call).toOpaque()

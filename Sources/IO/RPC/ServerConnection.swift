@@ -44,6 +44,13 @@ final class ServerConnection: ChannelDuplexHandler {
   private var waiting = CircularBuffer<ByteBuffer>(initialCapacity: 0)
   private(set) var waitingBytes = 0
   private var isReadDeferred = false
+  /// What is left of a read that took too long: calls with a backlog, and decrypted input. Both come before `waiting`.
+  private var waitingCalls: [ServerCall] = []
+  private var unparsed: [UInt8]?
+  /// Whether the connection is in the queue of `LoopTurns`.
+  private var isWaitingToReceive = false
+  /// Work on requests since the clock was last read, in bytes.
+  @exclusivity(unchecked) private var uncheckedWork = 0
   /// Time at which the server started to close the connection; nil before.
   private(set) var closingSince: NIODeadline?
   var isClosing: Bool { closingSince != nil }
@@ -123,7 +130,7 @@ final class ServerConnection: ChannelDuplexHandler {
 
   func channelRead(context: ChannelHandlerContext, data: NIOAny) {
     let bytes = unwrapInboundIn(data)
-    guard waiting.isEmpty, isPeer || loop.turns.hasTimeForInput() else { return wait(bytes) }
+    guard !isWaitingToReceive, isPeer || loop.turns.hasTimeForInput() else { return wait(bytes) }
     receive(bytes)
   }
 
@@ -138,20 +145,55 @@ final class ServerConnection: ChannelDuplexHandler {
 
   private func wait(_ bytes: ByteBuffer) {
     guard !isClosing else { return }
-    if waiting.isEmpty { loop.turns.waitToReceive(self) }
+    waitToReceive()
     waiting.append(bytes)
     waitingBytes += bytes.readableBytes
   }
 
-  /// Processes the oldest buffer in `waiting`. Called when the connection's turn comes.
+  private func waitToReceive() {
+    if !exchange(&isWaitingToReceive, with: true) { loop.turns.waitToReceive(self) }
+  }
+
+  func waitForTurn(_ call: ServerCall) {
+    waitingCalls.append(call)
+    waitToReceive()
+  }
+
+  /// The clock is read after this much work, in bytes of messages. A message and a header block count as the next two.
+  private static let workPerCheck = 16 << 10
+  private static let workOfMessage = 128
+  static let workOfHeaders = 1 << 10
+
+  /// Counts a message of this size. Returns false if it has to wait for a later turn of the event loop.
+  @inline(__always)
+  func hasTime(for bytes: Int) -> Bool {
+    uncheckedWork += bytes + Self.workOfMessage
+    guard uncheckedWork >= Self.workPerCheck else { return true }
+    guard isPeer || !loop.turns.isInputOverdue() else { return false }
+    uncheckedWork = bytes
+    return true
+  }
+
+  /// Processes the oldest input that waits. Called when the connection's turn comes.
   func receiveWaiting() {
-    guard let context, let bytes = waiting.popFirst() else { return }
-    waitingBytes -= bytes.readableBytes
-    receive(bytes)
+    isWaitingToReceive = false
+    guard let context else { return }
+    isReading = true
+    loop.statistics.endTime = nil
+    if !waitingCalls.isEmpty {
+      let call = waitingCalls.removeFirst()
+      call.takeTurn()
+    } else if let plain = unparsed.take() {
+      waitingBytes -= plain.count
+      plain.withUnsafeBytes { parse($0) }
+    } else if let bytes = waiting.popFirst() {
+      waitingBytes -= bytes.readableBytes
+      receive(bytes)
+    }
     isReading = false
     flush()
-    if !waiting.isEmpty {
-      loop.turns.waitToReceive(self)
+    if !waitingCalls.isEmpty || unparsed != nil || !waiting.isEmpty {
+      waitToReceive()
     } else if isReadDeferred {
       isReadDeferred = false
       context.read()
@@ -159,7 +201,7 @@ final class ServerConnection: ChannelDuplexHandler {
   }
 
   func read(context: ChannelHandlerContext) {
-    if waiting.isEmpty { context.read() } else { isReadDeferred = true }
+    if isWaitingToReceive { isReadDeferred = true } else { context.read() }
   }
 
   func channelReadComplete(context: ChannelHandlerContext) {
@@ -207,10 +249,21 @@ final class ServerConnection: ChannelDuplexHandler {
   }
 
   private func receive(_ plain: UnsafeRawBufferPointer) {
-    guard let session, !isClosing else { return }
+    guard session != nil, !isClosing else { return }
     loop.statistics.receivedBytes += UInt64(plain.count)
+    guard unparsed != nil else { return parse(plain) }
+    unparsed?.append(contentsOf: plain)
+    waitingBytes += plain.count
+  }
+
+  private func parse(_ plain: UnsafeRawBufferPointer) {
+    guard let session, !isClosing else { return }
     do throws(HTTP2Error) {
       try session.receive(plain, now: readAt.uptimeNanoseconds)
+      guard let position = session.pausedAt else { return }
+      unparsed = Array(UnsafeRawBufferPointer(rebasing: plain[position...]))
+      waitingBytes += plain.count - position
+      waitToReceive()
     } catch {
       close("\(error)")
     }
@@ -324,6 +377,7 @@ final class ServerConnection: ChannelDuplexHandler {
     startClosing()
     spareCalls = []
     waiting = CircularBuffer(initialCapacity: 0)
+    (waitingCalls, unparsed) = ([], nil)
     waitingBytes = 0
     endLease()
     guard let session else { return }
