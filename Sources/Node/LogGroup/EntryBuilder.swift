@@ -43,6 +43,8 @@ struct EntryBuilder {
   private var lastTarget: (place: Int32?, log: UInt64)?
   /// The append time of this batch's entries, in nanoseconds since 1970. Never earlier than that of previous entries.
   let logTime: UInt64
+  /// The cluster time, by which logs expire; 0 if it is unknown. `logTime` is later if a clock was wrong.
+  private let clock: UInt64
   /// The finished entries.
   private(set) var entries: [PendingEntry] = []
   /// Whether a client, given by its subject, creates a log by appending to it.
@@ -64,6 +66,7 @@ struct EntryBuilder {
     defaultRefusal = state.settings.appendRefusal("default")
     self.term = term
     self.committed = committed
+    self.clock = clock
     logTime = max(clock, tail.lastLogTime)
   }
 
@@ -131,7 +134,7 @@ struct EntryBuilder {
     stream: Int32, _ request: AppendBatch.Request, of requests: AppendBatch, _ records: BatchRecords
   ) -> AppendBatch.Placement {
     let (write, name) = (requests.streams[Int(stream)], requests.log(of: request) ?? "")
-    let offset = logs[name].map { nextOffset(of: $0.id) } ?? 0
+    let offset = unexpired(name).map { nextOffset(of: $0.id) } ?? 0
     let change: LogChange
     do throws(LogRefusal) {
       change = try write.change(of: name, endingAt: offset, in: logs, hasRecords: records.count > 0)
@@ -231,14 +234,25 @@ struct EntryBuilder {
     var isMissing = false
   }
 
-  private func target(_ name: String?, for subject: String) -> Target {
+  private mutating func target(_ name: String?, for subject: String) -> Target {
     guard let name else { return Target(log: 0, refusal: defaultRefusal) }
-    guard let log = logs[name] else {
+    guard let log = unexpired(name) else {
       let refusal: LogRefusal? =
         !mayCreate(subject, name) ? .notFound(name) : logs.count < LogTable.limit ? nil : .tooMany
       return Target(log: logs.lastID + 1, refusal: refusal, isMissing: true)
     }
     return Target(log: log.id, refusal: log.settings.appendRefusal(name))
+  }
+
+  /// Finds a log. One that has expired is deleted here: until the next retention run, it would take records only to lose them.
+  private mutating func unexpired(_ name: String) -> NamedLog? {
+    guard let log = logs[name] else { return nil }
+    guard log.hasExpired(at: clock) else { return log }
+    var change = LogChange(of: log.id)
+    change.deletes = true
+    append(LogChanges([change]))
+    lastTarget = nil
+    return nil
   }
 
   private func log(_ id: UInt64) -> NamedLog? { changed[id] ?? logs[id: id] }
