@@ -40,7 +40,8 @@ def only_true_closes_a_stream(node):
 @must("5.1", "Closure status matching: When checking for idempotent success (200 OK), servers MUST compare the Stream-Closed header in the request against the stream's current closure status.")
 def a_put_succeeds_again_only_with_the_same_configuration(node):
     stream = Stream(node)
-    has(stream.put(body=b"first", stream_ttl=3600), location=stream.path(), content_type="text/plain", stream_next_offset=offset(1))
+    has(stream.put(body=b"first", stream_ttl=3600), location=f"https://localhost:{stream.port}{stream.path()}",
+        content_type="text/plain", stream_next_offset=offset(1))
     has(stream.put(200, body=b"again", stream_ttl=3600, content_type="TEXT/plain; charset=utf-8"), stream_next_offset=offset(1))
     equal(stream.get().body, b"first")
     for other in [{}, {"stream_ttl": 60}, {"stream_ttl": 3600, "content_type": JSON}, {"stream_ttl": 3600, "stream_closed": "true"}]:
@@ -180,7 +181,7 @@ def json_is_validated_and_an_array_is_flattened_once(node):
         stream.post(body, 400)
     equal(stream.get().body, b'[{"a": 1},{"b": "],["},2,[1,2],[3,4],[[1,2,3]],12345678901234567890.10]')
     equal(logclient.Client(node).read(stream.name)[2:4], [b"2", b"[1,2]"])
-    stream.post(json.dumps([0] * 10_001), 413)
+    stream.post(json.dumps([0] * 250_001), 413)
     stream.post(json.dumps("x" * (1 << 20)), 413)
     has(stream.post(json.dumps(["ü" * 20] * 10_000)), stream_next_offset=offset(10_007))
 

@@ -4,7 +4,7 @@ import RPC
 
 /// A request that waits for its response, or for the rest of it. Used on its connection's event loop only.
 package final class HTTPExchange {
-  package let request: HTTPRequest
+  package private(set) var request: HTTPRequest
   package let client: HTTPClient
   package let eventLoop: any EventLoop
   /// Called if the connection is closed before the response is complete.
@@ -18,7 +18,7 @@ package final class HTTPExchange {
   let head: HTTPRequestHead
   /// Whether the connection is closed after the response.
   let closes: Bool
-  private weak var connection: HTTPConnection?
+  private(set) weak var connection: HTTPConnection?
   /// Counts the request's body until nothing refers to this object, even if the client has left.
   private let memory: HTTPMemory
 
@@ -49,6 +49,22 @@ package final class HTTPExchange {
   /// Runs `body` at once or, if the event loop is busy, when the turn of this subject comes.
   package func runFairly(for subject: String, _ body: @escaping () -> Void) {
     connection?.loop.turns.run(for: subject, at: "/", body)
+  }
+
+  /// Runs `work` on another thread, then passes its result to `done`, unless the client has left. Replaces `onCancel`.
+  package func runInBackground<Value: Sendable>(
+    for subject: String, _ work: @escaping @Sendable () -> Value,
+    then done: @escaping (Value) -> Void
+  ) {
+    let job = connection?.loop.turns.runInBackground(for: subject, work, then: done)
+    onCancel = { job?.cancel() }
+  }
+
+  /// Returns false if the memory budget does not allow the new body.
+  func replaceBody(with bytes: [UInt8]) -> Bool {
+    guard memory.hold(bytes.count) else { return false }
+    request.body = ByteBuffer(bytes: bytes)
+    return true
   }
 
   // MARK: A response in pieces

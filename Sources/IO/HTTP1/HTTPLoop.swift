@@ -18,6 +18,8 @@ final class HTTPLoop {
   private var connections: [ObjectIdentifier: HTTPConnection] = [:]
   private var whenEmpty: [EventLoopPromise<Void>] = []
   private var isTicking = false
+  /// Time before which no further unknown `Content-Encoding` is logged.
+  var nextEncodingWarning = NIODeadline.distantPast
 
   init(
     _ eventLoop: any EventLoop, _ configuration: HTTPServer.Configuration,

@@ -18,7 +18,7 @@ extension HTTPFrontend {
 
   func append(_ reply: Reply, _ caller: Caller) {
     guard let service = ready(reply, caller, for: .produce) else { return }
-    reply.parse(with: service, as: BookText.record) { [self] record in
+    reply.parse(as: BookText.record) { [self] record in
       // The rules may have changed while the body was parsed.
       switch record.unless(gate.refusal(of: .produce, to: caller)) {
       case .success(let record): append(record, to: service, reply, caller)
@@ -51,7 +51,7 @@ extension HTTPFrontend {
       }
       return read(offset, from: service, reply, caller)
     }
-    reply.parse(with: service, as: BookText.offset) { [self] offset in
+    reply.parse(as: BookText.offset) { [self] offset in
       switch offset {
       case .success(let offset): read(offset, from: service, reply, caller)
       case .failure(let refusal): reply.fail(refusal)

@@ -59,7 +59,7 @@ enum CORS {
       ("access-control-allow-methods", "GET, HEAD, POST, PUT, DELETE"),
       (
         "access-control-allow-headers",
-        "authorization, content-type, if-none-match, last-event-id, cache-control, stream-seq, stream-ttl, "
+        "authorization, content-type, content-encoding, if-none-match, last-event-id, cache-control, stream-seq, stream-ttl, "
           + "stream-expires-at, stream-closed, producer-id, producer-epoch, producer-seq, traceparent, tracestate"
       ),
       ("access-control-max-age", "600"),

@@ -49,7 +49,13 @@ package final class HTTPFrontend: Sendable {
     } serve: { [self] exchange in
       guard let reply = reply(to: exchange), !health(reply) else { return }
       if let file = StaticFile(exchange.request) { return reply.send(file.response) }
-      if let caller = caller(reply) { serve(reply, caller) }
+      guard let caller = caller(reply) else { return }
+      guard exchange.hasEncodedBody else { return serve(reply, caller) }
+      exchange.decodeBody(for: caller.subject) { [self] failure in
+        if let failure { return reply.fail(Status(failure)) }
+        // The keys for access tokens may have changed meanwhile.
+        if let caller = self.caller(reply) { serve(reply, caller) }
+      }
     }
   }
 

@@ -120,26 +120,31 @@ final class Reply {
   /// Parses the request's body as JSON, and converts it. Both happen on the same thread, and so does the release of the
   /// parsed values, which can be a million.
   func parse<Value: Sendable>(
-    with service: LogService,
     as convert: @escaping @Sendable (BookText.Parsed) throws(Status) -> Value,
     then done: @escaping (Result<Value, Status>) -> Void
   ) {
-    examineBody(with: service, then: done) { bytes throws(Status) in
+    examineBody(then: done) { bytes, _ throws(Status) in
       try convert(Result { () throws(JSONValue.Malformed) in try JSONValue(parsing: bytes) })
     }
   }
 
-  /// Passes the request's body to `examine`: on another thread if it is large.
+  /// Passes the JSON text in the request's body, and its byte position, to `examine`: on another thread if it is large. A byte
+  /// order mark is not part of the text (RFC 8259 section 8.1).
   func examineBody<Value: Sendable>(
-    with service: LogService, then done: @escaping (Result<Value, Status>) -> Void,
-    _ examine: @escaping @Sendable (UnsafeRawBufferPointer) throws(Status) -> Value
+    then done: @escaping (Result<Value, Status>) -> Void,
+    _ examine: @escaping @Sendable (UnsafeRawBufferPointer, _ start: Int) throws(Status) -> Value
   ) {
     let body = exchange.request.body
+    let start = body.readableBytesView.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0
     let parse = { @Sendable in
-      body.withUnsafeReadableBytes { bytes in Result { () throws(Status) in try examine(bytes) } }
+      body.withUnsafeReadableBytes { bytes in
+        Result { () throws(Status) in
+          try examine(UnsafeRawBufferPointer(rebasing: bytes[start...]), start)
+        }
+      }
     }
     guard body.readableBytes > Self.maxOnLoop else { return done(parse()) }
-    exchange.onCancel = service.work(for: subject, on: eventLoop, parse, then: done)
+    exchange.runInBackground(for: subject, parse, then: done)
   }
 
   /// Responds with an error in the format of RFC 9457.
@@ -152,6 +157,7 @@ final class Reply {
     }
     var headers = headers
     if code == 401 { headers.append(("www-authenticate", "Bearer")) }
+    if code == 415 { headers.append(("accept-encoding", "gzip, deflate")) }
     if let delay = status.retryDelay() {
       headers.append(("retry-after", "\(max(1, delay.components.seconds))"))
     }

@@ -1,4 +1,5 @@
 import GRPCWire
+import HTTP1
 import NIOCore
 
 // Maps gRPC statuses to HTTP.
@@ -8,7 +9,8 @@ extension Status {
   var httpStatus: Int {
     switch code {
     case .ok: 200
-    case .invalidArgument: 400
+    case .invalidArgument where errorInfo()?.reason == "UNSUPPORTED_ENCODING": 415
+    case .invalidArgument: errorInfo()?.reason == "MESSAGE_TOO_LARGE" ? 413 : 400
     case .unauthenticated: 401
     case .permissionDenied: 403
     // The HTTP service in the book "Distributed Services with Go" also responds to an unknown offset with 404.
@@ -32,6 +34,25 @@ extension Status {
     case "FEATURE_LEVEL": 501
     default: httpStatus
     }
+  }
+
+  init(_ failure: HTTPExchange.DecodingFailure) {
+    self =
+      switch failure {
+      case .malformed(let reason): .badRequest("the body cannot be decompressed: \(reason)")
+      case .unsupported(let codings):
+        Status(
+          .invalidArgument, "Content-Encoding \"\(codings)\" is not supported: use gzip or deflate",
+          reason: "UNSUPPORTED_ENCODING")
+      case .tooLarge(let limit):
+        Status(
+          .invalidArgument, "the decompressed body exceeds \(limit) bytes",
+          reason: "MESSAGE_TOO_LARGE")
+      case .noMemory:
+        Status(
+          .unavailable, "the server has no memory left for this request: try again later",
+          reason: "RATE_LIMITED", retryAfter: .seconds(1))
+      }
   }
 
   static func notImplemented(_ sentence: String) -> Status {

@@ -95,7 +95,23 @@ package final class LogFollower: TailWaiter, OpenCall {
     loop.catchUp { [self] refusal in
       if let refusal, !acceptsDoubt || !hasRecords(from: start) { return fail(refusal) }
       doubt = refusal
-      begin(at: start)
+      deleteIfExpired { self.begin(at: start) }
+    }
+  }
+
+  /// This server's clock may be wrong, so the leader decides: any request for a log that has expired deletes it.
+  private func deleteIfExpired(then done: @escaping () -> Void) {
+    let logs = core.runner.logs
+    guard doubt == nil, logs.featureLevel >= FeatureLevel.streams,
+      let time = logs.named[name]?.settings.expires, time > 0, time <= core.validator.clock()
+    else { return done() }
+    var read = StreamWrite()
+    read.isRead = true
+    let caller = SingleAppend(client.subject, isIdempotent: true) { [loop] _ in
+      loop.catchUp { _ in done() }
+    }
+    if let refusal = loop.append([], read, to: name, for: caller) {
+      caller.finish(.failure(refusal))
     }
   }
 
@@ -191,6 +207,11 @@ package final class LogFollower: TailWaiter, OpenCall {
       onEvent?(.ready)
     }
     return false
+  }
+
+  /// Goes back by `count` records, or to the start of the log.
+  package func rewind(by count: Int) {
+    cursor = LogCursor(nextOffset: max(offsets.lowerBound, next - min(next, UInt64(count))))
   }
 
   /// Offers the last `count` records that were read, in some format, to the other followers of this event loop.

@@ -13,7 +13,7 @@ export async function ask(path, options = {}) {
   if (/[^!-~]/.test(token ?? "")) throw Object.assign(new Error("the access token has a space or another invalid character"), { isRefusal: true });
   let response;
   try {
-    response = await fetch(path, { ...options, cache: "no-store", headers: token ? { authorization: `Bearer ${token}` } : {} });
+    response = await fetch(new URL(`..${path}`, import.meta.url), { ...options, cache: "no-store", headers: token ? { authorization: `Bearer ${token}` } : {} });
   } catch {
     throw Object.assign(new Error(`${location.host} does not answer`), { isSilence: true });
   }

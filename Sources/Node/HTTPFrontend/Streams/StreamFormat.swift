@@ -38,6 +38,9 @@ struct StreamFormat {
     usesBase64 = kind == .bytes && !type.hasPrefix("text/")
   }
 
+  /// Whether the data of events is the text in the records.
+  var isPlainText: Bool { kind == .bytes && !usesBase64 }
+
   /// The same for two formats of a log if they write the same events.
   var number: Int {
     kind != .events ? 0 : records.preferred == .json ? 1 : records.preferred == .text ? 2 : 3

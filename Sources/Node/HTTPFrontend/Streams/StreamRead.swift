@@ -2,6 +2,7 @@ import GRPCWire
 import Glibc
 import HTTP1
 import JSON
+import LogAPI
 import LogService
 import NIOCore
 
@@ -29,6 +30,10 @@ final class StreamRead {
   /// Whether the client has all records, and waits for the next one.
   private var isWaiting = false
   private var cursor: UInt64
+  /// What the text before `log.next` leaves incomplete; nil until some text was read.
+  private var split: SplitCharacter?
+  /// The client's start, while the records before it are read for `split`.
+  private var start: UInt64?
 
   private var exchange: HTTPExchange { reply.exchange }
 
@@ -162,11 +167,13 @@ final class StreamRead {
     if isAtEnd { wait() } else if exchange.isWritable { stepSoon() }
   }
 
-  /// The next records as events, and their number; nil if they have to come from the disk. Followers at the end of a log
-  /// share them.
+  /// The next records as events, and their number; nil if a later step has them, as when they come from the disk. Followers
+  /// at the end of a log share them.
   private func nextEvents(_ format: StreamFormat) throws(Status) -> (ByteBuffer, Int)? {
+    guard try readUpToStart() else { return nil }
     let first = log.next
-    if let events = try log.takeShared(as: format.number, maxRecords: query.limit) {
+    let wasWhole = split?.bytes.isEmpty ?? true
+    if wasWhole, let events = try log.takeShared(as: format.number, maxRecords: query.limit) {
       return (events, Int(log.next - first))
     }
     var body = OutputBuffer(capacity: 1_024)
@@ -176,6 +183,9 @@ final class StreamRead {
       count += 1
     }
     guard isRead else { return nil }
+    if format.isPlainText {
+      return body.withUnsafeBytes { textEvent($0, count: count, format, mayShare: wasWhole) }
+    }
     guard count > 0 else { return (ByteBuffer(), 0) }
     if query.view == nil {
       format.end(count, &body)
@@ -186,6 +196,46 @@ final class StreamRead {
     let events = body.withUnsafeBytes { ByteBuffer(bytes: $0) }
     log.share(events, count: count, as: format.number)
     return (events, count)
+  }
+
+  /// As `nextEvents`, for the text of the last `count` records that were read.
+  private func textEvent(
+    _ text: UnsafeRawBufferPointer, count: Int, _ format: StreamFormat, mayShare: Bool
+  ) -> (ByteBuffer, Int)? {
+    let beginsInside = text.first.map(SplitCharacter.isContinuation) ?? false
+    if split == nil, !text.isEmpty {
+      split = SplitCharacter()
+      if beginsInside {
+        start = log.next - UInt64(count)
+        log.rewind(by: count + SplitCharacter.maxBytes)
+        stepSoon()
+        return nil
+      }
+    }
+    let isLast = isAtEnd && log.isClosed
+    let whole = split?.complete(with: text, isLast: isLast) ?? []
+    guard !whole.isEmpty || count > 0 && text.isEmpty else { return (ByteBuffer(), count) }
+    var event = OutputBuffer(capacity: whole.count + whole.count / 2 + 32)
+    whole.withUnsafeBytes { format.writeEvent($0, to: &event) }
+    let events = event.withUnsafeBytes { ByteBuffer(bytes: $0) }
+    if mayShare, !beginsInside, whole.count == text.count {
+      log.share(events, count: count, as: format.number)
+    }
+    return (events, count)
+  }
+
+  /// Returns false if the records before `start` have to come from the disk.
+  private func readUpToStart() throws(Status) -> Bool {
+    while let start, case let before = log.next, before < start {
+      let isRead = try log.read(maxRecords: 1, maxBytes: Self.eventBytes) { _, record in
+        let end = record.value.suffix(SplitCharacter.maxBytes)
+        _ = split?.complete(with: UnsafeRawBufferPointer(rebasing: end))
+      }
+      guard isRead else { return false }
+      guard log.next > before else { throw .stalled }
+    }
+    start = nil
+    return true
   }
 
   private func beginEvents(_ format: StreamFormat, isEmpty: Bool) {

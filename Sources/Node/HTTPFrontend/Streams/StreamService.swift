@@ -121,26 +121,26 @@ extension HTTPFrontend {
       if request.creates != nil { return look(at: request.log, service, reply) }
     }
     guard type == "application/json", size > 0 else {
-      return try write(request, size == 0 ? [] : [0..<size], service, reply)
+      let values = try reply.request.body.withUnsafeReadableBytes { bytes in
+        StreamBody.records(
+          in: bytes, ofAtMost: service.limits.recordBytes, isText: type.hasPrefix("text/"))
+      }.get()
+      return write(request, values, service, reply)
     }
-    let limit = service.limits.batchRecords
-    reply.examineBody(with: service) { [self] (values: Result<[Range<Int>], Status>) in
+    let recordBytes = service.limits.recordBytes
+    reply.examineBody { [self] (values: Result<[Range<Int>], Status>) in
       do throws(Status) {
         // The rules may have changed while the body was parsed.
         let values = try values.unless(gate.refusal(of: actions, on: request.log, to: caller)).get()
         guard !values.isEmpty || request.creates != nil else {
           throw .badRequest("the array is empty: send at least one element")
         }
-        try write(request, values, service, reply)
+        write(request, values, service, reply)
       } catch {
         reply.fail(error)
       }
-    } _: { bytes throws(Status) in
-      do throws(JSONValue.Malformed) {
-        return try JSONSyntax.elements(of: bytes, limit: limit)
-      } catch {
-        throw .badRequest("the body is not JSON: byte \(error.position): \(error.reason)")
-      }
+    } _: { bytes, start throws(Status) in
+      try StreamBody.records(inJSON: bytes, at: start, ofAtMost: recordBytes)
     }
   }
 
@@ -168,17 +168,7 @@ extension HTTPFrontend {
 
   private func write(
     _ request: StreamRequest, _ values: [Range<Int>], _ service: LogService, _ reply: Reply
-  ) throws(Status) {
-    let limits = service.limits
-    guard values.count <= limits.batchRecords else {
-      throw Status(
-        .invalidArgument,
-        "the array has more than \(limits.batchRecords) elements: send several requests",
-        reason: "TOO_MANY_RECORDS")
-    }
-    if let large = values.first(where: { $0.count > limits.recordBytes }) {
-      throw .recordTooLarge(size: large.count, limit: limits.recordBytes)
-    }
+  ) {
     let timer = reply.failLater(.outcomeUnknown(after: Self.longestWait), after: Self.longestWait)
     service.write(
       request, values, of: reply.request.body, by: reply.subject, in: reply.span,
@@ -186,18 +176,21 @@ extension HTTPFrontend {
     ) { result in
       timer.cancel()
       switch result {
-      case .success(let next): reply.send(Self.response(to: request, !values.isEmpty, next: next))
+      case .success(let next):
+        reply.send(Self.response(to: request, !values.isEmpty, next: next, reply))
       case .failure(let status): Self.respond(to: request, !values.isEmpty, refusal: status, reply)
       }
     }
   }
 
-  private static func response(to request: StreamRequest, _ hasRecords: Bool, next: UInt64)
+  private static func response(
+    to request: StreamRequest, _ hasRecords: Bool, next: UInt64, _ reply: Reply
+  )
     -> HTTPResponse
   {
     var headers = StreamOffset.headers(next, isClosed: request.closes)
     if let config = request.creates {
-      headers.append(("location", "/v1/stream/" + request.log))
+      headers.append(("location", reply.exchange.baseURL + "/v1/stream/" + request.log))
       return HTTPResponse(201, type: config.contentType, headers: headers)
     }
     guard let producer = request.producer else { return HTTPResponse(204, headers: headers) }
