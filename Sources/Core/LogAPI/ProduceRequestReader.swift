@@ -41,6 +41,14 @@ package final class ProduceRequestReader {
     return view
   }
 
+  /// Parses a request with bounded work. The view is valid as long as `bytes` exist.
+  /// - Parameter fields: how many more fields may be read, those of records included.
+  /// - Returns: nil if the request has more fields, or needs `read` for another reason.
+  package func scan(_ bytes: UnsafeRawBufferPointer, fields: inout Int) -> ProduceRequestView? {
+    var view = ProduceRequestView()
+    return view.scan(bytes, trusted: false, limits, fields: &fields) ? view : nil
+  }
+
   @inline(never)
   private func readSlowly(
     _ bytes: UnsafeRawBufferPointer, into view: inout ProduceRequestView

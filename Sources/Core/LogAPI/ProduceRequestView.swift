@@ -50,17 +50,31 @@ extension ProduceRequestView {
   mutating func scan(
     _ bytes: UnsafeRawBufferPointer, trusted: Bool, _ limits: ProduceRequestReader.Limits
   ) -> Bool {
+    var fields = Int.max
+    return scan(bytes, trusted: trusted, limits, fields: &fields)
+  }
+
+  /// - Parameter budget: how many more fields may be read, those of records included.
+  mutating func scan(
+    _ bytes: UnsafeRawBufferPointer, trusted: Bool, _ limits: ProduceRequestReader.Limits,
+    fields budget: inout Int
+  ) -> Bool {
+    // A local variable can stay in a register.
+    var fields = budget
+    defer { budget = fields }
     guard let base = bytes.baseAddress else { return true }
     isTrusted = trusted
     var cursor = ByteCursor(base, count: bytes.count)
     while let tag = cursor.byte() {
+      guard fields > 0 else { return false }
+      fields &-= 1
       switch tag {
       case 0x0A:
         // A second `record` must be merged with the first one, which only `ProduceRequestReader` can do.
         guard !hasRecord, let content = cursor.content() else { return false }
         guard
           RecordScanner.scan(
-            content, trusted: trusted, maxHeaders: limits.headers, into: &record)
+            content, trusted: trusted, maxHeaders: limits.headers, fields: &fields, into: &record)
         else { return false }
         hasRecord = true
       case 0x42:
@@ -72,7 +86,7 @@ extension ProduceRequestView {
         var unused = RecordView()
         guard
           RecordScanner.scan(
-            content, trusted: trusted, maxHeaders: limits.headers, into: &unused)
+            content, trusted: trusted, maxHeaders: limits.headers, fields: &fields, into: &unused)
         else { return false }
         if recordCount == 0 {
           batch = UnsafeRawBufferPointer(start: start, count: base + bytes.count - start)

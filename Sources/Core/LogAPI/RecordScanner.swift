@@ -9,9 +9,21 @@ enum RecordScanner {
     _ content: UnsafeRawBufferPointer, trusted: Bool, maxHeaders: Int,
     into record: inout RecordView
   ) -> Bool {
+    var fields = Int.max
+    return scan(content, trusted: trusted, maxHeaders: maxHeaders, fields: &fields, into: &record)
+  }
+
+  /// - Parameter fields: how many more fields may be read. Returns false if the record has more.
+  @inline(__always)
+  static func scan(
+    _ content: UnsafeRawBufferPointer, trusted: Bool, maxHeaders: Int, fields: inout Int,
+    into record: inout RecordView
+  ) -> Bool {
     guard let base = content.baseAddress else { return true }
     var cursor = ByteCursor(base, count: content.count)
     while let tag = cursor.byte() {
+      guard fields > 0 else { return false }
+      fields &-= 1
       switch tag {
       case 0x0A:
         guard let value = cursor.content() else { return false }

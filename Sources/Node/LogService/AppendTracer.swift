@@ -30,7 +30,7 @@ final class AppendTracer {
   ///   - call: the span of the call, if that is traced and has only this request.
   ///   - mayBeginTrace: whether `trace.ratio` applies to the request, unless a record has a trace context.
   func added(
-    _ request: ProduceRequestView, to batch: AppendBatch, by subject: String, call: Span?,
+    _ request: ParsedRequest, to batch: AppendBatch, by subject: String, call: Span?,
     mayBeginTrace: Bool
   ) {
     var parents = call.map { [$0.context] } ?? []
@@ -45,7 +45,11 @@ final class AppendTracer {
       parents.append(record.addingTraceState(to: context))
       return parents.count < Self.maxTracesOfRequest
     }
-    _ = request.hasRecord ? add(request.record) : request.records.allSatisfy(add)
+    if let prepared = request.prepared {
+      _ = prepared.traced.allSatisfy(add)
+    } else {
+      _ = request.view.hasRecord ? add(request.view.record) : request.view.records.allSatisfy(add)
+    }
     if mayBeginTrace, !hasContext, let root = tracer.sample(nil, of: subject) {
       parents.append(root)
     }
@@ -61,6 +65,19 @@ final class AppendTracer {
       traced[ObjectIdentifier(batch), default: []].append(
         Traced(request: batch.count - 1, span: span))
     }
+  }
+
+  /// A few records for which `added` does the same as for all: the first with a context, and the first of each sampled trace.
+  static func relevant(among records: [RecordView]) -> [RecordView] {
+    var found: [RecordView] = []
+    var traces: [TraceContext.TraceID] = []
+    for record in records where traces.count < maxTracesOfRequest {
+      guard let context = record.traceParent else { continue }
+      let isNew = context.isSampled && !traces.contains(context.traceID)
+      if isNew { traces.append(context.traceID) }
+      if isNew || found.isEmpty { found.append(record) }
+    }
+    return found
   }
 
   /// Ends the spans of a batch whose responses were written.

@@ -29,8 +29,43 @@ final class ProduceAllCall: AppendCaller, ServerCallHandler {
   }
 
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
+    if let requests = quickRequests(in: message) { return append(.success(requests), on: call) }
+    let (copy, validator) = ([UInt8](message), loop.validator)
+    call.continueInBackground(holding: copy.count) {
+      copy.withUnsafeBytes { Self.prepare($0, validator) }
+    } then: { result in
+      withExtendedLifetime(result) { self.append(result.map { $0.map(\.parsed) }, on: call) }
+    }
+  }
+
+  /// The requests in a message; nil if it is unusual, or too much work for an event loop.
+  private func quickRequests(in message: UnsafeRawBufferPointer) -> [ParsedRequest]? {
+    var requests: [ParsedRequest] = []
+    var reader = WireReader(message)
+    var fields = ParsedRequest.maxFields
+    repeat {
+      guard message.count <= Self.maxBytes, requests.count < AppendBatch.maxAtomicRequests,
+        case .length(1)? = try? reader.next(), let content = try? reader.content(),
+        let view = loop.requests.scan(content, fields: &fields)
+      else { return nil }
+      requests.append(ParsedRequest(view: view, bytes: content.count))
+    } while !reader.isAtEnd
+    return requests
+  }
+
+  private static func prepare(
+    _ message: UnsafeRawBufferPointer, _ validator: RequestValidator
+  ) -> Result<[PreparedRequest], Status> {
+    Result { () throws(Status) in
+      let all = try requests(in: message).map { PreparedRequest(copying: $0, validator) }
+      for request in all { request.prepare() }
+      return all
+    }
+  }
+
+  private func append(_ parsed: Result<[ParsedRequest], Status>, on call: ServerCall) {
     do throws(Status) {
-      let requests = try Self.requests(in: message)
+      let requests = try parsed.get()
       isIdempotent = try loop.append(all: requests, for: self, on: call, mayForward: mayForward)
       submitted = requests.count
     } catch {

@@ -24,8 +24,16 @@ final class ProduceCall: AppendCaller, ServerCallHandler {
   }
 
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
+    if let request = ParsedRequest.quick(message, loop.requests) {
+      return append(request, on: call)
+    }
+    call.prepare(message, loop.validator) { self.append($0, on: call) }
+  }
+
+  @inline(__always)
+  private func append(_ request: ParsedRequest, on call: ServerCall) {
     if let refusal = loop.append(
-      message, for: self, on: call, isStream: false, mayForward: mayForward, span: call.span)
+      request, for: self, on: call, isStream: false, mayForward: mayForward, span: call.span)
     {
       self.call = nil
       call.finish(refusal)

@@ -65,21 +65,30 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
 
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
     guard !isClosing else { return call.giveBack(message.count) }
+    if let request = ParsedRequest.quick(message, loop.requests) {
+      return append(request, on: call)
+    }
+    call.prepare(message, loop.validator) { [self] in
+      if isClosing { call.giveBack($0.bytes) } else { append($0, on: call) }
+    }
+  }
+
+  @inline(__always)
+  private func append(_ request: ParsedRequest, on call: ServerCall) {
     if let refusal = loop.append(
-      message, for: self, on: call, isStream: true, mayForward: mayForward,
+      request, for: self, on: call, isStream: true, mayForward: mayForward,
       mayBeginTrace: mayBeginTraces)
     {
-      refuse(message, refusal)
+      refuse(request, refusal)
     } else {
       accepted += 1
     }
   }
 
-  private func refuse(_ message: UnsafeRawBufferPointer, _ status: Status) {
-    let request = try? loop.requests.read(message)
-    let keepsStream = refused.count < Self.maxRefusals && request?.inlineFailures == true
+  private func refuse(_ request: ParsedRequest, _ status: Status) {
+    let keepsStream = refused.count < Self.maxRefusals && request.view.inlineFailures
     refused.append(
-      Refusal(after: accepted, bytes: message.count, status: status, keepsStream: keepsStream))
+      Refusal(after: accepted, bytes: request.bytes, status: status, keepsStream: keepsStream))
     if !keepsStream {
       isClosing = true
       lastStatus = status

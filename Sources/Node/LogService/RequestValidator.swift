@@ -14,13 +14,18 @@ struct RequestValidator: Sendable {
   /// - Parameters:
   ///   - log: the request's log, which the caller has checked; nil for the default log.
   ///   - isAtomic: whether the request is one of an atomic append. It must have passed `check`.
+  ///   - prepared: the same request, if another thread has checked it.
   func add(
     _ request: ProduceRequestView, bytes: Int, log: String? = nil, isAtomic: Bool = false,
+    prepared: PreparedRequest? = nil,
     to batch: AppendBatch, for caller: any AppendCaller
   ) -> Status? {
+    if let prepared, let refusal = prepared.refusal { return refusal }
     if let refusal = refusal(of: request) { return refusal }
     batch.begin()
-    if request.hasRecord {
+    if let prepared {
+      for record in prepared.records { _ = add(record, at: nil, to: batch, isChecked: true) }
+    } else if request.hasRecord {
       if let refusal = add(request.record, at: nil, to: batch, isChecked: isAtomic) {
         return refusal
       }
@@ -137,9 +142,11 @@ struct RequestValidator: Sendable {
   }
 
   /// Checks a record's headers. Returns the total bytes of their names and values, or the reason if one is invalid.
-  private func checkHeaders(of record: RecordView, field: String) -> Result<Int, Status> {
+  private func checkHeaders(of record: RecordView, field: @autoclosure () -> String) -> Result<
+    Int, Status
+  > {
     guard record.headerCount <= limits.headers else {
-      return .failure(.invalid(field, "more than \(limits.headers) headers in one record"))
+      return .failure(.invalid(field(), "more than \(limits.headers) headers in one record"))
     }
     var bytes = 0
     for (index, header) in record.headerViews.enumerated() {
@@ -148,14 +155,14 @@ struct RequestValidator: Sendable {
       else {
         return .failure(
           .invalid(
-            "\(field)[\(index)].name",
+            "\(field())[\(index)].name",
             "must have 1 to \(limits.headerNameBytes) printable ASCII characters"))
       }
       bytes += header.name.count + header.value.count
     }
     guard bytes <= limits.headerBytes else {
       return .failure(
-        .invalid(field, "\(bytes) bytes of names and values, the limit is \(limits.headerBytes)"))
+        .invalid(field(), "\(bytes) bytes of names and values, the limit is \(limits.headerBytes)"))
     }
     return .success(bytes)
   }

@@ -65,6 +65,8 @@ package final class ServiceLoop: @unchecked Sendable {
 
   // MARK: - Producing
 
+  var validator: RequestValidator { core.validator }
+
   /// Adds a produce request to the current batch, or returns the status that refuses it. At the end of this event loop
   /// iteration, the requests of all connections are passed to the log together.
   ///
@@ -74,7 +76,7 @@ package final class ServiceLoop: @unchecked Sendable {
   ///   - span: the span of the call, if that is traced and has only this request.
   ///   - mayBeginTrace: whether `trace.ratio` applies to the request by itself, not to its call.
   func append(
-    _ request: UnsafeRawBufferPointer, for caller: any AppendCaller, on call: ServerCall?,
+    _ request: ParsedRequest, for caller: any AppendCaller, on call: ServerCall?,
     isStream: Bool,
     mayForward: Bool = true, span: Span? = nil, mayBeginTrace: Bool = false
   ) -> Status? {
@@ -89,11 +91,11 @@ package final class ServiceLoop: @unchecked Sendable {
     if let refusal = writeRefusal(mayForward) { return refusal }
     let batch = currentBatch(isStream: isStream)
     if let refusal = core.validator.add(
-      view, bytes: request.count, log: log, to: batch, for: caller)
+      view, bytes: request.bytes, log: log, prepared: request.prepared, to: batch, for: caller)
     {
       return refusal
     }
-    tracer?.added(view, to: batch, by: caller.subject, call: span, mayBeginTrace: mayBeginTrace)
+    tracer?.added(request, to: batch, by: caller.subject, call: span, mayBeginTrace: mayBeginTrace)
     endTurnSoon()
     return nil
   }
@@ -101,7 +103,7 @@ package final class ServiceLoop: @unchecked Sendable {
   /// Adds the requests of an atomic append to the current batch: all, or none if one is refused.
   /// - Returns: whether they are those of an idempotent producer.
   func append(
-    all requests: [UnsafeRawBufferPointer], for caller: any AppendCaller, on call: ServerCall,
+    all requests: [ParsedRequest], for caller: any AppendCaller, on call: ServerCall,
     mayForward: Bool
   ) throws(Status) -> Bool {
     var logs: [String?] = []
@@ -109,7 +111,9 @@ package final class ServiceLoop: @unchecked Sendable {
     for (place, request) in requests.enumerated() {
       let view = try read(request)
       let log = try log(of: view, on: call)
-      if let refusal = core.validator.check(view) { throw refusal }
+      if let refusal = request.prepared.map({ $0.refusal }) ?? core.validator.check(view) {
+        throw refusal
+      }
       guard !logs.contains(log) else {
         throw .invalid(
           "requests[\(place)].log", "an earlier request has the same log: join their records")
@@ -133,13 +137,14 @@ package final class ServiceLoop: @unchecked Sendable {
     for (request, log) in zip(requests, logs) {
       let view = try read(request)
       if let refusal = core.validator.add(
-        view, bytes: request.count, log: log, isAtomic: requests.count > 1, to: batch, for: caller)
+        view, bytes: request.bytes, log: log, isAtomic: requests.count > 1,
+        prepared: request.prepared, to: batch, for: caller)
       {
         precondition(
           requests.count == 1, "a request of an atomic append was refused after its check")
         throw refusal
       }
-      tracer?.added(view, to: batch, by: caller.subject, call: call.span, mayBeginTrace: false)
+      tracer?.added(request, to: batch, by: caller.subject, call: call.span, mayBeginTrace: false)
     }
     endTurnSoon()
     return isIdempotent
@@ -164,18 +169,15 @@ package final class ServiceLoop: @unchecked Sendable {
       batch.keep(write, bytes: 0, log: log, for: caller)
     }
     tracer?.added(
-      ProduceRequestView(), to: batch, by: caller.subject, call: span, mayBeginTrace: false)
+      ParsedRequest(bytes: 0), to: batch, by: caller.subject, call: span, mayBeginTrace: false)
     endTurnSoon()
     return nil
   }
 
   @inline(__always)
-  private func read(_ request: UnsafeRawBufferPointer) throws(Status) -> ProduceRequestView {
-    do throws(ProtobufError) {
-      return try requests.read(request)
-    } catch {
-      throw .undecodable("ProduceRequest", error)
-    }
+  private func read(_ request: ParsedRequest) throws(Status) -> ProduceRequestView {
+    if let error = request.error { throw .undecodable("ProduceRequest", error) }
+    return request.view
   }
 
   /// The name of a request's log, nil for the default log. Throws if the rules do not let the caller append to it.

@@ -18,8 +18,10 @@ extension LogService {
     let caller = SingleAppend(subject, done)
     var request = ProduceRequest()
     request.record = record
+    let loop = loop(on: eventLoop)
     let refusal = request.serialized().withUnsafeBytes {
-      loop(on: eventLoop).append($0, for: caller, on: nil, isStream: false, span: span?.span)
+      loop.append(
+        ParsedRequest($0, loop.requests), for: caller, on: nil, isStream: false, span: span?.span)
     }
     if let refusal { caller.finish(.failure(refusal)) }
   }
@@ -66,19 +68,6 @@ extension LogService {
     } then: {
       done($0)
     }
-  }
-}
-
-extension LogService {
-  /// Runs `body`, which may take milliseconds, on a thread on which clients take turns. Then passes its result to `done` on
-  /// `eventLoop`.
-  /// - Returns: a function that cancels this, unless it has begun.
-  package func work<Value>(
-    for subject: String, on eventLoop: any EventLoop, _ body: @escaping @Sendable () -> Value,
-    then done: @escaping (Value) -> Void
-  ) -> () -> Void {
-    let job = core.coldReads.run(for: subject, on: eventLoop, { _ in body() }, then: done)
-    return { job.cancel() }
   }
 }
 

@@ -1,0 +1,91 @@
+import GRPCWire
+import LogAPI
+import Protobuf
+import RPC
+
+/// A produce request, parsed on the event loop if that is quick, and otherwise on another thread (`PreparedRequest`).
+struct ParsedRequest {
+  /// Maximum number of fields that an event loop parses for one message: a few milliseconds, validation included. The 4 MiB
+  /// of a message have room for two million.
+  static let maxFields = 100_000
+  /// Size in bytes up to which an event loop parses a request in any encoding.
+  static let smallBytes = 16 << 10
+
+  var view = ProduceRequestView()
+  /// Size of the message.
+  let bytes: Int
+  /// Why the message is no request. `view` is empty then.
+  var error: ProtobufError?
+  var prepared: PreparedRequest?
+}
+
+extension ParsedRequest {
+  /// Parses a message, however long that takes. The result is valid until `reader` is used again.
+  @inline(__always)
+  init(_ message: UnsafeRawBufferPointer, _ reader: ProduceRequestReader) {
+    bytes = message.count
+    do throws(ProtobufError) { view = try reader.read(message) } catch { self.error = error }
+  }
+
+  /// Returns nil if the message is too much work for an event loop.
+  @inline(__always)
+  static func quick(_ message: UnsafeRawBufferPointer, _ reader: ProduceRequestReader) -> Self? {
+    guard message.count > smallBytes else { return Self(message, reader) }
+    var fields = maxFields
+    return reader.scan(message, fields: &fields).map { Self(view: $0, bytes: message.count) }
+  }
+}
+
+/// A copy of a produce request that another thread parses and validates, so that the event loop only has to copy its
+/// records. It has one owner at a time.
+final class PreparedRequest: @unchecked Sendable {
+  private let message: UnsafeMutableRawBufferPointer
+  private let validator: RequestValidator
+  /// Owns the memory of a request in an uncommon encoding.
+  private let reader: ProduceRequestReader
+  private var request = ParsedRequest(bytes: 0)
+  private(set) var refusal: Status?
+  private(set) var records: [RecordView] = []
+  /// Those of `records` that decide how the request is traced.
+  private(set) var traced: [RecordView] = []
+
+  init(copying bytes: UnsafeRawBufferPointer, _ validator: RequestValidator) {
+    message = .allocate(byteCount: bytes.count, alignment: 1)
+    message.copyMemory(from: bytes)
+    self.validator = validator
+    reader = ProduceRequestReader(
+      .init(records: validator.limits.batchRecords, headers: validator.limits.headers))
+  }
+
+  deinit { message.deallocate() }
+
+  /// The result of `prepare`.
+  var parsed: ParsedRequest {
+    var parsed = request
+    parsed.prepared = self
+    return parsed
+  }
+
+  func prepare() {
+    request = ParsedRequest(UnsafeRawBufferPointer(message), reader)
+    refusal = validator.check(request.view)
+    guard refusal == nil else { return }
+    records = request.view.hasRecord ? [request.view.record] : Array(request.view.records)
+    traced = AppendTracer.relevant(among: records)
+  }
+}
+
+extension ServerCall {
+  /// Continues a handler's `receive` with `done`, when another thread has parsed and validated the message.
+  func prepare(
+    _ message: UnsafeRawBufferPointer, _ validator: RequestValidator,
+    then done: @escaping (ParsedRequest) -> Void
+  ) {
+    let request = PreparedRequest(copying: message, validator)
+    continueInBackground(holding: message.count) {
+      request.prepare()
+    } then: {
+      withExtendedLifetime(request) { done(request.parsed) }
+    }
+  }
+}
