@@ -31,6 +31,7 @@ find_missing() {
   need pkg-config has pkg-config
   need libssl-dev library 'openssl >= 3.0'
   need libnghttp2-dev library 'libnghttp2 >= 1.43'
+  need zlib1g-dev library zlib
   need openssl has openssl
   if [ "$scope" = test ]; then
     need libprotobuf-c-dev library libprotobuf-c
