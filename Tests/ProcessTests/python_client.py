@@ -54,11 +54,11 @@ def records_are_written_and_read_in_order(cluster):
 
 @check
 def a_failed_record_stops_its_producer_with_an_error(cluster):
-    with client(cluster) as log:
+    with client(cluster, log="missing") as log:
         producer = log.producer()
-        failed = producer.send(bytes(2 << 20))
-        equal(raises(distlog.DistlogError, lambda: failed.result(20)).reason, "RECORD_TOO_LARGE", "reason")
-        equal(raises(distlog.DistlogError, lambda: producer.send("next")).reason, "RECORD_TOO_LARGE", "reason of the next")
+        failed = producer.send("first")
+        equal(raises(distlog.DistlogError, lambda: failed.result(20)).reason, "LOG_NOT_FOUND", "reason")
+        equal(raises(distlog.DistlogError, lambda: producer.send("next"), "LOG_NOT_FOUND").reason, "PRODUCER_FAILED", "reason of the next")
         raises(distlog.DistlogError, producer.close)
 
 

@@ -15,23 +15,25 @@ import os
 import secrets
 import socket
 import time
-from collections.abc import AsyncGenerator, Callable, Iterator, Sequence
+from collections.abc import AsyncGenerator, Iterator, Sequence
 from contextlib import AsyncExitStack, aclosing
 from typing import Any
 
 import grpc
 
+from . import forks
 from .cluster import GET_SERVERS, Cluster, is_temporary
 from .messages import message, method
+from .pace import Pace
+from .producing import Producer as Producer, Writer
 from .settings import Settings
 from .types import Cursor, DistlogError, OnLost, Record, Server, Start, Stop, bytes_of, message_of, record_of
 
-_ProduceRequest, _ConsumeRequest = message("log.v1.ProduceRequest"), message("log.v1.ConsumeRequest")
+_ConsumeRequest = message("log.v1.ConsumeRequest")
 _START_OFFSET, _START_EARLIEST, _START_NEXT, _START_TIMESTAMP = 0, 1, 3, 4
 _STOP_OFFSET, _READ_LINEARIZABLE = 2, 1
-_SILENCE = 2.0  # seconds without a message after which a read goes to another server
+_SILENCE = 2.0  # seconds without a message after which a read goes to another server, on a fast network
 _MAX_PRODUCE_CALLS = 64  # at the same time; each needs a producer id
-_MAX_BATCH_BYTES = 1 << 20
 _log = logging.getLogger("distlog")
 
 
@@ -45,17 +47,21 @@ class Client:
     """
 
     def __init__(self, servers: str | Sequence[str] = "", *, ca: str = "", cert: str = "", key: str = "",
-                 token_file: str = "", server_name: str = "", log: str = "", timeout: float | None = None) -> None:
+                 token_file: str = "", server_name: str = "", log: str | None = None, timeout: float | None = None) -> None:
+        forks.check_grpc()
         settings = Settings(SERVERS=servers if isinstance(servers, str) else ",".join(servers), CA=ca, CERT=cert, KEY=key,
-                            TOKEN_FILE=token_file, SERVER_NAME=server_name, LOG=log)
+                            TOKEN_FILE=token_file, SERVER_NAME=server_name, LOG=log or "")
+        if log == "":
+            _log.warning('`log` is empty, so the log "%s" is used', settings.log or "default")
         if timeout is not None:
             settings.timeout = timeout
         self._cluster = Cluster(settings)
         self._call = self._cluster.call
+        self._read_pace = Pace(_SILENCE)
         self._open: set[Producer | CursorKeeper] = set()
-        self._writers: asyncio.LifoQueue[_Writer] = asyncio.LifoQueue()
+        self._writers: asyncio.LifoQueue[Writer] = asyncio.LifoQueue()
         for _ in range(_MAX_PRODUCE_CALLS):
-            self._writers.put_nowait(_Writer(self._cluster))
+            self._writers.put_nowait(Writer(self._cluster))
 
     async def __aenter__(self) -> Client:
         return self
@@ -65,6 +71,8 @@ class Client:
 
     async def close(self) -> None:
         """Sends what producers have collected, commits what consumers have processed, and closes the connections."""
+        if forks.is_grpc_broken():  # all that is the parent's to do
+            return
         async with AsyncExitStack() as closing:
             closing.push_async_callback(self._cluster.close)
             for part in self._open:
@@ -99,7 +107,7 @@ class Client:
         """
         keeper = await CursorKeeper.open(self, cursor, start, commit_every) if cursor else None
         try:
-            async with aclosing(self._read(keeper.cursor if keeper else start, stop, key, on_lost)) as responses:
+            async with aclosing(self._read(keeper or start, stop, key, on_lost)) as responses:
                 async for response in responses:
                     for record in records_in(response, on_lost, keeper):
                         yield record
@@ -115,26 +123,40 @@ class Client:
                 if batch := list(records_in(response, on_lost)):
                     yield batch
 
-    async def _read(self, start: Start | Cursor, stop: Stop, key: bytes, on_lost: OnLost) -> AsyncGenerator[Any, None]:
+    async def _read(self, start: Start | CursorKeeper, stop: Stop, key: bytes, on_lost: OnLost) -> AsyncGenerator[Any, None]:
         """The responses of one read, heartbeats included, from as many servers as it takes."""
         if not (stop in (None, "end") or isinstance(stop, int)) or not (on_lost in ("fail", "skip") or callable(on_lost)):
             raise ValueError('`stop` must be an offset or "end", and `on_lost` "fail", "skip" or a function')
-        offset, log_id = (start.next_offset, start.log_id) if isinstance(start, Cursor) else (await self.offset(start), 0)
-        request = _ConsumeRequest(start=_START_OFFSET, offset=offset, log_id=log_id, max_records=1000, key_filter=bytes_of(key),
+        request = _ConsumeRequest(start=_START_OFFSET, max_records=1000, key_filter=bytes_of(key),
                                   heartbeat_ms=500, on_truncated=int(on_lost != "fail"))
+        if isinstance(start, CursorKeeper):
+            request.offset, request.log_id = start.cursor.next_offset, start.cursor.log_id
+        elif isinstance(start, int):
+            request.offset = start
+            # The id comes from the leader: another server may still have an earlier log of this name.
+            if self._cluster.settings.log not in ("", "default"):
+                request.log_id = (await self._position("earliest")).log_id
+        else:
+            _resume(request, await self._position(start))
+        offset = request.offset
         if stop is not None:
             request.stop, request.stop_offset = _STOP_OFFSET, await self.offset("latest" if stop == "end" else stop)
         if stop == "end" and offset > request.stop_offset:
             raise DistlogError(grpc.StatusCode.OUT_OF_RANGE, "OFFSET_OUT_OF_RANGE", f"the log ends at offset {request.stop_offset}, before {offset}")
-        heard, server = time.monotonic(), ""
+        heard, server, silence = time.monotonic(), "", self._read_pace.limit
         while True:
             server = await self._cluster.reader(failed=server)
             call = self._cluster.start(server, "/log.v1.Log/ConsumeStream", request)
             try:
-                while (response := await asyncio.wait_for(call.read(), _SILENCE)) is not grpc.aio.EOF:
+                asked = time.monotonic()
+                while (response := await asyncio.wait_for(call.read(), silence)) is not grpc.aio.EOF:
+                    if response.records:
+                        self._read_pace.took(min(time.monotonic() - asked, silence))
+                    if response.records or response.next_offset >= response.end_offset:
+                        silence = self._read_pace.limit
                     yield response
-                    request.offset, request.log_id = max(request.offset, response.next_offset), response.log_id
-                    heard = time.monotonic()
+                    _resume(request, response)
+                    heard = asked = time.monotonic()
                     if response.stalled:
                         break
                 else:
@@ -144,8 +166,12 @@ class Client:
                 failure = DistlogError.of(error, server)
             except (asyncio.TimeoutError, TimeoutError):
                 failure = DistlogError(grpc.StatusCode.DEADLINE_EXCEEDED, "STREAM_STALLED", f"{server} sent nothing")
+                rest = heard + self._cluster.settings.timeout - time.monotonic()
+                silence = max(min(2 * silence, rest), _SILENCE)  # a large record may be on its way
             finally:
                 call.cancel()
+            if failure.reason == "POSITION_MISMATCH" and isinstance(start, CursorKeeper):
+                start._failure = failure  # its offset means another record now
             # If retention has overtaken the read, the next request skips and counts what is lost.
             may_resume = is_temporary(failure) or failure.reason == "OFFSET_TRUNCATED" and on_lost != "fail"
             if not may_resume or time.monotonic() - heard > self._cluster.settings.timeout:
@@ -154,8 +180,10 @@ class Client:
 
     async def offset(self, start: Start) -> int:
         """The offset that a start position means now."""
-        if isinstance(start, int):
-            return start
+        return start if isinstance(start, int) else (await self._position(start)).next_offset
+
+    async def _position(self, start: Start) -> Any:
+        """The leader's response to a read from `start` that takes no records."""
         request = _ConsumeRequest(stop=_STOP_OFFSET, stop_offset=0, max_records=2)
         if start != "earliest":  # a server that is cut off from the others knows an old end of the log
             request.consistency = _READ_LINEARIZABLE
@@ -165,7 +193,7 @@ class Client:
             request.start = _START_EARLIEST if start == "earliest" else _START_NEXT
         else:
             raise ValueError(f'start is {start!r}, not an offset, a time, "earliest" or "latest"')
-        return (await self._call("/log.v1.Log/Consume", request)).next_offset
+        return await self._call("/log.v1.Log/Consume", request)
 
     # Cursors and servers
 
@@ -210,141 +238,6 @@ class Client:
                 for server in response.servers]
 
 
-class _Writer:
-    """Writes one request at a time, with a producer id and a sequence number, so that it can be repeated."""
-
-    def __init__(self, cluster: Cluster) -> None:
-        self._cluster = cluster
-        self._identity: Any = None
-        self._sequence = 0
-
-    async def write(self, records: list[Any]) -> int:
-        while True:
-            # The id is used again only after a success. Otherwise new records could be taken for a repetition.
-            identity, self._identity = self._identity, None
-            if identity is None:
-                identity, self._sequence = await self._identify(), 0
-            request = _ProduceRequest(records=records, producer_id=identity.producer_id,
-                                      producer_epoch=identity.producer_epoch, sequence=self._sequence)
-            try:
-                offset = (await self._cluster.call("/log.v1.Log/Produce", request)).offset
-            except DistlogError as error:
-                # The servers remember only the latest producers. They say so before they write anything.
-                if error.reason != "PRODUCER_UNKNOWN" or error.is_outcome_unknown:
-                    raise
-                continue
-            self._identity, self._sequence = identity, self._sequence + len(records)
-            return offset
-
-    async def _identify(self) -> Any:
-        try:
-            return await self._cluster.call("/log.v1.Producers/InitProducer")
-        except DistlogError as error:
-            error.is_outcome_unknown = False  # no record was sent
-            raise
-
-
-class Producer:
-    """Collects records into batches. Each is in the log exactly once, whatever fails in between, and in order."""
-
-    def __init__(self, client: Client, max_records: int, linger: float) -> None:
-        if max_records < 1:
-            raise ValueError("`max_records` must be 1 or more")
-        self._client, self._max_records, self._linger = client, max_records, linger
-        self.on_end: Callable[[int], None] = lambda count: None  # called with the number of records that have an outcome
-        self._waiting: list[tuple[Any, Any]] = []  # records without an outcome, each with the future for its offset
-        self._written = 0
-        self._arrived, self._ended = asyncio.Event(), asyncio.Event()
-        self.failure: BaseException | None = None  # why records are no longer accepted
-        self._is_closed = False
-        self._work = asyncio.create_task(self._run())
-        client._open.add(self)
-
-    async def __aenter__(self) -> Producer:
-        return self
-
-    async def __aexit__(self, *_: object) -> None:
-        await self.close()
-
-    async def send(self, record: Record | str | bytes) -> asyncio.Future[int]:
-        """Adds a record. The result has its offset when it is on disk on a majority. Waits while too much is queued."""
-        await self._wait(lambda: len(self._waiting) < 4 * self._max_records)
-        future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-        self._add([(message_of(record), future)])
-        return future
-
-    async def flush(self) -> None:
-        """Waits until all records sent so far are acknowledged. Raises the error if one is not."""
-        goal = self._written + len(self._waiting)
-        await self._wait(lambda: self._written >= goal)
-
-    async def close(self) -> None:
-        """Waits until all records are acknowledged. Raises the error if one is not."""
-        self._is_closed = True
-        self._arrived.set()
-        try:
-            await self._work
-        finally:
-            self._client._open.discard(self)
-
-    def _add(self, records: list[tuple[Any, Any]]) -> None:
-        if self._is_closed:
-            raise ValueError("the producer is closed")
-        self._waiting += records
-        self._arrived.set()
-        if self.failure:
-            self._fail(self.failure)
-
-    async def _wait(self, holds: Callable[[], bool]) -> None:
-        while not self.failure and not holds():
-            self._ended.clear()
-            await self._ended.wait()
-        if self.failure:
-            raise self.failure
-
-    async def _run(self) -> None:
-        writer = _Writer(self._client._cluster)
-        try:
-            while self._waiting or not self._is_closed:
-                if self._waiting:
-                    await self._write_batch(writer)
-                    continue
-                self._arrived.clear()
-                await self._arrived.wait()
-                if len(self._waiting) < self._max_records and not self._is_closed:
-                    await asyncio.sleep(self._linger)
-        except BaseException as error:
-            self._fail(error)
-            raise
-
-    async def _write_batch(self, writer: _Writer) -> None:
-        batch, size = [], 0
-        for record, _ in self._waiting[:self._max_records]:
-            size += record.ByteSize()
-            if batch and size > _MAX_BATCH_BYTES:
-                break
-            batch.append(record)
-        first = await writer.write(batch)
-        for offset, (_, future) in enumerate(self._waiting[:len(batch)], first):
-            if not future.done():
-                future.set_result(offset)
-        self._written += len(batch)
-        self._end(len(batch))
-
-    def _fail(self, error: BaseException) -> None:
-        self.failure = error
-        for _, future in self._waiting:
-            if not future.done():
-                future.set_exception(error)
-                future.exception()  # Marks it as seen: `close` raises the error, too.
-        self._end(len(self._waiting))
-
-    def _end(self, count: int) -> None:
-        del self._waiting[:count]
-        self.on_end(count)
-        self._ended.set()
-
-
 class CursorKeeper:
     """Commits the position of a consumer in the background, until another consumer takes over its cursor."""
 
@@ -378,6 +271,8 @@ class CursorKeeper:
 
     async def close(self) -> None:
         """Commits what is processed, and stops."""
+        if forks.is_grpc_broken():
+            return
         self._work.cancel()
         try:
             if self in self._client._open:
@@ -421,6 +316,13 @@ def records_in(response: Any, on_lost: OnLost, keeper: CursorKeeper | None = Non
         yield record_of(record)
     if keeper:  # with a filter, this can be far beyond the last record
         keeper.passed(response.next_offset)
+
+
+def _resume(request: Any, response: Any) -> None:
+    """Makes a read continue after a response, in the same log, and only if no restore has replaced what it has read."""
+    request.log_id = response.log_id
+    if response.next_offset >= request.offset:
+        request.offset, request.history = response.next_offset, response.history
 
 
 def _cursor(answer: Any) -> Cursor:

@@ -11,12 +11,16 @@ from __future__ import annotations
 import asyncio
 import atexit
 import concurrent.futures
+import logging
+import os
 import threading
+import weakref
 from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, suppress
 from typing import Any, TypeVar
 
-from . import aio
+from . import aio, forks
+from .futures import OffsetFuture
 from .types import Cursor, OnLost, Record, Server, Start, Stop, message_of
 
 _Value = TypeVar("_Value")
@@ -26,6 +30,8 @@ class Client:
     """A client of one cluster; see `aio.Client` for the arguments. Can be shared by any number of threads."""
 
     def __init__(self, servers: str | list[str] = "", **options: Any) -> None:
+        forks.check_grpc()
+        self._process = os.getpid()
         self._loop = asyncio.new_event_loop()
         self._producers: set[Producer] = set()
         self._thread = threading.Thread(target=self._loop.run_forever, name="distlog", daemon=True)
@@ -37,12 +43,31 @@ class Client:
             raise
         atexit.register(self.close)  # what a producer has collected must not end with the program
 
-    def _run(self, work: Coroutine[Any, Any, _Value]) -> _Value:
+    def _check_may_wait(self) -> None:
+        forks.check_owner(self._process)
         if not self._thread.is_alive():
-            work.close()
             raise ValueError("the client is closed")
+        if threading.current_thread() is self._thread:
+            raise RuntimeError("a future's callback runs in the client's own thread, so it cannot wait for the client")
+
+    def _start(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
+        """Starts a cleanup, and takes no lock that the calling thread may hold."""
+        if self._thread.is_alive():
+            self._loop.call_soon_threadsafe(lambda: self._loop.create_task(work()).add_done_callback(_log_failure))
+
+    def _run(self, work: Coroutine[Any, Any, _Value]) -> _Value:
+        try:
+            self._check_may_wait()
+        except Exception:
+            work.close()
+            raise
         future = asyncio.run_coroutine_threadsafe(work, self._loop)
         try:
+            while self._thread.is_alive() and not future.done():  # another thread may close the client
+                with suppress(concurrent.futures.TimeoutError):
+                    future.exception(1)
+            if not future.done():
+                raise ValueError("the client is closed")
             return future.result()
         except BaseException:  # Ctrl-C must end the call, too
             future.cancel()
@@ -58,6 +83,7 @@ class Client:
         """Sends what producers have collected, commits what consumers have processed, and closes the connections."""
         if not self._thread.is_alive():
             return
+        self._check_may_wait()
         atexit.unregister(self.close)
         with ExitStack() as steps:  # runs all of them, the last one first
             steps.callback(self._thread.join)
@@ -89,12 +115,18 @@ class Client:
         the next records are already deleted, and logs a warning; a function gets their number instead.
         """
         keeper = self._run(aio.CursorKeeper.open(self._client, cursor, start, commit_every)) if cursor else None
+        # The cycle collector may end this generator in any thread, and while that holds any lock. Then waiting for the commit
+        # could deadlock. It first clears the weak references to what it frees, at least those with a callback.
+        marker: set[None] = set()
+        reachable = weakref.ref(marker, id)
         try:
-            with closing(self._read(keeper.cursor if keeper else start, stop, key, on_lost)) as responses:
+            with closing(self._read(keeper or start, stop, key, on_lost)) as responses:
                 for response in responses:
                     yield from aio.records_in(response, on_lost, keeper)
         finally:
-            if keeper and self._thread.is_alive():
+            if keeper and (reachable() is None or threading.current_thread() is self._thread):
+                self._start(keeper.close)
+            elif keeper and self._thread.is_alive():
                 self._run(keeper.close())
 
     def batches(self, start: Start = "earliest", *, stop: Stop = None, key: bytes = b"",
@@ -105,14 +137,13 @@ class Client:
                 if batch := list(aio.records_in(response, on_lost)):
                     yield batch
 
-    def _read(self, start: Start | Cursor, stop: Stop, key: bytes, on_lost: OnLost) -> Generator[Any, None, None]:
+    def _read(self, start: Start | aio.CursorKeeper, stop: Stop, key: bytes, on_lost: OnLost) -> Generator[Any, None, None]:
         responses = self._client._read(start, stop, key, on_lost)
         try:
             while (response := self._run(_next(responses))) is not None:
                 yield response
         finally:
-            if self._thread.is_alive():
-                self._run(_close(responses))
+            self._start(lambda: _close(responses))
 
     def cursor(self, name: str) -> Cursor | None:
         """The newest committed state of a cursor; None if there is none."""
@@ -138,6 +169,11 @@ async def _result_of(function: Callable[[], _Value]) -> _Value:
     return function()
 
 
+def _log_failure(cleanup: asyncio.Task[None]) -> None:
+    if not cleanup.cancelled() and cleanup.exception():
+        logging.getLogger("distlog").warning("could not close a consumer that was dropped: %s", cleanup.exception())
+
+
 async def _cancel_others() -> None:
     others = asyncio.all_tasks() - {asyncio.current_task()}
     for task in others:
@@ -158,10 +194,13 @@ async def _close(responses: Any) -> None:
 
 
 class Producer:
-    """Collects records into batches. Each is in the log exactly once, whatever fails in between, and in order."""
+    """Collects records into batches. Each is in the log exactly once, whatever fails in between, and in order.
+
+    A record that the servers refuse, for example for its size, fails alone. Any other failure stops the producer.
+    """
 
     def __init__(self, client: Client, producer: aio.Producer, max_queued: int) -> None:
-        self._client, self._producer = client, producer
+        self._client, self._producer, self._process = client, producer, client._process
         self._queued: list[tuple[Any, concurrent.futures.Future[int]]] = []
         # Number of records without an outcome, and the maximum. The lock protects it and `_queued`.
         self._open, self._max_open = 0, max_queued
@@ -178,15 +217,16 @@ class Producer:
 
     def send(self, record: Record | str | bytes) -> concurrent.futures.Future[int]:
         """Adds a record. The result has its offset when it is on disk on a majority. Waits while too much is queued."""
-        future: concurrent.futures.Future[int] = concurrent.futures.Future()
+        forks.check_owner(self._process)
+        future = OffsetFuture(self._process)
         message = message_of(record)
         with self._changed:
-            while self._open >= self._max_open:
+            # A future's callback may send, too. It would wait for its own thread.
+            while self._open >= self._max_open and threading.current_thread() is not self._client._thread:
                 self._changed.wait()
             if self._is_closed:
                 raise ValueError("the producer is closed")
-            if self._producer.failure:
-                raise self._producer.failure
+            self._producer._check_running()
             self._open += 1
             is_first = not self._queued
             self._queued.append((message, future))
@@ -197,11 +237,14 @@ class Producer:
 
     def flush(self) -> None:
         """Waits until all records sent so far are acknowledged. Raises the error if one is not."""
-        with self._changed:
-            while self._open and not self._producer.failure:
-                self._changed.wait()
-        if self._producer.failure:
-            raise self._producer.failure
+        forks.check_owner(self._process)
+        if self._open:
+            self._client._run(self._flush())
+        self._producer._report()
+
+    async def _flush(self) -> None:
+        self._hand_over()
+        await self._producer.flush()
 
     def _hand_over(self) -> None:
         with self._changed:
@@ -216,6 +259,8 @@ class Producer:
 
     def close(self) -> None:
         """Waits until all records are acknowledged. Raises the error if one is not."""
+        if not self._is_closed:
+            self._client._check_may_wait()
         with self._changed:
             was_closed, self._is_closed = self._is_closed, True
         if not was_closed:

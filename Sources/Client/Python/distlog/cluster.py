@@ -10,7 +10,9 @@ from typing import Any
 
 import grpc
 
+from . import forks, typed_text
 from .messages import method
+from .pace import Pace
 from .settings import Settings
 from .types import DistlogError
 
@@ -23,44 +25,90 @@ _NOTHING_CHANGED = ("NOT_LEADER", "NO_LEADER", "NOT_READY", "NOT_MEMBER", "DRAIN
                     *_TEMPORARY_REASONS)
 # Timeout in seconds of the first attempt of a request that may be repeated: its server may hang. Doubled each time.
 _FIRST_ATTEMPT = 0.7
-_CHANNEL_OPTIONS = (("grpc.initial_reconnect_backoff_ms", 100), ("grpc.min_reconnect_backoff_ms", 500),
+_FIRST_QUESTION = 0.5  # the same for the question who leads
+_FIRST_CONTACT = 5  # seconds until the first answer of any server
+# gRPC takes min_reconnect_backoff_ms as its timeout for connecting, TLS included.
+_CHANNEL_OPTIONS = (("grpc.initial_reconnect_backoff_ms", 100), ("grpc.min_reconnect_backoff_ms", 10_000),
                     ("grpc.max_reconnect_backoff_ms", 500), ("grpc.max_receive_message_length", 16 << 20))
+_CONNECTING = (grpc.ChannelConnectivity.IDLE, grpc.ChannelConnectivity.CONNECTING)
 
 
 def is_temporary(error: DistlogError) -> bool:
     return error.code in _TEMPORARY or error.reason in _TEMPORARY_REASONS
 
 
+def _in_doubt(error: Exception) -> DistlogError:
+    """For an error of the client itself, such as a missing token file, after an attempt without a response."""
+    return DistlogError(grpc.StatusCode.ABORTED, "OUTCOME_UNKNOWN", f"a request without a response could not be repeated: {error}")
+
+
+def _check_one_cluster(answers: dict[str, Any]) -> None:
+    has_copies = len({answer.instance_id for answer in answers.values()} - {""}) > 1
+    has_others = len({answer.cluster_id for answer in answers.values()}) > 1
+    if has_copies or has_others:
+        found = ", ".join(f"{server} to {answer.cluster_id if has_others else 'the copy ' + answer.instance_id}"
+                          for server, answer in answers.items())
+        raise DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "CLUSTER_MISMATCH",
+                           f"the servers belong to different clusters: {found}. Restore a backup on one server only")
+
+
 class Cluster:
-    """The cluster of the first server that answers. Each call names it, so a server of another cluster refuses the call."""
+    """The cluster of the servers that answer first. Each call names it, so a server of another cluster refuses the call."""
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self._servers = list(settings.servers)
         self._channels: dict[str, grpc.aio.Channel] = {}
         self._id = ""
+        self._instance = ""  # tells apart copies that were restored with the same cluster id
         self._leader = ""  # empty: asked for before the next call
+        self._last_leader = ""
+        self._call_pace, self._question_pace = Pace(_FIRST_ATTEMPT), Pace(_FIRST_QUESTION)
         self._next_read = random.randrange(1024)
         self._is_closed = False
 
     async def close(self) -> None:
         self._is_closed = True
+        forks.note_closed()
         while self._channels:
             await self._channels.popitem()[1].close()
 
-    def start(self, server: str, path: str, request: Any, timeout: float | None = None) -> Any:
-        """Starts one call: with a timeout a unary one, otherwise a stream of responses."""
+    def _channel(self, server: str) -> grpc.aio.Channel:
+        forks.check_grpc()
         if self._is_closed:
             raise ValueError("the client is closed")
         if server not in self._channels:
-            name = (("grpc.ssl_target_name_override", self.settings.server_name),) if self.settings.server_name else ()
-            self._channels[server] = grpc.aio.secure_channel(server, self.settings.credentials, _CHANNEL_OPTIONS + name)
+            host = server.rpartition(":")[0]
+            # Certificates do not have the final dot of an absolute name.
+            name = self.settings.server_name or (host[:-1] if host.endswith(".") else "")
+            options = _CHANNEL_OPTIONS + ((("grpc.ssl_target_name_override", name),) if name else ())
+            self._channels[server] = grpc.aio.secure_channel(server, self.settings.credentials, options)
+        return self._channels[server]
+
+    async def _attempt(self, server: str, path: str, request: Any, connect: float, timeout: float, pace: Pace) -> Any:
+        """One unary call. It starts when there is a connection, so that a timeout before that leaves no doubt."""
+        limit = time.monotonic() + connect
+        while self._channel(server).get_state(try_to_connect=True) in _CONNECTING:
+            if time.monotonic() > limit:
+                raise DistlogError(grpc.StatusCode.UNAVAILABLE, "UNREACHABLE", f"no connection to {server} within {connect:.1f} s")
+            await asyncio.sleep(0.005)
+        began = time.monotonic()
+        try:
+            response = await self.start(server, path, request, timeout)
+        except grpc.aio.AioRpcError as error:
+            raise DistlogError.of(error, server) from None
+        pace.took(min(time.monotonic() - began, connect))
+        return response
+
+    def start(self, server: str, path: str, request: Any, timeout: float | None = None) -> Any:
+        """Starts one call: with a timeout a unary one, otherwise a stream of responses."""
+        channel = self._channel(server)
         if hasattr(request, "log") and path != GET_SERVERS:
             request.log = self.settings.log
         metadata = [("distlog-cluster", self._id)] if self._id else []
         if self.settings.token_file:  # read for each call: the token may have been renewed
-            metadata.append(("authorization", f"Bearer {pathlib.Path(self.settings.token_file).read_text().strip()}"))
-        make = self._channels[server].unary_unary if timeout else self._channels[server].unary_stream
+            metadata.append(("authorization", f"Bearer {typed_text.read(pathlib.Path(self.settings.token_file)).strip()}"))
+        make = channel.unary_unary if timeout else channel.unary_stream
         call = make(path, request_serializer=type(request).SerializeToString, response_deserializer=method(path)[1].FromString)
         return call(request, timeout=timeout, metadata=tuple(metadata))
 
@@ -68,18 +116,29 @@ class Cluster:
         """Calls the leader, or another server, which asks the leader. Repeats the call until the timeout: if `repeats`,
         after all temporary errors, else only if nothing was changed."""
         request = request or method(path)[0](**fields)
-        began, attempt, is_in_doubt, server = time.monotonic(), _FIRST_ATTEMPT, False, ""
+        began, attempt, is_in_doubt, server = time.monotonic(), self._call_pace.limit, False, ""
         while True:
-            # A call that gets only one attempt must not go to a leader that has stopped answering.
-            server = repeats and self._leader or await self.find_leader(failed=server)
-            # Until a server has answered, a wrong setting is more likely than an outage.
-            limit = began + (self.settings.timeout if self._id else min(self.settings.timeout, 5))
-            rest = max(limit - time.monotonic(), 0.1)
             try:
-                return await self.start(server, path, request, min(rest, attempt) if repeats else rest)
-            except grpc.aio.AioRpcError as error:
-                failure = DistlogError.of(error, server)
-            attempt = min(2 * attempt, 10)
+                # A call that gets only one attempt must not go to a leader that has stopped answering.
+                server = repeats and self._leader or await self.find_leader(failed=server)
+            except Exception as error:
+                if is_in_doubt:
+                    raise _in_doubt(error) from error
+                raise
+            # Until a server has answered, a wrong setting is more likely than an outage.
+            limit = began + (self.settings.timeout if self._id else min(self.settings.timeout, _FIRST_CONTACT))
+            sent = time.monotonic()
+            rest = max(limit - sent, 0.1)
+            brief = min(rest, attempt)
+            try:
+                return await self._attempt(server, path, request, brief, brief if repeats else rest, self._call_pace)
+            except DistlogError as error:
+                failure = error
+            except Exception as error:
+                if is_in_doubt:
+                    raise _in_doubt(error) from error
+                raise
+            attempt = max(attempt, 2 * (time.monotonic() - sent))
             if is_temporary(failure):
                 self._leader = ""
             is_certain = failure.reason in _NOTHING_CHANGED
@@ -103,23 +162,67 @@ class Cluster:
     async def find_leader(self, failed: str) -> str:
         """Asks the servers, the failed one last, who leads. Returns the leader or, if none is known, a server that answers."""
         answering = []
-        for server in self._after(failed):
-            try:
-                answer = await self.start(server, GET_SERVERS, method(GET_SERVERS)[0](), 0.5)
-            except grpc.aio.AioRpcError:
+        first = {} if self._id else await self._survey()
+        if not self._id and not first:
+            return self._after(failed)[0]
+        began, limit = time.monotonic(), self._question_pace.limit
+        queue = sorted(self._after(failed), key=lambda server: server not in first)
+        for server in queue:
+            answer = first.get(server) or await self._ask(server, limit)
+            if answer is None or answer.cluster_id != self._id:
                 continue
-            self._id = self._id or answer.cluster_id
-            if answer.cluster_id != self._id:
-                continue
+            if answer.leader_id and answer.instance_id not in ("", self._instance):
+                if not first:
+                    await self._survey()
+                self._instance = answer.instance_id
             answering.append(server)
             # In a cluster of one server, the address that works may differ from the one that it announces.
             members = {member.rpc_addr if len(answer.servers) > 1 else server: member for member in answer.servers}
             self._servers += [address for address in members if address not in self._servers]
+            queue += [address for address in members if address not in queue]  # this server may be cut off from them
             for address, member in members.items():
                 if member.is_leader:
-                    self._leader = server if address == failed else address
+                    self._leader = self._last_leader = server if address == failed else address
                     return self._leader
+        if not answering and time.monotonic() - began >= limit * len(self._servers):  # the network may be slow
+            self._question_pace.took(min(limit, 1))
+        if self._last_leader in answering and self._last_leader != failed:  # it has all that it has acknowledged
+            return self._last_leader
         return (answering or self._after(failed))[0]
+
+    async def _ask(self, server: str, timeout: float) -> Any:
+        """A server's list of the servers; None if it gives none."""
+        try:
+            return await self._attempt(server, GET_SERVERS, method(GET_SERVERS)[0](), timeout, timeout, self._question_pace)
+        except DistlogError:
+            return None
+
+    async def _survey(self) -> dict[str, Any]:
+        """Asks all given servers at once, which must be of one cluster. Returns their answers."""
+        began, timeout = time.monotonic(), min(self.settings.timeout, _FIRST_CONTACT)
+        questions = {server: asyncio.create_task(self._ask(server, timeout)) for server in dict.fromkeys(self.settings.servers)}
+
+        def answered() -> dict[str, Any]:
+            return {server: question.result() for server, question in questions.items() if question.done() and question.result()}
+        try:
+            pending = set(questions.values())
+            while pending and not any(answer.leader_id for answer in answered().values()):
+                done, pending = await asyncio.wait(pending, timeout=_FIRST_QUESTION, return_when=asyncio.FIRST_COMPLETED)
+                # A server that has refused gets another chance, even if the others hang.
+                if not done and (answered() or len(pending) < len(questions) and time.monotonic() - began > timeout / 2):
+                    break
+            # No need to wait for members: one of them may hang.
+            members = {member.rpc_addr for answer in answered().values() for member in answer.servers}
+            if others := [question for server, question in questions.items() if server not in members]:
+                await asyncio.wait(others, timeout=max(min(self.settings.timeout / 10, 2), time.monotonic() - began))
+            answers = answered()
+        finally:
+            for question in questions.values():
+                question.cancel()
+        leading = {server: answer for server, answer in answers.items() if answer.leader_id and self._id in ("", answer.cluster_id)}
+        _check_one_cluster(leading)
+        self._id = self._id or next((answer.cluster_id for answer in (leading or answers).values()), "")
+        return answers
 
     def _after(self, server: str) -> list[str]:
         place = self._servers.index(server) + 1 if server else 0

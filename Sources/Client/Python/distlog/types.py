@@ -74,6 +74,10 @@ class DistlogError(Exception):
         self.metadata = dict(metadata)
         self.is_outcome_unknown = reason in ("", "OUTCOME_UNKNOWN", "SEQUENCE_TOO_OLD")
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        # Exception would call the class with `args`, which has only the message.
+        return _error, (type(self), *self.args), self.__dict__
+
     @classmethod
     def of(cls, error: grpc.aio.AioRpcError, server: str) -> DistlogError:
         """The error with which a call has ended."""
@@ -92,6 +96,10 @@ class DistlogError(Exception):
             elif "CERTIFICATE_VERIFY_FAILED" in details:
                 details = f"the certificate of {server} is not from the CA that this client trusts: check `ca` or DISTLOG_CA"
         return cls(error.code(), reason, details if reason else f"{server}: {details}", metadata)
+
+
+def _error(kind: type[DistlogError], *args: object) -> DistlogError:
+    return kind.__new__(kind, *args)
 
 
 def record_of(message: Any) -> Record:
