@@ -25,7 +25,7 @@ let core: [Target] = [
   layer("Core", "Metrics"),
   layer("Core", "JSON"),
   layer("Core", "Raft", uses: "Protobuf", "GRPCWire"),
-  layer("Core", "LogAPI", uses: "Protobuf", "GRPCWire"),
+  layer("Core", "LogAPI", uses: "Protobuf", "GRPCWire", "SavedText"),
 ]
 
 let io: [Target] = [

@@ -20,6 +20,7 @@ package final class ProduceRun {
   /// When the first record was added to the batch.
   private var batchBegan = ContinuousClock.now
   private var nextNumber: UInt64 = 1
+  private var hasWarnedOfLine = false
   private var isOutputClosed = false
   private let began = ContinuousClock.now
 
@@ -174,7 +175,10 @@ package final class ProduceRun {
     _ text: UnsafeRawBufferPointer, of name: String, _ line: Int
   ) throws(ProgramFailure) {
     do {
-      var record = try RecordJSON.read(text)
+      var record = try RecordJSON.read(text) { warning in
+        if !hasWarnedOfLine { notes.warn("line \(line) of \(name): \(warning)") }
+        hasWarnedOfLine = true
+      }
       if record.key.isEmpty { record.key = settings.key }
       if record.timestamp == 0 { record.timestamp = settings.timestamp }
       record.headers += settings.headers

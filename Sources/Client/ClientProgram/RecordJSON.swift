@@ -34,6 +34,11 @@ package enum RecordJSON {
   package static func read(_ bytes: UnsafeRawBufferPointer, warn: (String) -> Void = { _ in })
     throws(Unreadable) -> Record
   {
+    guard bytes.first != UInt8(ascii: "[") else {
+      throw Unreadable(
+        reason: "the line is not a JSON object, but begins an array",
+        hint: "`jq -c '.[]'` prints one object per line")
+    }
     let json: JSONValue
     do {
       json = try JSONValue(parsing: bytes)
@@ -121,11 +126,16 @@ package enum RecordJSON {
     case .string(let text):
       if let nanoseconds = UInt64(text) { return nanoseconds }
       // Reject the date 1970-01-01T00:00:00Z: a timestamp of 0 in a request means "now".
-      if let nanoseconds = CalendarTime.parse(text), nanoseconds > 0 { return nanoseconds }
+      if let nanoseconds = CalendarTime.parse(text)
+        ?? CalendarTime.parse(TimePoint.asRFC3339(text)), nanoseconds > 0
+      {
+        return nanoseconds
+      }
     default: break
     }
     throw Unreadable(
-      reason: "the timestamp must be nanoseconds since 1970, or RFC 3339 and after 1970-01-01")
+      reason: "the timestamp must be nanoseconds since 1970, or RFC 3339 and after 1970-01-01",
+      hint: "a time needs its zone, as in \"2026-01-31T12:00:00Z\"")
   }
 
   private static func headers(_ value: JSONValue?) throws(Unreadable) -> [Record.Header] {

@@ -1,3 +1,5 @@
+import SavedText
+
 /// Text as people type it and editors save it. Never for the keys and values of records, which stay byte for byte.
 package enum TypedText {
   package static func trimmed(_ text: some StringProtocol) -> String {
@@ -33,17 +35,7 @@ package enum TypedText {
 
   /// The text of a file, without its byte order mark; nil unless it is UTF-8, or UTF-16 with such a mark.
   package static func decoded(_ bytes: [UInt8]) -> String? {
-    let isBigEndian = bytes.starts(with: [0xFE, 0xFF])
-    guard isBigEndian || bytes.starts(with: [0xFF, 0xFE]) else {
-      let mark = bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0
-      return String(validating: bytes.dropFirst(mark), as: UTF8.self)
-    }
-    guard bytes.count.isMultiple(of: 2) else { return nil }
-    let units = stride(from: 2, to: bytes.count, by: 2).map { index -> UInt16 in
-      let unit = UInt16(bytes[index]) << 8 | UInt16(bytes[index + 1])
-      return isBigEndian ? unit : unit.byteSwapped
-    }
-    return String(validating: units, as: UTF16.self)
+    String(validating: SavedText.utf8(bytes), as: UTF8.self)
   }
 
   /// The lines of a text, empty ones too. They end with LF, CRLF or CR.

@@ -47,6 +47,10 @@ struct ConfigurationFile {
   ) -> ConfigurationError {
     let line = TypedText.lines(text).dropFirst(max(0, number - 1)).first ?? ""
     var hint = ""
+    // The parser often stumbles only in a later line.
+    if let index = TypedText.lines(text).firstIndex(where: { $0.contains(":\u{A0}") }) {
+      hint = "; line \(index + 1) has a no-break space after its colon"
+    }
     if line.contains("]:") { hint = "; an IPv6 address needs quotes, as in \"[::1]:8400\"" }
     if line.prefix(while: \.isWhitespace).contains("\t") { hint = "; indent with spaces, not tabs" }
     return ConfigurationError("\(path):\(number): not valid YAML: \(problem)\(hint)")
