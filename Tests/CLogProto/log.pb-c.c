@@ -3688,7 +3688,7 @@ const ProtobufCMessageDescriptor log__v1__get_servers_response__descriptor =
   (ProtobufCMessageInit) log__v1__get_servers_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__server__field_descriptors[6] =
+static const ProtobufCFieldDescriptor log__v1__server__field_descriptors[8] =
 {
   {
     "id",
@@ -3739,6 +3739,30 @@ static const ProtobufCFieldDescriptor log__v1__server__field_descriptors[6] =
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "http_addr",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Server, http_addr),
+    NULL,
+    &protobuf_c_empty_string,
+    0 | PROTOBUF_C_FIELD_FLAG_DEPRECATED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "zone",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Server, zone),
+    NULL,
+    &protobuf_c_empty_string,
+    0 | PROTOBUF_C_FIELD_FLAG_DEPRECATED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "reachable",
     11,
     PROTOBUF_C_LABEL_NONE,
@@ -3764,19 +3788,20 @@ static const ProtobufCFieldDescriptor log__v1__server__field_descriptors[6] =
   },
 };
 static const unsigned log__v1__server__field_indices_by_name[] = {
-  5,   /* field[5] = applied_index */
+  7,   /* field[7] = applied_index */
+  4,   /* field[4] = http_addr */
   0,   /* field[0] = id */
   2,   /* field[2] = is_leader */
-  4,   /* field[4] = reachable */
+  6,   /* field[6] = reachable */
   3,   /* field[3] = role */
   1,   /* field[1] = rpc_addr */
+  5,   /* field[5] = zone */
 };
-static const ProtobufCIntRange log__v1__server__number_ranges[3 + 1] =
+static const ProtobufCIntRange log__v1__server__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 8, 3 },
-  { 11, 4 },
-  { 0, 6 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor log__v1__server__descriptor =
 {
@@ -3786,10 +3811,10 @@ const ProtobufCMessageDescriptor log__v1__server__descriptor =
   "Log__V1__Server",
   "log.v1",
   sizeof(Log__V1__Server),
-  6,
+  8,
   log__v1__server__field_descriptors,
   log__v1__server__field_indices_by_name,
-  3,  log__v1__server__number_ranges,
+  2,  log__v1__server__number_ranges,
   (ProtobufCMessageInit) log__v1__server__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -5232,7 +5257,7 @@ const ProtobufCMessageDescriptor log__v1__finish_upgrade_request__descriptor =
   (ProtobufCMessageInit) log__v1__finish_upgrade_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__add_server_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor log__v1__add_server_request__field_descriptors[4] =
 {
   {
     "id",
@@ -5270,16 +5295,29 @@ static const ProtobufCFieldDescriptor log__v1__add_server_request__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "zone",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__AddServerRequest, zone),
+    NULL,
+    &protobuf_c_empty_string,
+    0 | PROTOBUF_C_FIELD_FLAG_DEPRECATED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__add_server_request__field_indices_by_name[] = {
   0,   /* field[0] = id */
   2,   /* field[2] = role */
   1,   /* field[1] = rpc_addr */
+  3,   /* field[3] = zone */
 };
 static const ProtobufCIntRange log__v1__add_server_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor log__v1__add_server_request__descriptor =
 {
@@ -5289,7 +5327,7 @@ const ProtobufCMessageDescriptor log__v1__add_server_request__descriptor =
   "Log__V1__AddServerRequest",
   "log.v1",
   sizeof(Log__V1__AddServerRequest),
-  3,
+  4,
   log__v1__add_server_request__field_descriptors,
   log__v1__add_server_request__field_indices_by_name,
   1,  log__v1__add_server_request__number_ranges,
@@ -5577,8 +5615,20 @@ const ProtobufCMessageDescriptor log__v1__checksum_response__descriptor =
   (ProtobufCMessageInit) log__v1__checksum_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__backup_request__field_descriptors[1] =
+static const ProtobufCFieldDescriptor log__v1__backup_request__field_descriptors[2] =
 {
+  {
+    "logs",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Log__V1__BackupRequest, n_logs),
+    offsetof(Log__V1__BackupRequest, logs),
+    NULL,
+    &protobuf_c_empty_string,
+    0 | PROTOBUF_C_FIELD_FLAG_DEPRECATED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
   {
     "local",
     2,
@@ -5593,12 +5643,13 @@ static const ProtobufCFieldDescriptor log__v1__backup_request__field_descriptors
   },
 };
 static const unsigned log__v1__backup_request__field_indices_by_name[] = {
-  0,   /* field[0] = local */
+  1,   /* field[1] = local */
+  0,   /* field[0] = logs */
 };
 static const ProtobufCIntRange log__v1__backup_request__number_ranges[1 + 1] =
 {
-  { 2, 0 },
-  { 0, 1 }
+  { 1, 0 },
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor log__v1__backup_request__descriptor =
 {
@@ -5608,7 +5659,7 @@ const ProtobufCMessageDescriptor log__v1__backup_request__descriptor =
   "Log__V1__BackupRequest",
   "log.v1",
   sizeof(Log__V1__BackupRequest),
-  1,
+  2,
   log__v1__backup_request__field_descriptors,
   log__v1__backup_request__field_indices_by_name,
   1,  log__v1__backup_request__number_ranges,

@@ -12,6 +12,8 @@ package struct AddServerRequest: TableDrivenMessage {
   package var id = ""
   package var rpcAddr = ""
   package var role = ServerRole(rawValue: 0)
+  /// Deprecated, and ignored.
+  package var zone = ""
 
   package init() {}
 
@@ -20,6 +22,7 @@ package struct AddServerRequest: TableDrivenMessage {
     .string(1, "id", \.id),
     .string(2, "rpc_addr", \.rpcAddr),
     .role(3, "role", \.role),
+    .string(4, "zone", \.zone),
   ]
 }
 

@@ -63,6 +63,9 @@ package struct Server: TableDrivenMessage {
   package var rpcAddr = ""
   package var isLeader = false
   package var role = ServerRole.voter
+  /// Deprecated, and always empty, like `zone`.
+  package var httpAddr = ""
+  package var zone = ""
   /// Whether the answering server has a connection to the server described here.
   package var reachable = false
   package var appliedIndex: UInt64 = 0
@@ -75,6 +78,8 @@ package struct Server: TableDrivenMessage {
     .string(2, "rpc_addr", \.rpcAddr),
     .bool(3, "is_leader", \.isLeader),
     .role(8, "role", \.role),
+    .string(9, "http_addr", \.httpAddr),
+    .string(10, "zone", \.zone),
     .bool(11, "reachable", \.reachable),
     .uint64(12, "applied_index", \.appliedIndex),
   ]

@@ -24,6 +24,8 @@ final class BackupCall: ServerCallHandler, OpenCall {
   private var read: ReaderThread.Job?
   private var isOver = false
   private var hasBegun = false
+  /// The logs that the request names, which must exist.
+  private var required: [String] = []
   private var backpressure = Backpressure()
 
   init(_ service: LogServiceCore, _ loop: ServiceLoop, _ call: ServerCall) {
@@ -37,6 +39,7 @@ final class BackupCall: ServerCallHandler, OpenCall {
     switch BackupRequest.decoded(message) {
     case .failure(let status): finish(status)
     case .success(let request):
+      required = request.logs
       guard !request.local else { return open(salvages: true) }
       // A server that is cut off from the others would send the same old state again and again.
       loop.catchUp { [weak self] refusal in
@@ -47,7 +50,7 @@ final class BackupCall: ServerCallHandler, OpenCall {
 
   private func open(salvages: Bool) {
     guard !isOver else { return }
-    if let refusal = namedLogsRefusal ?? call.reserveMemory(Self.blockBytes) {
+    if let refusal = namedLogsRefusal ?? missingLog ?? call.reserveMemory(Self.blockBytes) {
       return finish(refusal)
     }
     read = service.coldReads.run(for: call) { [runner = service.runner] _ in
@@ -55,6 +58,12 @@ final class BackupCall: ServerCallHandler, OpenCall {
     } then: { [weak self] result in
       self?.begin(result)
     }
+  }
+
+  private var missingLog: Status? {
+    let logs = service.runner.logs.named
+    return required.first { !LogName.isDefault($0) && logs[$0] == nil }
+      .map { .noSuchLog($0, field: "logs") }
   }
 
   private var namedLogsRefusal: Status? {

@@ -41,6 +41,7 @@ struct ServersCommand: Verb {
         entry.set("isLeader", server.isLeader)
         entry.set("role", server.role)
         entry.set("reachable", server.isReachable)
+        entry.set("zone", "")  // deprecated: servers report none
         return entry
       })
     return object

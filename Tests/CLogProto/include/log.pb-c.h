@@ -540,6 +540,14 @@ struct  Log__V1__Server
   protobuf_c_boolean is_leader;
   Log__V1__ServerRole role;
   /*
+   * always empty
+   */
+  char *http_addr PROTOBUF_C__DEPRECATED;
+  /*
+   * always empty
+   */
+  char *zone PROTOBUF_C__DEPRECATED;
+  /*
    * whether the answering server can reach this one
    */
   protobuf_c_boolean reachable;
@@ -547,7 +555,7 @@ struct  Log__V1__Server
 };
 #define LOG__V1__SERVER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__server__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, LOG__V1__SERVER_ROLE__SERVER_ROLE_VOTER, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, LOG__V1__SERVER_ROLE__SERVER_ROLE_VOTER, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Log__V1__InitProducerRequest
@@ -901,10 +909,11 @@ struct  Log__V1__AddServerRequest
   char *id;
   char *rpc_addr;
   Log__V1__ServerRole role;
+  char *zone PROTOBUF_C__DEPRECATED;
 };
 #define LOG__V1__ADD_SERVER_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__add_server_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, LOG__V1__SERVER_ROLE__SERVER_ROLE_VOTER }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, LOG__V1__SERVER_ROLE__SERVER_ROLE_VOTER, (char *)protobuf_c_empty_string }
 
 
 struct  Log__V1__PromoteServerRequest
@@ -971,13 +980,18 @@ struct  Log__V1__BackupRequest
 {
   ProtobufCMessage base;
   /*
+   * each must exist; a backup always has all logs
+   */
+  size_t n_logs PROTOBUF_C__DEPRECATED;
+  char **logs PROTOBUF_C__DEPRECATED;
+  /*
    * take what the called server has, without asking the leader: the newest records may be missing
    */
   protobuf_c_boolean local;
 };
 #define LOG__V1__BACKUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__backup_request__descriptor) \
-    , 0 }
+    , 0,NULL, 0 }
 
 
 struct  Log__V1__BackupChunk
