@@ -31,6 +31,17 @@ struct TraceContextTests {
     #expect(TraceContext(parents: [parent], states: []) == nil)
   }
 
+  @Test func `a long tracestate loses its long entries first, then its last ones`() {
+    func kept(_ entries: [String]) -> String? {
+      let parent = "00-\(Self.trace)-\(Self.span)-01"
+      return TraceContext(parents: [parent], states: [entries.joined(separator: " ,\t")])?.state
+    }
+    let long = "l=" + String(repeating: "x", count: 300)
+    let short: [String] = (0..<8).map { "s\($0)=" + String(repeating: "x", count: 97) }
+    #expect(kept([long, "a=1", "m" + long, "b=2"]) == "\(long),a=1,b=2")
+    #expect(kept([long] + short) == short.prefix(5).joined(separator: ","))
+  }
+
   @Test func `two traceparents are ignored, and so is a tracestate that is too long or not text`() {
     let parent = "00-\(Self.trace)-\(Self.span)-01"
     #expect(TraceContext(parents: [parent, parent], states: []) == nil)

@@ -77,15 +77,16 @@ import Testing
     #expect(server.failure == .flooded)
   }
 
-  @Test func `3,000 cancelled requests within a minute do not end the connection`() throws {
+  @Test func `100 cancelled requests a second do not end the connection`() throws {
     let (client, server) = try Peer.pair()
     for count in 0..<3000 {
       let call = try client.session.request(Peer.request, endStream: true, context: nil)
       server.receive(try client.takeBytes())
       client.session.reset(call, .cancel)
-      server.receive(try client.takeBytes(), now: UInt64(count) * 20_000_000)
-      _ = try server.takeBytes()
+      server.receive(try client.takeBytes(), now: UInt64(count) * 10_000_000)
+      client.receive(try server.takeBytes())
     }
+    #expect(!client.events.contains { if case .goAway = $0 { true } else { false } })
     #expect(server.failure == nil)
   }
 

@@ -81,6 +81,30 @@ import Testing
     #expect(group.write(leader, request(of: "p", 5), [1]) == nil)
   }
 
+  @Test(arguments: [true, false])
+  func `a log that has expired takes no records, also before retention runs`(overHTTP: Bool) throws
+  {
+    let group = try Group(1)
+    group.run(milliseconds: 2_000)
+    let leader = try #require(group.leader)
+    _ = group.finishUpgrade(leader)
+    var write = StreamWrite()
+    write.creates = LogSettings()
+    let now = try #require(group[leader].time(at: group.now))
+    write.creates?.expires = now + 1_000_000_000
+    group.write(leader, write)
+    group.write(leader, request(of: "p", 0), [1])
+    group.run(milliseconds: 1_100)
+    #expect(group[leader].applied.logs["s"]?.offsets == 0..<1)
+    if overHTTP {
+      #expect(group.write(leader, request(of: "p", 1), [2]) == .failed(.log(.notFound("s"))))
+    } else {
+      group.propose(leader, [2], to: "s")
+      group.run(milliseconds: 100)
+    }
+    #expect(group[leader].applied.logs["s"] == nil)
+  }
+
   @Test func `an idle log expires late, and not because the clock jumps`() throws {
     let (group, leader) = try group(idleMs: 8_000)
     var read = StreamWrite()

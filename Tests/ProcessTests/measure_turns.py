@@ -19,37 +19,54 @@ import costly
 import logclient
 import rawgrpc
 import servers
+import streams
 
-SHAPES = {"190 empty headers": (9_900, 190, ""), "64 valid headers": (9_900, 64, "abc")}
 
-
-def one_round(cluster, request):
-    """Returns the longest write in seconds, the terms and errors that the writer saw, and the statuses of the seven."""
-    leader = cluster.leader()
-    writer = logclient.Client(leader)
+def write_during(work, writer):
+    """Returns the longest write in seconds, the terms and errors that the writer saw, and the result of `work`."""
     longest, seen = 0, {writer.produce("", b"x").term}
-    with rawgrpc.Connection(leader.address, cluster.root, timeout=300) as connection:
-        streams, rest = costly.send_all_but_the_end(connection, [request] * 7)
-        connection.write(rest)
-        with concurrent.futures.ThreadPoolExecutor() as pool:
-            statuses = pool.submit(lambda: [connection.reply(stream).status for stream in streams])
-            while not statuses.done():
-                began = time.monotonic()
-                try:
-                    seen.add(writer.produce("", b"x").term)
-                except grpc.RpcError as error:
-                    seen.add(error.code().name)
-                longest = max(longest, time.monotonic() - began)
-    return longest, seen, statuses.result()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        result = pool.submit(work)
+        while not result.done():
+            began = time.monotonic()
+            try:
+                seen.add(writer.produce("", b"x").term)
+            except grpc.RpcError as error:
+                seen.add(error.code().name)
+            longest = max(longest, time.monotonic() - began)
+    return longest, seen, result.result()
+
+
+def over_grpc(leader, headers, name):
+    with rawgrpc.Connection(leader.address, leader.cluster.root, timeout=300) as connection:
+        calls, rest = costly.send_all_but_the_end(connection, [costly.request(9_900, headers, name)] * 7)
+
+        def end():
+            connection.write(rest)
+            return [connection.reply(call).status for call in calls]
+        return write_during(end, logclient.Client(leader))
+
+
+def over_http(leader):
+    stream, body = streams.Stream(leader, streams.JSON).having(), str([10**13] * 250_000).encode()
+    with concurrent.futures.ThreadPoolExecutor(7) as pool:
+        return write_during(lambda: list(pool.map(lambda _: stream.post(body, None).status, range(7))), logclient.Client(leader))
+
+
+SHAPES = {
+    "9,900 records with 190 empty headers": lambda leader: over_grpc(leader, 190, ""),
+    "9,900 records with 64 valid headers": lambda leader: over_grpc(leader, 64, "a"),
+    "250,000 JSON elements over HTTP": over_http,
+}
 
 
 def main(rounds="3"):
     terms = set()
     with servers.Workspace() as workspace:
-        cluster = clusters.Cluster(workspace, flags=["--node-event-loops", "1"]).start()
+        cluster = clusters.Cluster(workspace, flags=["--node-event-loops", "1", "--listen-http", "127.0.0.1:0"]).start()
         for name, shape in SHAPES.items():
             for _ in range(int(rounds)):
-                longest, seen, statuses = one_round(cluster, costly.request(*shape))
+                longest, seen, statuses = shape(cluster.leader())
                 terms |= seen
                 print(f"{name}: longest other write {longest * 1e3:.0f} ms, terms {seen}, statuses {statuses}", flush=True)
     return int(len(terms) > 1)

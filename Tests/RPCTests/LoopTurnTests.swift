@@ -14,6 +14,14 @@ struct LoopTurnTests {
   /// The clock of the loop.
   private final class Clock: @unchecked Sendable {  // used by one test
     var now = NIODeadline.uptimeNanoseconds(1)
+    /// The first byte of each message that `work` got.
+    var done: [UInt8] = []
+    var doneAtEnd: [Int] = []
+
+    func work(on message: UInt8) {
+      now = now + LoopTurns.inputTime
+      done.append(message)
+    }
   }
 
   private let clock = Clock()
@@ -25,6 +33,13 @@ struct LoopTurnTests {
       RPCMethod(path: "/test.Bulk/Stream", shape: .serverStreaming) { _ in Flood() },
       RPCMethod(path: "/test.Bulk/Echo", shape: .unary) { _ in Echo() },
       RPCMethod(path: "/test.Bulk/Slow", shape: .unary) { [clock] _ in Slow(clock) },
+      RPCMethod(path: "/test.Bulk/SlowStream", shape: .bidirectional) { [clock] _ in
+        SlowStream(clock)
+      },
+      RPCMethod(path: "/test.Bulk/SlowStart", shape: .unary) { [clock] _ in
+        clock.work(on: 0)
+        return Echo()
+      },
     ]
     var configuration = RPCServerConfiguration(host: "", port: 0, tls: nil)
     configuration.isPeer = { $0.remoteAddress == "a server" }
@@ -128,6 +143,79 @@ struct LoopTurnTests {
     #expect(done == ["read 0", "read 1", "write 0", "read 2", "write 1"])
   }
 
+  /// Runs turns. Returns the most work that one of them has done, or the read before them.
+  private func mostWorkOfOneTurn() -> Int {
+    var most = clock.done.count
+    for _ in 0..<100 {
+      let before = clock.done.count
+      eventLoop.run()
+      loop.turns.takeTurn()
+      most = max(most, clock.done.count - before)
+    }
+    return most
+  }
+
+  @Test func `large requests that end in one read are spread over turns`() throws {
+    let client = try Client(loop)
+    let streams = try (0..<7).map { _ in try client.open("/test.Bulk/SlowStream") }
+    try client.send()
+    _ = try client.takeBytes()
+    for (number, stream) in streams.enumerated() {
+      client.write([0, 0, 1, 0, 0] + [UInt8](repeating: UInt8(number), count: 0xFFFF), on: stream)
+    }
+    try client.send()
+    for stream in streams { client.write([0], on: stream, ends: true) }
+    try client.send()
+    #expect(mostWorkOfOneTurn() <= 2)
+    #expect(clock.done.sorted() == [0, 1, 2, 3, 4, 5, 6])
+    _ = try client.takeBytes()
+    #expect(client.answers == 7)
+  }
+
+  @Test(arguments: [false, true])
+  func `the messages of one read are spread over turns, and their end comes last`(isBroken: Bool)
+    throws
+  {
+    let client = try Client(loop)
+    let values = (0..<2_000).map { UInt8(truncatingIfNeeded: $0) }
+    var bytes: [UInt8] = values.flatMap { [0, 0, 0, 0, 1, $0] }
+    if isBroken { bytes += [9, 0, 0, 0, 0] }
+    client.write(bytes, on: try client.open("/test.Bulk/SlowStream"), ends: true)
+    try client.send()
+    #expect(mostWorkOfOneTurn() <= 128)
+    #expect(clock.done == values)
+    #expect(clock.doneAtEnd == [2_000])
+  }
+
+  @Test func `the calls that one read starts are spread over turns`() throws {
+    let client = try Client(loop)
+    for _ in 0..<100 {
+      client.write([0, 0, 0, 0, 1, 7], on: try client.open("/test.Bulk/SlowStart"), ends: true)
+    }
+    try client.send()
+    #expect(mostWorkOfOneTurn() <= 32)
+    _ = try client.takeBytes()
+    #expect(client.answers == 100)
+  }
+
+  /// As `Slow`, for each message of a stream.
+  private final class SlowStream: ServerCallHandler {
+    private let clock: Clock
+
+    init(_ clock: Clock) { self.clock = clock }
+
+    func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
+      clock.work(on: message[0])
+    }
+
+    func receiveEnd(on call: ServerCall) { receiveFailed(.ok, on: call) }
+
+    func receiveFailed(_ status: Status, on call: ServerCall) {
+      clock.doneAtEnd.append(clock.done.count)
+      call.finish(status)
+    }
+  }
+
   /// Takes as long as the loop may process input without polling.
   private final class Slow: ServerCallHandler {
     private let clock: Clock
@@ -181,18 +269,29 @@ struct LoopTurnTests {
     }
 
     func ask(_ path: String) throws {
+      write([0, 0, 0, 0, 1, 7], on: try open(path), ends: true)
+      try send()
+    }
+
+    func open(_ path: String) throws -> HTTP2Stream {
       let headers = HTTP2HeaderList()
       for (name, value) in [
         (":method", "POST"), (":scheme", "http"), (":path", path), (":authority", "localhost"),
         ("content-type", "application/grpc"), ("te", "trailers"),
       ] { headers.append(name, value) }
-      let stream = try session.request(headers, endStream: false, context: nil)
-      let message: [UInt8] = [0, 0, 0, 0, 1, 7]
+      return try session.request(headers, endStream: false, context: nil)
+    }
+
+    func write(_ message: [UInt8], on stream: HTTP2Stream, ends: Bool = false) {
       session.write(message.count, on: stream) { target in
         target.copyBytes(from: message)
         return message.count
       }
-      session.end(stream)
+      if ends { session.end(stream) }
+    }
+
+    /// Passes all that was written to the server, as one read.
+    func send() throws {
       let output = HTTP2Output()
       try session.pump(into: output, upTo: .max)
       try channel.writeInbound(ByteBuffer(bytes: output.bytes))
