@@ -11,6 +11,7 @@ package final class LogEngine<D: Disk>: Sendable {
   private let box: LogViewBox<D.File>
   private let home: DataFolder
   private let level: Mutex<UInt32>
+  private let savedMark = Atomic<UInt64>(0)
 
   /// Opens the data folder at `path`, and creates it if it does not exist.
   package convenience init(
@@ -177,8 +178,14 @@ package final class LogEngine<D: Disk>: Sendable {
 
   /// Raises the commit mark to `index` and makes it durable; see `LogWriter.saveCommitMark`. Call about once a second.
   package func saveCommitMark(_ index: UInt64) throws(CommitLogError) {
-    try withWriter { (writer) throws(CommitLogError) in try writer.saveCommitMark(index) }
+    try withWriter { (writer) throws(CommitLogError) in
+      try writer.saveCommitMark(index)
+      savedMark.store(writer.meta.durableCommitMark, ordering: .releasing)
+    }
   }
+
+  /// The mark that was durable after the last `saveCommitMark`. Does not wait for the disk.
+  package var savedCommitMark: UInt64 { savedMark.load(ordering: .acquiring) }
 
   package func truncateSuffix(from offset: UInt64) throws(CommitLogError) {
     try writer.withLock { (writer) throws(CommitLogError) in

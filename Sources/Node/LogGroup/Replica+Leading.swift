@@ -94,6 +94,8 @@ extension Replica {
 
   private func frames(for plan: AppendPlan) -> (bytes: [UInt8], last: UInt64)? {
     guard plan.last >= plan.first else { return ([], plan.previous.index) }
+    // Rule 31: no other server gets the only voter's change while this one could still lose it unnoticed.
+    if let change = core.changeByOnlyVoter, engine.savedCommitMark < change { return nil }
     if let outgoing, let first = outgoing.firstIndex, plan.first >= first {
       let last = outgoing.lastIndex(from: plan.first, maxBytes: settings.appendBytes)
       let indexes = plan.first...last
