@@ -12,13 +12,25 @@ extension Status {
   }
 
   /// This status with `unanswered: not_written` in its `ErrorInfo`. Without an `ErrorInfo`, or with the reason
-  /// OUTCOME_UNKNOWN, the status is returned unchanged.
-  package var markingUnansweredNotWritten: Status {
-    guard var info = errorInfo(), info.reason != "OUTCOME_UNKNOWN",
+  /// OUTCOME_UNKNOWN or SEQUENCE_TOO_OLD, the status is returned unchanged.
+  package var markingUnansweredNotWritten: Status { markingUnanswered(Self.notWritten.value) }
+
+  /// This status as the end of a call that has written none of its unanswered requests.
+  ///
+  /// If the server no longer knows the producer's requests, an earlier call may have written them. The Swift client keeps
+  /// track of that itself, and up to 1.0 it gets a new producer id only after `not_written`.
+  package func endingProduceStream(of userAgent: String?) -> Status {
+    let isForgotten = ["PRODUCER_UNKNOWN", "PRODUCER_FENCED"].contains(errorInfo()?.reason ?? "")
+    return isForgotten && userAgent != "distlog-swift"
+      ? markingUnanswered("not_written_by_this_call") : markingUnansweredNotWritten
+  }
+
+  private func markingUnanswered(_ value: String) -> Status {
+    guard var info = errorInfo(), !["OUTCOME_UNKNOWN", "SEQUENCE_TOO_OLD"].contains(info.reason),
       var all = try? StatusDetails(serialized: details),
       let place = all.details.firstIndex(where: { $0.isA(ErrorInfo.self) })
     else { return self }
-    info.metadata[Self.notWritten.key] = Self.notWritten.value
+    info.metadata[Self.notWritten.key] = value
     all.details[place] = AnyMessage(packing: info)
     return Status(code, message, details: all.serialized())
   }

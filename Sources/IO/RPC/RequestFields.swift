@@ -16,6 +16,8 @@ struct RequestFields {
       note(name, value, router)
     }
     isPlain = isPlain && isPost && isGRPC
+    // Such calls are rare, and their handlers get the user agent.
+    if route?.method.shape == .bidirectional { isPlain = false }
   }
 
   /// Evaluates one header. Comparing the length of the name first is fast, because few names have the same length.

@@ -160,7 +160,7 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
   private func finishIfDone() {
     guard isClosing, answered == accepted, refused.isEmpty, let call else { return }
     release()
-    call.finish(lastStatus.markingUnansweredNotWritten)
+    call.finish(lastStatus.endingProduceStream(of: call.metadata["user-agent"]))
   }
 
   func receiveEnd(on call: ServerCall) {
