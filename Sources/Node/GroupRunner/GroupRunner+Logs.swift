@@ -14,6 +14,9 @@ package struct CommittedLogs: Sendable {
   package let defaultStart: UInt64
   package let defaultEnd: UInt64
   package let featureLevel: UInt32
+  package let histories: Histories
+  /// Term of the entry `index`.
+  package let term: UInt64
 
   @inline(__always)
   init(_ state: borrowing ReplicatedState) {
@@ -23,12 +26,17 @@ package struct CommittedLogs: Sendable {
     defaultStart = state.start.offset
     defaultEnd = state.tail.nextOffset
     featureLevel = state.featureLevel
+    histories = state.histories
+    term = state.tail.lastTerm
   }
 }
 
 extension GroupRunner {
   /// The logs as of the last applied entry. Any thread.
   package var logs: CommittedLogs { committedLogs.withLock { $0 } }
+
+  /// The histories as of the last applied entry. Any thread.
+  package var histories: Histories { committedLogs.withLock { $0.histories } }
 
   /// Grows whenever `logs` changes. Any thread.
   package var logsVersion: Int { logsChanges.load(ordering: .sequentiallyConsistent) }

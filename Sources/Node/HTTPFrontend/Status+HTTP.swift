@@ -27,7 +27,7 @@ extension Status {
   /// The code that the Durable Streams protocol asks for.
   var httpStatusOfStream: Int {
     switch errorInfo()?.reason {
-    case "OFFSET_TRUNCATED": 410
+    case "OFFSET_TRUNCATED", "POSITION_MISMATCH": 410
     case "OFFSET_OUT_OF_RANGE": 400
     case "RECORD_TOO_LARGE", "TOO_MANY_RECORDS": 413
     // The request is not wrong, and clients would take 409 for a conflict with another writer.

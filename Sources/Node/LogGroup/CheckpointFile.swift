@@ -208,6 +208,8 @@ extension ReplicatedState {
     cursors = CursorTable(checkpoint.cursors)
     logs = LogTable(checkpoint.logs, lastID: checkpoint.lastLog)
     isPacked = checkpoint.isPacked
+    histories = Histories(checkpoint.histories, term: checkpoint.term)
+    logs.firstID = histories.current
     deletions = DeletionTable(checkpoint.deletions)
   }
 
@@ -226,6 +228,7 @@ extension ReplicatedState {
     checkpoint.cursors = cursors.sorted
     checkpoint.lastLog = logs.lastID
     checkpoint.isPacked = isPacked
+    checkpoint.histories = histories.states
     checkpoint.deletions = deletions.saved
     var writer = WireWriter(capacity: 1024 + 128 * logs.count)
     checkpoint.write(to: &writer)

@@ -139,7 +139,7 @@ package struct ClusterFolder<D: Disk> {
     }
     let engine = try LogEngine(path, disk: disk, options: options)
     do throws(CommitLogError) {
-      _ = try HardStateFile(
+      var hardState = try HardStateFile(
         in: engine.folder, of: NodeID(state.storageID), disk: disk, isNew: true)
       if state.phase == .forming {
         // If the log does not start at entry 1, it needs a checkpoint. Single servers and restored backups have none.
@@ -147,6 +147,11 @@ package struct ClusterFolder<D: Disk> {
           try engine.checkpoints.write(try firstState(of: engine, members: initialCluster.members))
         }
         try writeFirstEntries(initialCluster, engine)
+        // Only an adopted log has no time. It is restored, or may be a copy, so it may have gone on elsewhere.
+        if initialCluster.time == 0 {
+          try hardState.save(
+            HardState(term: Histories.jump(from: engine.tail.lastTerm, self.options)))
+        }
       }
     } catch {
       try? engine.close()

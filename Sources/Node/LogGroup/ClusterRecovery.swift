@@ -11,6 +11,8 @@ package final class ClusterRecovery<D: Disk> {
   private let replica: Replica<D>
   private let folder: ClusterFolder<D>
   private let state: BootstrapState
+  /// The term that begins a new history. Higher than any in which this server has voted.
+  private let term: UInt64
 
   /// Opens the data folder `path`, which must belong to a cluster member.
   package init(_ path: String, disk: D, options: CommitLog.Options) throws(CommitLogError) {
@@ -25,6 +27,7 @@ package final class ClusterRecovery<D: Disk> {
       path, disk: disk, settings: settings, initialMembers: state.initialCluster?.members ?? [],
       isNew: false,
       random: SeededRandom(seed: 1), at: .zero)
+    term = Histories.jump(from: replica.core.hard.term, options)
   }
 
   package var clusterID: String { "\(replica.engine.identity.clusterID)" }
@@ -73,20 +76,22 @@ package final class ClusterRecovery<D: Disk> {
   package func finishRepair() throws(CommitLogError) -> [MissedDeletion] {
     precondition(!isNeeded, "only a recovery finishes this repair")
     let deletions = try missedDeletions()
+    try beginHistory()
     if !deletions.isEmpty { try becomeOnlyMember(after: deletions) }
     try folder.noteRepairFinished()
     return deletions
+  }
+
+  /// Every leader that this server votes for from now on begins a new history (rule 49).
+  private func beginHistory() throws(CommitLogError) {
+    let state = HardState(term: term, vote: replica.id)
+    if case .failed(let error) = replica.disk.perform(.save(state)) { throw error }
   }
 
   private func becomeOnlyMember(after deletions: [MissedDeletion]) throws(CommitLogError) {
     let engine = replica.engine
     let member = own?.asVoter ?? Member(replica.id, name: "", address: "", isLearner: false)
     var tail = engine.tail
-    // The term of the new entry must be higher than any term in which this server has voted.
-    let term = max(replica.core.hard.term, tail.lastTerm) + 1
-    guard case .saved = replica.disk.perform(.save(HardState(term: term, vote: replica.id))) else {
-      throw .poisoned(why: "the vote cannot be written")
-    }
     let batch = FrameBatch(capacity: 4096)
     func append(_ kind: FrameKind, _ body: some ProtobufMessage) {
       batch.append(
@@ -124,6 +129,7 @@ package final class ClusterRecovery<D: Disk> {
   }
 
   private func endDoubt() throws(CommitLogError) {
+    try beginHistory()
     try replica.engine.acceptPacks()
     try replica.engine.checkpoints.remove(from: replica.engine.tail.nextIndex)
     if case .failed(let error) = replica.disk.perform(.confirmTail) { throw error }

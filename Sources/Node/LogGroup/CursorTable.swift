@@ -117,7 +117,7 @@ package struct CursorChange: Sendable {
   ///
   /// - Parameters:
   ///   - current: the cursor now; nil if it does not exist.
-  ///   - revision: the new revision, the index of the entry. So no revision is used twice, even if the cursor is deleted
+  ///   - revision: the new revision, the number of the entry. So no revision is used twice, even if the cursor is deleted
   ///     and created again.
   ///   - log: the log's id.
   ///   - end: the end of the log.

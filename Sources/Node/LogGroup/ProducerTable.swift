@@ -154,21 +154,23 @@ package struct ProducerTable: Equatable, Sendable {
   }
 
   /// The id and epoch for a producer that registers: the next epoch if its name exists, otherwise a new id.
-  package func next(subject: String, name: String, index: UInt64) -> (id: UInt64, epoch: UInt32) {
-    if !name.isEmpty, let id = subjects[subject]?.names[name],
+  package func next(
+    subject: String, name: String, index: UInt64, in histories: Histories = Histories()
+  ) -> (id: UInt64, epoch: UInt32) {
+    // An abandoned history may have given out the next epochs of an older id.
+    if !name.isEmpty, let id = subjects[subject]?.names[name], id >= histories.current,
       let producer = producers[id], producer.epoch < .max
     {
       return (id, producer.epoch + 1)
     }
-    // An entry's index is never reused, so the new id is unique.
-    return (index, 0)
+    return (histories.number(of: index), 0)
   }
 
   /// Applies an entry that assigned an id or a new epoch to a producer.
   package mutating func begin(
     id: UInt64, epoch: UInt32, subject: String, name: String, index: UInt64
   ) {
-    // A name that has used all its epochs gets a new id. The old id is removed.
+    // If a name gets a new id, the old id is removed.
     if !name.isEmpty, let before = subjects[subject]?.names[name], before != id {
       remove(before)
     }

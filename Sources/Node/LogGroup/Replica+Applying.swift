@@ -44,6 +44,7 @@ extension Replica {
     // Then the named logs end up as they are in `latest`, and their parts need not be applied twice.
     let catchesUp =
       index + 1 >= latest.tail.nextIndex && !pending.contains { $0.header.kind == .logs }
+      && applied.histories.current == latest.histories.current
     while count < pending.count, pending[count].header.index <= index {
       noteChangedLogs(by: pending[count], in: &changed, oldStarts: &oldStarts)
       applied.apply(pending[count], core.mutant, skipsParts: catchesUp)

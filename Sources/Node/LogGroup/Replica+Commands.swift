@@ -74,7 +74,7 @@ extension Replica {
     case .removeBeforeStart, .changeMembers: preconditionFailure("\(command) is handled by begin")
     case .initProducer(let subject, let name):
       let next = latest.producers.next(
-        subject: subject, name: name, index: latest.tail.nextIndex)
+        subject: subject, name: name, index: latest.tail.nextIndex, in: latest.histories)
       propose(
         .producers, ProducerEntry(id: next.id, epoch: next.epoch, subject: subject, name: name))
       return .producer(id: next.id, epoch: next.epoch)

@@ -17,7 +17,7 @@ extension Replica {
     }
     guard !diskQueue.isBusy else { return }
     let table = core.mutant == .cursorsJudgedByApplied ? applied.cursors : latest.cursors
-    let index = latest.tail.nextIndex
+    let revision = latest.histories.number(of: latest.tail.nextIndex)
     var entry = CursorsEntry()
     var created = 0
     var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
@@ -30,7 +30,7 @@ extension Replica {
       do throws(CursorRefusal) {
         let current = table[change.name, of: log?.id ?? 0]
         let new = try change.applied(
-          to: current, revision: index, log: log?.id ?? 0,
+          to: current, revision: revision, log: log?.id ?? 0,
           end: log?.offsets.upperBound ?? latest.tail.nextOffset,
           isTableFull: table.count + created >= CursorTable.limit)
         if new != current { entry.cursors.append(new) }

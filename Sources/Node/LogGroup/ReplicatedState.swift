@@ -8,6 +8,7 @@ package struct ReplicatedState: Sendable {
   package internal(set) var producers = ProducerTable()
   package internal(set) var cursors = CursorTable()
   package internal(set) var logs = LogTable()
+  package internal(set) var histories = Histories()
   package internal(set) var deletions = DeletionTable()
   /// Where the default log starts, as set by retention or a request. No log needs the entries up to its `index`.
   package internal(set) var start = LogStart()
@@ -34,6 +35,10 @@ package struct ReplicatedState: Sendable {
   mutating func apply(_ entry: PendingEntry, _ mutant: RaftMutant? = nil, skipsParts: Bool = false)
   {
     let header = entry.header
+    if Histories.isJump(from: tail.lastTerm, to: header.term), mutant != .historyContinues {
+      histories.begin(with: header, after: tail, logs)
+      logs.firstID = histories.current
+    }
     tail.nextOffset = header.nextOffset
     tail.nextIndex = header.index + 1
     tail.lastTerm = header.term

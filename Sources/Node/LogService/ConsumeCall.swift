@@ -45,6 +45,8 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   private var reply: ConsumeReply?
   private var stopOffset: UInt64?
   private var lost: UInt64 = 0
+  /// Where the reader resumes, until this server has reached that offset.
+  private var resumed: HistoryOffset?
   private var heartbeat: HeartbeatTimer?
   /// Whether a timer ends this Consume call if no record arrives within `wait_ms`.
   private var hasWaitTimer = false
@@ -166,11 +168,15 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   private func plan(_ request: ConsumeRequest) {
     do throws(Status) {
       // Only a server that is behind the others does not know the id.
-      guard request.logID <= service.runner.logs.named.lastID else { throw Status(.noLeader) }
+      guard request.logID < service.runner.logs.named.nextID else { throw Status(.noLeader) }
       // With a cursor, the log is known: its position must not be used in a new log of the same name.
       if log == nil { log = try service.log(named: request.log) } else { try refresh() }
       guard request.logID == 0 || request.logID == log?.id else {
         throw Status.logDeleted(request.log)
+      }
+      if request.start == .offset, let history = request.history {
+        resumed = HistoryOffset(request.offset, history: history)
+        try checkHistory(end: end)
       }
       let plan = try ConsumePlan(request, available: available)
       stopOffset = plan.stopOffset
@@ -182,6 +188,12 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     } catch {
       finish(error)
     }
+  }
+
+  private func checkHistory(end: UInt64) throws(Status) {
+    guard let resumed else { return }
+    try resumed.check(in: service.runner.histories, of: log?.id ?? 0, end: end)
+    if resumed.offset <= end { self.resumed = nil }
   }
 
   private var available: Range<UInt64> { look?.available ?? service.available(log) }
@@ -252,6 +264,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
     while phase == .sending, hasCapacity() {
       do throws(Status) { try refresh() } catch { return finish(error) }
       let end = end
+      do throws(Status) { try checkHistory(end: end) } catch { return finish(error) }
       let limit = min(end, stopOffset ?? end)
       if let stopOffset, cursor.nextOffset >= stopOffset { return finishEmpty() }
       let start = log?.offsets.lowerBound ?? service.runner.committedStart
@@ -320,7 +333,11 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   }
 
   private func position(end: UInt64) -> ConsumeReply.Position {
-    .init(end: end, start: available.lowerBound, lost: lost, logID: log?.id ?? 0)
+    let (id, next) = (log?.id ?? 0, cursor.nextOffset)
+    return .init(
+      end: end, start: available.lowerBound, lost: lost, logID: id,
+      histories: service.runner.histories,
+      historyAhead: resumed?.history ?? (next > end ? service.history(before: next, of: id) : nil))
   }
 
   private func sent() {
@@ -387,6 +404,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
 
   func check(_ now: NIODeadline) {
     if let refusal = service.memberRefusal { return finish(refusal) }
+    do throws(Status) { try checkHistory(end: end) } catch { return finish(error) }
     backpressure.endIfStalled(call, at: now, after: service.limits.consumerStall, release: release)
     {
       .consumerStalled(nextOffset: cursor.nextOffset, after: $0)

@@ -1,6 +1,7 @@
 import CommitLog
 import GRPCWire
 import LogAPI
+import LogGroup
 import RPC
 
 /// Builds the responses to Consume and ConsumeStream. Stored records already have the encoding of the response's field
@@ -15,8 +16,8 @@ struct ConsumeReply {
   let maxBytes: Int
   let filter: RecordFilter?
 
-  /// Buffer size in bytes for the fields after the records: three offsets, the number of lost records, and the log's id.
-  private static let numbersBytes = 64
+  /// Buffer size in bytes for the fields after the records: three offsets, the number of lost records, the log's id and its history.
+  private static let numbersBytes = 80
 
   /// The tag of the field `record`.
   static let recordTag: UInt8 = 2 << 3 | 2
@@ -38,6 +39,13 @@ struct ConsumeReply {
     var start: UInt64
     var lost: UInt64 = 0
     var logID: UInt64 = 0
+    var histories = Histories()
+    /// The history of the reader's offset, if this server has not reached that offset.
+    var historyAhead: UInt64?
+
+    func history(before next: UInt64) -> UInt64 {
+      historyAhead ?? histories.id(before: next, of: logID)
+    }
   }
 
   /// Sends consecutive records (a run) in one message.
@@ -81,11 +89,13 @@ struct ConsumeReply {
     guard isSingle else {
       response.records = records
       response.nextOffset = next
+      response.history = position.history(before: next)
       return call.send(response)
     }
     for record in records {
       response.record = record
       response.nextOffset = record.offset + 1
+      response.history = position.history(before: response.nextOffset)
       call.send(response)
       // Only the first message reports lost records.
       response.lostRecords = 0
@@ -103,6 +113,7 @@ struct ConsumeReply {
     response.startOffset = position.start
     response.lostRecords = position.lost
     response.logID = position.logID
+    response.history = position.history(before: next)
     response.heartbeat = heartbeat
     response.stalled = isStalled
     call.send(response)
@@ -116,5 +127,6 @@ struct ConsumeReply {
     writer.varint(field: 11, position.start)
     writer.varint(field: 13, position.lost)
     writer.varint(field: 17, position.logID)
+    writer.varint(field: 30, position.history(before: next))
   }
 }

@@ -18,6 +18,8 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   private var position: OrderPosition?
   /// By the rules of the last step. Nil until the start is known.
   private var permitted: PermittedLogs?
+  /// The history in the request's position, until this server has reached that position.
+  private var uncheckedHistory: UInt64?
   /// The last entry to read.
   private var last = UInt64.max
   private var read: ReaderThread.Job?
@@ -43,6 +45,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
     if let refusal = call.refusal(on: scan.selection.names.sorted()) { throw refusal }
     if !request.position.isEmpty {
       scan.resumed = try OrderPosition(request.position, service.runner.identity)
+      uncheckedHistory = OrderPosition.history(in: request.position)
     }
   }
 
@@ -97,9 +100,18 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
 
   /// Whether the consumer has seen entries that this server has not applied.
   private var isBehindPosition: Bool {
-    guard let position = scan.resumed else { return false }
-    let seen = position.record > 0 ? position.index : position.index - 1
-    return max(seen, position.deletedAsOf) > service.runner.logs.index
+    scan.resumed?.lastSeen ?? 0 > service.runner.logs.index
+  }
+
+  /// Ends the call if the consumer has seen entries that were given up. Returns whether it goes on.
+  private func checkHistory(in logs: CommittedLogs) -> Bool {
+    guard let held = uncheckedHistory, let seen = scan.resumed?.lastSeen else { return true }
+    let isReached = seen <= logs.index
+    if isReached { uncheckedHistory = nil }
+    if Histories.isAbandoned(held, own: logs.histories.id(ofEntry: seen), isReached: isReached) {
+      finish(.positionMismatch)
+    }
+    return !isOver
   }
 
   /// Which logs the caller may consume by the current rules. The result may be used on any thread.
@@ -107,6 +119,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
 
   private func findStart() {
     let logs = service.runner.logs
+    guard checkHistory(in: logs) else { return }
     for name in scan.selection.names.sorted() where !LogName.isDefault(name) {
       if let log = logs.named[name] {
         scan.required.append((log.id, name))
@@ -179,6 +192,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
     guard backpressure.allows(self, call, messageBytes: service.limits.streamMessageBytes, loop)
     else { return }
     let logs = service.runner.logs
+    guard checkHistory(in: logs) else { return }
     guard position.neededIndex <= logs.index else {
       guard position.index <= logs.index || !areAllClosed(in: logs.named) else {
         last = logs.index
@@ -212,7 +226,8 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   private func sendPosition() {
     var response = ConsumeResponse()
     response.heartbeat = true
-    response.position = position?.token(service.runner) ?? []
+    response.position =
+      uncheckedHistory == nil ? position?.token(service.runner) ?? [] : scan.request.position
     response.stalled = isWaiting && service.runner.status.isStalled
     call.send(response)
   }
@@ -223,6 +238,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
 
   func check(_ now: NIODeadline) {
     if let refusal = service.memberRefusal { return finish(refusal) }
+    guard checkHistory(in: service.runner.logs) else { return }
     backpressure.endIfStalled(call, at: now, after: service.limits.consumerStall, release: release)
     {
       Status(

@@ -25,7 +25,7 @@ package final class LogFollower: TailWaiter, OpenCall {
   package enum Start: Equatable {
     case earliest
     case end
-    case offset(UInt64)
+    case offset(HistoryOffset)
     /// The first record with this timestamp or a later one, in nanoseconds since 1970.
     case time(UInt64)
   }
@@ -51,6 +51,7 @@ package final class LogFollower: TailWaiter, OpenCall {
   private var use: ReadReports.Use?
   private var job: ReaderThread.Job?
   private var coldReads = 0
+  private var histories = Histories()
   /// The log's offsets at the last look.
   package private(set) var offsets: Range<UInt64> = 0..<0
   /// Why this server may lack acknowledged records; nil if it had all when the read began.
@@ -71,9 +72,14 @@ package final class LogFollower: TailWaiter, OpenCall {
   package var next: UInt64 { cursor.nextOffset }
   package var isClosed: Bool { log?.isClosed ?? false }
 
-  /// Differs for logs that have had the same name, also in other clusters.
+  /// An offset up to the log's end, as clients get it.
+  package func withHistory(_ offset: UInt64) -> HistoryOffset {
+    HistoryOffset(offset, history: histories.id(before: offset, of: log?.id ?? 0))
+  }
+
+  /// Differs for logs that have had the same name, also in other clusters, and for other records before `next`.
   package var identity: String {
-    String(core.runner.identity.history ^ (log?.id ?? 0), radix: 16)
+    String(core.runner.identity.history ^ (log?.id ?? 0), radix: 16) + withHistory(next).suffix
   }
 
   package var settings: (contentType: String, idleMs: Int64, expires: UInt64) {
@@ -117,7 +123,7 @@ package final class LogFollower: TailWaiter, OpenCall {
 
   private func hasRecords(from start: Start?) -> Bool {
     guard (try? look(first: true)) != nil else { return false }
-    if case .offset(let offset) = start { return offsets.contains(offset) }
+    if case .offset(let start) = start { return offsets.contains(start.offset) }
     return start == .earliest && !offsets.isEmpty
   }
 
@@ -132,9 +138,16 @@ package final class LogFollower: TailWaiter, OpenCall {
     switch start {
     case .earliest: ready(at: offsets.lowerBound)
     case .end: ready(at: offsets.upperBound)
-    case .offset(let offset) where offset > offsets.upperBound:
-      fail(.offsetOutOfRange(offset: offset, available: offsets))
-    case .offset(let offset): ready(at: offset)
+    case .offset(let start):
+      do throws(Status) {
+        try start.check(in: histories, of: log?.id ?? 0, end: offsets.upperBound)
+        guard start.offset <= offsets.upperBound else {
+          throw Status.offsetOutOfRange(offset: start.offset, available: offsets)
+        }
+        ready(at: start.offset)
+      } catch {
+        fail(error)
+      }
     case .time(let time):
       job = core.coldReads.run(for: client.subject, on: loop.eventLoop) { [core, log] _ in
         Result { () throws(CommitLogError) in try core.findOffset(at: time, in: log).offset }
@@ -162,6 +175,7 @@ package final class LogFollower: TailWaiter, OpenCall {
       loop.readReports.keep(new, with: &use, by: client.subject)
     }
     offsets = core.available(log)
+    histories = core.runner.histories
   }
 
   /// Passes the next records to `each`; none at the log's end.

@@ -5,10 +5,16 @@ import LogAPI
 import LogGroup
 
 /// Positions as clients get them: a format number, `LogIdentity.history`, the numbers, and a checksum.
-/// Format 2 adds `part`, and format 3 also `reportedAsOf` and `rights`.
+/// Format 2 adds `part`, and format 3 also `reportedAsOf` and `rights`. After a cluster's first history (`Histories`),
+/// `historyMark` and the history of `lastSeen` come before all that.
 extension OrderPosition {
   /// In format 1, without `starts`, which take 16 bytes each.
   private static let tokenBytes = 1 + 8 + 8 + 4 + 8 + 8 + 4
+
+  private static let historyMark: UInt8 = 0xFF
+
+  /// The last entry on which the position depends.
+  var lastSeen: UInt64 { max(record > 0 ? index : index - 1, deletedAsOf) }
 
   func token(_ runner: GroupRunner) -> [UInt8] {
     // Servers that do not know packs do not know format 2.
@@ -34,10 +40,21 @@ extension OrderPosition {
       writer.add(start.offset)
     }
     writer.add(CRC32C.checksum(writer.bytes))
-    return writer.bytes
+    let history = runner.histories.id(ofEntry: lastSeen)
+    guard history != 0 else { return writer.bytes }
+    var prefix = LittleEndianWriter()
+    prefix.add(Self.historyMark)
+    prefix.add(history)
+    return prefix.bytes + writer.bytes
+  }
+
+  static func history(in token: [UInt8]) -> UInt64 {
+    var reader = LittleEndianReader(token.dropFirst())
+    return token.first == historyMark ? reader.number() : 0
   }
 
   init(_ token: [UInt8], _ identity: LogIdentity) throws(Status) {
+    let token = token.first == Self.historyMark ? Array(token.dropFirst(9)) : token
     var reader = LittleEndianReader(token.dropFirst())
     let instance: UInt64 = reader.number()
     self.init(index: reader.number())
@@ -63,12 +80,16 @@ extension OrderPosition {
       reader.number() == CRC32C.checksum(Array(token.dropLast(4)))
     else { throw .invalid("position", "it is damaged, or not the `position` of a response") }
     guard instance == identity.history || instance == identity.logInstanceID.high else {
-      throw Status(
-        .failedPrecondition,
-        "the position is from another cluster, or from before a restore or a recovery: start without it",
-        reason: "POSITION_MISMATCH")
+      throw .positionMismatch
     }
   }
+}
+
+extension Status {
+  static let positionMismatch = Status(
+    .failedPrecondition,
+    "the position is from another cluster, or from before a restore or a recovery: start without it",
+    reason: "POSITION_MISMATCH")
 }
 
 extension LogIdentity {

@@ -25,6 +25,8 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case links
   /// A moving log start, so that a node that was down needs a snapshot.
   case trims
+  /// Restores, recoveries and accepted losses under living clients: `HistorySimulation`.
+  case history
 
   /// Picks a profile by seed. Profiles that need a rare combination of faults are listed more than once.
   static func chosen(_ random: inout SeededRandom) -> Profile {
@@ -45,7 +47,7 @@ extension Plan {
     var writer = PlanWriter(nodes: nodes, end: duration - 4 * Plan.second, random: random.fork())
     if writer.random.oneIn(5) { writer.plan.conditions.largestRecord = 256 << 10 }
     switch profile {
-    case .calm: break
+    case .calm, .history: break
     case .net, .crash, .disk, .leader, .all: writer.independentFaults(profile)
     case .elections: writer.elections()
     case .figure8: writer.figure8()

@@ -26,6 +26,7 @@ extension RaftMutant {
       .snapshotBeforeFetch, .packsBeyondApplied, .incompleteCountsAsUp:
       .trims
     case .leadsWithFailedDisk, .answersOutOfOrder: .disk
+    case .historyContinues: .history
     case .doubtWaitsForAll: .gone
     case .resendsWholeLog: .net
     case .stampsByOwnClock: .clocks

@@ -82,6 +82,7 @@ package struct Simulation {
 
   /// Runs until the end or the first breach.
   package mutating func run() -> Verdict {
+    if verdict.profile == .history { return HistorySimulation(options).run() }
     for node in nodes.indices { start(node) }
     for (place, step) in plan.steps.enumerated() { queue.add(.nemesis(place), at: step.time) }
     queue.add(.nemesis(-1), at: options.duration - Simulation.quietEnd)

@@ -111,6 +111,8 @@ package enum RaftMutant: String, CaseIterable, Sendable {
   case incompleteCountsAsUp
   /// Breaks rule 23: a server passes on requests again whose outcome is unknown.
   case forwardsAgain
+  /// Breaks rule 49: after a restore or a recovery, ids and revisions count on from the entry's index.
+  case historyContinues
   /// Breaks rule 45: lost connections alone count as the end of the leader's process.
   case electsWithoutProof
   /// Breaks rule 26: a consumer that starts at a timestamp gets an uncommitted record.

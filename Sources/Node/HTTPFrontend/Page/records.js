@@ -105,8 +105,8 @@ async function start(signal) {
   }
   // The response to HEAD has no sentence that explains an error.
   const { headers } = await ask(stream(), { method: "HEAD", signal }).catch(() => ask(`${stream()}?offset=now`, { signal }));
-  const first = Number(headers.get("stream-next-offset")) - PAGE;
-  return `offset=${first > Number(headers.get("distlog-start-offset")) ? first : -1}`;
+  const first = parseInt(headers.get("stream-next-offset")) - PAGE;
+  return `offset=${first > parseInt(headers.get("distlog-start-offset")) ? first : -1}`;
 }
 
 /** Shows records as they arrive. Returns when the log is closed; throws when the connection ends before. */
@@ -123,7 +123,7 @@ async function follow(place, signal) {
     const events = (rest + value).split("\n\n");
     rest = events.pop();
     const lastID = events.findLast((event) => /^id: -?\d/m.test(event))?.match(/^id: (.*)/m)[1];
-    if (lastID) place.query = `offset=${Number(lastID) + 1}`;
+    if (lastID) place.query = `offset=${parseInt(lastID) + 1}_${lastID.split("_")[1] ?? 0}`;
     const data = (event) => JSON.parse(event.slice(event.indexOf("data: ") + 6));
     add(events.filter((event) => event.startsWith("id: ")).slice(-PAGE).map(data));
     if (events.at(-1)?.startsWith("event: closed")) return say("The log is closed: no more records will come.");

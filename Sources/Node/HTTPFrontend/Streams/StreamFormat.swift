@@ -1,6 +1,7 @@
 import GRPCWire
 import JSON
 import LogAPI
+import LogService
 
 /// Writes records as the body of a response, or as server-sent events.
 struct StreamFormat {
@@ -46,7 +47,10 @@ struct StreamFormat {
     kind != .events ? 0 : records.preferred == .json ? 1 : records.preferred == .text ? 2 : 3
   }
 
-  func write(_ record: RecordView, at offset: UInt64, isFirst: Bool, to body: inout OutputBuffer) {
+  func write(
+    _ record: RecordView, at offset: UInt64, of log: LogFollower, isFirst: Bool,
+    to body: inout OutputBuffer
+  ) {
     if kind == .values || kind == .array { body.append(UInt8(ascii: isFirst ? "[" : ",")) }
     switch kind {
     case .bytes: body.append(record.value)
@@ -61,7 +65,7 @@ struct StreamFormat {
       records.write(record, at: offset, to: &body)
       body.append("\n")
     case .events:
-      body.append("id: \(offset)\ndata: ")
+      body.append("id: \(StreamOffset.eventID(before: log.withHistory(offset + 1)))\ndata: ")
       records.write(record, at: offset, to: &body)
       body.append("\n\n")
     }

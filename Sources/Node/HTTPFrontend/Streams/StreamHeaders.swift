@@ -109,9 +109,9 @@ extension HTTPRequest {
 
 enum StreamOffset {
   /// 20 digits, so that offsets sort as text (8).
-  static func text(_ offset: UInt64) -> String {
-    let digits = String(offset)
-    return String(repeating: "0", count: 20 - digits.utf8.count) + digits
+  static func text(_ place: HistoryOffset) -> String {
+    let digits = String(place.offset)
+    return String(repeating: "0", count: 20 - digits.utf8.count) + digits + place.suffix
   }
 
   /// Also accepts fewer digits.
@@ -119,8 +119,23 @@ enum StreamOffset {
     text.utf8.allSatisfy { (0x30...0x39).contains($0) } ? UInt64(text) : nil
   }
 
+  /// Reads what `text` has written. Fewer digits are a record's offset, in whatever history.
+  static func place(_ text: String) -> HistoryOffset? {
+    let parts = text.split(separator: "_", omittingEmptySubsequences: false).map {
+      parse(String($0))
+    }
+    guard parts.count <= 2, let offset = parts[0] else { return nil }
+    if parts.count == 2 { return parts[1].map { HistoryOffset(offset, history: $0) } }
+    return HistoryOffset(offset, history: text.utf8.count == 20 ? 0 : nil)
+  }
+
+  /// The id of the event with the record before `next`.
+  static func eventID(before next: HistoryOffset) -> String {
+    (next.offset == 0 ? "-1" : "\(next.offset - 1)") + next.suffix
+  }
+
   /// The headers that tell where a stream ends, or where to go on.
-  static func headers(_ next: UInt64, isClosed: Bool) -> Headers {
+  static func headers(_ next: HistoryOffset, isClosed: Bool) -> Headers {
     [("stream-next-offset", text(next))] + (isClosed ? [("stream-closed", "true")] : [])
   }
 }

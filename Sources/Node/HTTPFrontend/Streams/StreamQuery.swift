@@ -53,7 +53,7 @@ struct StreamQuery {
     cursor = try request.number("cursor", 0...1 << 62)
     let offset = try request.choice("offset", "-1, now, or a Stream-Next-Offset") {
       text -> LogFollower.Start? in
-      text == "-1" ? .earliest : text == "now" ? .end : StreamOffset.parse(text).map { .offset($0) }
+      text == "-1" ? .earliest : text == "now" ? .end : StreamOffset.place(text).map { .offset($0) }
     }
     let time = try request.choice("time", "a time like 2030-01-31T12:00:00Z", CalendarTime.parse)
     guard offset == nil || time == nil else { throw .badRequest("use offset or time, not both") }
@@ -69,12 +69,12 @@ struct StreamQuery {
   /// The id of an event is the offset of its record. The first event has that of the record before the start.
   private static func resumption(_ request: HTTPRequest) throws(Status) -> LogFollower.Start? {
     guard let text = try request.header("Last-Event-ID") else { return nil }
-    if text == "-1" { return .offset(0) }
+    if text == "-1" { return .offset(HistoryOffset(0, history: nil)) }
     if text == deletedID { throw Status(.notFound, "the log was deleted", reason: "LOG_NOT_FOUND") }
-    guard let last = StreamOffset.parse(text), last < .max else {
+    guard let last = StreamOffset.place(text), last.offset < .max else {
       throw .badRequest("Last-Event-ID must be the offset of the last record that was received")
     }
-    return .offset(last + 1)
+    return .offset(HistoryOffset(last.offset + 1, history: last.history ?? 0))
   }
 }
 

@@ -95,7 +95,7 @@ final class StreamRead {
     var count = 0
     if query.mode == .longPoll || query.start != .end {
       let isRead = try log.read(maxRecords: query.limit, maxBytes: Self.responseBytes) {
-        format.write($1, at: $0, isFirst: count == 0, to: &body)
+        format.write($1, at: $0, of: log, isFirst: count == 0, to: &body)
         count += 1
       }
       guard isRead else { return }
@@ -122,7 +122,8 @@ final class StreamRead {
   /// The headers of a response with the last `count` records that were read, and its entity tag.
   private func headers(_ count: Int) -> (all: Headers, tag: String?) {
     let isUpToDate = isAtEnd && log.doubt == nil
-    var headers = StreamOffset.headers(log.next, isClosed: isUpToDate && log.isClosed)
+    var headers = StreamOffset.headers(
+      log.withHistory(log.next), isClosed: isUpToDate && log.isClosed)
     if isUpToDate { headers.append(("stream-up-to-date", "true")) }
     if query.mode == .longPoll {
       headers.append(("stream-cursor", "\(max(cursor, Self.interval))"))
@@ -157,8 +158,9 @@ final class StreamRead {
     if query.view == nil {
       if count > 0 || isFirst || isFinal { event.writeString(control(isFinal: isFinal)) }
     } else if isFirst || isFinal {
+      let id = StreamOffset.eventID(before: log.withHistory(log.next - UInt64(count)))
       event = ByteBuffer(
-        string: isFirst ? "retry: 500\nid: \(Int128(log.next) - Int128(count) - 1)\n\n" : "")
+        string: isFirst ? "retry: 500\nid: \(id)\n\n" : "")
       event.writeImmutableBuffer(records)
       if isFinal { event.writeString("event: closed\ndata: {\"nextOffset\":\(log.next)}\n\n") }
     }
@@ -179,7 +181,7 @@ final class StreamRead {
     var body = OutputBuffer(capacity: 1_024)
     var count = 0
     let isRead = try log.read(maxRecords: query.limit, maxBytes: Self.eventBytes) {
-      format.write($1, at: $0, isFirst: count == 0, to: &body)
+      format.write($1, at: $0, of: log, isFirst: count == 0, to: &body)
       count += 1
     }
     guard isRead else { return nil }
@@ -243,14 +245,18 @@ final class StreamRead {
     var headers: Headers = [("cache-control", "no-cache, no-store"), ("x-accel-buffering", "no")]
     if format.usesBase64 { headers.append(("stream-sse-data-encoding", "base64")) }
     if isEmpty {
-      headers += StreamOffset.headers(log.next, isClosed: true) + [("stream-up-to-date", "true")]
+      headers +=
+        StreamOffset.headers(log.withHistory(log.next), isClosed: true) + [
+          ("stream-up-to-date", "true")
+        ]
     }
     reply.begin(HTTPResponse(200, type: "text/event-stream", headers: headers))
   }
 
   private func control(isFinal: Bool) -> String {
     cursor = max(cursor, Self.interval)
-    return "event: control\ndata: {\"streamNextOffset\":\"\(StreamOffset.text(log.next))\","
+    return
+      "event: control\ndata: {\"streamNextOffset\":\"\(StreamOffset.text(log.withHistory(log.next)))\","
       + (isFinal ? "\"streamClosed\":true" : "\"streamCursor\":\"\(cursor)\"")
       + (isAtEnd ? ",\"upToDate\":true}\n\n" : "}\n\n")
   }

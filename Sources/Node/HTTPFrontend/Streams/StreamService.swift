@@ -84,8 +84,10 @@ extension HTTPFrontend {
       log.close()
       if case .failed(let status) = event { return reply.fail(status) }
       let settings = log.settings
-      var headers = StreamOffset.headers(log.offsets.upperBound, isClosed: log.isClosed)
-      headers.append(("distlog-start-offset", StreamOffset.text(log.offsets.lowerBound)))
+      var headers = StreamOffset.headers(
+        log.withHistory(log.offsets.upperBound), isClosed: log.isClosed)
+      headers.append(
+        ("distlog-start-offset", StreamOffset.text(log.withHistory(log.offsets.lowerBound))))
       if settings.idleMs > 0 { headers.append(("stream-ttl", "\(settings.idleMs / 1_000)")) }
       if settings.expires > 0 {
         let time = CalendarTime.format(settings.expires)
@@ -177,14 +179,17 @@ extension HTTPFrontend {
       timer.cancel()
       switch result {
       case .success(let next):
-        reply.send(Self.response(to: request, !values.isEmpty, next: next, reply))
-      case .failure(let status): Self.respond(to: request, !values.isEmpty, refusal: status, reply)
+        reply.send(
+          Self.response(
+            to: request, !values.isEmpty, next: service.withHistory(next, of: request.log), reply))
+      case .failure(let status):
+        Self.respond(to: request, !values.isEmpty, refusal: status, service, reply)
       }
     }
   }
 
   private static func response(
-    to request: StreamRequest, _ hasRecords: Bool, next: UInt64, _ reply: Reply
+    to request: StreamRequest, _ hasRecords: Bool, next: HistoryOffset, _ reply: Reply
   )
     -> HTTPResponse
   {
@@ -200,11 +205,13 @@ extension HTTPFrontend {
 
   /// Responds to a write that has had no effect. That is a success if an earlier request has had it.
   private static func respond(
-    to request: StreamRequest, _ hasRecords: Bool, refusal: Status, _ reply: Reply
+    to request: StreamRequest, _ hasRecords: Bool, refusal: Status, _ service: LogService,
+    _ reply: Reply
   ) {
     let facts = Dictionary(refusal.metadata() ?? []) { $1 }
     guard let next = facts["next"].flatMap({ UInt64($0) }) else { return reply.fail(refusal) }
-    var headers = StreamOffset.headers(next, isClosed: facts["closed"] == "true")
+    var headers = StreamOffset.headers(
+      service.withHistory(next, of: request.log), isClosed: facts["closed"] == "true")
     switch (refusal.errorInfo()?.reason, request.producer) {
     case ("LOG_EXISTS", _):
       return reply.send(HTTPResponse(200, type: facts["content_type"], headers: headers))

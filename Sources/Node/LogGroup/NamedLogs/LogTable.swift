@@ -19,6 +19,8 @@ package struct LogTable: Sendable, Equatable {
   private var names = SortedTree<Name>()
   /// The highest id that a log has had.
   package private(set) var lastID: UInt64 = 0
+  /// New logs get no lower id: an abandoned history may have used it.
+  var firstID: UInt64 = 0
   /// The sum of `NamedLog.bytes`.
   package private(set) var bytes: UInt64 = 0
   /// Number of logs in `limited`. Idle logs without limits cost retention no scan.
@@ -38,6 +40,7 @@ package struct LogTable: Sendable, Equatable {
   }
 
   package var count: Int { logs.count }
+  package var nextID: UInt64 { max(lastID + 1, firstID) }
   /// Whether a named log has ever existed. Until then, all records on disk belong to the default log.
   package var wasUsed: Bool { lastID > 0 }
   /// In the order of their creation.
@@ -152,7 +155,7 @@ package struct LogTable: Sendable, Equatable {
 
   /// The change that creates a log.
   func creation(of name: String, _ settings: LogSettings = LogSettings()) -> LogChange {
-    var change = LogChange(of: lastID + 1)
+    var change = LogChange(of: nextID)
     change.name = name
     change.settings = settings
     return change

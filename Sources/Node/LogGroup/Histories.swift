@@ -1,0 +1,104 @@
+import CommitLog
+import Raft
+
+/// The places at which the log went on after committed entries were given up. Part of the replicated state (rule 49).
+///
+/// A restore, a recovery, an accepted loss and a repair use indexes and offsets again, while clients hold values from the
+/// abandoned entries. Each of them makes the term jump, which every feature level can store and replicate. The first entry
+/// after a jump begins a new history. Ids and revisions count from its id, and readers' offsets and positions carry it.
+/// A cluster's first history has the id 0.
+package struct Histories: Equatable, Sendable {
+  private struct History: Equatable, Sendable {
+    var id = Histories.unknown
+    /// The first entry.
+    var index: UInt64 = 0
+    /// Where the logs ended before that entry, by their ids.
+    var ends: [UInt64: UInt64] = [:]
+  }
+
+  /// Stands for histories that a server no longer knows, and matches every id. Above all indexes, below all other ids.
+  package static let unknown: UInt64 = 1 << 48
+  /// Maximum number of histories that are remembered.
+  package static let limit = 16
+  /// Small, because a new server accepts no term above 2^32.
+  private static let minJump: UInt64 = 100_000
+
+  /// Invariant: ids and indexes ascend.
+  private var list: [History] = []
+
+  package init() {}
+
+  /// - Parameter term: of the checkpoint's entry.
+  init(_ states: [HistoryState], term: UInt64) {
+    list = states.map { state in
+      let ends = stride(from: 1, to: state.ends.count, by: 2).map {
+        (state.ends[$0 - 1], state.ends[$0])
+      }
+      return History(id: state.id, index: state.index, ends: Dictionary(ends) { $1 })
+    }
+    // Version 1.0 leaves the histories out of its checkpoints.
+    if list.isEmpty, term >= Self.minJump { list = [History()] }
+  }
+
+  var states: [HistoryState] {
+    list.map { history in
+      var state = HistoryState()
+      (state.id, state.index) = (history.id, history.index)
+      state.ends = history.ends.sorted { $0.key < $1.key }.flatMap { [$0.key, $0.value] }
+      return state
+    }
+  }
+
+  // MARK: Beginning a history
+
+  /// A term that begins a new history. Its random part comes from the options' source of ids.
+  static func jump(from term: UInt64, _ options: CommitLog.Options) -> UInt64 {
+    term + minJump + options.newIdentity().clusterID.low % minJump
+  }
+
+  /// Half a jump is enough: the leader's log may end in a later term than the server that jumped has known.
+  package static func isJump(from old: UInt64, to new: UInt64) -> Bool {
+    new > old && new - old >= minJump / 2
+  }
+
+  /// Begins a history with the entry `first`.
+  ///
+  /// Its id is the time in microseconds. That is above all numbers of an abandoned history, which has had fewer entries
+  /// than microseconds, and exact in JSON. If the clock is behind, the random length of the jump keeps them apart instead.
+  mutating func begin(with first: FrameHeader, after tail: LogTail, _ logs: LogTable) {
+    let time = first.logTime / 1_000
+    let used = max(number(of: first.index), logs.lastID, Self.unknown)
+    let isTimeNew = first.logTime > tail.lastLogTime && time > used
+    let id = isTimeNew ? time : max(time, used) &+ (first.term - tail.lastTerm) &* 1_000_000
+    var ends: [UInt64: UInt64] = [0: tail.nextOffset]
+    for log in logs.all where log.offsets.upperBound > 0 { ends[log.id] = log.offsets.upperBound }
+    list.append(History(id: id, index: first.index, ends: ends))
+    if list.count > Self.limit { list.replaceSubrange(0..<2, with: [History()]) }
+  }
+
+  // MARK: What clients hold
+
+  package var current: UInt64 { list.last?.id ?? 0 }
+
+  /// A number that no other entry of any history has: for producer ids and cursor revisions.
+  /// - Parameter index: an entry of the current history.
+  func number(of index: UInt64) -> UInt64 { current &+ index &- (list.last?.index ?? 0) }
+
+  /// The history of an entry.
+  package func id(ofEntry index: UInt64) -> UInt64 { list.last { index >= $0.index }?.id ?? 0 }
+
+  /// The history of the record before `offset`.
+  /// - Parameter log: id of a named log; 0 for the default log.
+  package func id(before offset: UInt64, of log: UInt64) -> UInt64 {
+    list.last { offset > $0.ends[log] ?? 0 }?.id ?? 0
+  }
+
+  /// Whether a reader has read records that were given up.
+  /// - Parameters:
+  ///   - held: the history that the reader got with its offset or position.
+  ///   - own: the history of the same place on this server.
+  ///   - isReached: whether this server has applied that place. Until then, the answer false can change.
+  package static func isAbandoned(_ held: UInt64, own: UInt64, isReached: Bool) -> Bool {
+    held != unknown && own != unknown && (isReached ? held != own : held < own)
+  }
+}

@@ -1,0 +1,52 @@
+import GRPCWire
+import GroupRunner
+import LogAPI
+import LogGroup
+
+/// An offset at which a reader resumes, with the history (`Histories`) of the record before it.
+package struct HistoryOffset: Equatable, Sendable {
+  package let offset: UInt64
+  /// nil: any.
+  package let history: UInt64?
+
+  package init(_ offset: UInt64, history: UInt64?) {
+    self.offset = offset
+    self.history = history
+  }
+
+  /// What follows the offset in text; empty in a cluster's first history.
+  package var suffix: String {
+    guard let history, history != 0 else { return "" }
+    return "_\(history)"
+  }
+
+  /// Throws if the reader has read records that were given up. Must be repeated while the offset is beyond `end`.
+  func check(in histories: Histories, of log: UInt64, end: UInt64) throws(Status) {
+    guard let history,
+      Histories.isAbandoned(
+        history, own: histories.id(before: offset, of: log), isReached: offset <= end)
+    else { return }
+    throw Status(
+      .failedPrecondition,
+      "offset \(offset) is from before a restore or a recovery that has given up records before it: choose a new start",
+      reason: "POSITION_MISMATCH")
+  }
+}
+
+extension LogServiceCore {
+  /// The history of an offset that this server may not have reached.
+  func history(before offset: UInt64, of log: UInt64) -> UInt64 {
+    let logs = runner.logs
+    return Histories.isJump(from: logs.term, to: runner.status.term)
+      ? Histories.unknown : logs.histories.id(before: offset, of: log)
+  }
+}
+
+extension LogService {
+  /// An offset that the leader has returned for a write, as clients get it.
+  package func withHistory(_ offset: UInt64, of name: String) -> HistoryOffset {
+    let logs = core.runner.logs.named
+    let id = LogName.isDefault(name) ? 0 : logs[name]?.id ?? logs.nextID
+    return HistoryOffset(offset, history: core.history(before: offset, of: id))
+  }
+}

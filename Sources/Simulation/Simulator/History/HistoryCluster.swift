@@ -1,0 +1,158 @@
+import CommitLog
+import LogGroup
+import Raft
+import SimulatedDisk
+
+/// Replicas on data folders that the operator's tools can work on. Disks and network take no time, and do not fail.
+final class HistoryCluster {
+  typealias Node = Replica<SimulatedDisk>
+
+  struct Breach: Error, CustomStringConvertible {
+    let description: String
+    init(_ description: String) { self.description = description }
+  }
+
+  static let path = "/data"
+
+  private(set) var nodes: [Node] = []
+  /// Simulated time in nanoseconds.
+  private let time = SimulatedClock()
+  let wallClock: WallClock
+  private(set) var events = 0
+  private let mutant: RaftMutant?
+  private var random: SeededRandom
+  private var effects: [(node: Node, effect: ReplicaEffect)] = []
+  private var outcome: CommandOutcome?
+
+  init(mutant: RaftMutant?, random: SeededRandom) {
+    self.mutant = mutant
+    self.random = random
+    wallClock = WallClock(time)
+  }
+
+  var now: UInt64 { time.now }
+  private var instant: Instant { Instant(nanoseconds: now + Plan.second) }
+
+  /// The options of a new process.
+  func options() -> CommitLog.Options {
+    var options = CommitLog.Options()
+    (options.segmentBytes, options.indexBytes, options.reserveStep) = (32 << 10, 12 * 256, 8 << 10)
+    options.clock = { [wallClock] in wallClock.now }
+    let identity = LogIdentity(clusterID: newID(), storageID: newID(), logInstanceID: newID())
+    options.newIdentity = { identity }
+    return options
+  }
+
+  private func newID() -> UniqueID { UniqueID(high: random.next(), low: random.next()) }
+
+  private func member(_ id: NodeID, isLearner: Bool = false) -> Member {
+    var member = Member(id, name: "n\(id.low)", address: "n\(id.low):1", isLearner: isLearner)
+    member.wantsVote = isLearner
+    return member
+  }
+
+  // MARK: Servers
+
+  /// Starts the only server of a new cluster, or adds a server to the running one.
+  func addServer() throws {
+    let (disk, id, identity) = (SimulatedDisk(), newID(), nodes.first?.engine.identity)
+    let cluster = InitialCluster(
+      clusterID: "\(identity?.clusterID ?? newID())",
+      logID: "\(identity?.logInstanceID ?? newID())",
+      time: wallClock.now, members: nodes.isEmpty ? [member(NodeID(id))] : [],
+      featureLevel: FeatureLevel.current)
+    try disk.makeFolder(Self.path)
+    try BootstrapFile(in: Self.path, disk: disk).write(
+      BootstrapState(nodes.isEmpty ? .forming : .joining, id, cluster))
+    try start(disk)
+    guard nodes.count > 1 else { return }
+    let learner = member(NodeID(id), isLearner: true)
+    _ = try request(.changeMembers(.add(learner, featureLevel: FeatureLevel.current)))
+    try wait(for: "a new voter") { nodes.allSatisfy { $0.core.membership.isVoter(learner.id) } }
+  }
+
+  /// Ends all servers, and starts one on each of these disks.
+  func replaceServers(by disks: [SimulatedDisk]) throws {
+    nodes = []
+    for disk in disks { try start(disk) }
+    _ = try leader()
+  }
+
+  private func start(_ disk: SimulatedDisk) throws {
+    var settings = Node.Settings()
+    settings.log = options()
+    settings.retentionInterval = 0
+    let folder = ClusterFolder(Self.path, disk: disk, options: settings.log)
+    var state = try folder.state { member($0) }
+    if state.phase != .member { state = try folder.complete(state) }
+    nodes.append(
+      try Node(
+        Self.path, disk: disk, settings: settings,
+        initialMembers: state.initialCluster?.members ?? [],
+        isNew: false, random: random.fork(), mutant: mutant, at: instant))
+  }
+
+  /// Waits for a leader.
+  func leader() throws -> Node {
+    func leads(_ node: Node) -> Bool { node.core.role == .leader && node.core.hasCommittedInTerm }
+    try wait(for: "a leader") { nodes.contains(where: leads) }
+    return nodes.filter(leads)[0]
+  }
+
+  private func wait(for what: String, _ isDone: () -> Bool) throws {
+    let end = now + 20 * Plan.second
+    while !isDone() {
+      guard now < end else { throw Breach("the cluster does not get \(what)") }
+      tick()
+    }
+  }
+
+  // MARK: Events
+
+  /// Lets 10 ms pass.
+  func tick() {
+    time.set(now + 10_000_000)
+    for node in nodes where node.deadline <= instant { carryOut(node, node.tick(at: instant)) }
+  }
+
+  func request(_ command: Command) throws -> CommandOutcome? {
+    let node = try leader()
+    outcome = nil
+    carryOut(node, node.request(command, id: 1, at: instant))
+    try wait(for: "an answer") { outcome != nil }
+    return outcome
+  }
+
+  func append(_ value: [UInt8], to log: String?, as stamp: ProducerStamp) throws -> ProduceOutcome {
+    let (node, inbox, batch) = (try leader(), SimulatedCall.Inbox(), AppendBatch())
+    let call = SimulatedCall(to: 0, incarnation: 0, inbox)
+    batch.add(
+      [Record(value: value)], log: log, condition: .init(producer: stamp, expectedOffset: nil),
+      for: call)
+    carryOut(node, node.append(batch, at: instant))
+    try wait(for: "an answer") { !inbox.answers.isEmpty }
+    return inbox.answers[0].1
+  }
+
+  /// Carries out effects, and all that follow from them.
+  private func carryOut(_ node: Node, _ first: [ReplicaEffect]) {
+    func add(_ node: Node, _ new: [ReplicaEffect]) {
+      effects += (new + node.endTurn(at: instant)).map { (node, $0) }
+    }
+    add(node, first)
+    while !effects.isEmpty {
+      let (node, effect) = effects.removeFirst()
+      events += 1
+      switch effect {
+      case .disk(let jobs): add(node, node.done(node.disk.perform(jobs), at: instant))
+      case .send(let packet, let id):
+        for other in nodes where other.id == id {
+          add(other, other.receive(packet, from: node.id, at: instant))
+        }
+      case .answer(let batch, let term): batch.answer(term: term)
+      case .resolved(_, let resolved): outcome = resolved
+      default: break
+      }
+    }
+  }
+}

@@ -1,0 +1,124 @@
+import CommitLog
+import LogGroup
+import Raft
+import SimulatedDisk
+
+/// A run of the profile `history`: the cluster goes back to earlier states again and again, while its clients live on
+/// (rule 49). It is separate from `Simulation`, whose oracle requires that no committed entry is ever lost.
+final class HistorySimulation {
+  /// What is left after a disaster.
+  private struct Remains {
+    let backup: [UInt8]
+    /// Those of a bare majority, the leader's first.
+    let disks: [SimulatedDisk]
+    let contents: HistoryClients.Contents
+  }
+
+  private static let requestsPerRound = 50
+
+  private let options: Simulation.Options
+  private let cluster: HistoryCluster
+  private var clients: HistoryClients
+  private var random: SeededRandom
+  private var remains: [Remains] = []
+
+  init(_ options: Simulation.Options) {
+    self.options = options
+    var random = SeededRandom(seed: options.seed)
+    cluster = HistoryCluster(mutant: options.mutant, random: random.fork())
+    clients = HistoryClients(cluster, random: random.fork())
+    self.random = random
+  }
+
+  /// Sends 100 requests for each second of the run's length. Elections take extra time.
+  func run() -> Simulation.Verdict {
+    var verdict = Simulation.Verdict(seed: options.seed, nodes: options.nodes, profile: .history)
+    do {
+      try cluster.addServer()
+      for round in 0..<2 * options.duration / Plan.second {
+        if round > 1, round % 2 == 0 {
+          try goBack(to: remains[random.oneIn(2) ? remains.count - 1 : random.below(remains.count)])
+          verdict.faults += 1
+        }
+        if cluster.nodes.count == 1, random.oneIn(3) {
+          for _ in 1..<options.nodes { try cluster.addServer() }
+          verdict.changes += 1
+        }
+        for _ in 0..<Self.requestsPerRound {
+          try clients.act(&verdict)
+          cluster.tick()
+        }
+        if round % 2 == 0 { try save() }
+      }
+    } catch {
+      verdict.breach = "\(error)"
+    }
+    (verdict.breachTime, verdict.events, verdict.backups) = (
+      cluster.now, cluster.events, remains.count
+    )
+    return verdict
+  }
+
+  private func save() throws {
+    let leader = try cluster.leader()
+    var backup: [UInt8] = []
+    leader.engine.noteCommitted(leader.applied.position.index)
+    _ = try leader.engine.backup { backup += $0 }
+    let nodes = ([leader] + cluster.nodes.filter { $0 !== leader }).prefix(
+      leader.core.membership.quorum)
+    for node in nodes where random.oneIn(2) { try node.checkpointAll() }
+    remains.append(
+      Remains(backup: backup, disks: nodes.map { copy($0.engine.disk) }, contents: clients.contents)
+    )
+  }
+
+  private func copy(_ disk: SimulatedDisk) -> SimulatedDisk { disk.afterPowerCut(.all, &random) }
+
+  private func goBack(to remains: Remains) throws {
+    // The new machines' clocks may be a day behind.
+    cluster.wallClock.jump(to: random.oneIn(8) ? -86_400_000_000_000 : 0)
+    clients.contents = remains.contents
+    try cluster.replaceServers(
+      by: random.oneIn(2) ? [restore(remains.backup)] : recover(remains.disks.map(copy)))
+  }
+
+  private func restore(_ backup: [UInt8]) throws -> SimulatedDisk {
+    note("restore")
+    let disk = SimulatedDisk()
+    var rest = backup[...]
+    _ = try LogEngine.restore(
+      "backup", into: HistoryCluster.path, disk: disk, options: cluster.options(),
+      keepsClusterID: random.oneIn(2)
+    ) { buffer in
+      let piece = rest.prefix(buffer.count)
+      buffer.copyBytes(from: piece)
+      rest = rest.dropFirst(piece.count)
+      return piece.count
+    }
+    return disk
+  }
+
+  /// Runs one of the operator's tools on the first disk. Returns the disks that go on.
+  private func recover(_ disks: [SimulatedDisk]) throws -> [SimulatedDisk] {
+    let recovery = try ClusterRecovery(
+      HistoryCluster.path, disk: disks[0], options: cluster.options())
+    var left = [disks[0]]
+    if !recovery.isNeeded {
+      note("verify --repair")
+      _ = try recovery.finishRepair()
+    } else if random.oneIn(2) {
+      note("recover")
+      _ = try recovery.run()
+    } else {
+      note("accept-loss")
+      try recovery.acceptLoss()
+      left = disks
+    }
+    try recovery.close()
+    return left.map(copy)
+  }
+
+  private func note(_ what: String) {
+    if cluster.now >= options.traceFrom { options.trace?("\(Double(cluster.now) / 1e9) \(what)") }
+  }
+}
