@@ -42,7 +42,10 @@ final class FuzzDisk: Disk, @unchecked Sendable {
     return file
   }
 
-  func open(_ path: String) throws(CommitLogError) -> FuzzFile {
+  func link(_ path: String, to newPath: String) throws(CommitLogError) { files[newPath] = files[path] }
+  func space(of folder: String) -> DiskSpace { DiskSpace(free: 0, used: 0) }
+
+  func open(_ path: String, named name: String) throws(CommitLogError) -> FuzzFile {
     guard let file = files[path] else { throw .io(file: path, call: "open", code: 2) }
     return file
   }
@@ -119,6 +122,7 @@ final class FuzzFile: DiskFile, @unchecked Sendable {
     count = size
   }
 
+  var sharing: FileSharing { .linked }
   func size() throws(CommitLogError) -> UInt64 { UInt64(count) }
   func modificationTime() throws(CommitLogError) -> UInt64 { 0 }
   func setModificationTime(_ time: UInt64) {}

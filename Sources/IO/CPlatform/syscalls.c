@@ -54,6 +54,13 @@ static void *shrink_and_close(void *argument) {
   return NULL;
 }
 
+int cplatform_is_only_user(int fd) {
+  // Only a file that nobody else has open gets a lease. The lease's usual signal would end the process.
+  if (fcntl(fd, F_SETSIG, SIGURG) != 0) return -1;
+  if (fcntl(fd, F_SETLEASE, F_WRLCK) != 0) return errno == EAGAIN ? 0 : -1;
+  return fcntl(fd, F_SETLEASE, F_UNLCK) == 0 ? 1 : -1;
+}
+
 static bool may_shrink(int fd) {
   struct stat file;
   struct statvfs disk;
@@ -62,9 +69,7 @@ static bool may_shrink(int fd) {
   if (file.st_size <= 2 * shrink_step || fstatvfs(fd, &disk) != 0 ||
       disk.f_bavail * disk.f_frsize / (4 * max_shrinking) < (uint64_t)file.st_size)
     return false;
-  // Only a file that nobody else has open gets a lease. The lease's usual signal would end the process.
-  return fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_WRLCK) == 0 &&
-         fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
+  return cplatform_is_only_user(fd) == 1;
 }
 
 void cplatform_close_gently(int fd) {

@@ -75,15 +75,18 @@ package struct DataFolder {
 
   /// Writes the identity file durably, which makes the folder a valid data folder.
   func writeIdentity<D: Disk>(_ identity: LogIdentity, _ disk: D) throws(CommitLogError) {
-    let new = identityFile + ".new"
-    let file = try disk.create(new)
+    try writeIdentity(identity, through: try disk.create(identityFile + ".new"), disk)
+  }
+
+  /// - Parameter file: a new file, which replaces the identity file.
+  func writeIdentity<D: Disk>(_ identity: LogIdentity, through file: D.File, _ disk: D) throws(CommitLogError) {
     try file.write(Array(DataFolder.identityText(identity).utf8), at: 0)
     // Keep the old file's modification time, which tells when the data folder was created.
     if disk.exists(identityFile) {
       file.setModificationTime(try disk.open(identityFile).modificationTime())
     }
     try file.sync()
-    try disk.rename(new, to: identityFile)
+    try disk.rename(file.path, to: identityFile)
     try disk.syncFolder(path)
   }
 

@@ -20,7 +20,11 @@ package protocol Disk: Sendable {
   /// Creates an empty file that only its owner can access, and replaces any existing one. Errors mention the path
   /// `name`, which the file gets later by a rename.
   func create(_ path: String, named name: String) throws(CommitLogError) -> File
-  func open(_ path: String) throws(CommitLogError) -> File
+  func open(_ path: String, named name: String) throws(CommitLogError) -> File
+  /// Gives a file a second name, which must be unused.
+  func link(_ path: String, to newPath: String) throws(CommitLogError)
+  /// The space of the file system that holds `folder`.
+  func space(of folder: String) -> DiskSpace
   /// Renames a file or folder. Replaces any file or empty folder at `newPath`.
   func rename(_ path: String, to newPath: String) throws(CommitLogError)
   func remove(_ path: String) throws(CommitLogError)
@@ -40,6 +44,8 @@ extension Disk {
   package func create(_ path: String) throws(CommitLogError) -> File {
     try create(path, named: path)
   }
+
+  package func open(_ path: String) throws(CommitLogError) -> File { try open(path, named: path) }
 }
 
 /// Counts the read calls and the bytes read from a disk's files.
@@ -65,8 +71,18 @@ package struct ReadStatistics: Sendable, Equatable {
   package var bytes: Int
 }
 
+/// Who else can read an open file.
+package enum FileSharing: Sendable {
+  case exclusive
+  /// It is open or mapped elsewhere.
+  case open
+  /// It has another name, or the system cannot tell.
+  case linked
+}
+
 package protocol DiskFile: AnyObject, Sendable {
   var path: String { get }
+  var sharing: FileSharing { get }
   func size() throws(CommitLogError) -> UInt64
   /// Time of the last write to the file, ns since 1970, by the machine's clock.
   func modificationTime() throws(CommitLogError) -> UInt64
@@ -134,8 +150,11 @@ extension DiskFile {
 
   /// Like `reserve`, but writes zeros if the file system cannot reserve space.
   package func allocate(from position: UInt64, to end: UInt64) throws(CommitLogError) {
-    guard try !reserve(from: position, to: end) else { return }
-    let zeros = [UInt8](repeating: 0, count: 64 << 10)
+    if try !reserve(from: position, to: end) { try writeZeros(from: position, to: end) }
+  }
+
+  func writeZeros(from position: UInt64, to end: UInt64) throws(CommitLogError) {
+    let zeros = [UInt8](repeating: 0, count: 256 << 10)
     for place in stride(from: position, to: end, by: zeros.count) {
       try write(Array(zeros.prefix(Int(clamping: end - place))), at: place)
     }

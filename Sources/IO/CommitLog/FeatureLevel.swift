@@ -12,4 +12,6 @@ package enum FeatureLevel {
   package static let packs: UInt32 = 5
   /// The level from which checkpoints record deletions, and positions record which of them a consumer knows.
   package static let deletions: UInt32 = 6
+  /// The level from which a mostly live segment becomes a pack as it is.
+  package static let segmentPacks: UInt32 = 6
 }

@@ -74,9 +74,15 @@ package struct LinuxDisk: Disk {
     return try openFile(path, O_RDWR | O_CREAT | O_TRUNC, named: name)
   }
 
-  package func open(_ path: String) throws(CommitLogError) -> LinuxFile {
-    try openFile(path, isReadOnly ? O_RDONLY : O_RDWR)
+  package func open(_ path: String, named name: String) throws(CommitLogError) -> LinuxFile {
+    try openFile(path, isReadOnly ? O_RDONLY : O_RDWR, named: name)
   }
+
+  package func link(_ path: String, to newPath: String) throws(CommitLogError) {
+    guard Glibc.link(path, newPath) == 0 else { throw failure(path, "link", errno) }
+  }
+
+  package func space(of folder: String) -> DiskSpace { DiskSpace(folder) }
 
   private func openFile(
     _ path: String, _ flags: Int32, named name: String? = nil
@@ -184,6 +190,16 @@ package final class LinuxFile: DiskFile {
       close(descriptor)
     } else {
       cplatform_close_gently(descriptor)
+    }
+  }
+
+  package var sharing: FileSharing {
+    var status = stat()
+    guard fstat(descriptor, &status) == 0, status.st_nlink == 1 else { return .linked }
+    return switch cplatform_is_only_user(descriptor) {
+    case 1: .exclusive
+    case 0: .open
+    default: .linked
     }
   }
 
@@ -305,7 +321,8 @@ package final class LinuxFile: DiskFile {
 
   package func map(_ length: Int) throws(CommitLogError) -> FileMapping {
     wasMapped.store(true, ordering: .relaxed)
-    let base = mmap(nil, length, PROT_READ | PROT_WRITE, MAP_SHARED, descriptor, 0)
+    let writing = fcntl(descriptor, F_GETFL) & O_ACCMODE == O_RDONLY ? 0 : PROT_WRITE
+    let base = mmap(nil, length, PROT_READ | writing, MAP_SHARED, descriptor, 0)
     guard let base, base != MAP_FAILED else { throw failure(path, "mmap", errno) }
     return FileMapping(base: base, length: length) { munmap($0, $1) }
   }

@@ -28,7 +28,7 @@ extension LogWriter {
     try orPoison(always: true) { (writer) throws(CommitLogError) in
       let (segment, meta) = try LogWriter.createEmptyLog(
         writer.identity, restart, tailDoubt: writer.tailDoubt, writer.disk,
-        writer.folder, writer.options)
+        writer.folder, writer.options, writer.reserve)
       writer.meta = meta
       var view = LogView(segments: [segment], startOffset: tail.nextOffset, tail: tail)
       if let start = restart.packedStart {
@@ -50,7 +50,7 @@ extension LogWriter {
   /// log's `tailDoubt`: that log may have lost acknowledged entries even beyond `tail`.
   static func createEmptyLog(
     _ identity: LogIdentity, _ restart: LogRestart, tailDoubt: TailDoubt, _ disk: D,
-    _ folder: String, _ options: CommitLog.Options
+    _ folder: String, _ options: CommitLog.Options, _ reserve: Reserve<D>
   ) throws(CommitLogError) -> (Segment<D.File>, MetaFile<D.File>) {
     let tail = restart.tail
     if restart.packedStart == nil { try disk.removePacks(in: folder) }
@@ -63,7 +63,7 @@ extension LogWriter {
       termBefore: tail.lastTerm)
     let name = Segment<D.File>.name(
       baseOffset: header.baseOffset, firstIndex: header.firstIndex, sharesBase: false)
-    let segment = try makeSegment(header, name: name, disk, folder, options)
+    let segment = try makeSegment(header, name: name, disk, folder, options, reserve)
     var meta = LogMeta()
     meta.startOffset = restart.packedStart ?? tail.nextOffset
     meta.hasPacks = restart.packedStart != nil
@@ -78,7 +78,8 @@ extension LogWriter {
     meta.tailDoubt = tailDoubt
     meta.storeEnd = segment.end
     let path = DataFolder.metaFile(in: folder)
-    let file = try disk.create(path + ".new", named: path)
+    let file = try reserve.create(
+ path + ".new", named: path, bytes: TwoSlotFile<D.File>.slotDistance + UInt64(LogMeta.slotBytes), orTake: .small)
     let written = try MetaFile(creating: file, logInstanceID: identity.logInstanceID, meta)
     try disk.rename(path + ".new", to: path)
     try disk.syncFolder(folder)
@@ -90,7 +91,7 @@ extension LogEngine {
   /// Finishes a `restart` that a crash interrupted.
   static func finish(
     _ restart: LogRestart, _ identity: LogIdentity, _ disk: D, _ folder: String,
-    _ options: CommitLog.Options
+    _ options: CommitLog.Options, _ reserve: Reserve<D>
   ) throws(CommitLogError) {
     try disk.keepFolderOpen(folder)
     let path = DataFolder.metaFile(in: folder)
@@ -102,6 +103,6 @@ extension LogEngine {
       doubt = meta.current.tailDoubt
     }
     _ = try LogWriter<D>.createEmptyLog(
-      identity, restart, tailDoubt: doubt, disk, folder, options)
+      identity, restart, tailDoubt: doubt, disk, folder, options, reserve)
   }
 }

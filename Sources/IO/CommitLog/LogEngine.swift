@@ -5,6 +5,7 @@ package final class LogEngine<D: Disk>: Sendable {
   package let identity: LogIdentity
   package let options: CommitLog.Options
   package let disk: D
+  package let reserve: Reserve<D>
   /// How many read calls it took to open the log, and how many bytes they read.
   package let openStatistics: ReadStatistics
   private let writer: Mutex<LogWriter<D>>
@@ -46,11 +47,12 @@ package final class LogEngine<D: Disk>: Sendable {
     let identity =
       if let found { found } else { try LogEngine.create(folder, disk, options, origin) }
     let logFolder = folder.logFolder(identity.logInstanceID)
+    let reserve = Reserve(disk, in: logFolder, isEnabled: options.keepsReserve)
     if let restart = try restart(logFolder) {
-      try LogEngine.finish(restart, identity, disk, logFolder, options)
+      try LogEngine.finish(restart, identity, disk, logFolder, options, reserve)
     }
     var recovery = try Recovery(
-      disk, folder: logFolder, identity: identity, options: options)
+      disk, folder: logFolder, identity: identity, options: options, reserve: reserve)
     let writer = try recovery.run(lock: lock)
     let after = disk.readCounter.statistics
     openStatistics = ReadStatistics(
@@ -60,6 +62,7 @@ package final class LogEngine<D: Disk>: Sendable {
     level = Mutex(identity.featureLevel)
     self.options = options
     self.disk = disk
+    self.reserve = reserve
     self.folder = writer.folder
     box = writer.box
     self.writer = Mutex(writer)
@@ -106,7 +109,13 @@ package final class LogEngine<D: Disk>: Sendable {
       guard new > level else { return }
       var raised = identity
       raised.featureLevel = new
-      try home.writeIdentity(raised, disk)
+      do throws(CommitLogError) {
+        try home.writeIdentity(raised, disk)
+      } catch .diskFull where reserve.has(.small) {
+        let new = folder + "/identity.new"
+        let file = try reserve.create(new, bytes: UInt64(DataFolder.identityText(raised).utf8.count), orTake: .small)
+        try home.writeIdentity(raised, through: file, disk)
+      }
       level = new
     }
   }
@@ -119,6 +128,14 @@ package final class LogEngine<D: Disk>: Sendable {
   package var offsets: Range<UInt64> { box.current.offsets }
   package var segmentCount: Int { box.current.segments.count }
   package var sizeBytes: UInt64 { packs.reduce(segmentBytes.all) { $0 + $1.bytes } }
+
+  /// Disk space that the open segment has taken for its next entries.
+  package var unwrittenBytes: UInt64 {
+    box.current.segments.last.map { segment in
+      let (reserved, end) = (segment.reserved, segment.end)
+      return reserved - min(reserved, end)
+    } ?? 0
+  }
 
   /// Append time of the oldest entry in the log, ns since 1970; nil if the log is empty.
   package func firstLogTime() throws(CommitLogError) -> UInt64? {

@@ -3,8 +3,10 @@
 extension LogWriter {
   /// Closes the active segment and starts a new one. The old files are truncated and durable before the new ones
   /// appear. The new ones are durable before an entry in them is acknowledged.
-  mutating func roll() throws(CommitLogError) {
+  /// - Parameter intoReserve: whether the new store is that of the reserve, even if the disk has space for an empty one.
+  mutating func roll(intoReserve: Bool = false) throws(CommitLogError) {
     let old = active
+    guard !(intoReserve && old.isEmpty) else { return try replaceEmptyStore() }
     try sealActive()
     let tail = view.tail
     let header = SegmentHeader(
@@ -15,13 +17,21 @@ extension LogWriter {
       sharesBase: old.baseOffset == header.baseOffset)
     let segment: Segment<D.File>
     do throws(CommitLogError) {
-      segment = try LogWriter.makeSegment(header, name: name, disk, folder, options)
+      segment = try LogWriter.makeSegment(header, name: name, disk, folder, options, reserve, intoReserve: intoReserve)
     } catch {
-      if error.isRetryable { try LogWriter.removeUnfinished(name, disk, folder) }
+      if error.isRetryable { try removeUnfinished(name) }
       throw error
     }
     view.segments.append(segment)
     old.index.release()
+  }
+
+  /// Gives the open segment, which has no entries, the store of the reserve.
+  private mutating func replaceEmptyStore() throws(CommitLogError) {
+    let old = active
+    let store = try reserve.take(.entries, as: old.store.path + ".new", named: old.store.path)
+    try store.write(old.header.encoded, at: 0)
+    view.segments[view.segments.count - 1] = try LogWriter.publish(store, old.header, old.index, name: old.name, disk, folder)
   }
 
   /// Truncates the active segment's files after its last entry, and sets the store's modification time to the time when
@@ -37,36 +47,56 @@ extension LogWriter {
   /// an unfinished segment. No file is opened after the renaming, because that can fail for lack of file descriptors.
   static func makeSegment(
     _ header: SegmentHeader, name: String, _ disk: D, _ folder: String,
-    _ options: CommitLog.Options
+    _ options: CommitLog.Options, _ reserve: Reserve<D>? = nil, intoReserve: Bool = false
   ) throws(CommitLogError) -> Segment<D.File> {
-    let indexFile = try disk.create(folder + "/" + Segment<D.File>.indexName(name))
-    let index = try SegmentIndex(indexFile, count: 0, maxBytes: options.indexBytes, disk: disk)
-    try index.reserve()
+    let indexPath = folder + "/" + Segment<D.File>.indexName(name)
+    var index: SegmentIndex<D.File>
+    do throws(CommitLogError) {
+      index = try SegmentIndex(try disk.create(indexPath), count: 0, maxBytes: options.indexBytes, disk: disk)
+      try index.reserve()
+    } catch {
+      guard case .diskFull = error, let reserve else { throw error }
+      let file = try reserve.take(.index, as: indexPath, named: indexPath)
+      index = try SegmentIndex(file, count: 0, maxBytes: options.indexBytes, disk: disk)
+      try index.reserve(entries: Int(try file.size()) / SegmentIndex<D.File>.entryBytes)
+    }
     let path = folder + "/" + Segment<D.File>.storeName(name)
-    let store = try disk.create(path + ".new", named: path)
-    try store.write(header.encoded, at: 0)
-    try store.sync()
-    try disk.rename(path + ".new", to: path)
-    try disk.syncFolder(folder)
-    let end = UInt64(SegmentHeader.size)
-    return Segment(
-      header: header, store: store, index: index, name: name, end: end, reservedEnd: end)
+    var store: D.File
+    do throws(CommitLogError) {
+      guard !intoReserve else { throw .diskFull(file: path) }
+      store = try disk.create(path + ".new", named: path)
+      try store.write(header.encoded, at: 0)
+    } catch {
+      guard case .diskFull = error, let reserve else { throw error }
+      store = try reserve.take(.entries, as: path + ".new", named: path)
+      try store.write(header.encoded, at: 0)
+    }
+    return try publish(store, header, index, name: name, disk, folder)
   }
 
-  private static func removeUnfinished(
-    _ name: String, _ disk: D, _ folder: String
-  ) throws(CommitLogError) {
+  /// Gives a new store its name, durably.
+  private static func publish(
+    _ store: D.File, _ header: SegmentHeader, _ index: SegmentIndex<D.File>, name: String, _ disk: D, _ folder: String
+  ) throws(CommitLogError) -> Segment<D.File> {
+    let size = try store.size()
+    try store.sync()
+    try disk.rename(store.path + ".new", to: store.path)
+    try disk.syncFolder(folder)
+    return Segment(header: header, store: store, index: index, name: name, end: UInt64(SegmentHeader.size), reservedEnd: size)
+  }
+
+  private func removeUnfinished(_ name: String) throws(CommitLogError) {
     let store = folder + "/" + Segment<D.File>.storeName(name)
     for path in [store + ".new", store, folder + "/" + Segment<D.File>.indexName(name)]
     where disk.exists(path) {
-      try disk.remove(path)
+      try reserve.remove(path)
     }
   }
 
   private mutating func removeSegment(_ segment: Segment<D.File>) throws(CommitLogError) {
-    try disk.remove(folder + "/" + Segment<D.File>.storeName(segment.name))
+    try reserve.remove(folder + "/" + Segment<D.File>.storeName(segment.name))
     let index = folder + "/" + Segment<D.File>.indexName(segment.name)
-    if disk.exists(index) { try disk.remove(index) }
+    if disk.exists(index) { try reserve.remove(index) }
   }
 
   /// Removes all entries from `index` on. First lowers the durable commit mark, then removes whole segments from the
@@ -107,8 +137,10 @@ extension LogWriter {
       }
       segment.index.removeEntries(from: ordinal)
       segment.publish(end: cut)
+      let kept = writer.livesOnReserve ? segment.reserved : cut
       segment.publish(reserved: cut)
       try segment.store.truncate(to: cut)
+      if kept > cut, (try? segment.store.reserve(from: cut, to: kept)) == true { segment.publish(reserved: kept) }
       try segment.store.sync()
       // Make readers clear their caches once more: they may have cached old bytes since the new view was published.
       writer.view.epoch += 1
@@ -172,7 +204,7 @@ extension LogWriter {
       for segment in dropped { try writer.removeSegment(segment) }
       if !dropped.isEmpty { try writer.disk.syncFolder(writer.folder) }
       if writer.view.packs.count < before.packs.count {
-        try writer.disk.removePacks(in: writer.folder)
+        try writer.disk.removePacks(in: writer.folder, into: writer.reserve)
       }
     }
   }

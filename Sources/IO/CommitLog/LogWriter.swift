@@ -5,6 +5,7 @@ struct LogWriter<D: Disk>: Sendable {
   let folder: String
   let identity: LogIdentity
   let options: CommitLog.Options
+  let reserve: Reserve<D>
   let box: LogViewBox<D.File>
   var view: LogView<D.File>
   var meta: MetaFile<D.File>
@@ -19,6 +20,13 @@ struct LogWriter<D: Disk>: Sendable {
   var tailDoubt: TailDoubt
 
   var active: Segment<D.File> { view.segments[view.segments.count - 1] }
+
+  /// Whether the space of the open segment is the last that entries have.
+  var livesOnReserve: Bool {
+    guard !reserve.isComplete, !reserve.has(.entries), active.reserved > active.end else { return false }
+    let space = disk.space(of: folder)
+    return space.total > 0 && space.free < options.indexBytes
+  }
 
   func checkWritable() throws(CommitLogError) {
     if view.isClosed { throw .closed }
@@ -86,6 +94,8 @@ struct LogWriter<D: Disk>: Sendable {
       lock = nil
     }
     if let poison { throw .poisoned(why: poison) }
+    // The next start needs the open segment's space if it has nothing else to commit a deletion in.
+    guard !livesOnReserve else { return try meta.writeDurably(currentMeta) }
     try sealActive()
     var meta = currentMeta
     meta.isClean = true
@@ -120,7 +130,12 @@ extension LogWriter {
           continue
         }
         try rollIfFull(for: fitting[progress.batch].finished[progress.frame])
-        try writeChunk(fitting, &progress)
+        do throws(CommitLogError) {
+          try writeChunk(fitting, &progress)
+        } catch .diskFull where poison == nil && reserveHolds(fitting[progress.batch].finished[progress.frame]) {
+          try orPoison { (writer) throws(CommitLogError) in try writer.roll(intoReserve: true) }
+          continue
+        }
         lag = max(now, view.tail.lastLogTime) - view.tail.lastLogTime
       }
       if fitting.count < batches.count {
@@ -142,6 +157,10 @@ extension LogWriter {
       box.publish(view)
     }
     return (progress.batch, failure)
+  }
+
+  private func reserveHolds(_ frame: FrameBatch.Frame) -> Bool {
+    reserve.held[.entries] ?? 0 >= SegmentHeader.size + frame.length && reserve.has(.entries)
   }
 
   /// The batches at the front of the list that continue the log, and each other, without a gap.
@@ -169,7 +188,9 @@ extension LogWriter {
   ) -> Bool {
     guard entries < index.capacity else { return false }
     guard frame.baseOffset - segment.baseOffset <= UInt64(UInt32.max) else { return false }
-    return entries == 0 || end + UInt64(frame.length) <= UInt64(options.segmentBytes)
+    guard entries > 0, end + UInt64(frame.length) > UInt64(options.segmentBytes) else { return true }
+    // A store from the reserve may be larger than a segment.
+    return end + UInt64(frame.length) <= segment.reserved && !reserve.isComplete
   }
 
   private mutating func rollIfFull(for frame: FrameBatch.Frame) throws(CommitLogError) {
@@ -220,7 +241,7 @@ extension LogWriter {
     }
     if let lastFrame {
       let header = try LogWriter.checked(lastFrame)
-      try put(pieces, at: start, end: end, in: segment)
+      try put(pieces, entries: entries.count, at: start, end: end, in: segment)
       for entry in entries { index.append(entry) }
       segment.publish(end: end)
       view.tail.advance(past: header)
@@ -241,11 +262,11 @@ extension LogWriter {
 
   /// Writes and syncs `pieces`. If the disk is full, nothing of them stays in the store.
   private mutating func put(
-    _ pieces: [UnsafeRawBufferPointer], at start: UInt64, end: UInt64, in segment: Segment<D.File>
+    _ pieces: [UnsafeRawBufferPointer], entries: Int, at start: UInt64, end: UInt64, in segment: Segment<D.File>
   ) throws(CommitLogError) {
     try orPoison { (writer) throws(CommitLogError) in
-      try segment.index.reserve()
-      try writer.reserve(upTo: end, in: segment)
+      try segment.index.reserve(atLeast: segment.index.count + entries)
+      try writer.allocate(upTo: end, in: segment)
       do throws(CommitLogError) {
         try ZeroFill.write(
           after: start..<end, upTo: segment.reserved, step: writer.options.reserveStep,
@@ -265,7 +286,7 @@ extension LogWriter {
   }
 
   /// Reserves disk space in steps, so that a full disk is detected before any byte is written.
-  private func reserve(
+  private func allocate(
     upTo end: UInt64, in segment: Segment<D.File>
   ) throws(CommitLogError) {
     let reserved = segment.reserved

@@ -8,6 +8,8 @@ package struct TailDoubt: Equatable, Sendable {
 
 /// The contents of a log's `meta` file: its start, its end, and what is known to be committed.
 struct LogMeta: Equatable, Sendable {
+  static let slotBytes = 120
+
   /// Whether the log was closed cleanly. Only then are all fields up to date.
   var isClean = false
   /// The lowest readable offset.
@@ -55,7 +57,7 @@ struct MetaFile<File: DiskFile>: Sendable {
 
   private init(_ file: File, _ logInstanceID: UniqueID) {
     self.logInstanceID = logInstanceID
-    slots = TwoSlotFile(file, magic: 0x544D_4C44, slotBytes: [120])
+    slots = TwoSlotFile(file, magic: 0x544D_4C44, slotBytes: [LogMeta.slotBytes])
   }
 
   /// Creates the file, with `meta` in both slots.

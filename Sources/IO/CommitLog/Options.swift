@@ -15,6 +15,8 @@ extension CommitLog {
     package var clock: @Sendable () -> UInt64 = SteadyClock.now
     /// Whether an entry is committed once it is durable on this disk: true for a standalone log, false in a cluster.
     package var acknowledgesOnWrite = true
+    /// Whether the log uses a `Reserve`, which its owner has to refill regularly.
+    package var keepsReserve = false
     /// Generates the ids of a new data folder.
     package var newIdentity: @Sendable () -> LogIdentity = {
       LogIdentity(clusterID: .random(), storageID: .random(), logInstanceID: .random())

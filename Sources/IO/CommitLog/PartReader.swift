@@ -88,13 +88,22 @@ package final class PartReader<D: Disk> {
     let view = engine.currentView
     var found: (header: PartHeader, index: UInt64)?
     var links = tree.roots[...]
+    // A part in a missing pack does not matter if a later one does not match.
+    var missing: CommitLogError?
     while let link = links.popFirst() {
-      guard link.endOffset > start, let slot = try loadIfKept(link, of: tree.log, view),
-        fits(slot.header, link.index)
-      else { continue }
-      found = (slot.header, link.index)
-      links = (0..<Int(slot.header.linkCount)).map { slot[link: $0] }[...]
+      do throws(CommitLogError) {
+        guard link.endOffset > start, let slot = try loadIfKept(link, of: tree.log, view) else { continue }
+        guard fits(slot.header, link.index) else {
+          missing = nil
+          continue
+        }
+        found = (slot.header, link.index)
+        links = (0..<Int(slot.header.linkCount)).map { slot[link: $0] }[...]
+      } catch .incomplete(let entries) {
+        missing = .incomplete(entries: entries)
+      }
     }
+    if let missing { throw missing }
     return found
   }
 
@@ -173,21 +182,21 @@ package final class PartReader<D: Disk> {
   ) throws(CommitLogError) -> Bool {
     let gone = CommitLogError.offsetTruncated(offset: offset, start: link.endOffset)
     guard let pack = try view.pack(ofIndex: link.index) else { throw gone }
-    let wanted = (link.index, link.position)
-    guard
-      let row = try pack.firstRow(
-        of: pack.header.rows, mayBlock: mayBlock, where: { ($0.key, $0.position) >= wanted })
-    else { return false }
-    guard (row.key, row.position) == wanted else { throw gone }
     slot.link = nil
     slot.region.forget()
-    let place = row.place + UInt64(Piece.size)
-    guard let bytes = try pack.load(size, at: place, into: slot.region, mayBlock: mayBlock) else {
-      return false
+    let header: PartHeader?
+    if let segment = pack.segment {
+      header = try pack.part(link, size: size, in: segment, into: slot.region, mayBlock: mayBlock)
+    } else {
+      let wanted = (link.index, link.position)
+      guard
+        let row = try pack.firstRow(
+          of: pack.header.rows, mayBlock: mayBlock, where: { ($0.key, $0.position) >= wanted })
+      else { return false }
+      guard (row.key, row.position) == wanted else { throw gone }
+      header = try pack.part(link, size: size, at: row.place + UInt64(Piece.size), into: slot.region, mayBlock: mayBlock)
     }
-    guard bytes.count >= size, let header = PartHeader(checking: bytes, at: Int(link.position)),
-      header.endOffset == link.endOffset, header.length == link.length
-    else { throw pack.damaged(at: row.place, "the header of packed records is damaged") }
+    guard let header else { return false }
     (slot.link, slot.header, slot.isWhole, slot.lastUse) = (link, header, false, uses)
     return true
   }

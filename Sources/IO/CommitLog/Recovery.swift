@@ -7,15 +7,17 @@ struct Recovery<D: Disk> {
   let folder: String
   let identity: LogIdentity
   let options: CommitLog.Options
+  let reserve: Reserve<D>
   private var meta: MetaFile<D.File>
 
   init(
-    _ disk: D, folder: String, identity: LogIdentity, options: CommitLog.Options
+    _ disk: D, folder: String, identity: LogIdentity, options: CommitLog.Options, reserve: Reserve<D>
   ) throws(CommitLogError) {
     self.disk = disk
     self.folder = folder
     self.identity = identity
     self.options = options
+    self.reserve = reserve
     try disk.keepFolderOpen(folder)
     let path = DataFolder.metaFile(in: folder)
     do throws(CommitLogError) {
@@ -63,7 +65,7 @@ struct Recovery<D: Disk> {
     }
     view.startOffset = start
     var writer = LogWriter(
-      disk: disk, folder: folder, identity: identity, options: options, box: LogViewBox(view),
+      disk: disk, folder: folder, identity: identity, options: options, reserve: reserve, box: LogViewBox(view),
       view: view, meta: meta, metaTime: options.clock(), poison: nil, lock: lock,
       tailDoubt: meta.current.tailDoubt)
     try writer.meta.writeDurably(writer.currentMeta)
@@ -81,7 +83,7 @@ struct Recovery<D: Disk> {
     let packs = try Pack.all(disk, in: folder, of: identity.logInstanceID, floor: floor) {
       options.note("\($0)")
     }
-    try disk.removePacks(in: folder) { indexes in
+    try disk.removePacks(in: folder, beside: packs, into: reserve) { indexes in
       let place = packs.place(ofIndex: indexes.lowerBound)
       return place < packs.count && packs[place].file != nil
         && packs[place].header.indexes != indexes
@@ -149,7 +151,7 @@ struct Recovery<D: Disk> {
       let isDraft = name.hasSuffix(".store.new") || name.hasSuffix(".pack.new")
       let isLoneIndex = name.hasSuffix(".index") && !stores.contains(String(name.dropLast(6)))
       guard isDraft || isLoneIndex else { continue }
-      try disk.remove(folder + "/" + name)
+      try reserve.remove(folder + "/" + name)
       removed = true
     }
     if removed { try disk.syncFolder(folder) }
@@ -160,7 +162,7 @@ struct Recovery<D: Disk> {
     var removed = false
     while let first = found.first, first.header.firstIndex < meta.current.firstIndex {
       let path = folder + "/" + Segment<D.File>.indexName(first.name)
-      try disk.remove(first.store.path)
+      try reserve.remove(first.store.path)
       if disk.exists(path) { try disk.remove(path) }
       found.removeFirst()
       removed = true

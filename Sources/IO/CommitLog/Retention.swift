@@ -196,6 +196,7 @@ extension LogWriter {
 extension LogWriter {
   /// Starts a new segment. On a full disk the old one stays active, and older segments can still be removed.
   fileprivate mutating func rollUnlessFull() throws(CommitLogError) {
+    guard !livesOnReserve else { return }
     do throws(CommitLogError) {
       try orPoison { (writer) throws(CommitLogError) in try writer.roll() }
       box.publish(view)

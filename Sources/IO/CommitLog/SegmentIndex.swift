@@ -83,6 +83,16 @@ final class SegmentIndex<File: DiskFile>: Sendable {
     reservedBytes.store(whole, ordering: .relaxed)
   }
 
+  /// Reserves disk space for all entries that the index can hold; on a full disk, for `entries`.
+  func reserve(atLeast entries: Int) throws(CommitLogError) {
+    guard reservedBytes.load(ordering: .relaxed) < entries * SegmentIndex.entryBytes else { return }
+    do throws(CommitLogError) {
+      try reserve()
+    } catch .diskFull {
+      try reserve(entries: entries)
+    }
+  }
+
   /// The entry number `ordinal`; nil if there is none, or if the file is unreadable.
   subscript(ordinal: Int) -> IndexEntry? {
     readability.withLock { isReadable in

@@ -130,9 +130,9 @@ extension LogEngine {
 
   /// Reads the pack in `file`, if that is one; throws `corrupt` if it is damaged. It is then no longer sound.
   package func checkPack(_ file: String) throws(CommitLogError) {
-    guard let pack = currentView.packs.first(where: { $0.file?.path == file }), let open = pack.file
+    guard let pack = currentView.packs.first(where: { $0.file?.path == file })
     else { return }
-    guard (try? PackHeader(of: open, log: identity.logInstanceID)) == pack.header else {
+    guard pack.hasSoundHeader(of: identity.logInstanceID) else {
       throw pack.damaged(at: 0, "the header of the pack is damaged")
     }
     try pack.check()

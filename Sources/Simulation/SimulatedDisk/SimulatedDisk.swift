@@ -33,6 +33,17 @@ package final class SimulatedDisk: Disk {
     package var powerOffAfter: Int?
   }
 
+  /// A file system of a finite size, which outlasts restarts.
+  package struct Volume: Sendable {
+    package let size: Int
+    /// What another program has taken.
+    package var foreign = 0
+    /// That program takes every byte that becomes free, until it has this much.
+    package var appetite = 0
+
+    package init(size: Int) { self.size = size }
+  }
+
   struct State {
     var names: [String: Inode] = [:]
     var durableNames: [String: Inode] = [:]
@@ -48,8 +59,21 @@ package final class SimulatedDisk: Disk {
     var faults = Faults()
     var clock: @Sendable () -> UInt64 = { .max }
     var used = 0
+    var volume: Volume?
     /// Path and contents of a store before `damageLastWrite` damaged it.
     var undo: (path: String, bytes: [UInt8])?
+
+    /// Changes the used space, and lets the other program take what is free.
+    mutating func use(_ bytes: Int) {
+      used += bytes
+      guard let old = volume else { return }
+      volume?.foreign = max(old.foreign, min(old.appetite, old.size - used))
+    }
+
+    /// Frees the space of a file that has lost a name, unless it has another one.
+    mutating func release(_ inode: Inode?) {
+      if let inode, !names.values.contains(where: { $0 === inode }) { use(-inode.size) }
+    }
   }
 
   /// A file name that was added or removed. A power failure can still undo this.
@@ -58,6 +82,8 @@ package final class SimulatedDisk: Disk {
     var name: String
     var inode: Inode
     var appears: Bool
+    /// The name that goes in the same step.
+    var oldName: String?
   }
 
   let state = Mutex(State())
@@ -68,6 +94,16 @@ package final class SimulatedDisk: Disk {
   package var faults: Faults {
     get { state.withLock { $0.faults } }
     set { state.withLock { $0.faults = newValue } }
+  }
+  /// Nil: the disk reports no size, and only `Faults.capacity` limits it.
+  package var volume: Volume? {
+    get { state.withLock { $0.volume } }
+    set {
+      state.withLock { state in
+        state.volume = newValue
+        state.use(0)
+      }
+    }
   }
   /// The machine's clock, ns since 1970, which sets the files' modification times. By default it shows the highest
   /// possible time.
@@ -108,10 +144,17 @@ package final class SimulatedDisk: Disk {
   /// Changes the used disk space by `bytes`; throws `diskFull` if that exceeds the capacity.
   func take(_ bytes: Int, _ path: String) throws(CommitLogError) {
     try state.withLock { (state) throws(CommitLogError) in
-      if let capacity = state.faults.capacity, bytes > 0, state.used + bytes > capacity {
-        throw .diskFull(file: path)
-      }
-      state.used += bytes
+      let capacity = min(state.faults.capacity ?? .max, state.volume.map { $0.size - $0.foreign } ?? .max)
+      if bytes > 0, state.used + bytes > capacity { throw .diskFull(file: path) }
+      state.use(bytes)
+    }
+  }
+
+  package func space(of folder: String) -> DiskSpace {
+    state.withLock { state in
+      guard let volume = state.volume else { return DiskSpace(free: 0, used: 0) }
+      let used = min(volume.size, state.used + volume.foreign)
+      return DiskSpace(free: UInt64(volume.size - used), used: UInt64(used))
     }
   }
 
@@ -150,18 +193,27 @@ package final class SimulatedDisk: Disk {
       if let old = state.names[path] {
         state.changes.append(Change(folder: parent(path), name: path, inode: old, appears: false))
       }
-      state.names[path] = inode
+      state.release(state.names.updateValue(inode, forKey: path))
       state.changes.append(Change(folder: parent(path), name: path, inode: inode, appears: true))
     }
     return SimulatedFile(path: name, inode: inode, disk: self)
   }
 
-  package func open(_ path: String) throws(CommitLogError) -> SimulatedFile {
+  package func open(_ path: String, named name: String) throws(CommitLogError) -> SimulatedFile {
     try countOpen(path)
     guard let inode = state.withLock({ $0.names[path] }) else {
       throw .io(file: path, call: "open", code: 2)
     }
-    return SimulatedFile(path: path, inode: inode, disk: self)
+    return SimulatedFile(path: name, inode: inode, disk: self)
+  }
+
+  package func link(_ path: String, to newPath: String) throws(CommitLogError) {
+    try count(path, "link")
+    try state.withLock { (state) throws(CommitLogError) in
+      guard let inode = state.names[path] else { throw .io(file: path, call: "link", code: 2) }
+      guard state.names.updateValue(inode, forKey: newPath) == nil else { preconditionFailure("\(newPath) exists") }
+      state.changes.append(Change(folder: parent(newPath), name: newPath, inode: inode, appears: true))
+    }
   }
 
   package func rename(_ path: String, to newPath: String) throws(CommitLogError) {
@@ -171,10 +223,11 @@ package final class SimulatedDisk: Disk {
       guard let inode = state.names.removeValue(forKey: path) else {
         throw .io(file: path, call: "rename", code: 2)
       }
-      state.names[newPath] = inode
-      let folder = parent(path)
+      state.release(state.names.updateValue(inode, forKey: newPath))
+      // A move to an enclosing folder is durable when that is synced.
+      let folder = path.hasPrefix(parent(newPath) + "/") ? parent(newPath) : parent(path)
       // Record a rename as one change, as a file system's journal does. Applying it also removes the old name.
-      state.changes.append(Change(folder: folder, name: newPath, inode: inode, appears: true))
+      state.changes.append(Change(folder: folder, name: newPath, inode: inode, appears: true, oldName: path))
     }
   }
 
@@ -184,7 +237,7 @@ package final class SimulatedDisk: Disk {
       guard let inode = state.names.removeValue(forKey: path) else {
         throw .io(file: path, call: "unlink", code: 2)
       }
-      state.used -= inode.size
+      state.release(inode)
       state.changes.append(
         Change(folder: parent(path), name: path, inode: inode, appears: false))
     }
@@ -243,8 +296,7 @@ package final class SimulatedDisk: Disk {
 
   private static func apply(_ change: Change, to names: inout [String: Inode]) {
     if change.appears {
-      // A file has at most one name, so a new name replaces the old one.
-      if let old = names.first(where: { $0.value === change.inode })?.key { names[old] = nil }
+      if let old = change.oldName, names[old] === change.inode { names[old] = nil }
       names[change.name] = change.inode
     } else if names[change.name] === change.inode {
       names[change.name] = nil
@@ -274,8 +326,11 @@ package final class SimulatedDisk: Disk {
     }
     disk.faults.ignoresSync = faults.ignoresSync
     var copies: [String: Inode] = [:]
+    var files: [ObjectIdentifier: Inode] = [:]
     for name in names.keys.sorted() {
-      if let inode = names[name] { copies[name] = inode.afterPowerCut(fate, &random) }
+      guard let inode = names[name] else { continue }
+      copies[name] = files[ObjectIdentifier(inode)] ?? inode.afterPowerCut(fate, &random)
+      files[ObjectIdentifier(inode)] = copies[name]
     }
     disk.clock = clock
     let undo = state.withLock { $0.undo }
@@ -284,8 +339,9 @@ package final class SimulatedDisk: Disk {
       state.names = copies
       state.durableNames = copies
       state.folders = folders
-      state.used = copies.values.reduce(0) { $0 + $1.size }
+      state.used = files.values.reduce(0) { $0 + $1.size }
     }
+    disk.volume = volume
     return disk
   }
 

@@ -21,6 +21,9 @@ final class Inode: @unchecked Sendable {
   /// The byte range for which reads fail.
   var unreadable = 0..<0
   private var mappings = 0
+  /// Number of `SimulatedFile`s.
+  let opens = Atomic(0)
+  var isMapped: Bool { mutex.withLock { _ in mappings > 0 } }
   /// Whether the file is mapped, or was since the last sync. Writes through a mapping are not in `pending`.
   private var hasMappedWrites = false
   /// Whether a sync failed. The page cache then contains writes that never reach the disk.
@@ -273,6 +276,14 @@ package final class SimulatedFile: DiskFile {
     self.path = path
     self.inode = inode
     self.disk = disk
+    inode.opens.add(1, ordering: .relaxed)
+  }
+
+  deinit { inode.opens.subtract(1, ordering: .relaxed) }
+
+  package var sharing: FileSharing {
+    guard disk.state.withLock({ $0.names.values.count { $0 === inode } }) == 1 else { return .linked }
+    return inode.opens.load(ordering: .relaxed) > 1 || inode.isMapped ? .open : .exclusive
   }
 
   package func size() throws(CommitLogError) -> UInt64 { UInt64(inode.size) }

@@ -28,6 +28,7 @@ extension SimulatedDisk.State {
     for place in changes.indices {
       changes[place].folder = move.moved(changes[place].folder)
       changes[place].name = move.moved(changes[place].name)
+      changes[place].oldName = changes[place].oldName.map(move.moved)
     }
     moves.append(move)
   }

@@ -21,6 +21,8 @@ int cplatform_reserve(int fd, off_t position, off_t count);
 // close. If that frees a large file, a thread shortens the file step by step first: freeing it at once would stop other
 // writes to the disk for tens of milliseconds. Not for a file that may be mapped.
 void cplatform_close_gently(int fd);
+// Whether no other descriptor or mapping of any process refers to the file: 1 if so, 0 if not, -1 if the system cannot tell.
+int cplatform_is_only_user(int fd);
 // Gives the freed memory at the end of this thread's heap back to the system, which cplatform_trim_memory does not reach.
 // From then on, each heap keeps up to 16 MiB there.
 void cplatform_trim_own_heap(void);

@@ -8,6 +8,8 @@ package struct PackSummary: Sendable {
   package let isGap: Bool
   /// False for a gap, and after a read has found damage.
   package let isSound: Bool
+  /// Whether the pack is a whole segment.
+  package let isSegment: Bool
 }
 
 extension LogEngine {
@@ -16,7 +18,7 @@ extension LogEngine {
     currentView.packs.map {
       PackSummary(
         indexes: $0.header.indexes, bytes: $0.header.fileBytes - UInt64(PackHeader.size),
-        isGap: $0.file == nil, isSound: $0.isSound)
+        isGap: $0.file == nil, isSound: $0.isSound, isSegment: $0.header.isSegment)
     }
   }
 
@@ -71,6 +73,15 @@ extension LogEngine {
     return sum
   }
 
+  /// The entries and the size of each segment that has entries, and whether it is the open one.
+  package var segmentSizes: [(indexes: ClosedRange<UInt64>, bytes: UInt64, isOpen: Bool)] {
+    let view = currentView
+    let ends = view.segments.dropFirst().map(\.firstIndex) + [view.tail.nextIndex]
+    return zip(view.segments, ends).filter { $0.firstIndex < $1 }.map {
+      ($0.firstIndex...$1 - 1, $0.end, $0 === view.segments.last)
+    }
+  }
+
   /// Size of the oldest segment, and of all.
   package var segmentBytes: (oldest: UInt64, all: UInt64) {
     let segments = currentView.segments
@@ -97,8 +108,29 @@ extension LogEngine {
       packs += old[(last + 1)...]
     }
     try withWriter { [packs] (writer) throws(CommitLogError) in try writer.replacePacks(by: packs) }
-    try disk.removePacks(in: folder) { $0 != header.indexes && $0.overlaps(header.indexes) }
+    try disk.removePacks(in: folder, beside: packs, into: reserve) { $0 != header.indexes && $0.overlaps(header.indexes) }
     return true
+  }
+
+  /// Makes the oldest segment, which has the entries `indexes`, a pack as it is; durable on return. That takes no space.
+  /// Does nothing unless the packs end before it.
+  package func installAsPack(_ indexes: ClosedRange<UInt64>) throws(CommitLogError) {
+    let view = currentView
+    guard view.firstIndex == indexes.lowerBound, segmentEnds.first == indexes.upperBound, view.packs.lastIndex + 1 == view.firstIndex
+    else { return }
+    try withWriter { (writer) throws(CommitLogError) in try writer.checkWritable() }
+    try raiseFeatureLevel(to: FeatureLevel.segmentPacks)
+    let (segment, name) = (view.segments[0], PackHeader(firstIndex: indexes.lowerBound, lastIndex: indexes.upperBound).name)
+    let (path, places) = (folder + "/" + name, folder + "/" + name + PackHeader.placesSuffix)
+    for old in [path, places] where disk.exists(old) { try disk.remove(old) }
+    try disk.link(folder + "/" + Segment<D.File>.indexName(segment.name), to: places)
+    try disk.syncFolder(folder)
+    let pack = try Pack.open(try disk.open(segment.store.path, named: path), indexes, of: identity.logInstanceID, disk)
+    try disk.link(segment.store.path, to: path)
+    try withWriter { (writer) throws(CommitLogError) in
+      try writer.orPoison(always: true) { (writer) throws(CommitLogError) in try writer.disk.syncFolder(writer.folder) }
+      try writer.replacePacks(by: view.packs + [pack])
+    }
   }
 
   /// Gives a finished pack its name, durably. After a failure, no file is left that the log does not know of, or the log
@@ -108,6 +140,7 @@ extension LogEngine {
     try raiseFeatureLevel(to: FeatureLevel.packs)
     let path = folder + "/" + new.header.name
     let replaces = disk.exists(path)
+    reserve.claim(path)
     try disk.rename(new.path, to: path)
     do throws(CommitLogError) {
       try disk.syncFolder(folder)
@@ -139,9 +172,23 @@ extension LogEngine {
     try disk.removePacks(in: folder) { $0.upperBound >= view.firstIndex }
   }
 
-  /// Serves records from `offset` on again, as far as packs have them; durable on return.
+  /// Notes that a log without packs lacks live records before its first entry, so that they are fetched; durable on return.
+  /// - Parameter offset: the default log's first live record.
+  package func openGap(from offset: UInt64) throws(CommitLogError) {
+    try raiseFeatureLevel(to: FeatureLevel.packs)
+    try withWriter { (writer) throws(CommitLogError) in
+      try writer.checkWritable()
+      if writer.view.packs.isEmpty { try writer.replacePacks(by: [], servingFrom: offset) }
+    }
+  }
+
+  /// Serves the default log from `offset` on again, as far as packs have its records; durable on return.
   package func lowerStart(to offset: UInt64) throws(CommitLogError) {
-    try withWriter { (writer) throws(CommitLogError) in try writer.lowerStart(to: offset) }
+    guard case let view = currentView, max(offset, view.firstOffset) < view.startOffset, !view.packs.isEmpty else { return }
+    try withWriter { (writer) throws(CommitLogError) in
+      try writer.checkWritable()
+      try writer.replacePacks(by: writer.view.packs, servingFrom: offset)
+    }
   }
 
   /// Removes the oldest segment if sound packs have its records, and returns its size.
@@ -182,24 +229,13 @@ extension LogEngine {
 }
 
 extension LogWriter {
-  fileprivate mutating func lowerStart(to offset: UInt64) throws(CommitLogError) {
-    try checkWritable()
-    let start = max(offset, view.firstOffset)
-    guard start < view.startOffset else { return }
-    var lowered = currentMeta
-    lowered.startOffset = start
-    try orPoison { (writer) throws(CommitLogError) in try writer.meta.writeDurably(lowered) }
-    view.startOffset = start
-    box.publish(view)
-  }
-
-  fileprivate mutating func replacePacks(by packs: [Pack<D.File>]) throws(CommitLogError) {
+  fileprivate mutating func replacePacks(by packs: [Pack<D.File>], servingFrom offset: UInt64 = .max) throws(CommitLogError) {
     let before = view
     view.packs = packs
     view.packs.extend(to: view.firstIndex - 1)
-    view.startOffset = max(view.startOffset, view.firstOffset)
+    view.startOffset = max(min(offset, view.startOffset), view.firstOffset)
     do throws(CommitLogError) {
-      if before.packs.isEmpty != view.packs.isEmpty {
+      if before.packs.isEmpty != view.packs.isEmpty || view.startOffset < before.startOffset {
         try orPoison { (writer) throws(CommitLogError) in
           try writer.meta.writeDurably(writer.currentMeta)
         }
@@ -214,13 +250,21 @@ extension LogWriter {
 
 extension Disk {
   /// Removes the packs for whose entries `isObsolete` is true; durable on return.
+  /// - Parameter packs: the log's packs. One that has replaced a whole segment of the same name needs no index.
   func removePacks(
-    in folder: String, where isObsolete: (ClosedRange<UInt64>) -> Bool = { _ in true }
+    in folder: String, beside packs: [Pack<File>] = [], into reserve: Reserve<Self>? = nil,
+    where isObsolete: (ClosedRange<UInt64>) -> Bool = { _ in true }
   ) throws(CommitLogError) {
-    let names = try names(in: folder).filter {
-      PackHeader.indexes(named: $0).map(isObsolete) == true
+    let all = try names(in: folder)
+    var names = all.filter { PackHeader.indexes(named: $0).map(isObsolete) == true }
+    let indexed = Set(all).subtracting(names).subtracting(packs.filter { $0.file != nil && $0.segment == nil }.map(\.header.name))
+    names += all.filter {
+      $0.hasSuffix(PackHeader.placesSuffix) && !indexed.contains(String($0.dropLast(PackHeader.placesSuffix.count)))
     }
-    for name in names { try remove(folder + "/" + name) }
+    for name in names {
+      reserve?.claim(folder + "/" + name)
+      try remove(folder + "/" + name)
+    }
     if !names.isEmpty { try syncFolder(folder) }
   }
 }

@@ -56,11 +56,7 @@ extension LogView {
     var next = floorOffset
     if let pack {
       try checkReadable(CollectionOfOne(pack))
-      guard
-        let row = try pack.firstRow(
-          of: pack.header.defaultRows, mayBlock: mayBlock, where: { $0.key > offset }),
-        let piece = try pack.piece(at: row.place, ReadRegion(capacity: 0), mayBlock: mayBlock)
-      else { return nil }
+      guard let piece = try pack.defaultPiece(from: offset, mayBlock: mayBlock) else { return nil }
       if piece.part.baseOffset <= offset { return piece }
       next = min(next, piece.part.baseOffset)
     }

@@ -5,9 +5,12 @@ final class Pack<File: DiskFile>: Sendable {
   let header: PackHeader
   /// Nil for a gap: entries whose pack this server lacks.
   let file: File?
+  /// Set if `file` is the store of a segment.
+  let segment: Segment<File>?
   private let hasDamage = Atomic(false)
 
-  init(_ header: PackHeader, _ file: File?) {
+  init(_ header: PackHeader, _ file: File?, _ segment: Segment<File>? = nil) {
+    self.segment = segment
     self.header = header
     self.file = file
   }
@@ -97,8 +100,34 @@ final class Pack<File: DiskFile>: Sendable {
     return UnsafeRawBufferPointer(rebasing: bytes[..<piece.bytes])
   }
 
+  /// Reads the first `size` bytes of the part at `place` into `region`, and returns its header; nil if reading would block.
+  func part(
+    _ link: PartLink, size: Int, at place: UInt64, into region: ReadRegion, mayBlock: Bool
+  ) throws(CommitLogError) -> PartHeader? {
+    guard let bytes = try load(size, at: place, into: region, mayBlock: mayBlock) else { return nil }
+    guard bytes.count >= size, let part = PartHeader(checking: bytes, at: Int(link.position)),
+      part.endOffset == link.endOffset, part.length == link.length
+    else { throw damaged(at: place, "the header of packed records is damaged") }
+    return part
+  }
+
+  /// The first piece with the default log's record `offset` or a later one; nil if reading would block.
+  func defaultPiece(from offset: UInt64, mayBlock: Bool) throws(CommitLogError) -> Piece? {
+    if let segment { return try piece(holding: max(offset, header.defaultStart), in: segment, mayBlock: mayBlock) }
+    guard let row = try firstRow(of: header.defaultRows, mayBlock: mayBlock, where: { $0.key > offset }) else { return nil }
+    return try piece(at: row.place, ReadRegion(capacity: 0), mayBlock: mayBlock)
+  }
+
+  /// Whether the file still has the header that it had when it was opened.
+  func hasSoundHeader(of log: UniqueID) -> Bool {
+    guard let file else { return false }
+    guard let segment else { return (try? PackHeader(of: file, log: log)) == header }
+    return (try? Self.segmentHeader(of: file)) == segment.header
+  }
+
   /// The first piece in these rows that matches `fits`. All pieces after a match must match, too.
   func first(of rows: Range<Int>, where fits: (Piece) -> Bool) throws(CommitLogError) -> Piece? {
+    if let segment { return try first(of: rows, in: segment, where: fits) }
     let region = ReadRegion(capacity: 0)
     var found: Piece?
     _ = try firstRow(of: rows) { (row) throws(CommitLogError) in
@@ -116,6 +145,7 @@ final class Pack<File: DiskFile>: Sendable {
       throw error
     }
   ) throws(CommitLogError) {
+    if let segment { return try check(segment, body, failed) }
     let (table, pieces) = (ReadRegion(capacity: 0), ReadRegion(capacity: 0))
     for number in 0..<header.defaultRows.upperBound {
       do throws(CommitLogError) {
@@ -141,12 +171,13 @@ extension Pack {
     failed: (CommitLogError) -> Void
   ) throws(CommitLogError) -> [Pack] where D.File == File {
     var found: [Pack] = []
-    for name in try disk.names(in: folder) where PackHeader.indexes(named: name) != nil {
+    for name in try disk.names(in: folder) {
+      guard let indexes = PackHeader.indexes(named: name) else { continue }
       let file = try disk.open(folder + "/" + name)
       do throws(CommitLogError) {
-        found.append(Pack(try PackHeader(of: file, log: log), file))
+        found.append(try open(file, indexes, of: log, disk))
       } catch {
-        guard !error.isOfLaterVersion else { throw error }
+        guard !error.isOfLaterVersion, !error.isRetryable else { throw error }
         failed(error)
       }
     }

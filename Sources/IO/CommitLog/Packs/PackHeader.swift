@@ -8,6 +8,8 @@
 ///       32    96  the numbers below, 8 bytes each, in order of declaration
 struct PackHeader: Sendable, Equatable {
   static let size = 128
+  /// Appended to the name of a pack that is a whole segment, for the name of its index.
+  static let placesSuffix = ".places"
   private static let magic: UInt32 = 0x4B50_4C44
   private static let format: UInt64 = 1
 
@@ -26,9 +28,11 @@ struct PackHeader: Sendable, Equatable {
   var defaultBytes: UInt64 = 0
   var defaultStart: UInt64 = 0
   var defaultEnd: UInt64 = 0
+  /// Whether the pack is a whole segment. Its header is not stored then: `count` has its entries, and `defaultCount` records.
+  var isSegment = false
 
   var indexes: ClosedRange<UInt64> { firstIndex...lastIndex }
-  var fileBytes: UInt64 { end + (count + defaultCount) * UInt64(PackRow.size) }
+  var fileBytes: UInt64 { isSegment ? end : end + (count + defaultCount) * UInt64(PackRow.size) }
   var rows: Range<Int> { 0..<Int(count) }
   var defaultRows: Range<Int> { Int(count)..<Int(count + defaultCount) }
 

@@ -10,10 +10,17 @@ package final class PackWriter<D: Disk> {
   private var defaultRows: [UInt8] = []
   private var synced: UInt64 = 0
 
-  /// - Parameter name: tells this draft from others that are written at the same time.
-  package init(_ engine: LogEngine<D>, from index: UInt64, name: String) throws(CommitLogError) {
+  /// - Parameters:
+  ///   - name: tells this draft from others that are written at the same time.
+  ///   - bytes: the size of the pack, if it frees more than that. Such a pack gets a file of the reserve on a full disk.
+  package init(_ engine: LogEngine<D>, from index: UInt64, name: String, bytes: UInt64? = nil) throws(CommitLogError) {
     self.engine = engine
-    file = try engine.disk.create("\(engine.folder)/\(name).pack.new")
+    let path = "\(engine.folder)/\(name).pack.new"
+    if let size = bytes.map({ $0 + UInt64(PackHeader.size) }) {
+      file = try engine.reserve.create(path, bytes: size, orTake: size <= engine.reserve.held[.small] ?? 0 ? .small : .pack)
+    } else {
+      file = try engine.disk.create(path)
+    }
     header = PackHeader(firstIndex: index, lastIndex: index - 1)
   }
 
@@ -84,6 +91,7 @@ package final class PackWriter<D: Disk> {
     let log = engine.identity.logInstanceID
     if !rows.isEmpty { try file.write(rows + defaultRows, at: header.end) }
     try file.write(header.encoded(for: log), at: 0)
+    if try file.size() > header.fileBytes { try file.truncate(to: header.fileBytes) }
     try file.sync()
     file.dropCache()
     try Pack(try PackHeader(of: file, log: log), file).check()
@@ -91,7 +99,7 @@ package final class PackWriter<D: Disk> {
 
   /// Gives back the space of a pack that will not be installed. What is left after an error goes at the next start.
   package func discard() {
-    if engine.disk.exists(file.path) { try? engine.disk.remove(file.path) }
+    if engine.disk.exists(file.path) { try? engine.reserve.remove(file.path) }
   }
 
   var path: String { file.path }
