@@ -79,7 +79,9 @@ package struct DataFolder {
   }
 
   /// - Parameter file: a new file, which replaces the identity file.
-  func writeIdentity<D: Disk>(_ identity: LogIdentity, through file: D.File, _ disk: D) throws(CommitLogError) {
+  func writeIdentity<D: Disk>(_ identity: LogIdentity, through file: D.File, _ disk: D)
+    throws(CommitLogError)
+  {
     try file.write(Array(DataFolder.identityText(identity).utf8), at: 0)
     // Keep the old file's modification time, which tells when the data folder was created.
     if disk.exists(identityFile) {

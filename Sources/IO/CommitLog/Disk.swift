@@ -45,6 +45,20 @@ extension Disk {
     try create(path, named: path)
   }
 
+  /// Creates a file of `bytes` zeros that have their disk space. A full disk leaves none.
+  package func create(_ path: String, named name: String? = nil, bytes: UInt64)
+    throws(CommitLogError) -> File
+  {
+    let file = try create(path, named: name ?? path)
+    do throws(CommitLogError) {
+      try file.allocate(from: 0, to: bytes)
+    } catch {
+      if case .diskFull = error { try remove(path) }
+      throw error
+    }
+    return file
+  }
+
   package func open(_ path: String) throws(CommitLogError) -> File { try open(path, named: path) }
 }
 

@@ -79,7 +79,8 @@ extension LogWriter {
     meta.storeEnd = segment.end
     let path = DataFolder.metaFile(in: folder)
     let file = try reserve.create(
- path + ".new", named: path, bytes: TwoSlotFile<D.File>.slotDistance + UInt64(LogMeta.slotBytes), orTake: .small)
+      path + ".new", named: path,
+      bytes: TwoSlotFile<D.File>.slotDistance + UInt64(LogMeta.slotBytes), orTake: .small)
     let written = try MetaFile(creating: file, logInstanceID: identity.logInstanceID, meta)
     try disk.rename(path + ".new", to: path)
     try disk.syncFolder(folder)

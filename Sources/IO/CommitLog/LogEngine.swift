@@ -113,7 +113,8 @@ package final class LogEngine<D: Disk>: Sendable {
         try home.writeIdentity(raised, disk)
       } catch .diskFull where reserve.has(.small) {
         let new = folder + "/identity.new"
-        let file = try reserve.create(new, bytes: UInt64(DataFolder.identityText(raised).utf8.count), orTake: .small)
+        let file = try reserve.create(
+          new, bytes: UInt64(DataFolder.identityText(raised).utf8.count), orTake: .small)
         try home.writeIdentity(raised, through: file, disk)
       }
       level = new

@@ -17,7 +17,8 @@ extension LogWriter {
       sharesBase: old.baseOffset == header.baseOffset)
     let segment: Segment<D.File>
     do throws(CommitLogError) {
-      segment = try LogWriter.makeSegment(header, name: name, disk, folder, options, reserve, intoReserve: intoReserve)
+      segment = try LogWriter.makeSegment(
+        header, name: name, disk, folder, options, reserve, intoReserve: intoReserve)
     } catch {
       if error.isRetryable { try removeUnfinished(name) }
       throw error
@@ -31,7 +32,8 @@ extension LogWriter {
     let old = active
     let store = try reserve.take(.entries, as: old.store.path + ".new", named: old.store.path)
     try store.write(old.header.encoded, at: 0)
-    view.segments[view.segments.count - 1] = try LogWriter.publish(store, old.header, old.index, name: old.name, disk, folder)
+    view.segments[view.segments.count - 1] = try LogWriter.publish(
+      store, old.header, old.index, name: old.name, disk, folder)
   }
 
   /// Truncates the active segment's files after its last entry, and sets the store's modification time to the time when
@@ -52,7 +54,8 @@ extension LogWriter {
     let indexPath = folder + "/" + Segment<D.File>.indexName(name)
     var index: SegmentIndex<D.File>
     do throws(CommitLogError) {
-      index = try SegmentIndex(try disk.create(indexPath), count: 0, maxBytes: options.indexBytes, disk: disk)
+      index = try SegmentIndex(
+        try disk.create(indexPath), count: 0, maxBytes: options.indexBytes, disk: disk)
       try index.reserve()
     } catch {
       guard case .diskFull = error, let reserve else { throw error }
@@ -76,13 +79,16 @@ extension LogWriter {
 
   /// Gives a new store its name, durably.
   private static func publish(
-    _ store: D.File, _ header: SegmentHeader, _ index: SegmentIndex<D.File>, name: String, _ disk: D, _ folder: String
+    _ store: D.File, _ header: SegmentHeader, _ index: SegmentIndex<D.File>, name: String,
+    _ disk: D, _ folder: String
   ) throws(CommitLogError) -> Segment<D.File> {
     let size = try store.size()
     try store.sync()
     try disk.rename(store.path + ".new", to: store.path)
     try disk.syncFolder(folder)
-    return Segment(header: header, store: store, index: index, name: name, end: UInt64(SegmentHeader.size), reservedEnd: size)
+    return Segment(
+      header: header, store: store, index: index, name: name, end: UInt64(SegmentHeader.size),
+      reservedEnd: size)
   }
 
   private func removeUnfinished(_ name: String) throws(CommitLogError) {
@@ -140,7 +146,9 @@ extension LogWriter {
       let kept = writer.livesOnReserve ? segment.reserved : cut
       segment.publish(reserved: cut)
       try segment.store.truncate(to: cut)
-      if kept > cut, (try? segment.store.reserve(from: cut, to: kept)) == true { segment.publish(reserved: kept) }
+      if kept > cut, (try? segment.store.reserve(from: cut, to: kept)) == true {
+        segment.publish(reserved: kept)
+      }
       try segment.store.sync()
       // Make readers clear their caches once more: they may have cached old bytes since the new view was published.
       writer.view.epoch += 1

@@ -23,7 +23,9 @@ struct LogWriter<D: Disk>: Sendable {
 
   /// Whether the space of the open segment is the last that entries have.
   var livesOnReserve: Bool {
-    guard !reserve.isComplete, !reserve.has(.entries), active.reserved > active.end else { return false }
+    guard !reserve.isComplete, !reserve.has(.entries), active.reserved > active.end else {
+      return false
+    }
     let space = disk.space(of: folder)
     return space.total > 0 && space.free < options.indexBytes
   }
@@ -132,7 +134,9 @@ extension LogWriter {
         try rollIfFull(for: fitting[progress.batch].finished[progress.frame])
         do throws(CommitLogError) {
           try writeChunk(fitting, &progress)
-        } catch .diskFull where poison == nil && reserveHolds(fitting[progress.batch].finished[progress.frame]) {
+        } catch .diskFull
+          where poison == nil && reserveHolds(fitting[progress.batch].finished[progress.frame])
+        {
           try orPoison { (writer) throws(CommitLogError) in try writer.roll(intoReserve: true) }
           continue
         }
@@ -188,7 +192,9 @@ extension LogWriter {
   ) -> Bool {
     guard entries < index.capacity else { return false }
     guard frame.baseOffset - segment.baseOffset <= UInt64(UInt32.max) else { return false }
-    guard entries > 0, end + UInt64(frame.length) > UInt64(options.segmentBytes) else { return true }
+    guard entries > 0, end + UInt64(frame.length) > UInt64(options.segmentBytes) else {
+      return true
+    }
     // A store from the reserve may be larger than a segment.
     return end + UInt64(frame.length) <= segment.reserved && !reserve.isComplete
   }
@@ -262,7 +268,8 @@ extension LogWriter {
 
   /// Writes and syncs `pieces`. If the disk is full, nothing of them stays in the store.
   private mutating func put(
-    _ pieces: [UnsafeRawBufferPointer], entries: Int, at start: UInt64, end: UInt64, in segment: Segment<D.File>
+    _ pieces: [UnsafeRawBufferPointer], entries: Int, at start: UInt64, end: UInt64,
+    in segment: Segment<D.File>
   ) throws(CommitLogError) {
     try orPoison { (writer) throws(CommitLogError) in
       try segment.index.reserve(atLeast: segment.index.count + entries)

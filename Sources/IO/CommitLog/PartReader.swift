@@ -92,7 +92,9 @@ package final class PartReader<D: Disk> {
     var missing: CommitLogError?
     while let link = links.popFirst() {
       do throws(CommitLogError) {
-        guard link.endOffset > start, let slot = try loadIfKept(link, of: tree.log, view) else { continue }
+        guard link.endOffset > start, let slot = try loadIfKept(link, of: tree.log, view) else {
+          continue
+        }
         guard fits(slot.header, link.index) else {
           missing = nil
           continue
@@ -194,7 +196,8 @@ package final class PartReader<D: Disk> {
           of: pack.header.rows, mayBlock: mayBlock, where: { ($0.key, $0.position) >= wanted })
       else { return false }
       guard (row.key, row.position) == wanted else { throw gone }
-      header = try pack.part(link, size: size, at: row.place + UInt64(Piece.size), into: slot.region, mayBlock: mayBlock)
+      header = try pack.part(
+        link, size: size, at: row.place + UInt64(Piece.size), into: slot.region, mayBlock: mayBlock)
     }
     guard let header else { return false }
     (slot.link, slot.header, slot.isWhole, slot.lastUse) = (link, header, false, uses)

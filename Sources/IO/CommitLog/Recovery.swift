@@ -11,7 +11,8 @@ struct Recovery<D: Disk> {
   private var meta: MetaFile<D.File>
 
   init(
-    _ disk: D, folder: String, identity: LogIdentity, options: CommitLog.Options, reserve: Reserve<D>
+    _ disk: D, folder: String, identity: LogIdentity, options: CommitLog.Options,
+    reserve: Reserve<D>
   ) throws(CommitLogError) {
     self.disk = disk
     self.folder = folder
@@ -65,7 +66,8 @@ struct Recovery<D: Disk> {
     }
     view.startOffset = start
     var writer = LogWriter(
-      disk: disk, folder: folder, identity: identity, options: options, reserve: reserve, box: LogViewBox(view),
+      disk: disk, folder: folder, identity: identity, options: options, reserve: reserve,
+      box: LogViewBox(view),
       view: view, meta: meta, metaTime: options.clock(), poison: nil, lock: lock,
       tailDoubt: meta.current.tailDoubt)
     try writer.meta.writeDurably(writer.currentMeta)

@@ -32,6 +32,7 @@ package final class Reserve<D: Disk>: Sendable {
   private let sizes: Mutex<Sizes>
   private let lacksSpace: Atomic<Bool>
   private let uses = Atomic(0)
+  private let total = Atomic<UInt64>(0)
 
   init(_ disk: D, in folder: String, isEnabled: Bool) {
     (self.disk, self.folder, self.isEnabled) = (disk, folder, isEnabled)
@@ -41,6 +42,8 @@ package final class Reserve<D: Disk>: Sendable {
 
   /// As of the last `refill` or use.
   package var held: Sizes { sizes.withLock { $0 } }
+  /// The sum of `held` after the last `refill`. Never waits for the disk.
+  package var bytes: UInt64 { total.load(ordering: .relaxed) }
   package var isComplete: Bool { !lacksSpace.load(ordering: .relaxed) }
   /// How many files were taken from the reserve.
   package var timesUsed: Int { uses.load(ordering: .relaxed) }
@@ -53,7 +56,9 @@ package final class Reserve<D: Disk>: Sendable {
 
   /// Gives a file of the reserve the name `new`. Throws `diskFull` if there is none.
   /// - Parameter name: as for `Disk.create`.
-  func take(_ slot: ReserveSlot, as new: String, named name: String) throws(CommitLogError) -> D.File {
+  func take(_ slot: ReserveSlot, as new: String, named name: String) throws(CommitLogError)
+    -> D.File
+  {
     try sizes.withLock { (sizes) throws(CommitLogError) in
       guard has(slot) else { throw .diskFull(file: name) }
       let file = try disk.open(path(slot), named: name)
@@ -68,21 +73,19 @@ package final class Reserve<D: Disk>: Sendable {
 
   /// Creates the file `new` in the log's folder, with `bytes` zeros that have their disk space: from `slot`, if the disk is full.
   package func create(
-    _ new: String, named name: String? = nil, bytes: UInt64, orTake slot: ReserveSlot?
+    _ new: String, named name: String? = nil, bytes: UInt64, orTake slot: ReserveSlot
   ) throws(CommitLogError) -> D.File {
     do throws(CommitLogError) {
-      let file = try disk.create(new, named: name ?? new)
-      try file.allocate(from: 0, to: bytes)
-      return file
+      return try disk.create(new, named: name, bytes: bytes)
     } catch {
       guard case .diskFull = error else { throw error }
-      if disk.exists(new) { try disk.remove(new) }
-      guard let slot, has(slot) else { throw error }
       // The file stays in the reserve if it is too small and cannot grow.
       try sizes.withLock { (_) throws(CommitLogError) in
         guard has(slot) else { throw error }
         let spare = try disk.open(path(slot))
-        if case let size = try spare.size(), size < bytes { try spare.allocate(from: size, to: bytes) }
+        if case let size = try spare.size(), size < bytes {
+          try spare.allocate(from: size, to: bytes)
+        }
       }
       let file = try take(slot, as: new, named: name ?? new)
       try file.truncate(to: bytes)
@@ -118,6 +121,7 @@ package final class Reserve<D: Disk>: Sendable {
     try sizes.withLock { (sizes) throws(CommitLogError) in
       func isShort(_ sizes: Sizes) -> Bool { wanted.contains { sizes[$0.key] ?? 0 < $0.value } }
       guard isEnabled, !isComplete || sizes != wanted else { return }
+      defer { total.store(sizes.values.reduce(0, +), ordering: .relaxed) }
       lacksSpace.store(true, ordering: .relaxed)
       for slot in ReserveSlot.allCases {
         sizes[slot] = has(slot) ? try disk.open(path(slot)).size() : nil
@@ -138,7 +142,11 @@ package final class Reserve<D: Disk>: Sendable {
   private func resize(_ sizes: inout Sizes, to wanted: Sizes) throws(CommitLogError) {
     let before = sizes
     for slot in ReserveSlot.allCases where sizes[slot] ?? 0 > wanted[slot] ?? 0 {
-      if let size = wanted[slot] { try disk.open(path(slot)).truncate(to: size) } else { try disk.remove(path(slot)) }
+      if let size = wanted[slot] {
+        try disk.open(path(slot)).truncate(to: size)
+      } else {
+        try disk.remove(path(slot))
+      }
       sizes[slot] = wanted[slot]
     }
     let missing = wanted.reduce(0) { $0 + $1.value - (sizes[$1.key] ?? 0) }
@@ -160,7 +168,9 @@ package final class Reserve<D: Disk>: Sendable {
   }
 
   /// Returns the size that the file has afterwards; nil if there is none.
-  private func grow(_ slot: ReserveSlot, from size: UInt64, to end: UInt64) throws(CommitLogError) -> UInt64? {
+  private func grow(_ slot: ReserveSlot, from size: UInt64, to end: UInt64) throws(CommitLogError)
+    -> UInt64?
+  {
     do throws(CommitLogError) {
       let file = size > 0 ? try disk.open(path(slot)) : try disk.create(path(slot))
       try file.allocate(from: size, to: end)
@@ -169,19 +179,27 @@ package final class Reserve<D: Disk>: Sendable {
     } catch {
       guard case .diskFull = error else { throw error }
       // The new end may be a hole.
-      if size > 0 { try disk.open(path(slot)).truncate(to: size) } else if has(slot) { try disk.remove(path(slot)) }
+      if size > 0 {
+        try disk.open(path(slot)).truncate(to: size)
+      } else if has(slot) {
+        try disk.remove(path(slot))
+      }
       return size > 0 ? size : nil
     }
   }
 
   /// Puts removed files in the place of missing and smaller ones. Returns those that would fit, but that a reader has open.
-  private func reuse(_ freed: [String], _ sizes: inout Sizes, for wanted: Sizes) throws(CommitLogError) -> [String] {
+  private func reuse(_ freed: [String], _ sizes: inout Sizes, for wanted: Sizes)
+    throws(CommitLogError) -> [String]
+  {
     // A power cut must not bring back the old name of a file that is overwritten.
     try disk.syncFolder(folder)
     var files: [(path: String, size: UInt64)] = []
     for path in freed {
       let file = try disk.open(path)
-      if file.sharing != .linked, case let size = try file.size(), size >= Self.leastBytes { files.append((path, size)) }
+      if file.sharing != .linked, case let size = try file.size(), size >= Self.leastBytes {
+        files.append((path, size))
+      }
     }
     var inUse: [String] = []
     for slot in [ReserveSlot.pack, .checkpoint, .small, .entries, .index] {
@@ -189,7 +207,8 @@ package final class Reserve<D: Disk>: Sendable {
       files.sort { $0.size < $1.size }
       // A file that is only a little short does not take what a missing one needs.
       guard size <= goal / 2, goal > 0,
-        let best = files.firstIndex(where: { $0.size >= goal }) ?? files.indices.last, files[best].size > size
+        let best = files.firstIndex(where: { $0.size >= goal }) ?? files.indices.last,
+        files[best].size > size
       else { continue }
       let found = files.remove(at: best)
       let file = try disk.open(found.path)

@@ -324,6 +324,15 @@ extension LogEngine {
     return (view.defaultPacks.map(\.header.defaultBytes) + view.fromStart.defaultBytes).reduce(0, +)
   }
 
+  /// How much of `defaultBytes` is in files whose records all lie before `offset`.
+  package func defaultBytes(before offset: UInt64) -> UInt64 {
+    let view = currentView
+    let packed = view.defaultPacks.map(\.header).filter { $0.defaultEnd <= offset }.map(
+      \.defaultBytes)
+    return (packed + view.fromStart.defaultBytes.prefix(view.fromStart.segment(ofOffset: offset)))
+      .reduce(0, +)
+  }
+
   /// Index of the last entry in the oldest segments that were last written before `time`, in nanoseconds since 1970.
   package func lastIndex(writtenBefore time: UInt64) throws(CommitLogError) -> UInt64 {
     try consistently { (view) throws(CommitLogError) in

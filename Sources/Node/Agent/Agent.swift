@@ -128,7 +128,6 @@ package final class Agent: Sendable {
     var settings = GroupRunner.Settings()
     settings.name = configuration.nodeID
     settings.address = "\(ports.advertised)"
-    settings.freeSpace = configuration.freeSpace
     settings.onAppend = metrics.appended
     settings.tls = peers
     settings.completeReport = { [metrics, ports, version = configuration.version] report in

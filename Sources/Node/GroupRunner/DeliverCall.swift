@@ -30,7 +30,8 @@ final class DeliverCall: ServerCallHandler {
       let received = try PeerMessage(reading: message)
       packet = Packet(
         try received.message(), frames: received.frames, clock: received.clock,
-        featureLevel: received.featureLevel, isIncomplete: received.isIncomplete)
+        featureLevel: received.featureLevel, isIncomplete: received.isIncomplete,
+        space: SpaceReport(received))
       traces = received.traces
     } catch let error as PeerMessage.Fault {
       return call.fail(Status(.invalidArgument, "\(error.text), from \(hello.from)"))

@@ -10,6 +10,7 @@ extension GroupRunner {
     func add(_ alarm: ServerAlarm?) { if let alarm { found.append(alarm) } }
     add(diskAlarm())
     add(diskSpaceAlarm())
+    add(retentionAlarm())
     add(lossAlarm())
     add(clockAlarm())
     add(pinnedSpaceAlarm)
@@ -62,18 +63,20 @@ extension GroupRunner {
   }
 
   private func diskSpaceAlarm() -> ServerAlarm? {
-    switch (replica.diskFullError, replica.freeSpace) {
+    switch (replica.diskFullError, replica.budget.level) {
     case (.outOfFiles(let file)?, _):
       ServerAlarm(
         "DISK_FULL",
         "too many open files to open \(file): writes are refused, reads work; raise the limit (ulimit -n, LimitNOFILE= of systemd)"
       )
     case (let error?, _):
-      ServerAlarm("DISK_FULL", "\(error): writes are refused, reads work; \(spaceRemedy)")
+      ServerAlarm(
+        "DISK_FULL", "\(error): this server takes no more records, reads work; \(spaceRemedy)")
     case (nil, .full):
       ServerAlarm(
         "DISK_FULL",
-        "free disk space is below storage.full: writes are refused, reads work; \(spaceRemedy)")
+        "free disk space is below storage.full: this server takes no more records, reads work; \(spaceRemedy)"
+      )
     case (nil, .low):
       ServerAlarm("DISK_LOW", "free disk space is below storage.low: free some, or retain less")
     case (nil, .enough): nil
@@ -81,13 +84,28 @@ extension GroupRunner {
   }
 
   private var spaceRemedy: String {
-    guard let bytes = replica.spaceForPacking else {
-      guard let enough = replica.spaceToResume else { return "free disk space" }
+    if let bytes = replica.spaceForPacking {
       return
-        "writes resume at \(((enough - 1) >> 20) + 1) MiB free: delete or limit logs, or enlarge the disk"
+        "the reserve is incomplete or cannot be written, so the space of deleted records does not come back: "
+        + "free \((bytes >> 20) + 1) MiB outside the data folder, or enlarge the disk"
     }
-    return "the space of deleted records comes back only when older live ones can be copied: "
-      + "free \((bytes >> 20) + 1) MiB outside the data folder, enlarge the disk, or truncate that much of the oldest records"
+    guard let space = replica.budget.last, space.free < space.plan.resume else {
+      return "free disk space"
+    }
+    return
+      "writes resume at \(((space.plan.resume - 1) >> 20) + 1) MiB free: delete or truncate a large log "
+      + "(see \"distlog-client log list\"), or enlarge the disk"
+      + (replica.settings.packs
+        ? "" : "; storage.pack is off, so only the oldest records free space")
+  }
+
+  private func retentionAlarm() -> ServerAlarm? {
+    guard !replica.otherDefaults.isEmpty else { return nil }
+    return ServerAlarm(
+      "RETENTION_DIFFERS",
+      "the settings logs.retention* or logs.retainForCursors* of \(replica.otherDefaults.joined(separator: ", ")) differ from "
+        + "this leader's. Those of whichever server leads delete records on all servers: make them equal"
+    )
   }
 
   /// Time without a leader after which the alarm LOSS_IN_DOUBT is raised, in nanoseconds.

@@ -60,6 +60,7 @@ extension GroupRunner {
     case .packingFailed(let error): notice(.packingFailed(error))
     case .packFaults(let entries): notice(.packFaults(entries))
     case .fetch(let indexes, let node): fetch(indexes, from: node)
+    case .askForState(let request, let node): askForState(request, from: node)
     case .removed(let step): notice(.removed(step))
     case .retentionFailed(let error): notice(.retentionFailed(error))
     case .askForLeader(let others): askForLeader(others)

@@ -10,7 +10,22 @@ extension GroupRunner {
   func pack(_ run: PackingRun) {
     maintenanceThread.run { [disk = replica.disk, eventLoop, self] in
       let result = disk.pack(run)
-      eventLoop.execute { [self] in step { replica.packed(result, at: $0) } }
+      let space = disk.measureSpace()
+      eventLoop.execute { [self] in
+        replica.measured(space)
+        step { replica.packed(result, at: $0) }
+      }
+    }
+  }
+
+  /// Asks the leader for its state, to learn what is deleted.
+  func askForState(_ request: StateRequest, from node: NodeID) {
+    Task { [self] in
+      var state: ReplicatedState?
+      if let address = await address(of: node) {
+        state = await questions.state(request, of: address, timeout: .seconds(10))
+      }
+      eventLoop.execute { [self, state] in step { replica.learned(state, at: $0) } }
     }
   }
 

@@ -2,19 +2,16 @@ import NIOCore
 import Raft
 package import CommitLog
 import LogGroup
-import Synchronization
 
 /// Retention: `maintenanceThread` removes segments, and the replica appends the entry that moves the log's start.
 extension GroupRunner {
   func applyRetention(_ run: RetentionRun) {
     maintenanceThread.run { [disk = replica.disk, eventLoop, self] in
-      let appended = appendedBytes.load(ordering: .relaxed)
-      let space = DiskSpace(disk.engine.folder)
       let result = Result { () throws(CommitLogError) in try disk.applyRetention(run) }
-      let pinned = disk.pinnedSpace(run)
+      let (pinned, space) = (disk.pinnedSpace(run), disk.measureSpace())
       eventLoop.execute { [self] in
         pinnedSpace = pinned
-        replica.measured(space, by: settings.freeSpace, after: appended)
+        replica.measured(space)
         step { replica.retentionDone(result, at: $0) }
       }
     }

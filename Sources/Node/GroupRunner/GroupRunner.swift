@@ -12,8 +12,6 @@ package import TLS
 /// "any thread".
 package final class GroupRunner: @unchecked Sendable {
   package struct Settings: Sendable {
-    /// Thresholds of free disk space, below which this server raises an alarm or rejects records.
-    package var freeSpace = FreeSpace()
     /// This server's certificate for connections to other servers; nil for plaintext, in tests.
     package var tls: TLSContext?
     /// This server's name and its `host:port`, for servers that do not know it yet.
@@ -56,8 +54,6 @@ package final class GroupRunner: @unchecked Sendable {
   /// adding a log again only makes readers look at their logs once more.
   var expiringLogs: Set<UInt64> = []
   let expiringLogsAdded = Atomic(0)
-  /// As in `Replica`, for the thread that measures the free space.
-  let appendedBytes = Atomic<UInt64>(0)
   /// Called after a commit has changed the named logs with these ids; nil: any may have changed.
   private(set) var onLogsChange: @Sendable ([UInt64]?) -> Void = { _ in }
   /// Called after each commit, when `committedEnd` has its new value.
@@ -182,7 +178,6 @@ package final class GroupRunner: @unchecked Sendable {
       self.onCommit = onCommit
       self.onLogsChange = onLogsChange
       self.onServersChange = onServersChange
-      replica.measured(DiskSpace(replica.disk.engine.folder), by: settings.freeSpace, after: 0)
       committed(end: replica.committedEnd)
       // Without the pipe, turns are only less fair.
       _ = afterPoll.start { [weak self] in self?.endTurn() }
@@ -385,7 +380,6 @@ package final class GroupRunner: @unchecked Sendable {
   private static let blankStatus = RaftStatus()
 
   func publish() {
-    appendedBytes.store(replica.appendedBytes, ordering: .relaxed)
     var now = Self.blankStatus
     now.role = replica.core.role
     now.term = replica.core.hard.term
@@ -399,6 +393,7 @@ package final class GroupRunner: @unchecked Sendable {
     now.appliedIndex = replica.applied.tail.nextIndex - 1
     now.committedEnd = replica.committedEnd
     now.diskFullError = replica.diskFullError
+    now.isHeldBack = replica.isHeldBack
     now.diskFailure = replica.diskFailure
     now.isDiskStalled = replica.isDiskStalled
     now.awaitsPacks = replica.awaitsPacks

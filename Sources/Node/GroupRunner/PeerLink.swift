@@ -44,6 +44,7 @@ final class PeerLink {
     var message = PeerMessage(packet.message, frames: packet.frames, clock: packet.clock)
     message.featureLevel = packet.featureLevel
     message.isIncomplete = packet.isIncomplete
+    packet.space?.write(to: &message)
     message.traces = traces
     var writer = WireWriter(capacity: 256)
     message.writeAllButFrames(to: &writer)

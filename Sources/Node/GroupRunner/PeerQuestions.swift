@@ -111,8 +111,10 @@ extension GroupRunner {
     report.mayBeIncomplete = status.mayBeIncomplete
     report.newestLogTime = log.tail.lastLogTime
     let space = DiskSpace(replica.disk.engine.folder)
-    report.diskFreeBytes = space.free
-    report.diskUsedBytes = space.used
+    // As for storage.low and storage.full, the reserve counts as free.
+    let reserved = min(space.used, replica.disk.engine.reserve.bytes)
+    report.diskFreeBytes = space.free + reserved
+    report.diskUsedBytes = space.used - reserved
     report.alarms = status.alarms
     report.featureLevel = FeatureLevel.current
     report.rulesHash = rulesHash.load(ordering: .relaxed)

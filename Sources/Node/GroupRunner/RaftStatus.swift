@@ -29,6 +29,8 @@ package struct RaftStatus: Sendable, Equatable {
   /// The error, such as a failed write, because of which this server takes no part in Raft until a restart.
   package var diskFailure: CommitLogError?
   package var isDiskStalled = false
+  /// Whether the leader may send this server no entries, because its disk is full.
+  package var isHeldBack = false
   /// Whether this server takes no entries until it has fetched the packed records before the leader's snapshot.
   package var awaitsPacks = false
   /// Whether this server lacks old records, unless entries that it has not applied yet delete them.
@@ -49,6 +51,7 @@ package struct RaftStatus: Sendable, Equatable {
   /// Whether this server gets no new records, although others may.
   package var isStalled: Bool {
     leader == nil || diskFullError != nil || diskFailure != nil || isDiskStalled || awaitsPacks
+      || isHeldBack
   }
 
   /// Whether GetServers returns the same for both, except for `applied_index`.

@@ -21,10 +21,12 @@ extension PeerClient {
     return false
   }
 
-  private func state(_ request: StateRequest, of peer: PeerAddress) async -> ReplicatedState? {
+  func state(_ request: StateRequest, of peer: PeerAddress, timeout: Duration = .seconds(60)) async
+    -> ReplicatedState?
+  {
     var bytes: [UInt8] = []
     do {
-      try await stream(.state, request.serialized(), at: peer, timeout: .seconds(60)) { response in
+      try await stream(.state, request.serialized(), at: peer, timeout: timeout) { response in
         guard let chunk = try? StateChunk(serialized: response),
           chunk.checkpoint.count <= Checkpoint.maxBytes - bytes.count
         else {

@@ -88,6 +88,7 @@ package struct ReplicaOpener: Sendable {
     settings.slowDisk = configuration.slowDisk.nanoseconds
     settings.maxVoters = configuration.maxVoters
     settings.packs = configuration.packs
+    settings.freeSpace = configuration.freeSpace
     settings.retainsForCursors = configuration.retainsForCursors
     settings.maxBytesForCursors = UInt64(configuration.maxBytesForCursors)
     settings.mayCreate = configuration.createsLogs ? mayCreate : nil
@@ -97,7 +98,7 @@ package struct ReplicaOpener: Sendable {
       configuration.dataFolder, disk: LinuxDisk(), settings: settings,
       initialMembers: state.initialCluster?.members ?? [], isNew: false,
       random: SeededRandom(seed: .random(in: .min ... .max)), at: GroupRunner.now())
-    replica.disk.ensureReserve()
+    replica.prepareSpace()
     return replica
   }
 }

@@ -18,6 +18,9 @@ struct AppendQueue {
     var since: Instant
     /// Number of requests in the message to the leader, if they were passed on.
     var forwarded = 0
+
+    /// The most disk space that the entries take: each request may get a frame of its own.
+    var bytes: UInt64 { UInt64(max(0, cost + 96 * requests)) }
   }
 
   /// Size in bytes at which a write takes no more requests. A write of several seconds would look like a stalled disk.
@@ -47,11 +50,14 @@ struct AppendQueue {
 
   // MARK: Arrival
 
-  mutating func add(_ batch: AppendBatch, at now: Instant) {
+  /// - Parameter maxBytes: only a single batch makes a larger write.
+  mutating func add(_ batch: AppendBatch, maxBytes: UInt64, at now: Instant) {
     let cost = batch.cost
     held += cost
-    if queued.last.map({ $0.cost >= Self.maxWriteBytes || $0.parts >= Self.maxWriteParts }) ?? true
-    {
+    if queued.last.map({
+      $0.cost >= Self.maxWriteBytes || $0.parts >= Self.maxWriteParts
+        || $0.bytes + UInt64(cost) > maxBytes
+    }) ?? true {
       queued.append(Write(since: now))
     }
     let last = queued.count - 1
@@ -85,6 +91,14 @@ struct AppendQueue {
       return now
     }
     return Instant(nanoseconds: time)
+  }
+
+  /// `Write.bytes` of the next write; 0 if no request is queued.
+  var nextBytes: UInt64 { queued.isEmpty ? 0 : queued[0].bytes }
+
+  /// The same for all writes with entries after `index`.
+  func bytes(after index: UInt64) -> UInt64 {
+    written.indices.reduce(0) { written[$1].last > index ? $0 + written[$1].bytes : $0 }
   }
 
   mutating func takeNextWrite() -> Write { queued.removeFirst() }

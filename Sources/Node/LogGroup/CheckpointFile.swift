@@ -22,7 +22,7 @@ struct CheckpointFile<D: Disk> {
   private static var pieceBytes: UInt64 { 1 << 20 }
 
   private let folder: String
-  private let path: String
+  let path: String
   private let disk: D
 
   init(_ name: String, in folder: String, disk: D) {
@@ -125,7 +125,12 @@ struct CheckpointFile<D: Disk> {
     try write(serialized: state.serialized())
   }
 
-  func write(serialized body: [UInt8]) throws(CommitLogError) {
+  static func size(ofBody bytes: Int) -> UInt64 {
+    UInt64(2 * ((headerBytes + bytes + sectorBytes - 1) / sectorBytes * sectorBytes))
+  }
+
+  /// - Parameter reserve: provides the file if the disk is full.
+  func write(serialized body: [UInt8], using reserve: Reserve<D>? = nil) throws(CommitLogError) {
     var covered = LittleEndianWriter()
     covered.add(Self.format)
     covered.add(UInt32(body.count))
@@ -134,16 +139,21 @@ struct CheckpointFile<D: Disk> {
     header.add(Self.magic)
     header.add(checksum)
     let copy = header.bytes + covered.bytes + body
-    let distance = (copy.count + Self.sectorBytes - 1) / Self.sectorBytes * Self.sectorBytes
+    let distance = Self.size(ofBody: body.count) / 2
     let new = path + ".new"
-    let file = try disk.create(new)
-    try file.reserve(from: 0, to: UInt64(2 * distance))
-    let positions = [0, UInt64(distance)]
+    let file: D.File
+    if let reserve {
+      let isTooLarge = 2 * distance > reserve.held[.checkpoint] ?? 0 && reserve.held[.pack] != nil
+      file = try reserve.create(new, bytes: 2 * distance, orTake: isTooLarge ? .pack : .checkpoint)
+    } else {
+      file = try disk.create(new, bytes: 2 * distance)
+    }
+    let positions = [0, distance]
     for position in positions { try file.write(copy, at: position) }
     try file.sync()
     file.dropCache()
     for position in positions {
-      guard try readCopy(in: file, at: position, of: UInt64(2 * distance)) == checksum else {
+      guard try readCopy(in: file, at: position, of: 2 * distance) == checksum else {
         throw damaged(position, "the data read back differs from the data written")
       }
     }

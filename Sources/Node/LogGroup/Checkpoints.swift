@@ -143,8 +143,8 @@ extension LogEngine {
   ) throws(CommitLogError) -> LogEngine<D> {
     var options = options
     options.acknowledgesOnWrite = false
-    // The reserve file of a log that a snapshot is about to replace.
-    var reserve: String?
+    // The folder of a log that a snapshot is about to replace.
+    var replaced: String?
     func open() throws(CommitLogError) -> LogEngine<D> {
       try LogEngine(path, disk: disk, options: options) { (folder) throws(CommitLogError) in
         guard let state = try Checkpoints(folder: folder, disk: disk).snapshot.read() else {
@@ -152,7 +152,7 @@ extension LogEngine {
         }
         // The old log is removed next, so the name of the snapshot file must be durable now.
         try disk.syncFolder(folder)
-        reserve = ReplicaDisk<D>.reserve(in: folder)
+        replaced = folder
         return state.restart
       }
     }
@@ -160,9 +160,10 @@ extension LogEngine {
     do throws(CommitLogError) {
       engine = try open()
     } catch {
-      // On a full disk, the first files of the new log take the space of the reserve file.
-      guard case .diskFull = error, let reserve, disk.exists(reserve) else { throw error }
-      try disk.remove(reserve)
+      // The reserve has no files left for the new log, and in a folder of version 1.0 never had. Its other space has to do.
+      guard case .diskFull = error, let replaced else { throw error }
+      for path in ReserveSlot.allCases.map({ replaced + "/" + $0.rawValue }) where disk.exists(path)
+      { try disk.remove(path) }
       engine = try open()
     }
     if let state = try engine.checkpoints.snapshot.read() {

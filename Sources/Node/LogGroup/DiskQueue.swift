@@ -12,6 +12,8 @@ struct DiskQueue {
   var retry: Instant?
   /// The error of the last write that found the disk full; nil once a write has succeeded.
   var diskFullError: CommitLogError?
+  /// Whether jobs wait that have found the disk full.
+  var isBlocked = false
   /// The error that has stopped this replica until a restart: a failed write, or entries of a later version.
   var failure: CommitLogError?
   /// Up to two written batches whose memory can be reused. One is not enough, because the disk thread may still refer
@@ -34,9 +36,9 @@ struct DiskQueue {
   mutating func done(_ turn: DiskTurn) {
     began = nil
     if let why = turn.diskFullError {
-      diskFullError = why
+      (diskFullError, isBlocked) = (why, true)
     } else if turn.results.contains(where: \.isWritten) {
-      diskFullError = nil
+      (diskFullError, isBlocked) = (nil, false)
     }
     if case .written(_, let batch)? = turn.results.last, spares.count < 2 { spares.append(batch) }
     jobs = turn.left + jobs
@@ -69,6 +71,7 @@ extension Replica {
         effects.append(.diskFailed(error))
       }
       for result in turn.results { done(result) }
+      if budget.note(reserveUses: engine.reserve.timesUsed) { retention.due = self.now }
       guard !turn.left.isEmpty else { return }
       if core.canWithdraw {
         // This server is the only member, so no other has the entries. It withdraws them, and the clients may retry.

@@ -14,7 +14,7 @@ extension Replica {
     } else if appends.held > 0, appends.held + batch.cost > settings.maxUncommittedBytes {
       refuse(batch, .overloaded(limit: settings.maxUncommittedBytes))
     } else {
-      appends.add(batch, at: self.now)
+      appends.add(batch, maxBytes: window / 2, at: self.now)
     }
     return takeEffects()
   }
@@ -51,7 +51,7 @@ extension Replica {
     guard let oldest = appends.oldest, !appends.mustWaitForLeader else { return .never }
     return switch appendPath(since: oldest) {
     // Requests that arrive during a write share the one after it.
-    case .log: diskQueue.isBusy ? .never : appends.nextWrite(at: now)
+    case .log: diskQueue.isBusy || isWindowFull ? .never : appends.nextWrite(at: now)
     case .leader: appends.forwardsFrom
     case .wait(let end): end
     case .refusal: now
@@ -70,25 +70,7 @@ extension Replica {
     for batch in write.batches where !batch.traces.isEmpty && !frames.isEmpty {
       effects.append(.proposed(batch, lastIndex: write.last))
     }
-    // Free space is measured once a second, in which appends can use up all that `storage.full` reserves.
-    appendedBytes += UInt64(frames.bytes)
-    if appendedBytes + UInt64(frames.bytes) > appendLimit { mayBeFull = true }
     submit(frames)
-  }
-
-  /// Takes a measurement of the disk.
-  /// - Parameter appended: `appendedBytes` at the measurement, or shortly before.
-  package func measured(_ space: DiskSpace, by marks: FreeSpace, after appended: UInt64) {
-    let mark = marks.full.bytes(of: space.total)
-    let left = space.free - min(space.free, mark)
-    appendLimit = mark == 0 ? .max : appended + left
-    mayBeFull = appendedBytes > appendLimit
-    freeSpace = marks.level(space, before: freeSpace)
-    let enough = marks.full.bytesToLeave(of: space.total)
-    spaceToResume = space.free < enough ? enough : nil
-    // Segments reserve their space in steps, and one step must not skip the urgent packing.
-    let step = UInt64(min(settings.log.reserveStep, settings.log.segmentBytes))
-    spaceUntilFull = space.free < enough || mark > 0 && left < step ? left : nil
   }
 
   /// Builds the entries. The builder ends here: with its reference to the producer table, `extend` would copy the table.
@@ -133,7 +115,8 @@ extension Replica {
   var diskFullFailure: LogFailure {
     diskQueue.diskFullError.map { LogFailure(of: $0) }
       ?? .diskFull(
-        file: freeSpace == .full || mayBeFull ? "free space is below storage.full" : "the log")
+        file: "free space is below storage.full"
+          + (room.takes(records: appends.nextBytes) ? " on other servers" : ""))
   }
 
   // MARK: Answers

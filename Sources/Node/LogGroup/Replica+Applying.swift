@@ -7,6 +7,7 @@ extension Replica {
     for entry in entries {
       latest.apply(entry, core.mutant)
       pending.append(entry)
+      if budget.add(UInt64(entry.header.frameBytes)) { retention.due = now }
       // The data folder's feature level must be raised before the entry is written.
       if entry.header.kind == .level { diskQueue.jobs.append(.raiseLevel(latest.featureLevel)) }
       onEntry?(entry, false)
@@ -26,11 +27,14 @@ extension Replica {
     let index = core.durable + 1
     guard index <= core.log.lastIndex else { return }
     perform(core.handle(.withdrawn(from: index), at: now))
+    for entry in pending where entry.header.index >= index {
+      budget.withdraw(UInt64(entry.header.frameBytes))
+    }
     pending.removeAll { $0.header.index >= index }
     latest = applied
     for entry in pending { latest.apply(entry) }
     resolveWaiters(index...) { _ in .refused(.diskFull) }
-    isDiskFull = false
+    diskQueue.isBlocked = false
     effects.append(.withdrawn(from: index))
     withdrawAppends(from: index)
   }
@@ -50,9 +54,11 @@ extension Replica {
       applied.apply(pending[count], core.mutant, skipsParts: catchesUp)
       onEntry?(pending[count], true)
       if pending[count].header.kind == .logStart { retention.due = now }
+      if pending[count].header.kind == .logs, room.records == 0 { retention.due = now }
       count += 1
     }
     pending.removeFirst(count)
+    ahead.applied(through: index)
     // Equal tables share their memory.
     if catchesUp {
       applied.logs = latest.logs

@@ -17,6 +17,16 @@ package enum Command: Sendable {
   case finishUpgrade
   /// Remove the segments before the log's start from this server's disk. Answered when none of them is left.
   case removeBeforeStart
+
+  /// Whether a full disk refuses the command. The others can lead to free space.
+  var needsRoom: Bool {
+    switch self {
+    case .initProducer: true
+    case .changeCursor(let change): change.nextOffset != nil
+    case .changeLog(let request): if case .create = request.action { true } else { false }
+    default: false
+    }
+  }
 }
 
 /// A command that is answered when the entry `index` is committed. Not nested in `Replica`: the runtime instantiates
@@ -56,6 +66,7 @@ extension Replica {
       try changeMembers(change)
     default:
       try requireWritable()
+      if command.needsRoom { try requireRoom() }
       return try write(command, id)
     }
     return .done
@@ -64,7 +75,7 @@ extension Replica {
   /// Throws if this server cannot append entries for commands now.
   func requireWritable() throws(CommandRefusal) {
     guard core.role == .leader else { throw .raft(.notLeader(core.leader)) }
-    guard !isDiskFull else { throw .diskFull }
+    guard !diskQueue.isBlocked else { throw .diskFull }
     guard core.canPropose else { throw .raft(.transferring) }
   }
 

@@ -15,6 +15,7 @@ extension Replica {
       }
       if case .snapshot = message { receivedChunk = packet.frames }
       noteClock(packet, from: node)
+      if message.hasSpaceReport { note(packet.space, from: node) }
       if message.isHeartbeatResponse {
         upgrade.levels[node] = packet.featureLevel
         if packet.isIncomplete {

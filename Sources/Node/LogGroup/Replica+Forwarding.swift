@@ -35,8 +35,7 @@ extension Replica {
       return .refusal(leaderFailure ?? .fenced(reason: "\(error)"))
     }
     if core.role == .leader {
-      if isDiskFull || freeSpace == .full || mayBeFull { return .refusal(diskFullFailure) }
-      if core.canPropose { return .log }
+      if core.canPropose { return admitsNextWrite ? .log : .refusal(diskFullFailure) }
     } else if !core.membership.contains(id) || leaderAbsence != nil {
       return .refusal(leaderFailure ?? .noLeader)
     }

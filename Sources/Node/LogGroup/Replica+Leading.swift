@@ -82,6 +82,7 @@ extension Replica {
     guard let frames = frames(for: plan) else { return false }
     guard let request = core.appendRequest(plan, through: frames.last) else { return false }
     effects.append(.send(Packet(.append(request), frames: frames.bytes), to: node))
+    clusterSpace.sent(frames.bytes.count, to: node)
     let event = Event.sent(plan, through: frames.last, bytes: frames.bytes.count)
     for action in core.handle(event, at: now) {
       guard case .replicate = action else {
@@ -96,6 +97,10 @@ extension Replica {
     guard plan.last >= plan.first else { return ([], plan.previous.index) }
     // Rule 31: no other server gets the only voter's change while this one could still lose it unnoticed.
     if let change = core.changeByOnlyVoter, engine.savedCommitMark < change { return nil }
+    guard maySend(to: plan.to) else {
+      // An empty probe still finds how far the follower's log matches, so that it can apply and clean what it has.
+      return core.isProbing(plan.to) ? ([], plan.previous.index) : nil
+    }
     if let outgoing, let first = outgoing.firstIndex, plan.first >= first {
       let last = outgoing.lastIndex(from: plan.first, maxBytes: settings.appendBytes)
       let indexes = plan.first...last

@@ -55,7 +55,7 @@ extension Replica {
     } catch {
       throw .raft(error)
     }
-    guard !isDiskFull else { throw .diskFull }
+    guard !diskQueue.isBlocked else { throw .diskFull }
     let index = latest.tail.nextIndex
     submit(
       control(.configuration, entry.serialized()),

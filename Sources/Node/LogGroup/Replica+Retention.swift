@@ -1,10 +1,9 @@
 package import Raft
 package import CommitLog
-import Synchronization
 
 /// The input of a retention run, which removes one segment at most: the replica's state when the run starts.
 package struct RetentionRun: Sendable {
-  /// Where the log starts, according to the applied entries.
+  /// Where the log starts, according to the committed entries.
   package var start: LogStart
   package var applied: UInt64
   package var retention: Retention
@@ -12,15 +11,15 @@ package struct RetentionRun: Sendable {
   package var hold: RetentionHold?
   /// Whether this server is the leader and can append entries.
   package var mayPropose: Bool
-  /// Whether the disk is too full to write entries.
-  package var isDiskFull: Bool
+  /// As in `Replica.bytesToRelease`.
+  var bytesToRelease: UInt64
   /// The cluster time in nanoseconds since 1970; nil if unknown: then no record expires by its age.
   package var now: UInt64?
   /// The default log's end.
   var end: UInt64
   var settings: LogSettings
   package var logs: LogTable
-  /// The first record that a cursor has not passed, by the id of the log. Empty if no records are kept for cursors now.
+  /// The first record that a cursor has not passed, by the id of the log.
   var firstNeeded: [UInt64: UInt64]
   /// As in `Replica.Settings`.
   var retainsForCursors: Bool
@@ -31,15 +30,13 @@ package struct RetentionRun: Sendable {
   var earlier: ReplicatedState?
   /// Whether clients have had time to report their reads to this leader. They cannot during an outage, or on a full disk.
   var mayExpireIdleLogs: Bool
-  /// Whether old segments are packed, and the last attempt has not failed.
+  /// Whether old segments are packed, and the last attempt has not failed other than for lack of space.
   var packs: Bool
-  var dropped: DroppedRecords
+  /// As in `PackingSchedule`.
+  var mayLackRecords: Bool
   var began: Instant
   /// This machine's clock, which sets the modification times of files.
   var wallClock: UInt64
-  /// The state before the first entry, which tells the age of dropped records. A leader that has dropped some reads it
-  /// during the run, after it has removed segments; otherwise nil.
-  var beforeFirst: ReplicatedState?
 
   /// The first record of a named log that is kept for a cursor; nil if none is.
   func firstNeeded(of log: NamedLog) -> UInt64? {
@@ -125,22 +122,29 @@ extension Replica {
   /// The input of a retention run that starts now.
   package func retentionRun(at now: Instant) -> RetentionRun {
     let basis = RetentionBasis(settings: applied.settings, firstNeeded: applied.cursors.firstNeeded)
-    // A consumer that never comes back must not stop all writes.
-    let needed = freeSpace == .full || isDiskFull ? [:] : basis.firstNeeded
+    let needed = basis.firstNeeded
+    var start = applied.start
+    if core.role != .leader, let later = ahead.state?.start {
+      (start.offset, start.index, start.cause) = (
+        min(later.offset, committedEnd), later.index, later.cause
+      )
+    }
+    if core.mutant == .dropsWhenFull, room.records == 0 { start.index = committedIndex }
     let hold = needed[0].map { RetentionHold(offset: $0, maxBytes: settings.maxBytesForCursors) }
     return RetentionRun(
-      start: applied.start, applied: applied.tail.nextIndex - 1,
+      start: start, applied: applied.tail.nextIndex - 1,
       retention: disk.retention(applied.settings),
       hold: retainsForCursors(applied.settings) ? hold : nil,
-      mayPropose: core.role == .leader && core.hasCommittedInTerm, isDiskFull: diskFullError != nil,
+      mayPropose: core.role == .leader && core.hasCommittedInTerm && !diskQueue.isBlocked,
+      bytesToRelease: bytesToRelease(at: now),
       now: time(at: now), end: committedEnd, settings: applied.settings, logs: applied.logs,
       firstNeeded: needed, retainsForCursors: settings.retainsForCursors,
       maxBytesForCursors: settings.maxBytesForCursors, basis: basis, ages: retention.ages,
       earlier: retention.lastState,
       mayExpireIdleLogs: retention.writableSince.map { now.since($0.time) >= 5_000_000_000 }
         ?? false,
-      packs: mayPack && packing.failure == nil,
-      dropped: dropped,
+      packs: mayPack && packing.failure?.isRetryable != false,
+      mayLackRecords: packing.mayLackRecords,
       began: now, wallClock: wallClock)
   }
 
@@ -152,7 +156,7 @@ extension Replica {
   func startRetention() {
     guard now >= retention.due else { return }
     retention.begin()
-    if !core.canPropose || isDiskFull || freeSpace == .full {
+    if !core.canPropose || !admitsNextWrite {
       retention.writableSince = nil
     } else if retention.writableSince?.term != core.hard.term {
       retention.writableSince = (core.hard.term, now)
@@ -194,7 +198,9 @@ extension Replica {
         // Runs again at once: a run removes only one segment, so that other work is not delayed.
         runsAgain = true
       case .success(.moveStarts(let start, let trims, let basis)):
-        guard core.canPropose, !isDiskFull else { break }
+        guard core.canPropose, !diskQueue.isBlocked else { break }
+        // Cleaning gets time to free what this deletes, before more holds end.
+        if bytesToRelease(at: self.now) > 0 { clusterSpace.restartExhaustion() }
         propose(start, trims, basis)
       case .failure(.poisoned(let why)):
         fence(.poisoned(why: why))
@@ -214,7 +220,7 @@ extension Replica {
         // If this error made the log refuse all writes, the next run reports that, so run again at once.
         runsAgain = true
       }
-      checkDroppedRecords()
+      checkMissingRecords()
       packSoon()
       if case .success = result { _ = retention.isNew(nil) }
       for id in retention.end(at: self.now, runsAgain: runsAgain) {
@@ -244,9 +250,7 @@ extension ReplicaDisk {
   package func applyRetention(
     _ run: RetentionRun
   ) throws(CommitLogError) -> RetentionResult {
-    // Recreates the reserve file if it was used: now, and after a removal, before other writes take the freed space.
-    ensureReserve()
-    defer { ensureReserve() }
+    defer { refillReserve() }
     // Makes the commit index durable. Without it, the server could mistake damaged committed entries for a torn write
     // when it starts again, and cut them. The log's start must not move beyond the durable commit index either.
     try engine.saveCommitMark(run.applied)
@@ -254,24 +258,18 @@ extension ReplicaDisk {
     try engine.rollIfOld(run.retention.age, now: run.now)
     try closeSegmentAfterStart(run)
     if let (step, last) = try removeSegment(run) { return .removed(step, through: last) }
-    guard run.mayPropose, !run.isDiskFull else { return .nothing }
-    var run = run
-    if run.dropped == .certain { run.beforeFirst = try stateBeforeFirstEntry() }
+    guard run.mayPropose else { return .nothing }
+    if run.bytesToRelease > 0, let released = try releaseHolds(run) { return released }
     let (start, trims) = (try nextStart(run), try trims(run))
     return start == nil && trims.isEmpty ? .nothing : .moveStarts(start, trims, run.basis)
   }
 
   /// Where the default log has to start, and which entries can go; nil if that has not changed.
-  private func nextStart(_ run: RetentionRun) throws(CommitLogError) -> LogStart? {
+  func nextStart(_ run: RetentionRun) throws(CommitLogError) -> LogStart? {
     var start = run.start
     if let target = try target(run), target.index <= run.applied {
       start = LogStart(
         offset: target.offset, index: target.index, cause: target.cause == .bytes ? .bytes : .age)
-    }
-    if run.dropped == .certain, start.offset < engine.firstOffset,
-      let cause = try expiryOfDropped(run)
-    {
-      start = LogStart(offset: engine.firstOffset, index: start.index, cause: cause)
     }
     let byRecords = firstKeptRecord(run)
     if byRecords > max(start.offset, run.start.offset) {
@@ -282,7 +280,7 @@ extension ReplicaDisk {
       let last = try lastUnneeded(run)
       let freesSegment = engine.segmentEnds.contains { $0 > run.start.index && $0 <= last }
       // A leader that lacks records cannot tell which entries the others still need.
-      start.index = freesSegment && run.dropped == .nothing ? last : run.start.index
+      start.index = freesSegment && !run.mayLackRecords ? last : run.start.index
     }
     return start.isBeyond(run.start) ? start : nil
   }
@@ -328,25 +326,8 @@ extension ReplicaDisk {
   ) throws(CommitLogError) -> (step: RetentionStep, last: UInt64)? {
     try removeSegment(applied: run.applied) { (mayRemove) throws(CommitLogError) in
       let start = run.start
-      let step = try engine.advanceStart(
-        to: start.offset, through: start.index, cause: start.retentionCause, mayRemove)
-      guard step == nil, run.isDiskFull else { return step }
-      // The entries that move the logs' starts do not fit on a full disk, so this server applies the limits without them.
-      let due = try target(run)
-      guard let last = engine.segmentEnds.first, try limitsFree(through: last, run) else {
-        return nil
-      }
-      if let due, due.index >= last {
-        let step = try engine.applyRetention(by: run.retention, now: run.now, mayRemove)
-        // `step.cause` counts the bytes of all logs, `due.cause` only those of the default log.
-        if let step, due.cause == .age, !step.removed.isEmpty {
-          droppedByAge.withLock { $0 = (step.removed.upperBound, run.retention.age) }
-        }
-        return step
-      }
-      guard run.logs.wasUsed, try last <= lastUnneededByDefault(run) else { return nil }
       return try engine.advanceStart(
-        to: start.offset, through: last, cause: start.retentionCause, mayRemove)
+        to: start.offset, through: start.index, cause: start.retentionCause, mayRemove)
     }
   }
 }

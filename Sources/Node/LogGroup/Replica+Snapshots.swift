@@ -94,8 +94,8 @@ extension Replica {
     let membership = MembersEntry(state.members).membership
     let entry = StoredMembership(index: position.index, membership: membership)
     perform(core.handle(.snapshotInstalled(position, entry), at: now))
-    dropped = .nothing
-    checkDroppedRecords()
+    ahead.applied(through: position.index)
+    checkMissingRecords()
     effects.append(.committed(index: position.index, end: state.tail.nextOffset))
     effects.append(.logsChanged(nil))
     answerReads()

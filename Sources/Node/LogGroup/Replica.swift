@@ -36,6 +36,9 @@ package final class Replica<D: Disk> {
     package var retainsForCursors = false
     /// How much is kept for that reason alone, in bytes.
     package var maxBytesForCursors: UInt64 = 1 << 30
+    /// How long a majority must have been full before such records are deleted, in nanoseconds; nil: they never are.
+    package var holdsEndAfter: UInt64? = 60_000_000_000
+    package var freeSpace = FreeSpace()
     /// Whether old segments are packed when most of their records are dead.
     package var packs = true
     /// Whether a client, given by its subject, creates a log by appending to it; nil: none does.
@@ -72,19 +75,14 @@ package final class Replica<D: Disk> {
   var logQueue: [(id: UInt64, request: LogRequest)] = []
 
   var diskQueue = DiskQueue()
-  package internal(set) var isDiskFull = false
-  /// Free-space level of the data folder's disk, by the last measurement. The simulator takes none.
-  package internal(set) var freeSpace = FreeSpace.Level.enough
-  /// The free space at which writes resume on a full disk; nil if there was as much at the last measurement.
-  package internal(set) var spaceToResume: UInt64?
-  /// Size of all entries with records that this server has appended as leader.
-  package internal(set) var appendedBytes: UInt64 = 0
-  /// The value of `appendedBytes` at which the free space reaches `storage.full`, by the last measurement.
-  var appendLimit = UInt64.max
-  /// Whether the next append may pass that limit. Only an estimate: it stops appends, but nothing is deleted for it.
-  var mayBeFull = false
-  /// The free space above `storage.full`, if so little is left that packing is urgent; otherwise nil.
-  var spaceUntilFull: UInt64?
+  package internal(set) var budget = SpaceBudget()
+  var clusterSpace = ClusterSpace()
+  var ahead = StateAhead()
+  /// Until then, this leader does not try again to hand over because its disk is full.
+  var nextHandOver = Instant.zero
+  let retentionDefaults: UInt32
+  /// On the leader: the names of the members with other defaults for retention.
+  package internal(set) var otherDefaults: [String] = []
   /// When this server lost its leader, or last asked other servers for one; nil while a leader is known.
   var leaderlessSince: Instant?
   /// The leader's commit index, and since when a later entry has been waiting for a majority; nil: no entry is waiting.
@@ -92,7 +90,6 @@ package final class Replica<D: Disk> {
   package internal(set) var leaderAbsence: LeaderAbsence?
   var retention: RetentionSchedule
   var packing = PackingSchedule()
-  var dropped = DroppedRecords.nothing
   /// Called for each entry when it is added to the log, and again when it is applied.
   package var onEntry: ((_ entry: PendingEntry, _ isApplied: Bool) -> Void)?
 
@@ -132,7 +129,11 @@ package final class Replica<D: Disk> {
     _ path: String, disk: D, settings: Settings, initialMembers: [Member], isNew: Bool,
     random: SeededRandom, mutant: RaftMutant? = nil, at now: Instant
   ) throws(CommitLogError) {
-    let engine = try LogEngine.ofReplica(path, disk: disk, options: settings.log)
+    var options = settings.log
+    options.keepsReserve = true
+    // An index takes its space at once. An entry has at least 96 bytes in the store, and 12 there.
+    options.indexBytes = min(options.indexBytes, max(4096, options.segmentBytes / 8))
+    let engine = try LogEngine.ofReplica(path, disk: disk, options: options)
     guard engine.featureLevel <= settings.featureLevel else {
       throw .laterVersion(what: path, level: engine.featureLevel)
     }
@@ -158,12 +159,13 @@ package final class Replica<D: Disk> {
     opened.start.doubtTerm = loss?.term ?? .max
     self.id = id
     self.settings = settings
+    retentionDefaults = settings.retentionDefaults
     // A voter's clock counts for three heartbeat intervals after its last reply (rule 44).
     clusterTime = ClusterTime(lifetime: 3 * settings.raft.heartbeatInterval)
     self.initialMembers = initialMembers
     self.disk = ReplicaDisk(
       engine, hardState, initialMembers: initialMembers, checkpointed: opened.checkpointed,
-      featureLevel: settings.featureLevel, mutant: mutant)
+      settings: settings, mutant: mutant)
     applied = opened.applied
     latest = opened.applied
     pending = opened.pending
@@ -183,7 +185,7 @@ package final class Replica<D: Disk> {
     self.now = now
     wasOnlyVoter = isOnlyVoter
     packing.hasFaults = engine.packs.contains { !$0.isSound }
-    checkDroppedRecords()
+    checkMissingRecords()
     packSoon()
   }
 
@@ -232,6 +234,7 @@ package final class Replica<D: Disk> {
     within(now) {
       if core.deadline <= self.now {
         perform(core.handle(.tick, at: self.now))
+        updateClusterSpace()
         promoteLearners()
         finishUpgrade()
       }
@@ -244,6 +247,7 @@ package final class Replica<D: Disk> {
   /// that write runs.
   package func endTurn(at now: Instant) -> [ReplicaEffect] {
     within(now) {
+      checkSpace()
       handleQueued()
       writeLogChanges()
       writeCursors()
@@ -253,7 +257,6 @@ package final class Replica<D: Disk> {
       answerCommitted()
       checkCommits()
       checkLeader()
-      if dropped == .possible, knowsDeletions { checkDroppedRecords() }
       startRetention()
       startPacking()
     }
@@ -282,7 +285,8 @@ package final class Replica<D: Disk> {
       let level = message.isHeartbeatResponse ? settings.featureLevel : 0
       let packet = Packet(
         message, clock: clock(for: message), featureLevel: level,
-        isIncomplete: message.isHeartbeatResponse && mayBeIncomplete)
+        isIncomplete: message.isHeartbeatResponse && mayBeIncomplete,
+        space: message.hasSpaceReport ? spaceReport : nil)
       effects.append(.send(packet, to: node))
     case .saveHardState(let state): diskQueue.jobs.append(.save(state))
     case .truncate(let index): truncate(from: index)
@@ -297,6 +301,8 @@ package final class Replica<D: Disk> {
     case .roleChanged:
       upgrade = Upgrade()
       packing.incomplete = []
+      otherDefaults = []
+      clusterSpace.restartExhaustion()
       caughtUpSince = [:]
       if core.role != .leader {
         // The outcome of uncommitted commands is unknown: the next leader may or may not have their entries (rule 23).
@@ -321,20 +327,18 @@ package final class Replica<D: Disk> {
   func done(_ result: DiskResult) {
     switch result {
     case .saved: perform(core.handle(.hardStateSaved, at: now))
-    case .truncated, .confirmed, .raised: break
+    case .truncated, .confirmed, .raised, .full: break
     case .installed(let state): installed(state)
     case .notInstalled: perform(core.handle(.snapshotFailed, at: now))
     case .needsPacks(let snapshot):
       perform(core.handle(.snapshotFailed, at: now))
       postpone(snapshot)
     case .written(let ticket, _):
-      isDiskFull = false
       perform(core.handle(.written(ticket: ticket), at: now))
       // The written entries can now be read from disk, for followers that need them.
       for follower in core.followers where !toPump.contains(follower.node) {
         toPump.append(follower.node)
       }
-    case .full: isDiskFull = true
     case .failed: perform(core.handle(.diskFailed, at: now))
     }
   }

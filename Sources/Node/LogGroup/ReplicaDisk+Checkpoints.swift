@@ -24,7 +24,7 @@ extension ReplicaDisk {
         var state = try latest(known)
         if let earlier, (done...end).contains(earlier.position.index) { state = earlier }
         try engine.advance(&state, through: end)
-        try checkpoints.write(state)
+        try save(state, using: nil)
         known = state
         return false
       }
@@ -61,25 +61,11 @@ extension ReplicaDisk {
       }
       guard let last = oldest, last <= applied else { return nil }
       let before = engine.firstIndex - 1
-      var isKept = true
-      do throws(CommitLogError) {
-        try keepState(through: last, &known, checkpoints.write)
-      } catch {
-        guard case .diskFull = error else { throw error }
-        isKept = false
-      }
-      let step = try remove { (_) throws(CommitLogError) in
-        // Runs under the log's lock, so that no other write takes the space that the removal of the reserve file frees.
-        if !isKept {
-          try keepState(through: last, &known) { (state) throws(CommitLogError) in
-            try usingReserve { () throws(CommitLogError) in try checkpoints.write(state) }
-          }
-        }
-        return true
-      }
-      guard let step else { return nil }
+      try keepState(through: last, &known)
+      guard let step = try remove({ _ in true }) else { return nil }
       // Removes only the checkpoint before this segment, to avoid listing the folder each time. The next start of the
       // server removes any older ones.
+      engine.reserve.claim(checkpoints[before].path)
       try checkpoints[before].remove()
       return (step, last)
     }
@@ -87,13 +73,12 @@ extension ReplicaDisk {
 
   /// Ensures that the state as of `last`, an applied entry, is on disk and intact.
   private func keepState(
-    through last: UInt64, _ known: inout ReplicatedState,
-    _ write: (ReplicatedState) throws(CommitLogError) -> Void
+    through last: UInt64, _ known: inout ReplicatedState
   ) throws(CommitLogError) {
     var state: ReplicatedState?
     if try !isIntact(last) {
       let computed = try knownState(through: last, known)
-      if mutant != .segmentsRemovedWithoutState { try write(computed) }
+      if mutant != .segmentsRemovedWithoutState { try save(computed, using: engine.reserve) }
       state = computed
     } else if known.position.index < last {
       state = try checkpoints[last].read()
@@ -132,23 +117,17 @@ extension ReplicaDisk {
   package func keep(_ state: ReplicatedState) throws(CommitLogError) -> Bool {
     try checkpointed.withLock { (known) throws(CommitLogError) in
       guard !state.members.isEmpty, try engine.contains(state.position) else { return false }
-      try usingReserve { () throws(CommitLogError) in try checkpoints.write(state) }
+      try save(state, using: engine.reserve)
       if state.position > known.position { known = state }
       return true
     }
   }
 
-  /// Performs a small write. If the disk is full, removes the reserve file to make space: removing old segments and
-  /// raising the feature level must work on a full disk.
-  func usingReserve(_ write: () throws(CommitLogError) -> Void) throws(CommitLogError) {
-    do throws(CommitLogError) {
-      try write()
-    } catch {
-      guard case .diskFull = error, engine.disk.exists(reserve) else { throw error }
-      try engine.disk.remove(reserve)
-      try engine.disk.syncFolder(engine.folder)
-      try write()
-    }
+  /// - Parameter reserve: only for a checkpoint that lets a segment go.
+  private func save(_ state: ReplicatedState, using reserve: Reserve<D>?) throws(CommitLogError) {
+    let body = state.serialized()
+    checkpointBytes.store(CheckpointFile<D>.size(ofBody: body.count), ordering: .relaxed)
+    try checkpoints[state.position.index].write(serialized: body, using: reserve)
   }
 
   /// Whether both copies of the checkpoint as of the entry `index` are intact on disk.
@@ -226,19 +205,4 @@ extension ReplicaDisk {
     }
   }
 
-  static func reserve(in logFolder: String) -> String { logFolder + "/reserve" }
-  private var reserve: String { Self.reserve(in: engine.folder) }
-
-  /// Creates the reserve file, which keeps 128 KiB free for writing a checkpoint on a full disk. Errors are ignored.
-  package func ensureReserve() {
-    guard !engine.disk.exists(reserve) else { return }
-    guard let file = try? engine.disk.create(reserve) else { return }
-    do {
-      try file.allocate(from: 0, to: 128 << 10)
-      try file.sync()
-      try engine.disk.syncFolder(engine.folder)
-    } catch {
-      try? engine.disk.remove(reserve)
-    }
-  }
 }

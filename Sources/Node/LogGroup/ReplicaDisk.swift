@@ -16,10 +16,15 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   /// this lock before that of the log's writer.
   let checkpointed: Mutex<ReplicatedState>
   var packing = PackingProgress<D>()
-  /// An entry before which `findDroppedRecords` has found no live records.
+  /// An entry before which `settleMissingRecords` has found no live records.
   let completeFrom = Atomic<UInt64>(0)
-  /// The end of the default log's records that were dropped on a full disk for their age, and the limit then in force.
-  let droppedByAge = Mutex<(endOffset: UInt64, ageLimit: UInt64)?>(nil)
+  /// The bytes of all entries that this process has written.
+  let writtenBytes = Atomic<UInt64>(0)
+  /// The size of the last checkpoint that was written, or that did not fit.
+  let checkpointBytes: Atomic<UInt64>
+  /// As in `Replica.Settings`.
+  let marks: FreeSpace
+  let packs: Bool
   /// Highest feature level that this server supports.
   private let featureLevel: UInt32
   /// A deliberate bug, set only by the simulator.
@@ -31,9 +36,10 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
 
   init(
     _ engine: LogEngine<D>, _ hardState: HardStateFile<D.File>, initialMembers: [Member],
-    checkpointed: ReplicatedState, featureLevel: UInt32, mutant: RaftMutant? = nil
+    checkpointed: ReplicatedState, settings: Replica<D>.Settings, mutant: RaftMutant? = nil
   ) {
-    self.featureLevel = featureLevel
+    (featureLevel, marks, packs) = (settings.featureLevel, settings.freeSpace, settings.packs)
+    checkpointBytes = Atomic(CheckpointFile<D>.size(ofBody: checkpointed.serialized().count))
     self.engine = engine
     self.hardState = hardState
     self.initialMembers = initialMembers
@@ -95,13 +101,16 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
     _ batches: [FrameBatch], mark: UInt64
   ) -> (written: Int, error: CommitLogError?) {
     let result = engine.write(batches, committed: mark)
+    for batch in batches[..<result.written] {
+      writtenBytes.add(UInt64(batch.bytes), ordering: .relaxed)
+    }
     guard result.written > 0, mark >= batches[0].firstIndex ?? .max else { return result }
     do { try engine.saveCommitMark(mark) } catch { return (0, error) }
     return result
   }
 
   /// A snapshot for a follower: the state before the log's first entry. Any thread may call this.
-  /// - Parameter liveness: nil if the cluster does not pack.
+  /// - Parameter liveness: nil if the members cannot fetch packed records.
   package func readSnapshot(session: UInt64, _ liveness: Liveness?) -> Result<
     StateSnapshot, CommitLogError
   > {
@@ -109,7 +118,7 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
       var state = try checkpointed.withLock { (known) throws(CommitLogError) in
         forOtherServer(try self.state(through: engine.firstIndex - 1, known))
       }
-      // The follower may have the only copy of what this server has dropped, so it must keep its log until it has packs.
+      // The follower may have the only copy of what this server lacks, so it must keep its log until it has packs.
       if let liveness, lacksRecords(liveness) { state.isPacked = true }
       if mutant == .snapshotWithoutProducers { state.producers = ProducerTable() }
       return StateSnapshot(session: session, position: state.position, bytes: state.serialized())
@@ -134,9 +143,7 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
       else { return .needsPacks(snapshot) }
       if mutant == .snapshotInstalledBeforeDurable { try engine.restart(state.restart) }
       do throws(CommitLogError) {
-        try usingReserve { () throws(CommitLogError) in
-          try engine.raiseFeatureLevel(to: state.featureLevel)
-        }
+        try engine.raiseFeatureLevel(to: state.featureLevel)
         try engine.checkpoints.snapshot.write(serialized: snapshot.bytes)
       } catch {
         guard error.isRetryable else { throw error }
@@ -171,7 +178,7 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
         return .confirmed
       case .raiseLevel(let level):
         do throws(CommitLogError) {
-          try usingReserve { () throws(CommitLogError) in try engine.raiseFeatureLevel(to: level) }
+          try engine.raiseFeatureLevel(to: level)
         } catch {
           lastError = error
           guard error.isRetryable else { throw error }

@@ -12,16 +12,18 @@ package struct Packet: Sendable, Equatable {
   package var featureLevel: UInt32
   /// In heartbeat replies, `Replica.mayBeIncomplete` of the sender.
   package var isIncomplete: Bool
+  package var space: SpaceReport?
 
   package init(
     _ message: Message, frames: [UInt8] = [], clock: UInt64 = 0, featureLevel: UInt32 = 0,
-    isIncomplete: Bool = false
+    isIncomplete: Bool = false, space: SpaceReport? = nil
   ) {
     self.message = message
     self.frames = frames
     self.clock = clock
     self.featureLevel = featureLevel
     self.isIncomplete = isIncomplete
+    self.space = space
   }
 }
 
@@ -158,6 +160,8 @@ package enum ReplicaEffect {
   case packFaults(ClosedRange<UInt64>?)
   /// Ask this server for `ReplicaDisk.pieces` of these entries. `Replica.fetched` takes the answer.
   case fetch(ClosedRange<UInt64>, from: NodeID)
+  /// Ask this server for `ReplicaDisk.answer` to the request. `Replica.learned` takes it.
+  indirect case askForState(StateRequest, from: NodeID)
   /// These append requests, some of which are traced, are in entries up to `lastIndex`, which are sent and written next.
   case proposed(AppendBatch, lastIndex: UInt64)
   /// Answer these append requests. Those that were not rejected are committed in `term`.

@@ -68,7 +68,7 @@ package final class Readiness: Sendable {
     // Otherwise a rolling restart would stop the next server while this one cannot acknowledge records yet.
     let isBehind =
       (!state.hasCaughtUp || status.awaitsPacks) && hasLeader && runner.isMember && !isLeader
-      && status.diskFullError == nil
+      && status.diskFullError == nil && !status.isHeldBack
     let failure = status.diskFailure.map { "\($0)" }
     return [
       ServerCheck("log", problem: failure ?? (isBehind ? "catching up with the leader" : nil)),

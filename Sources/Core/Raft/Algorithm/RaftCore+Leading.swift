@@ -123,6 +123,11 @@ extension RaftCore {
       runs: log.runs(from: plan.first, through: last), memberships: entries, commit: commit)
   }
 
+  /// Whether the leader has yet to find how far the log of `node` matches its own.
+  package func isProbing(_ node: NodeID) -> Bool {
+    place(of: node).map { progress[$0].state == .probing } ?? false
+  }
+
   private func isCurrent(_ plan: AppendPlan) -> Bool {
     guard role == .leader, let place = place(of: plan.to) else { return false }
     return progress[place].session == plan.session && progress[place].next == plan.first

@@ -109,6 +109,18 @@ package enum RaftMutant: String, CaseIterable, Sendable {
   case snapshotBeforeFetch
   /// Breaks rule 48: a voter is removed although the remaining ones are a majority only with an incomplete server.
   case incompleteCountsAsUp
+  /// Breaks rule 48: a server with a full disk removes segments by the limits, without an entry.
+  case dropsWhenFull
+  /// Breaks rule 39: the leader admits records that no majority has room for.
+  case admitsByOwnDisk
+  /// Breaks rule 39: the reserve is only free space, which another program can take.
+  case reserveIsFreeSpace
+  /// Breaks rule 39: a segment is copied even if its pack is larger.
+  case packsGrow
+  /// Breaks rule 39: a follower without room does not ask the leader what is deleted.
+  case fullFollowerWaits
+  /// Breaks rule 48: a pack that was cleaned by the leader's state is served before that state is applied.
+  case stateAheadCountsAsApplied
   /// Breaks rule 23: a server passes on requests again whose outcome is unknown.
   case forwardsAgain
   /// Breaks rule 49: after a restore or a recovery, ids and revisions count on from the entry's index.

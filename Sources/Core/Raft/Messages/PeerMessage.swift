@@ -34,6 +34,12 @@ package struct PeerMessage: ProtobufMessage {
   package var traces: [String] = []
   /// Only in heartbeat responses: whether the sender lacks packed records.
   package var isIncomplete = false
+  /// Only in vote and heartbeat responses: the sender's disk space, as in `SpaceReport`.
+  package var recordRoom: UInt64 = 0
+  package var commandRoom: UInt64 = 0
+  package var spaceWindow: UInt64 = 0
+  package var isExhausted = false
+  package var retentionDefaults: UInt32 = 0
 
   package init() {}
 
@@ -50,6 +56,9 @@ package struct PeerMessage: ProtobufMessage {
     FieldDescription(16, "clock", .fixed64), FieldDescription(17, "feature_level", .uint32),
     FieldDescription(18, "traces", .string, repeated: true),
     FieldDescription(19, "is_incomplete", .bool),
+    FieldDescription(24, "record_room", .uint64), FieldDescription(25, "command_room", .uint64),
+    FieldDescription(26, "space_window", .uint64), FieldDescription(27, "is_exhausted", .bool),
+    FieldDescription(28, "retention_defaults", .uint32),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -74,6 +83,11 @@ package struct PeerMessage: ProtobufMessage {
       case .varint(17): featureLevel = try reader.uint32()
       case .length(18): traces.append(try reader.string(field: 18))
       case .varint(19): isIncomplete = try reader.bool()
+      case .varint(24): recordRoom = try reader.varint()
+      case .varint(25): commandRoom = try reader.varint()
+      case .varint(26): spaceWindow = try reader.varint()
+      case .varint(27): isExhausted = try reader.bool()
+      case .varint(28): retentionDefaults = try reader.uint32()
       default: try reader.skip(tag)
       }
     }
@@ -99,6 +113,11 @@ package struct PeerMessage: ProtobufMessage {
     writer.varint(17, featureLevel)
     for trace in traces { writer.string(18, trace, always: true) }
     writer.bool(19, isIncomplete)
+    writer.varint(24, recordRoom)
+    writer.varint(25, commandRoom)
+    writer.varint(26, spaceWindow)
+    writer.bool(27, isExhausted)
+    writer.varint(28, retentionDefaults)
   }
 }
 

@@ -108,7 +108,9 @@ extension LogEngine {
       packs += old[(last + 1)...]
     }
     try withWriter { [packs] (writer) throws(CommitLogError) in try writer.replacePacks(by: packs) }
-    try disk.removePacks(in: folder, beside: packs, into: reserve) { $0 != header.indexes && $0.overlaps(header.indexes) }
+    try disk.removePacks(in: folder, beside: packs, into: reserve) {
+      $0 != header.indexes && $0.overlaps(header.indexes)
+    }
     return true
   }
 
@@ -116,19 +118,26 @@ extension LogEngine {
   /// Does nothing unless the packs end before it.
   package func installAsPack(_ indexes: ClosedRange<UInt64>) throws(CommitLogError) {
     let view = currentView
-    guard view.firstIndex == indexes.lowerBound, segmentEnds.first == indexes.upperBound, view.packs.lastIndex + 1 == view.firstIndex
+    guard view.firstIndex == indexes.lowerBound, segmentEnds.first == indexes.upperBound,
+      view.packs.lastIndex + 1 == view.firstIndex
     else { return }
     try withWriter { (writer) throws(CommitLogError) in try writer.checkWritable() }
     try raiseFeatureLevel(to: FeatureLevel.segmentPacks)
-    let (segment, name) = (view.segments[0], PackHeader(firstIndex: indexes.lowerBound, lastIndex: indexes.upperBound).name)
+    let (segment, name) = (
+      view.segments[0],
+      PackHeader(firstIndex: indexes.lowerBound, lastIndex: indexes.upperBound).name
+    )
     let (path, places) = (folder + "/" + name, folder + "/" + name + PackHeader.placesSuffix)
     for old in [path, places] where disk.exists(old) { try disk.remove(old) }
     try disk.link(folder + "/" + Segment<D.File>.indexName(segment.name), to: places)
     try disk.syncFolder(folder)
-    let pack = try Pack.open(try disk.open(segment.store.path, named: path), indexes, of: identity.logInstanceID, disk)
+    let pack = try Pack.open(
+      try disk.open(segment.store.path, named: path), indexes, of: identity.logInstanceID, disk)
     try disk.link(segment.store.path, to: path)
     try withWriter { (writer) throws(CommitLogError) in
-      try writer.orPoison(always: true) { (writer) throws(CommitLogError) in try writer.disk.syncFolder(writer.folder) }
+      try writer.orPoison(always: true) { (writer) throws(CommitLogError) in
+        try writer.disk.syncFolder(writer.folder)
+      }
       try writer.replacePacks(by: view.packs + [pack])
     }
   }
@@ -184,7 +193,9 @@ extension LogEngine {
 
   /// Serves the default log from `offset` on again, as far as packs have its records; durable on return.
   package func lowerStart(to offset: UInt64) throws(CommitLogError) {
-    guard case let view = currentView, max(offset, view.firstOffset) < view.startOffset, !view.packs.isEmpty else { return }
+    guard case let view = currentView, max(offset, view.firstOffset) < view.startOffset,
+      !view.packs.isEmpty
+    else { return }
     try withWriter { (writer) throws(CommitLogError) in
       try writer.checkWritable()
       try writer.replacePacks(by: writer.view.packs, servingFrom: offset)
@@ -229,7 +240,9 @@ extension LogEngine {
 }
 
 extension LogWriter {
-  fileprivate mutating func replacePacks(by packs: [Pack<D.File>], servingFrom offset: UInt64 = .max) throws(CommitLogError) {
+  fileprivate mutating func replacePacks(
+    by packs: [Pack<D.File>], servingFrom offset: UInt64 = .max
+  ) throws(CommitLogError) {
     let before = view
     view.packs = packs
     view.packs.extend(to: view.firstIndex - 1)
@@ -257,9 +270,11 @@ extension Disk {
   ) throws(CommitLogError) {
     let all = try names(in: folder)
     var names = all.filter { PackHeader.indexes(named: $0).map(isObsolete) == true }
-    let indexed = Set(all).subtracting(names).subtracting(packs.filter { $0.file != nil && $0.segment == nil }.map(\.header.name))
+    let indexed = Set(all).subtracting(names).subtracting(
+      packs.filter { $0.file != nil && $0.segment == nil }.map(\.header.name))
     names += all.filter {
-      $0.hasSuffix(PackHeader.placesSuffix) && !indexed.contains(String($0.dropLast(PackHeader.placesSuffix.count)))
+      $0.hasSuffix(PackHeader.placesSuffix)
+        && !indexed.contains(String($0.dropLast(PackHeader.placesSuffix.count)))
     }
     for name in names {
       reserve?.claim(folder + "/" + name)

@@ -6,7 +6,8 @@ extension Pack {
     _ file: File, _ indexes: ClosedRange<UInt64>, of log: UniqueID, _ disk: D
   ) throws(CommitLogError) -> Pack where D.File == File {
     let path = file.path
-    guard disk.exists(path + PackHeader.placesSuffix), let first = try segmentHeader(of: file) else {
+    guard disk.exists(path + PackHeader.placesSuffix), let first = try segmentHeader(of: file)
+    else {
       return Pack(try PackHeader(of: file, log: log), file)
     }
     guard first.logInstanceID == log else {
@@ -16,10 +17,13 @@ extension Pack {
     let index = try SegmentIndex(
       try disk.open(path + PackHeader.placesSuffix), count: indexes.count, maxBytes: 0, disk: disk)
     defer { index.release() }
-    let segment = Segment(header: first, store: file, index: index, name: path, end: size, reservedEnd: size)
+    let segment = Segment(
+      header: first, store: file, index: index, name: path, end: size, reservedEnd: size)
     let last = try segment.frame(at: indexes.count - 1)
     guard first.firstIndex == indexes.lowerBound, last.end == size else {
-      throw .corrupt(file: path, position: 0, offset: 0, what: "the pack does not have the entries that its name says")
+      throw .corrupt(
+        file: path, position: 0, offset: 0,
+        what: "the pack does not have the entries that its name says")
     }
     var header = PackHeader(firstIndex: indexes.lowerBound, lastIndex: indexes.upperBound)
     (header.isSegment, header.firstKept) = (true, indexes.lowerBound)
@@ -53,20 +57,26 @@ extension Pack {
   ///   - ordinal: its number by the index, which is only a cache.
   ///   - search: finds it if the index is wrong.
   private func frame(
-    _ ordinal: Int?, mayBlock: Bool, fits: (FrameHeader) -> Bool, search: () throws(CommitLogError) -> FramePlace
+    _ ordinal: Int?, mayBlock: Bool, fits: (FrameHeader) -> Bool,
+    search: () throws(CommitLogError) -> FramePlace
   ) throws(CommitLogError) -> FramePlace? {
     if let ordinal, let position = segment?.index[ordinal]?.position, position < header.end {
       let region = ReadRegion(capacity: 0)
       defer { withExtendedLifetime(region) {} }
-      guard let bytes = try load(FrameHeader.size, at: position, into: region, mayBlock: mayBlock) else { return nil }
-      if bytes.count >= FrameHeader.size, let base = bytes.baseAddress, let found = try? FrameHeader(checking: base), fits(found) {
+      guard let bytes = try load(FrameHeader.size, at: position, into: region, mayBlock: mayBlock)
+      else { return nil }
+      if bytes.count >= FrameHeader.size, let base = bytes.baseAddress,
+        let found = try? FrameHeader(checking: base), fits(found)
+      {
         return FramePlace(position: position, header: found)
       }
     }
     return try watching(search)
   }
 
-  private func frame(ofEntry index: UInt64, in segment: Segment<File>, mayBlock: Bool) throws(CommitLogError) -> FramePlace? {
+  private func frame(ofEntry index: UInt64, in segment: Segment<File>, mayBlock: Bool)
+    throws(CommitLogError) -> FramePlace?
+  {
     let ordinal = Int(index - segment.firstIndex)
     return try frame(
       ordinal, mayBlock: mayBlock, fits: { $0.index == index },
@@ -74,7 +84,9 @@ extension Pack {
   }
 
   /// The piece with the default log's record `offset`; nil if reading would block.
-  func piece(holding offset: UInt64, in segment: Segment<File>, mayBlock: Bool) throws(CommitLogError) -> Piece? {
+  func piece(holding offset: UInt64, in segment: Segment<File>, mayBlock: Bool)
+    throws(CommitLogError) -> Piece?
+  {
     let found = try frame(
       segment.index.ordinal(ofOffset: offset - segment.baseOffset), mayBlock: mayBlock,
       fits: { $0.offsets.contains(offset) },
@@ -84,7 +96,9 @@ extension Pack {
   }
 
   /// As `first(of:where:)`. The rows stand for the entries, and those of the default log for its offsets.
-  func first(of rows: Range<Int>, in segment: Segment<File>, where fits: (Piece) -> Bool) throws(CommitLogError) -> Piece? {
+  func first(of rows: Range<Int>, in segment: Segment<File>, where fits: (Piece) -> Bool)
+    throws(CommitLogError) -> Piece?
+  {
     let written = try segment.store.modificationTime()
     var (low, high, found) = (rows.lowerBound, rows.upperBound, Piece?.none)
     while low < high {
@@ -104,21 +118,31 @@ extension Pack {
   func part(
     _ link: PartLink, size: Int, in segment: Segment<File>, into region: ReadRegion, mayBlock: Bool
   ) throws(CommitLogError) -> PartHeader? {
-    guard let frame = try frame(ofEntry: link.index, in: segment, mayBlock: mayBlock) else { return nil }
+    guard let frame = try frame(ofEntry: link.index, in: segment, mayBlock: mayBlock) else {
+      return nil
+    }
     guard link.position == 0 else {
-      return try part(link, size: size, at: frame.position + UInt64(link.position), into: region, mayBlock: mayBlock)
+      return try part(
+        link, size: size, at: frame.position + UInt64(link.position), into: region,
+        mayBlock: mayBlock)
     }
     var part = Piece(defaultRecordsOf: frame.header, written: 0).part
     part.recordsChecksum = frame.header.bodyChecksum
     if frame.header.partsLength > 0 {
-      guard let whole = try load(frame.header.frameBytes, at: frame.position, into: region, mayBlock: mayBlock) else { return nil }
+      guard
+        let whole = try load(
+          frame.header.frameBytes, at: frame.position, into: region, mayBlock: mayBlock)
+      else { return nil }
       if let flaw = frame.header.flaw(ofFrame: whole) { throw damaged(at: frame.position, flaw) }
-      part.recordsChecksum = CRC32C.checksum(frame.header.records(in: .init(rebasing: whole[FrameHeader.size...])).bytes)
+      part.recordsChecksum = CRC32C.checksum(
+        frame.header.records(in: .init(rebasing: whole[FrameHeader.size...])).bytes)
       region.forget()
     }
     // The end of the frame's header stands where a part has its own.
     let place = frame.position + UInt64(FrameHeader.size - PartHeader.size)
-    guard let bytes = try load(size, at: place, into: region, mayBlock: mayBlock) else { return nil }
+    guard let bytes = try load(size, at: place, into: region, mayBlock: mayBlock) else {
+      return nil
+    }
     guard bytes.count >= size else { throw damaged(at: place, "the frame is truncated") }
     return part
   }

@@ -104,7 +104,9 @@ final class Pack<File: DiskFile>: Sendable {
   func part(
     _ link: PartLink, size: Int, at place: UInt64, into region: ReadRegion, mayBlock: Bool
   ) throws(CommitLogError) -> PartHeader? {
-    guard let bytes = try load(size, at: place, into: region, mayBlock: mayBlock) else { return nil }
+    guard let bytes = try load(size, at: place, into: region, mayBlock: mayBlock) else {
+      return nil
+    }
     guard bytes.count >= size, let part = PartHeader(checking: bytes, at: Int(link.position)),
       part.endOffset == link.endOffset, part.length == link.length
     else { throw damaged(at: place, "the header of packed records is damaged") }
@@ -113,8 +115,12 @@ final class Pack<File: DiskFile>: Sendable {
 
   /// The first piece with the default log's record `offset` or a later one; nil if reading would block.
   func defaultPiece(from offset: UInt64, mayBlock: Bool) throws(CommitLogError) -> Piece? {
-    if let segment { return try piece(holding: max(offset, header.defaultStart), in: segment, mayBlock: mayBlock) }
-    guard let row = try firstRow(of: header.defaultRows, mayBlock: mayBlock, where: { $0.key > offset }) else { return nil }
+    if let segment {
+      return try piece(holding: max(offset, header.defaultStart), in: segment, mayBlock: mayBlock)
+    }
+    guard
+      let row = try firstRow(of: header.defaultRows, mayBlock: mayBlock, where: { $0.key > offset })
+    else { return nil }
     return try piece(at: row.place, ReadRegion(capacity: 0), mayBlock: mayBlock)
   }
 

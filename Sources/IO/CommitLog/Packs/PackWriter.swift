@@ -13,11 +13,14 @@ package final class PackWriter<D: Disk> {
   /// - Parameters:
   ///   - name: tells this draft from others that are written at the same time.
   ///   - bytes: the size of the pack, if it frees more than that. Such a pack gets a file of the reserve on a full disk.
-  package init(_ engine: LogEngine<D>, from index: UInt64, name: String, bytes: UInt64? = nil) throws(CommitLogError) {
+  package init(_ engine: LogEngine<D>, from index: UInt64, name: String, bytes: UInt64? = nil)
+    throws(CommitLogError)
+  {
     self.engine = engine
     let path = "\(engine.folder)/\(name).pack.new"
     if let size = bytes.map({ $0 + UInt64(PackHeader.size) }) {
-      file = try engine.reserve.create(path, bytes: size, orTake: size <= engine.reserve.held[.small] ?? 0 ? .small : .pack)
+      file = try engine.reserve.create(
+        path, bytes: size, orTake: size <= engine.reserve.held[.small] ?? 0 ? .small : .pack)
     } else {
       file = try engine.disk.create(path)
     }

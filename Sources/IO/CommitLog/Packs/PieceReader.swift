@@ -37,7 +37,8 @@ package struct PieceReader<D: Disk> {
     var last = min(indexes.upperBound, lastPacked)
     if first > lastPacked {
       let segment = view.segments[view.segment(ofIndex: first)]
-      last = try Frames(segment, region, now: now).read(indexes, into: &pieces.bytes, maxBytes, isWanted)
+      last = try Frames(segment, region, now: now).read(
+        indexes, into: &pieces.bytes, maxBytes, isWanted)
     } else if !view.packs.isEmpty {
       let pack = view.packs[view.packs.place(ofIndex: first)]
       pieces.asOfIndex = max(asOfIndex, pack.header.asOfIndex)

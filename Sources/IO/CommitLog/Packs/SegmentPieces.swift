@@ -18,7 +18,8 @@ struct SegmentPieces<File: DiskFile> {
 
   /// Returns the last entry that was read. Damage after the first entry ends the call, and the next one reports it.
   func read(
-    _ indexes: ClosedRange<UInt64>, into bytes: inout [UInt8], _ maxBytes: Int, _ isWanted: (PartHeader) -> Bool
+    _ indexes: ClosedRange<UInt64>, into bytes: inout [UInt8], _ maxBytes: Int,
+    _ isWanted: (PartHeader) -> Bool
   ) throws(CommitLogError) -> UInt64 {
     let written = try segment.store.modificationTime()
     let start = try segment.frame(at: Int(indexes.lowerBound - segment.firstIndex)).position
@@ -29,7 +30,9 @@ struct SegmentPieces<File: DiskFile> {
         guard let base = try load(FrameHeader.size, at: position).baseAddress,
           let header = try? FrameHeader(checking: base), header.index == index
         else { throw damaged(position, "the frame header is damaged") }
-        if checksAll, let flaw = header.flaw(ofFrame: try load(header.frameBytes, at: position)) { throw damaged(position, flaw) }
+        if checksAll, let flaw = header.flaw(ofFrame: try load(header.frameBytes, at: position)) {
+          throw damaged(position, flaw)
+        }
         if header.kind.hasRecords {
           var piece = Piece(defaultRecordsOf: header, written: written)
           piece.storedBy = min(now, piece.storedBy)
@@ -118,6 +121,8 @@ extension PartHeader {
 extension Piece {
   /// - Parameter written: the modification time of the frame's store.
   init(defaultRecordsOf frame: FrameHeader, written: UInt64) {
-    self.init(index: frame.index, storedBy: max(written, frame.logTime), recordsBefore: 0, part: PartHeader(defaultRecordsOf: frame))
+    self.init(
+      index: frame.index, storedBy: max(written, frame.logTime), recordsBefore: 0,
+      part: PartHeader(defaultRecordsOf: frame))
   }
 }

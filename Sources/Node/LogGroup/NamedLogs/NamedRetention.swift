@@ -1,4 +1,4 @@
-package import CommitLog
+import CommitLog
 import Raft
 
 /// A change that retention proposes for a named log, and the settings from which it follows.
@@ -87,8 +87,8 @@ extension ReplicaDisk {
       return index
     }
     let last = try engine.lastIndex(writtenBefore: now - age)
-    if run.dropped != .nothing, last < engine.firstIndex {
-      // No segment is that old, which says nothing about dropped entries. Their checkpoint was written after them.
+    if run.mayLackRecords, last < engine.firstIndex {
+      // No segment is that old, which says nothing about missing entries. Their checkpoint was written after them.
       guard (try? engine.checkpoints[last].modificationTime()) ?? .max < now - age else { return 0 }
     }
     return min(run.ages.lastAtStart, last)
@@ -119,23 +119,6 @@ extension ReplicaDisk {
       || settings.retentionRecords > 0 && log.offsets.count > settings.retentionRecords
   }
 
-  /// Whether the limits of the named logs keep none of their records up to the entry `last`.
-  package func limitsFree(through last: UInt64, _ run: RetentionRun) throws(CommitLogError) -> Bool
-  {
-    let reader = PartReader(engine)
-    var lastOld = LastOld()
-    for log in run.logs.all where !log.offsets.isEmpty && log.start.index <= last {
-      if log.hasExpired(at: run.now) { continue }
-      let old = try lastIndex(retention(log.settings).age, run, &lastOld)
-      let offset = max(log.offsets.lowerBound, try firstKept(of: log, run, lastOld: old, reader))
-      let kept = try reader.first(of: log.parts, from: log.offsets.lowerBound) { part, _ in
-        part.endOffset > offset
-      }
-      if let kept, kept.index <= last { return false }
-    }
-    return true
-  }
-
   /// The first offset that a log's limits keep. As with the default log, at least the bytes of the limit are kept.
   /// - Parameter lastOld: the last entry that may expire.
   func firstKept(
@@ -143,7 +126,7 @@ extension ReplicaDisk {
   ) throws(CommitLogError) -> UInt64 {
     let (limits, end) = (retention(log.settings), log.offsets.upperBound)
     let oldestTime = limits.oldestTime(at: run.now)
-    let missing = try missing(of: log, beforeFirst: run.beforeFirst, reader)
+    let missing = try missing(of: log, reader)
     func first(
       _ isKept: (_ bytesAfter: UInt64, _ time: UInt64, _ index: UInt64) -> Bool
     ) throws(CommitLogError) -> UInt64 {
@@ -168,11 +151,10 @@ extension ReplicaDisk {
     return min(offset, max(needed, try first { bytesAfter, _, _ in bytesAfter < most }))
   }
 
-  /// The oldest parts of a log that this server lacks, after a snapshot or a full disk; nil if it lacks none. Other servers
+  /// The oldest parts of a log that this server lacks, after a snapshot; nil if it lacks none. Other servers
   /// may have them, so the limits judge them like one part, which is not newer than `time` and the entry `index`.
-  /// - Parameter beforeFirst: as in `RetentionRun`. Without it, they count as no older than the first entry on this disk.
   func missing(
-    of log: NamedLog, beforeFirst: ReplicatedState? = nil, _ reader: PartReader<D>
+    of log: NamedLog, _ reader: PartReader<D>
   ) throws(CommitLogError) -> (endOffset: UInt64, bytesAfter: UInt64, time: UInt64, index: UInt64)?
   {
     let firstIndex = engine.firstKeptIndex
@@ -182,11 +164,6 @@ extension ReplicaDisk {
     let endOffset = first?.baseOffset ?? log.offsets.upperBound
     guard endOffset > log.offsets.lowerBound else { return nil }
     let bytesAfter = first.map { log.totalBytes - $0.bytesBefore } ?? 0
-    if let then = beforeFirst?.logs[id: log.id], then.offsets.upperBound == endOffset,
-      let last = then.parts.roots.last
-    {
-      return (endOffset, bytesAfter, then.lastTime, last.index)
-    }
     guard let first else { return (endOffset, bytesAfter, log.lastTime, firstIndex - 1) }
     var time = first.logTime
     if firstIndex == engine.firstIndex {
@@ -239,7 +216,11 @@ extension ReplicaDisk {
   /// The log that keeps much more on disk than all logs hold: at least as much again, and eight segments. Nil if none does, or if packing takes care of it.
   package func pinnedSpace(_ run: RetentionRun) -> PinnedSpace? {
     guard run.logs.wasUsed, !run.packs else { return nil }
-    let (size, live) = (engine.sizeBytes, engine.defaultBytes + run.logs.bytes)
+    // Atomic appends count for the default log, and for their named logs.
+    let shared = (try? engine.measureSharedBytes(committed: run.applied)) ?? 0
+    let (size, live) = (
+      engine.sizeBytes, max(shared, engine.defaultBytes) - shared + run.logs.bytes
+    )
     let dead = size - min(size, live)
     guard dead > max(live, 8 * UInt64(engine.options.segmentBytes)),
       let ofDefault = try? lastUnneededByDefault(run),

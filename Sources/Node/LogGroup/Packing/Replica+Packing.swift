@@ -30,6 +30,12 @@ struct PackingSchedule {
   var damaged: UInt64 = 0
   /// Whether a pack is missing or damaged.
   var hasFaults = false
+  /// As in `ReplicaDisk.lacksRecords`. The server counts as down, but raises no alarm.
+  var mayLackRecords = false
+  /// Whether the last run has found nothing to free on a full disk.
+  var isExhausted = false
+  /// As in the result of the last run.
+  var lackingBytes: UInt64?
   /// On the leader: the followers that have reported themselves as incomplete.
   var incomplete: Set<NodeID> = []
 
@@ -41,11 +47,10 @@ extension Replica {
   /// Whether this server lacks records that the cluster has.
   package var isIncomplete: Bool {
     packing.hasFaults || packing.snapshot != nil || packing.damaged >= core.log.firstIndex
-      || dropped == .certain
   }
 
   /// Whether this server counts as down in decisions about members.
-  package var mayBeIncomplete: Bool { isIncomplete || dropped == .possible }
+  package var mayBeIncomplete: Bool { isIncomplete || packing.mayLackRecords }
 
   /// Whether a snapshot waits for packed records. No entries arrive meanwhile.
   package var awaitsPacks: Bool { packing.snapshot != nil }
@@ -58,16 +63,18 @@ extension Replica {
 
   /// Whether this server needs more free space to store what it lacks.
   package var fetchAwaitsSpace: Bool {
-    packing.failure?.isRetryable == true || dropped == .certain && lacksSpace && !isFetchStalled
+    packing.failure?.isRetryable == true
   }
 
-  /// About the size of the next copy, if packing has found the disk full. Fetching has `fetchAwaitsSpace`.
+  /// How much more free space cleaning needs, because the reserve is incomplete or cannot be written. Fetching has `fetchAwaitsSpace`.
   package var spaceForPacking: UInt64? {
-    guard case .diskFull = packing.failure, !isIncomplete else { return nil }
+    guard case .diskFull = packing.failure, !isIncomplete else { return packing.lackingBytes }
     return max(engine.segmentBytes.oldest, UInt64(engine.options.segmentBytes))
   }
 
-  private var lacksSpace: Bool { freeSpace != .enough || isDiskFull }
+  private var pressure: CleaningPressure {
+    if case .diskFull = packing.failure ?? diskFullError { .full } else { budget.pressure }
+  }
 
   func isIncomplete(_ node: NodeID) -> Bool {
     guard core.mutant != .incompleteCountsAsUp else { return false }
@@ -75,18 +82,24 @@ extension Replica {
       ? mayBeIncomplete : packing.incomplete.contains(node) || core.snapshotSession(of: node) != nil
   }
 
-  /// What is live as of the last applied entry.
-  package func liveness(at now: Instant) -> Liveness { liveness(of: applied, at: now) }
+  /// What is live as of the last committed state that this server knows.
+  package func liveness(at now: Instant) -> Liveness {
+    liveness(of: ahead.state ?? applied, at: now)
+  }
 
   private func liveness(of state: ReplicatedState, at now: Instant) -> Liveness {
     Liveness(
-      index: committedIndex, lastRemovable: state.start.index, logs: state.logs,
+      index: committedIndex, asOfIndex: ahead.state?.position.index ?? committedIndex,
+      lastRemovable: state.start.index, logs: state.logs,
       offsets: min(state.start.offset, state.tail.nextOffset)..<state.tail.nextOffset,
       now: time(at: now).map { max($0, wallClock) })
   }
 
   var mayPack: Bool {
-    settings.packs && applied.featureLevel >= FeatureLevel.packs && applied.logs.wasUsed
+    guard settings.packs, applied.featureLevel >= FeatureLevel.packs else { return false }
+    // The default log alone dies segment by segment. Only its open segment and the entries of commands are left to free.
+    return applied.logs.wasUsed || engine.lastPacked > 0
+      || applied.featureLevel >= FeatureLevel.segmentPacks && pressure == .full
   }
 
   /// Whether nothing can be stored until a restart.
@@ -94,7 +107,7 @@ extension Replica {
 
   /// Lets a run follow, if packing concerns this server. Called after each retention run.
   package func packSoon() {
-    guard mayPack || engine.lastPacked > 0 else { return }
+    guard mayPack || engine.lastPacked > 0 || packing.mayLackRecords else { return }
     packing.next = min(packing.next, max(now, packing.pauseEnd))
   }
 
@@ -106,20 +119,21 @@ extension Replica {
 
   /// The input of a packing run that starts now.
   package func packingRun(at now: Instant, fetched: Pieces? = nil) -> PackingRun {
-    // Appends are refused just before the threshold, so a disk that they have filled may never pass it.
-    let isFull = freeSpace == .full || spaceUntilFull != nil
     let heard = core.followers.filter {
       now.since($0.lastHeard) < settings.raft.electionTimeout.lowerBound
     }
     return PackingRun(
-      liveness: liveness(of: core.mutant == .packsByUncommitted ? latest : applied, at: now),
-      began: now, mayPack: mayPack, dropped: dropped,
+      liveness: liveness(
+        of: core.mutant == .packsByUncommitted ? latest : ahead.state ?? applied, at: now),
+      began: now, mayPack: mayPack,
+      mayKeepSegments: applied.featureLevel >= FeatureLevel.segmentPacks,
+      knowsDeletions: mayFetch && knowsDeletions,
       isAlone: latest.members.count == 1 && core.role == .leader && core.hasCommittedInTerm,
       goal: max(packing.damaged, packing.snapshot?.position.index ?? 0),
-      lacksSpace: lacksSpace, isFull: isFull,
-      // Larger packs get half of the space that is left, and appends the rest.
-      maxGrowth: freeSpace == .full ? nil : spaceUntilFull.map { $0 / 2 },
-      needed: isFull ? .max : heard.map { $0.match + 1 }.min() ?? .max,
+      damaged: packing.damaged, pressure: pressure,
+      leastGainOfRoll: min(
+        UInt64(settings.log.segmentBytes) / 2, (budget.last?.plan.allowance ?? .max) / 4),
+      needed: heard.map { $0.match + 1 }.min() ?? .max,
       isStalled: packing.failuresInARow >= max(1, latest.members.count - 1),
       fetched: fetched)
   }
@@ -149,9 +163,11 @@ extension Replica {
         (packing.failures, packing.failuresInARow) = (packing.failures + 1, 1)
       }
       packing.lost = result.lost
-      checkDroppedRecords()
+      packing.lackingBytes = result.goesOn ? nil : result.lackingBytes
+      packing.isExhausted = !result.goesOn && result.lackingBytes == nil && result.failure == nil
+      checkMissingRecords()
       // Packing takes at most half of the time, unless the space is needed or a snapshot waits.
-      packing.pauseEnd = self.now + (freeSpace == .enough && packing.snapshot == nil ? took : 0)
+      packing.pauseEnd = self.now + (pressure == .none && packing.snapshot == nil ? took : 0)
       if result.goesOn { packing.next = min(packing.next, packing.pauseEnd) }
       // A run also notes the commit index, on which it depends whether fetched packs may be read.
       if (try? engine.checkPacksReadable()) == nil
@@ -169,7 +185,7 @@ extension Replica {
       // After a failure, the next request waits for the next run.
       if let wanted = result.wanted, result.failure == nil || !hasStored { fetch(wanted) }
       continueSnapshot()
-      if dropped == .certain || packs.contains(where: \.isGap) { yieldLeadership() }
+      if packs.contains(where: \.isGap) { yieldLeadership() }
     }
   }
 

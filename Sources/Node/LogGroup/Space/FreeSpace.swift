@@ -1,5 +1,3 @@
-package import CommitLog
-
 /// A free-space threshold: a share of the disk, within bounds.
 package struct DiskMark: Sendable {
   /// Share of the disk, 0...1.
@@ -20,8 +18,6 @@ package struct DiskMark: Sendable {
     return max(min(maxBytes, UInt64(Double(total) * share)), minimum.segments * segment)
   }
 
-  /// The free space at which the level below this threshold ends: a quarter more, so that it does not change back and forth.
-  func bytesToLeave(of total: UInt64) -> UInt64 { bytes(of: total) + bytes(of: total) / 4 }
 }
 
 /// Free-space thresholds of a data folder's disk (rule 39). Below `full`, a server rejects records, so that space
@@ -39,19 +35,9 @@ package struct FreeSpace: Sendable {
   package init() {}
 
   /// The defaults of a server that packs, which copies up to a segment before it frees any space. The second segment is for the
-  /// pack's own data, and for writes that pass the threshold.
+  /// rest of the reserve, and for commands.
   package init(packingSegmentsOf segmentBytes: Int) {
     low.minimum = (3, UInt64(segmentBytes))
     full.minimum = (2, UInt64(segmentBytes))
-  }
-
-  /// The level for this free space.
-  package func level(_ space: DiskSpace, before: Level) -> Level {
-    guard space.total > 0 else { return .enough }
-    func isBelow(_ mark: DiskMark, _ was: Bool) -> Bool {
-      space.free < (was ? mark.bytesToLeave(of: space.total) : mark.bytes(of: space.total))
-    }
-    if isBelow(full, before == .full) { return .full }
-    return isBelow(low, before <= .low) ? .low : .enough
   }
 }

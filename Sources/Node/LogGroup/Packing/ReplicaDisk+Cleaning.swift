@@ -1,0 +1,273 @@
+import CommitLog
+import Raft
+import Synchronization
+
+/// How much a server needs disk space.
+enum CleaningPressure: Comparable, Sendable {
+  case none
+  /// Free space is low, or the files take much more than the live records.
+  case low
+  /// Records are about to be refused.
+  case high
+  case full
+
+  /// A file is worth copying if one part in so many of it is dead. Files that free more come first.
+  var divisors: [UInt64] {
+    switch self {
+    case .none: []
+    case .low: [2]
+    case .high: [2, 16]
+    case .full: [2, 16, 128]
+    }
+  }
+}
+
+/// A pack or segment that a smaller pack could replace.
+private struct Candidate {
+  enum Kind { case pack, segment, openSegment }
+
+  let kind: Kind
+  let indexes: ClosedRange<UInt64>
+  /// Without the header that a pack has.
+  let bytes: UInt64
+
+  func mostLiveBytes(deadOneIn divisor: UInt64) -> UInt64 {
+    bytes - min(bytes, max(1, bytes / divisor))
+  }
+}
+
+/// Cleaning: which file gives way to a smaller one next (docs/disk-space.md). No step makes the folder larger.
+extension ReplicaDisk {
+  /// Segments and packs may take twice the live records, and so many closed segments more.
+  private static var spareSegments: UInt64 { 3 }
+  /// The same on a leader, while a follower needs the oldest segment.
+  private static var segmentsForFollowers: UInt64 { 16 }
+  /// Copying so much does not delay appends noticeably.
+  private static var shortCopyBytes: UInt64 { 2 << 20 }
+  /// A run reads the headers of about so many segments, so that retention does not wait for it.
+  private static var segmentsToCount: UInt64 { 4 }
+  private static var packHeaderBytes: UInt64 { 128 }
+
+  private func exceeds(twice live: UInt64, andSegments count: UInt64) -> Bool {
+    engine.sizeBytes > 2 * live + count * UInt64(engine.options.segmentBytes)
+  }
+
+  /// Takes one step: rewrites a pack, moves the floor past the oldest segment, or closes the open one.
+  func clean(_ run: PackingRun, _ result: inout PackingResult) throws(CommitLogError) {
+    let shared = run.mayPack ? try engine.measureSharedBytes(committed: run.liveness.index) : 0
+    let live = max(shared, engine.defaultBytes) - shared + run.liveness.logs.bytes
+    // After a full disk, all the space of a deleted log comes back, not only what lets writes resume.
+    if run.pressure >= .high { packing.isSweeping = true }
+    let isWanted =
+      packing.isSweeping || !run.liveness.logs.wasUsed
+      || exceeds(twice: live, andSegments: Self.spareSegments)
+    let pressure = run.mayPack ? max(run.pressure, isWanted ? .low : .none) : .none
+    let segments = run.mayPack ? movableSegments(run, live: live) : []
+    // The largest first: the file that a step frees becomes the reserve for the next one.
+    let packs = engine.packs.filter { isUsable($0, run) && $0.bytes > 0 }.sorted {
+      $0.bytes > $1.bytes
+    }
+    .map { Candidate(kind: .pack, indexes: $0.indexes, bytes: $0.bytes) }
+    let found = try choose(
+      segments.prefix(1) + segments.dropFirst().reversed() + packs, pressure, run, &result)
+    var isDue = false
+    switch found?.file.kind {
+    case .pack?:
+      if let file = found?.file { try copy(file, run) }
+      result.goesOn = true
+    case .openSegment?:
+      let count = engine.segmentCount
+      try engine.roll()
+      result.goesOn = engine.segmentCount > count
+    case .segment?: isDue = true
+    case nil:
+      if !result.goesOn { packing.isSweeping = false }
+      if let oldest = segments.first, oldest.kind == .segment {
+        isDue = try self.isDue(oldest, pressure, run, live: live)
+      }
+    }
+    try moveFloor(ifDue: isDue, deadOneIn: found?.divisor ?? 2, run, &result)
+  }
+
+  /// The segments that may pass below the floor now, the oldest first.
+  private func movableSegments(_ run: PackingRun, live: UInt64) -> [Candidate] {
+    var segments = engine.segmentSizes.map {
+      Candidate(
+        kind: $0.isOpen ? .openSegment : .segment, indexes: $0.indexes,
+        bytes: $0.bytes - min($0.bytes, Self.packHeaderBytes))
+    }
+    if run.pressure < .high {
+      segments.removeAll { $0.kind == .openSegment }
+      // The newest closed segment stays for followers and consumers that lag a little, unless its space is needed.
+      if run.pressure == .none, !packing.isSweeping { _ = segments.popLast() }
+      if !exceeds(twice: live, andSegments: Self.segmentsForFollowers) {
+        segments.removeAll { $0.indexes.upperBound >= run.needed }
+      }
+      // What nothing pins is left to retention.
+      guard let last = segments.first?.indexes.upperBound,
+        packing.isSweeping || isPinned(through: last, run.liveness)
+      else { return [] }
+    }
+    // A damaged segment cannot be counted.
+    return segments.filter {
+      $0.indexes.upperBound <= run.liveness.index && $0.indexes.upperBound > run.damaged
+    }
+  }
+
+  private func isPinned(through last: UInt64, _ liveness: Liveness) -> Bool {
+    let start = firstStoredOffset(from: liveness.offsets.lowerBound)
+    // The record may be in a pack that cannot be read.
+    if start < liveness.offsets.upperBound, (try? engine.lastIndex(before: start)) ?? 0 < last {
+      return true
+    }
+    return liveness.logs.lastUnneeded < last || lacksRecords(liveness)
+  }
+
+  /// The first file that is worth copying, and that there is space to copy. Sets `goesOn` if more have to be counted first.
+  private func choose(
+    _ files: [Candidate], _ pressure: CleaningPressure, _ run: PackingRun,
+    _ result: inout PackingResult
+  ) throws(CommitLogError) -> (file: Candidate, divisor: UInt64)? {
+    let firsts = Set(
+      engine.packs.map(\.indexes.lowerBound) + engine.segmentSizes.map(\.indexes.lowerBound))
+    if packing.censuses.count > firsts.count {
+      packing.censuses = packing.censuses.filter { firsts.contains($0.key) }
+    }
+    var counted: UInt64 = 0
+    let space = spaceForCopy
+    for divisor in pressure.divisors {
+      for file in files {
+        var most = file.mostLiveBytes(deadOneIn: divisor)
+        if file.kind == .openSegment {
+          guard file.bytes > run.leastGainOfRoll else { continue }
+          most = min(most, file.bytes - run.leastGainOfRoll)
+        }
+        let known = packing.censuses[file.indexes.lowerBound]
+        guard case let least = known?.leastLiveBytes(run) ?? 0, least <= most else { continue }
+        if known?.nextIndex != file.indexes.upperBound + 1 || least != known?.liveBytes {
+          if counted >= Self.segmentsToCount * UInt64(engine.options.segmentBytes) {
+            result.goesOn = true
+            continue
+          }
+          counted += file.bytes
+        }
+        guard case let bytes = try liveBytes(file, run), bytes <= most else { continue }
+        if bytes + Self.packHeaderBytes <= space { return (file, divisor) }
+        result.lackingBytes = min(result.lackingBytes ?? .max, bytes + Self.packHeaderBytes - space)
+      }
+      if result.goesOn { break }
+    }
+    return nil
+  }
+
+  private var spaceForCopy: UInt64 {
+    let (space, held) = (engine.disk.space(of: engine.folder), engine.reserve.held)
+    return space.total == 0 ? .max : max(space.free + (held[.pack] ?? 0), held[.small] ?? 0)
+  }
+
+  /// How much a pack of this file would take. Reads it unless that is known.
+  private func liveBytes(_ file: Candidate, _ run: PackingRun) throws(CommitLogError) -> UInt64 {
+    let (first, last) = (file.indexes.lowerBound, file.indexes.upperBound)
+    var census = Census(from: first, run)
+    if let known = packing.censuses[first], known.nextIndex <= last + 1,
+      known.leastLiveBytes(run) == known.liveBytes
+    {
+      census = known
+    }
+    try census.count(
+      through: last, PieceReader(engine, prefersPacks: file.kind == .pack), run.liveness)
+    packing.censuses[first] = census
+    return census.liveBytes
+  }
+
+  /// Whether the oldest segment goes although `choose` has found nothing.
+  private func isDue(
+    _ oldest: Candidate, _ pressure: CleaningPressure, _ run: PackingRun, live: UInt64
+  ) throws(CommitLogError) -> Bool {
+    guard pressure == .none else {
+      // Its checkpoint goes with it, which is large if there are very many logs.
+      return pressure == .full && run.mayKeepSegments
+        && checkpointBytes.load(ordering: .relaxed) >= oldest.bytes / 16
+    }
+    // While there is enough space, a long copy waits: it would slow down appends, and its records may die meanwhile.
+    let canWait = !exceeds(twice: live, andSegments: Self.spareSegments - 1)
+    let most = min(oldest.bytes / 2, canWait ? Self.shortCopyBytes : .max)
+    // It is counted again only when enough has died to change the result. If that misses a deletion, pressure builds up.
+    let dead = max(engine.sizeBytes, live) - live
+    let before = min(
+      dead, packing.measured.map { $0.through == oldest.indexes.upperBound ? $0.deadBytes : 0 } ?? 0
+    )
+    let hasChanged = dead - before >= oldest.bytes / 2
+    packing.measured = (oldest.indexes.upperBound, hasChanged ? dead : before)
+    guard hasChanged else { return false }
+    return try liveBytes(oldest, run) <= most
+  }
+
+  /// Replaces the oldest segment by a pack if that is due, or has to be done for a snapshot or a repair.
+  private func moveFloor(
+    ifDue isDue: Bool, deadOneIn divisor: UInt64, _ run: PackingRun, _ result: inout PackingResult
+  ) throws(CommitLogError) {
+    guard let oldest = engine.segmentSizes.first, !oldest.isOpen,
+      case let last = oldest.indexes.upperBound, last <= run.liveness.index
+    else { return }
+    if last > run.goal, engine.lastPacked >= engine.firstIndex {
+      try checkpointed.withLock { (_) throws(CommitLogError) in try engine.cutPacksAtFloor() }
+    }
+    if engine.lastPacked < last {
+      guard isDue || last <= run.goal else { return }
+      // The first pack covers all entries from 1, so it must be known whether live records are missing among them.
+      if !run.isAlone, lacksRecords(run.liveness) {
+        if run.pressure >= .high { try settleMissingRecords(run.liveness) }
+        guard !lacksRecords(run.liveness) else { return }
+      }
+      let file = Candidate(
+        kind: .segment, indexes: oldest.indexes,
+        bytes: oldest.bytes - min(oldest.bytes, Self.packHeaderBytes))
+      try replace(file, deadOneIn: divisor, run)
+    }
+    let removed = try removeSegment(applied: run.liveness.index) {
+      (mayRemove) throws(CommitLogError) in
+      try engine.removePackedSegment(mayRemove)
+    }
+    guard let removed else { return }
+    result.removed = (removed.last, removed.step.bytes)
+    result.goesOn = true
+  }
+
+  /// Installs a pack for the oldest segment: a copy of its live records if that is worth it, and otherwise the segment itself.
+  private func replace(_ segment: Candidate, deadOneIn divisor: UInt64, _ run: PackingRun)
+    throws(CommitLogError)
+  {
+    let (bytes, first) = (try liveBytes(segment, run), segment.indexes.lowerBound)
+    let isWorthCopying =
+      bytes <= segment.mostLiveBytes(deadOneIn: divisor)
+      && bytes + Self.packHeaderBytes <= spaceForCopy
+    // A copy verifies the records, so it tells whether a damaged segment has to be fetched.
+    if isWorthCopying || segment.indexes.upperBound <= run.damaged || mutant == .packsGrow {
+      return try copy(segment, run)
+    }
+    if run.mayKeepSegments, engine.lastPacked < first {
+      if engine.lastPacked < first - 1 { try write(1...first - 1, bytes: 0, run) }
+      do throws(CommitLogError) {
+        return try checkpointed.withLock { (_) throws(CommitLogError) in
+          try engine.installAsPack(segment.indexes)
+        }
+      } catch .io(_, "link", _) {
+        // The file system has no hard links.
+      }
+    }
+    if bytes <= segment.bytes || run.pressure < .high { try copy(segment, run) }
+  }
+
+  private func copy(_ file: Candidate, _ run: PackingRun) throws(CommitLogError) {
+    let (first, last) = (
+      file.kind == .pack ? file.indexes.lowerBound : engine.lastPacked + 1, file.indexes.upperBound
+    )
+    // A snapshot may have replaced the log meanwhile.
+    guard first <= last else { return }
+    let bytes = try liveBytes(file, run)
+    // A count that a snapshot has falsified must not have the file copied again and again.
+    packing.censuses[file.indexes.lowerBound] = nil
+    try write(first...last, bytes: bytes, run)
+  }
+}

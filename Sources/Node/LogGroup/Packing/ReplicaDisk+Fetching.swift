@@ -1,0 +1,126 @@
+package import CommitLog
+import Raft
+import Synchronization
+
+/// Packs that come from other servers, and live records for them (rule 48). For the thread that packs.
+extension ReplicaDisk {
+  /// The entries for which this server needs a pack, but cannot make one.
+  func wanted(_ run: PackingRun) -> ClosedRange<UInt64>? {
+    let packs = engine.packs
+    if let pack = packs.first(where: { !$0.isSound }) { return pack.indexes }
+    let last = packs.last?.indexes.upperBound ?? 0
+    return last < run.goal && engine.firstIndex <= run.goal ? last + 1...run.goal : nil
+  }
+
+  func fits(_ draft: PackWriter<D>, _ wanted: ClosedRange<UInt64>) -> Bool {
+    draft.firstIndex == wanted.lowerBound && draft.nextIndex <= wanted.upperBound
+  }
+
+  /// Adds what another server has sent to the pack that is being fetched, and installs that when it is complete.
+  /// - Returns: false if the pieces are invalid. Those that are no longer needed are ignored.
+  func store(_ fetched: Pieces, _ run: PackingRun) throws(CommitLogError) -> Bool {
+    guard let wanted = wanted(run), fetched.indexes.upperBound <= wanted.upperBound else {
+      return true
+    }
+    if let draft = packing.draft, !fits(draft, wanted) { packing.draft.take()?.discard() }
+    let draft =
+      if let draft = packing.draft.take() { draft } else {
+        try PackWriter(engine, from: wanted.lowerBound, name: "fetched")
+      }
+    defer { if packing.draft == nil { draft.discard() } }
+    var fetched = fetched
+    if mutant == .fetchedCountsAsCurrent { fetched.asOfIndex = 0 }
+    let isValid = fetched.indexes.lowerBound == draft.nextIndex ? try draft.add(fetched) : true
+    // A damaged pack still serves its other records, so it is replaced in one step.
+    let mayEnd = !engine.packs.contains { !$0.isGap && $0.indexes == wanted }
+    if draft.nextIndex > wanted.upperBound || draft.isFull && mayEnd {
+      try install(draft)
+    } else {
+      packing.draft = draft
+    }
+    return isValid
+  }
+
+  /// Copies live records from a damaged pack to the one that replaces it, up to the next damage. The other servers' packs may be
+  /// damaged in other places.
+  func storeSoundRecords(_ run: PackingRun) throws(CommitLogError) {
+    var previous: UInt64 = 0
+    while let pack = engine.packs.first(where: { !$0.isSound }), !pack.isGap,
+      pack.indexes.upperBound < engine.firstIndex,
+      case let next = packing.draft.flatMap({ fits($0, pack.indexes) ? $0.nextIndex : nil })
+        ?? pack.indexes.lowerBound,
+      next > previous,
+      case let isKnown = pack.indexes.upperBound <= run.liveness.index,
+      let pieces = try? PieceReader(engine).read(
+        next...pack.indexes.upperBound, asOfIndex: isKnown ? run.liveness.asOfIndex : 0,
+        where: { !isKnown || run.liveness.isLive($0) })
+    {
+      previous = next
+      _ = try store(pieces, run)
+    }
+  }
+
+  /// Puts an empty pack in the place of a missing one whose records are all dead. Returns records that prevent this.
+  func closeDeadGaps(_ run: PackingRun) throws(CommitLogError) -> LostRecords? {
+    let (logs, reader) = (run.liveness.logs, PartReader(engine))
+    // The newest first: later parts lead to the earlier ones.
+    for gap in engine.packs.filter(\.isGap).map(\.indexes).reversed()
+    where gap.upperBound < min(engine.firstIndex, run.liveness.index + 1) {
+      let end = { (log: NamedLog) in
+        reader.endOfRecords(of: log.parts, from: log.offsets.lowerBound, in: gap)
+      }
+      if let log = packing.lackingLog.flatMap({ logs[id: $0] }), let end = end(log) {
+        return (log.name, end)
+      }
+      for log in logs.all {
+        guard let end = end(log) else { continue }
+        packing.lackingLog = log.id
+        return (log.name, end)
+      }
+      // As in `isLive`, the default log's last deleted record counts, too, unless nothing precedes the gap.
+      let offsets = engine.defaultOffsets(inGap: gap)
+      if case let end = offsets.upperBound + (gap.lowerBound > 1 ? 1 : 0), !offsets.isEmpty,
+        end > run.liveness.offsets.lowerBound
+      {
+        return ("default", end)
+      }
+      let writer = try PackWriter(engine, from: gap.lowerBound, name: "packed")
+      defer { writer.discard() }
+      _ = try writer.add(Pieces(gap, asOfIndex: run.liveness.index))
+      try install(writer)
+    }
+    return nil
+  }
+
+  /// The live records of the first of these entries, for another server; nil if this one does not have them.
+  package func pieces(
+    _ indexes: ClosedRange<UInt64>, _ liveness: Liveness, maxBytes: Int = 512 << 10
+  ) throws(CommitLogError) -> Pieces? {
+    // The lock keeps a snapshot from replacing the log between these steps.
+    try checkpointed.withLock { (_) throws(CommitLogError) in
+      guard indexes.lowerBound <= liveness.index,
+        indexes.lowerBound >= engine.firstIndex || !lacksRecords(liveness)
+      else { return nil }
+      return try PieceReader(engine, now: liveness.now).read(
+        indexes.lowerBound...min(indexes.upperBound, liveness.index), asOfIndex: liveness.asOfIndex,
+        maxBytes: maxBytes, where: liveness.isLive)
+    }
+  }
+
+  /// Whether sound packs have the live records from the log's first entry to the entry `index`.
+  func hasPacks(through index: UInt64) -> Bool {
+    let (packs, first) = (engine.packs, engine.firstIndex)
+    return packs.last?.indexes.upperBound ?? 0 >= index
+      && packs.allSatisfy { $0.isSound || $0.indexes.upperBound < first }
+  }
+
+  /// Notes in a state for another server whether the entries that it replaces may have live records.
+  func forOtherServer(_ state: ReplicatedState) -> ReplicatedState {
+    var state = state
+    state.isPacked =
+      engine.lastPacked > 0
+      || engine.featureLevel >= FeatureLevel.packs
+        && state.position.index >= engine.firstIndex
+    return state
+  }
+}

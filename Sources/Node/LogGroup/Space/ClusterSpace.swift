@@ -1,0 +1,111 @@
+package import Raft
+
+/// What a server reports about its disk in its replies to heartbeats and to requests for votes.
+package struct SpaceReport: Sendable, Equatable {
+  package var room: Room
+  /// As in `SpacePlan`.
+  var window: UInt64
+  /// Whether the disk is full, and cleaning finds nothing more to free.
+  var isExhausted: Bool
+  /// A digest of the configured defaults of retention.
+  var defaults: UInt32
+}
+
+extension SpaceReport {
+  /// Nil if the message has none, as from version 1.0.
+  package init?(_ message: PeerMessage) {
+    guard message.spaceWindow > 0 else { return nil }
+    self.init(
+      room: Room(records: message.recordRoom, commands: message.commandRoom),
+      window: message.spaceWindow,
+      isExhausted: message.isExhausted, defaults: message.retentionDefaults)
+  }
+
+  package func write(to message: inout PeerMessage) {
+    (message.recordRoom, message.commandRoom) = (room.records, room.commands)
+    (message.spaceWindow, message.isExhausted, message.retentionDefaults) = (
+      window, isExhausted, defaults
+    )
+  }
+}
+
+/// What a leader knows about the disks of the other members. A silent one neither has room nor counts as full.
+struct ClusterSpace {
+  private struct Peer {
+    let node: NodeID
+    let report: SpaceReport
+    let heard: Instant
+    /// The leader's `SpaceBudget.appended` that the report is taken to include.
+    let appended: UInt64
+    /// Bytes of entries sent since.
+    var sent: UInt64 = 0
+    var isVoter = false
+  }
+
+  private var peers: [Peer] = []
+  private var quorum = 1
+  /// The smallest of all members.
+  private(set) var window = Room.unlimited.records
+  /// Since when a majority of the voters is exhausted; nil if none is.
+  private(set) var exhaustedSince: Instant?
+
+  mutating func heard(_ report: SpaceReport, from node: NodeID, appended: UInt64, at now: Instant) {
+    peers.removeAll { $0.node == node }
+    peers.append(Peer(node: node, report: report, heard: now, appended: appended))
+  }
+
+  /// Forgets servers that are no members, or have been silent for `timeout` nanoseconds.
+  /// - Parameter isExhausted: as in `SpaceReport`, for this server.
+  mutating func update(
+    _ membership: Membership, isExhausted: Bool, timeout: UInt64, at now: Instant
+  ) {
+    peers.removeAll { now.since($0.heard) > timeout || !membership.contains($0.node) }
+    for place in peers.indices { peers[place].isVoter = membership.isVoter(peers[place].node) }
+    quorum = membership.quorum
+    window = peers.reduce(Room.unlimited.records) { $1.isVoter ? min($0, $1.report.window) : $0 }
+    let exhausted = peers.count { $0.isVoter && $0.report.isExhausted } + (isExhausted ? 1 : 0)
+    exhaustedSince = exhausted >= quorum ? exhaustedSince ?? now : nil
+  }
+
+  mutating func restartExhaustion() { exhaustedSince = nil }
+
+  private func room(_ peer: Peer, _ appended: UInt64) -> Room {
+    peer.report.room.less(appended - min(appended, peer.appended))
+  }
+
+  /// Whether `fits` is true for enough voters to commit with the leader. Also if too few respond: then space is not what lacks.
+  func hasMajority(appended: UInt64, where fits: (Room) -> Bool) -> Bool {
+    var (responding, fitting) = (1, 1)
+    for peer in peers where peer.isVoter {
+      responding += 1
+      if fits(room(peer, appended)) { fitting += 1 }
+    }
+    return fitting >= quorum || responding < quorum
+  }
+
+  /// The voters with room for `bytes` of records, the roomiest first, if they are a majority without the leader.
+  func successors(withRoomFor bytes: UInt64, appended: UInt64) -> [NodeID] {
+    let able = peers.filter { $0.isVoter && room($0, appended).records > bytes }
+    return able.count < quorum
+      ? [] : able.sorted { $0.report.room.records > $1.report.room.records }.map(\.node)
+  }
+
+  mutating func sent(_ bytes: Int, to node: NodeID) {
+    for place in peers.indices where peers[place].node == node {
+      peers[place].sent += UInt64(bytes)
+    }
+  }
+
+  /// Whether a follower is sent entries. One without room keeps its reserve, unless commits need it.
+  func maySend(to node: NodeID, isCommitSlow: Bool) -> Bool {
+    guard let peer = peers.first(where: { $0.node == node }), peer.sent >= peer.report.room.commands
+    else { return true }
+    return peer.isVoter
+      && (isCommitSlow
+        || peers.count { $0.isVoter && $0.sent < $0.report.room.commands } + 1 < quorum)
+  }
+
+  func hasOtherDefaults(than own: UInt32, _ node: NodeID) -> Bool {
+    peers.contains { $0.node == node && $0.report.defaults != own }
+  }
+}

@@ -1,0 +1,79 @@
+/// How many more bytes of entries a disk takes. Deletions, elections and changes of members are not limited by this.
+package struct Room: Sendable, Equatable {
+  package static let unlimited = Room(records: 1 << 60, commands: 1 << 60)
+  static let nothing = Room(records: 0, commands: 0)
+
+  package var records: UInt64
+  /// For cursor commits, new producers and new logs, which stop later.
+  package var commands: UInt64
+
+  package init(records: UInt64, commands: UInt64) {
+    (self.records, self.commands) = (min(records, 1 << 60), min(commands, 1 << 60))
+  }
+
+  func less(_ bytes: UInt64) -> Room {
+    Room(records: records - min(records, bytes), commands: commands - min(commands, bytes))
+  }
+
+  /// The last write may pass the threshold, so that a disk that refuses records is full. It leaves commands half of their share.
+  func takes(records bytes: UInt64) -> Bool { records > 0 && bytes <= (records + commands) / 2 }
+}
+
+/// The free space of a server's disk at one moment.
+package struct SpaceMeasurement: Sendable {
+  /// Includes the reserve, and what the open segment has taken ahead.
+  package let free: UInt64
+  package let plan: SpacePlan
+  /// The bytes of all entries that this process had written before.
+  let written: UInt64
+  /// As in `Reserve`.
+  let reserveUses: Int
+}
+
+/// Turns the last measurement, and the entries added since, into what a server may still store (rule 39).
+package struct SpaceBudget: Sendable {
+  /// Nil if the disk reports no size. Then only a failed write stops records.
+  package private(set) var last: SpaceMeasurement?
+  /// The bytes of all entries that this process has added to its log, written or not.
+  private(set) var appended: UInt64 = 0
+  private var measuredLevel = FreeSpace.Level.enough
+  /// The room when `last` was taken.
+  private var measuredRoom = Room.unlimited
+  private var written: UInt64 = 0
+
+  package var room: Room { measuredRoom.less(appended - min(appended, written)) }
+  package var level: FreeSpace.Level { room.records == 0 ? .full : measuredLevel }
+  private(set) var window = Room.unlimited.records
+
+  /// How much it is worth to copy for more space.
+  var pressure: CleaningPressure {
+    guard let last else { return .none }
+    if level == .full { return .full }
+    return room.records < last.plan.full / 4 ? .high : level == .low ? .low : .none
+  }
+
+  mutating func measured(_ new: SpaceMeasurement?) {
+    guard let new else { return }
+    (last, written, window) = (new, new.written, new.plan.window)
+    measuredLevel = new.plan.level(free: new.free, before: measuredLevel)
+    measuredRoom = Room(
+      records: measuredLevel == .full ? 0 : new.free - new.plan.full,
+      commands: new.free - min(new.free, new.plan.full - new.plan.allowance))
+  }
+
+  /// Returns whether to measure again, because half of the room is gone: indexes and checkpoints are not counted here.
+  mutating func add(_ bytes: UInt64) -> Bool {
+    let (before, half) = (room.commands, measuredRoom.commands / 2)
+    appended += bytes
+    return before > half && room.commands <= half
+  }
+
+  mutating func withdraw(_ bytes: UInt64) { appended -= bytes }
+
+  /// A write that has needed the reserve proves the measurement wrong. Returns whether to measure again.
+  mutating func note(reserveUses: Int) -> Bool {
+    guard measuredRoom.commands > 0, reserveUses > last?.reserveUses ?? .max else { return false }
+    measuredRoom = .nothing
+    return true
+  }
+}

@@ -1,0 +1,50 @@
+package import CommitLog
+
+/// How a server divides the last free space of its disk (docs/disk-space.md).
+package struct SpacePlan: Sendable {
+  /// Records stop at this much free space, with the reserve counted as free.
+  package let full: UInt64
+  package let low: UInt64
+  package let reserve: [ReserveSlot: UInt64]
+  /// How much of `full` commands may use. The rest is for deletions, elections and changes of members.
+  package let allowance: UInt64
+  /// The most bytes of records that may wait for their commit. The reserve can store them, and then a deletion.
+  package let window: UInt64
+
+  /// - Parameters:
+  ///   - total: the size of the disk; 0 if it is unknown.
+  ///   - checkpointBytes: the size of the latest checkpoint.
+  init(
+    _ marks: FreeSpace, total: UInt64, segmentBytes: UInt64, checkpointBytes: UInt64, packs: Bool
+  ) {
+    let step: UInt64 = 8 << 10
+    var sizes: [ReserveSlot: UInt64] = [
+      .checkpoint: (checkpointBytes * 5 / 4 / step + 1) * step, .small: step,
+    ]
+    let mark = marks.full.bytes(of: total)
+    let share = min(total / 2, max(mark, min(mark == 0 ? 1 << 20 : 128 << 10, total / 32)))
+    let entries = min(share / 4, 32 << 20, max(segmentBytes, 4 << 20))
+    if entries >= 1 << 10 {
+      // An entry takes at least 96 bytes in the store, and 12 in the index.
+      (sizes[.entries], sizes[.index]) = (entries, entries / 8)
+      if packs { sizes[.pack] = min(share / 2, max(segmentBytes, entries)) }
+    }
+    let reserved = sizes.values.reduce(0, +)
+    reserve = sizes
+    full = max(mark, reserved * 5 / 4)
+    low = marks.low.bytes(of: total)
+    allowance = (full - reserved) / 2
+    window = mark == 0 ? Room.unlimited.records : max(1, entries / 2)
+  }
+
+  /// The free space at which a level ends: a quarter more than its threshold, so that it does not change back and forth.
+  private static func end(of threshold: UInt64) -> UInt64 { threshold + threshold / 4 }
+
+  /// The free space at which records are taken again.
+  package var resume: UInt64 { Self.end(of: full) }
+
+  func level(free: UInt64, before: FreeSpace.Level) -> FreeSpace.Level {
+    if free < (before == .full ? resume : full) { return .full }
+    return free < (before <= .low ? Self.end(of: low) : low) ? .low : .enough
+  }
+}
