@@ -144,7 +144,8 @@ package final class SimulatedDisk: Disk {
   /// Changes the used disk space by `bytes`; throws `diskFull` if that exceeds the capacity.
   func take(_ bytes: Int, _ path: String) throws(CommitLogError) {
     try state.withLock { (state) throws(CommitLogError) in
-      let capacity = min(state.faults.capacity ?? .max, state.volume.map { $0.size - $0.foreign } ?? .max)
+      let capacity = min(
+        state.faults.capacity ?? .max, state.volume.map { $0.size - $0.foreign } ?? .max)
       if bytes > 0, state.used + bytes > capacity { throw .diskFull(file: path) }
       state.use(bytes)
     }
@@ -211,8 +212,11 @@ package final class SimulatedDisk: Disk {
     try count(path, "link")
     try state.withLock { (state) throws(CommitLogError) in
       guard let inode = state.names[path] else { throw .io(file: path, call: "link", code: 2) }
-      guard state.names.updateValue(inode, forKey: newPath) == nil else { preconditionFailure("\(newPath) exists") }
-      state.changes.append(Change(folder: parent(newPath), name: newPath, inode: inode, appears: true))
+      guard state.names.updateValue(inode, forKey: newPath) == nil else {
+        preconditionFailure("\(newPath) exists")
+      }
+      state.changes.append(
+        Change(folder: parent(newPath), name: newPath, inode: inode, appears: true))
     }
   }
 
@@ -227,7 +231,8 @@ package final class SimulatedDisk: Disk {
       // A move to an enclosing folder is durable when that is synced.
       let folder = path.hasPrefix(parent(newPath) + "/") ? parent(newPath) : parent(path)
       // Record a rename as one change, as a file system's journal does. Applying it also removes the old name.
-      state.changes.append(Change(folder: folder, name: newPath, inode: inode, appears: true, oldName: path))
+      state.changes.append(
+        Change(folder: folder, name: newPath, inode: inode, appears: true, oldName: path))
     }
   }
 

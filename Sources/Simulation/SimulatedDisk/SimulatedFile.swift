@@ -282,7 +282,9 @@ package final class SimulatedFile: DiskFile {
   deinit { inode.opens.subtract(1, ordering: .relaxed) }
 
   package var sharing: FileSharing {
-    guard disk.state.withLock({ $0.names.values.count { $0 === inode } }) == 1 else { return .linked }
+    guard disk.state.withLock({ $0.names.values.count { $0 === inode } }) == 1 else {
+      return .linked
+    }
     return inode.opens.load(ordering: .relaxed) > 1 || inode.isMapped ? .open : .exclusive
   }
 

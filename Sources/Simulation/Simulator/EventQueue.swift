@@ -39,6 +39,8 @@ struct EventQueue {
     /// The same for a packing run.
     indirect case packed(node: Int, incarnation: Int, PackingResult)
     indirect case fetch(Fetch)
+    /// A node without room gets the leader's state, or learns that none comes.
+    indirect case stateAnswered(node: Int, incarnation: Int, ReplicatedState?)
     /// A leader gets append requests from another node.
     indirect case forwarded(Forward)
     /// A node gets the leader's answer to such requests.

@@ -51,8 +51,6 @@ struct Oracle {
   var truncations: [(name: String, offset: UInt64)] = []
   /// The named logs are known to need no entry up to this one.
   var unneeded: UInt64 = 0
-  /// For each named log, the offset up to which a node with a full disk has removed records without an entry.
-  var removedAlone: [UInt64: UInt64] = [:]
   /// For each committed entry, the highest record timestamp up to that entry.
   private var timestamps: [UInt64] = []
   /// All memberships that were ever in the log of any node.

@@ -36,6 +36,8 @@ package struct Plan: Codable, Equatable, Sendable {
     package var retentionAge: UInt64 = 0
     /// Number of entries that a leader resends when it restarts replication; 0 = only those that the follower lacks.
     package var repeatedEntries: UInt64 = 0
+    /// The size of each disk in bytes; nil: they are unlimited.
+    package var diskBytes: [Int]?
   }
 
   package var conditions = Conditions()
@@ -147,6 +149,10 @@ package enum Fault: Codable, Equatable, Sendable {
   /// Makes one disk call fail: the call number `after`, counted from now.
   case diskError(Target, after: Int)
   case fullDisk(Target, for: UInt64)
+  /// Another program takes the free space of a finite disk, and keeps it. It also takes the next `more` bytes that become free.
+  case takeSpace(Target, more: Int)
+  /// An operator deletes all named logs but the one that is kept long, and this percentage of the default log.
+  case makeSpace(percent: Int)
   /// Makes a node's wall clock differ from the true time by `by` nanoseconds.
   case clock(Target, by: Int64)
   /// Makes a node's wall clock gain this many nanoseconds per millisecond.

@@ -27,9 +27,13 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case trims
   /// Restores, recoveries and accepted losses under living clients: `HistorySimulation`.
   case history
+  /// Small, unequal disks that fill up, another program that takes their space, and an operator who deletes logs.
+  case space
 
   /// Picks a profile by seed. Profiles that need a rare combination of faults are listed more than once.
-  static func chosen(_ random: inout SeededRandom) -> Profile {
+  static func chosen(for seed: UInt64, _ random: inout SeededRandom) -> Profile {
+    // Seeds that have failed before there was this profile keep theirs.
+    if seed % 7 == 6, !(100_000..<4_000_000).contains(seed) { return .space }
     let choices: [Profile] = [
       .net, .crash, .disk, .leader, .all, .all, .elections, .elections, .figure8, .reads, .torn,
       .gone, .late, .rot, .clocks,
@@ -60,8 +64,9 @@ extension Plan {
     case .members: writer.members()
     case .trims: writer.trims()
     case .links: writer.links()
+    case .space: writer.space()
     }
-    writer.joins()
+    if profile != .space { writer.joins() }
     self = writer.plan
     for second in 0..<duration / (12 * Plan.second) {
       let node = writer.random.below(nodes)

@@ -5,7 +5,7 @@ extension RaftMutant {
     [
       .packsByUncommitted, .packsBeyondApplied, .fetchedCountsAsCurrent, .snapshotBeforeFetch,
       .incompleteCountsAsUp,
-    ].contains(self)
+    ].contains(self) || profile == .space
   }
 
   /// The fault profile that detects this mutant (a deliberate bug) soonest; nil = the one that the seed selects.
@@ -34,6 +34,9 @@ extension RaftMutant {
     case .commitsToLogEnd, .packsByUncommitted: .leader
     case .levelWithoutAll, .cursorsJudgedByApplied, .atomicAppendInPieces: .calm
     case .electsWithoutProof: .links
+    case .dropsWhenFull, .admitsByOwnDisk, .reserveIsFreeSpace, .packsGrow, .fullFollowerWaits,
+      .stateAheadCountsAsApplied:
+      .space
     case .forwardsAgain: .net
     default: nil
     }

@@ -92,18 +92,6 @@ extension Oracle {
     unneeded = index
   }
 
-  /// Notes that a node with a full disk has removed the entries up to `index`. The limits that it knows must allow that.
-  mutating func noteRemovedAlone(through index: UInt64, knowing logs: LogTable) {
-    for log in logs.all {
-      guard let last = partsOfLog[log.id]?.last(where: { $0.index <= index }) else { continue }
-      if last.part.endOffset <= removedAlone[log.id] ?? 0 { continue }
-      if log.settings.expires == 0 {
-        checkTrim(of: log.id, to: last.part.endOffset, by: log.settings)
-      }
-      removedAlone[log.id] = last.part.endOffset
-    }
-  }
-
   /// Follows a newly committed entry.
   mutating func noteLogs(_ entry: PendingEntry) {
     let index = entry.header.index

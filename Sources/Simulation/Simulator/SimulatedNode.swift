@@ -45,11 +45,9 @@ struct SimulatedNode {
   var lastTerm: UInt64 = 0
   /// Log start in the applied state when `checkAppliedStart` last ran.
   var start = LogStart()
-  /// Highest offset at which this log may start, even if the committed log start is lower. Reasons: the disk is full,
-  /// so that no new log start can be written, or the node got a snapshot from a node that had lost older checkpoints.
+  /// Highest offset at which this log may start, even if the committed log start is lower. Before feature
+  /// level 5, that follows from a snapshot of a node that had lost older checkpoints.
   var allowedStart: UInt64 = 0
-  /// A retention run on a full disk failed after it may have removed a segment.
-  var mayCompleteRemoval = false
   /// The simulator has damaged both copies of every checkpoint.
   var hasLostCheckpoints = false
   /// A retention run is queued or running.
@@ -84,7 +82,6 @@ struct SimulatedNode {
     isUnrepairable = false
     isNew = true
     allowedStart = 0
-    mayCompleteRemoval = false
     hasLostCheckpoints = false
     durableLog = DurableLog()
     damagedLog = DurableLog()

@@ -328,10 +328,9 @@ extension Simulation {
     }
   }
 
-  /// Whether a committed entry or a node with a full disk has deleted a record. A node that has installed a snapshot may not have that entry yet.
+  /// Whether a committed entry has deleted a record. A node that has installed a snapshot may not have that entry yet.
   private func isDeleted(_ offset: UInt64, of log: NamedLog) -> Bool {
-    offset < oracle.removedAlone[log.id] ?? 0
-      || oracle.newest.logs[log.id].map { offset < $0.offsets.lowerBound } ?? true
+    oracle.newest.logs[log.id].map { offset < $0.offsets.lowerBound } ?? true
   }
 
   private mutating func failedToRead(_ node: Int, _ error: CommitLogError) {

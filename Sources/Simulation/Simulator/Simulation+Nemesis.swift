@@ -53,6 +53,9 @@ extension Simulation {
     case .idle(let time): workload.idleUntil = now + time
     case .change(let change): ask(for: change)
     case .trim(let percent): trim(percent: percent)
+    case .takeSpace(let target, let more):
+      if let node = resolve(target) { takeSpace(node, more: more) }
+    case .makeSpace(let percent): makeSpace(percent: percent)
     case .rot(let target): if let node = resolve(target) { rot(node) }
     case .backUp(let target): if let node = resolve(target) { backUp(node) }
     case .wipe(let target, let time): if let node = resolve(target) { wipe(node, time) }

@@ -39,7 +39,10 @@ extension Plan.Conditions {
 extension Simulation {
   /// Runs a packing run on the disk thread. The node gets its result up to 1.5 ms later.
   mutating func pack(_ node: Int, _ replica: Replica<SimulatedDisk>, _ run: PackingRun) {
+    let before = storedBytes(replica)
     let result = replica.disk.pack(run)
+    replica.measured(replica.disk.measureSpace())
+    checkGrowth(node, replica, since: before, run)
     note("n\(node + 1) packs: \(result); it has \(replica.engine.packs.map(\.indexes))")
     if let removed = result.removed {
       mix(removed.through)
@@ -151,7 +154,7 @@ extension Simulation {
   /// a consumer of several logs would not notice.
   func mayLack(_ offset: UInt64, of log: NamedLog, _ replica: Replica<SimulatedDisk>) -> Bool {
     let index = oracle.partsOfLog[log.id]?.first { $0.part.endOffset > offset }?.index ?? 0
-    return index < replica.engine.firstKeptIndex || offset < oracle.removedAlone[log.id] ?? 0
+    return index < replica.engine.firstKeptIndex
   }
 
   /// Finds and repairs the damage that is left in a node's packs at the end of a run.

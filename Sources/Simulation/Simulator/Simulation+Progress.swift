@@ -20,6 +20,7 @@ extension Simulation {
 
   mutating func checkProgress() {
     queue.add(.progressCheck, at: now + Simulation.progressInterval)
+    checkAdmission()
     let healthy = healthyMajority ?? []
     if healthy.isEmpty || healthy != progress.healthy || oracle.lastCommitted > progress.committed {
       progress = ProgressWatch(healthy: healthy, committed: oracle.lastCommitted, since: now)
@@ -65,7 +66,8 @@ extension Simulation {
       return false
     }
     return nodes[node].pausedUntil <= now && nodes[node].slowness == 0
-      && nodes[node].disk.faults.capacity == nil && nodes[node].disk.faults.failingCall == nil
+      && nodes[node].disk.faults.capacity == nil && hasRoom(node)
+      && nodes[node].disk.faults.failingCall == nil
   }
 
   // MARK: Doubt

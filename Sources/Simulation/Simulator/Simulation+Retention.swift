@@ -10,16 +10,12 @@ extension Simulation {
     _ node: Int, _ replica: Replica<SimulatedDisk>, _ run: RetentionRun
   ) {
     let result = Result { () throws(CommitLogError) in try replica.disk.applyRetention(run) }
-    noteStart(node, replica, run, result)
+    replica.measured(replica.disk.measureSpace())
     if case .success(.removed(let step, let last)) = result {
       mix(step.removed.upperBound)
       note("n\(node + 1) removes \(step.removed), all entries up to \(last)")
       verdict.segments += 1
-      if run.isDiskFull {
-        oracle.noteRemovedAlone(through: last, knowing: run.logs)
-      } else {
-        oracle.checkUnneeded(through: last)
-      }
+      oracle.checkUnneeded(through: last)
       checkStart(node)
     }
     let delay = 10_000 + diskRandom.below(1_500_000 as UInt64)
@@ -40,28 +36,6 @@ extension Simulation {
     carryOut(node, replica.retentionDone(result, at: instant))
     endTurn(node)
     if case .success(.removed) = result { ambush(.removed, node) }
-  }
-
-  /// Records where the log of a node with a full disk starts. Such a node removes segments by itself, because the entry
-  /// for a new log start does not fit on its disk. If the run fails, the next start may complete the removal.
-  mutating func noteStart(
-    _ node: Int, _ replica: Replica<SimulatedDisk>, _ run: RetentionRun,
-    _ result: Result<RetentionResult, CommitLogError>
-  ) {
-    guard run.isDiskFull else { return }
-    allowStart(node, replica)
-    guard case .failure = result else { return }
-    nodes[node].mayCompleteRemoval = true
-    if let last = replica.engine.segmentEnds.first,
-      (try? replica.disk.limitsFree(through: last, run)) == true
-    {
-      oracle.noteRemovedAlone(through: last, knowing: run.logs)
-    }
-  }
-
-  /// Accepts the log's current start even if it is after the committed log start.
-  mutating func allowStart(_ node: Int, _ replica: Replica<SimulatedDisk>) {
-    nodes[node].allowedStart = max(nodes[node].allowedStart, replica.engine.offsets.lowerBound)
   }
 
   /// Nanoseconds by which correct clocks may differ, including the time of a retention run.

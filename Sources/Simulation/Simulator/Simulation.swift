@@ -60,7 +60,7 @@ package struct Simulation {
     let workloadRandom = root.fork()
     random = root.fork()
     named = NamedClients(random: root.fork())
-    let profile = options.profile ?? Profile.chosen(&planRandom)
+    let profile = options.profile ?? Profile.chosen(for: options.seed, &planRandom)
     self.options = options
     var plan =
       options.plan
@@ -83,6 +83,7 @@ package struct Simulation {
   /// Runs until the end or the first breach.
   package mutating func run() -> Verdict {
     if verdict.profile == .history { return HistorySimulation(options).run() }
+    limitDisks()
     for node in nodes.indices { start(node) }
     for (place, step) in plan.steps.enumerated() { queue.add(.nemesis(place), at: step.time) }
     queue.add(.nemesis(-1), at: options.duration - Simulation.quietEnd)
@@ -111,6 +112,7 @@ package struct Simulation {
       // A member with an old version learns only from the leader that it must be upgraded. Its restart begins the wait again.
       if hasMemberIgnoringLeader { run(until: lastStart + nonMembersTimeout) }
     }
+    waitForSpace()
     waitForSlowReplication()
     (verdict.proposed, verdict.acknowledged) = counted
     if oracle.breach == nil { checkEnd() }
@@ -168,6 +170,7 @@ package struct Simulation {
     case .retention(let node, let incarnation, let result): retentionDone(node, incarnation, result)
     case .packed(let node, let incarnation, let result): packed(node, incarnation, result)
     case .fetch(let fetch): arrive(fetch)
+    case .stateAnswered(let node, let incarnation, let state): learned(node, incarnation, state)
     case .discovery(let node, let incarnation): finishDiscovery(node, incarnation)
     case .forwarded(let forward): arrive(forward)
     case .forwardAnswered(let forward, let result): answered(forward, result)
@@ -206,7 +209,8 @@ package struct Simulation {
     settings.upgradeDelay = startsUpgraded ? 0 : 2_000_000_000
     settings.promotionDelay = 500_000_000
     settings.forwardBytes = 64
-    settings.packs = options.packs
+    settings.packs = options.packs || hasFiniteDisks
+    settings.freeSpace = Self.spaceMarks
     settings.mayCreate = { _, log in log == NamedClients.names[0] }
     if nodes[node].isOldVersion { settings.featureLevel = 0 }
     return settings
@@ -234,10 +238,7 @@ package struct Simulation {
     let wasInDoubt = nodes[node].wasInDoubt
     nodes[node].beginIncarnation()
     noteDoubt(node, wasInDoubt: wasInDoubt)
-    if nodes[node].mayCompleteRemoval, let replica = nodes[node].replica {
-      allowStart(node, replica)
-      nodes[node].mayCompleteRemoval = false
-    }
+    nodes[node].replica?.prepareSpace()
     checkState(node)
     setTimer(node)
     openStreams(of: node)
@@ -307,9 +308,7 @@ package struct Simulation {
       case .jobs(let jobs): _ = replica.disk.perform(jobs)
       case .repair, .snapshot: break
       case .pack(let run): _ = replica.disk.pack(run)
-      case .retention(let run):
-        let result = Result { () throws(CommitLogError) in try replica.disk.applyRetention(run) }
-        noteStart(node, replica, run, result)
+      case .retention(let run): _ = try? replica.disk.applyRetention(run)
       }
     }
     if isLeader(node) { leaderEnds(node) }
@@ -434,6 +433,7 @@ package struct Simulation {
       case .pack(let run): addDiskWork(.pack(run), node)
       case .fetch(let indexes, let other):
         send(Fetch(node: node, incarnation: incarnation, indexes: indexes, from: other))
+      case .askForState(let request, let other): askForState(node, request, of: other)
       case .askForLeader:
         queue.add(.discovery(node: node, incarnation: nodes[node].incarnation), at: now + 2_000_000)
       case .membershipChanged, .snapshotNeeded, .refused, .removed, .retentionFailed,
