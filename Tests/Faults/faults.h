@@ -64,6 +64,7 @@ enum operation {
   OP_RENAME = 8,    // payload = old path, zero byte, new path
   OP_UNLINK = 9,    // payload = path
   OP_FOLDER = 10,   // payload = path
+  OP_LINK = 11,     // payload = old path, a zero byte, new path
 };
 
 // Whether `path` is the folder, or below it.

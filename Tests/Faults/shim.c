@@ -215,6 +215,18 @@ int rename(const char *from, const char *to) {
   return result;
 }
 
+int link(const char *from, const char *to) {
+  bool ours = is_ours(from);
+  pthread_mutex_lock(&mutex);
+  int result = (int)syscall(SYS_linkat, AT_FDCWD, from, AT_FDCWD, to, 0);
+  if (ours && result == 0) {
+    struct iovec pieces[] = {{(void *)from, strlen(from) + 1}, {(void *)to, strlen(to)}};
+    journal_add_pieces(OP_LINK, 0, 0, pieces, 2, pieces[0].iov_len + pieces[1].iov_len);
+  }
+  pthread_mutex_unlock(&mutex);
+  return result;
+}
+
 int unlink(const char *path) {
   bool ours = is_ours(path);
   int error = ours ? fault(KIND_UNLINK, "unlink", path) : 0;

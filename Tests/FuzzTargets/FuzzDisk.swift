@@ -42,7 +42,9 @@ final class FuzzDisk: Disk, @unchecked Sendable {
     return file
   }
 
-  func link(_ path: String, to newPath: String) throws(CommitLogError) { files[newPath] = files[path] }
+  func link(_ path: String, to newPath: String) throws(CommitLogError) {
+    files[newPath] = files[path]
+  }
   func space(of folder: String) -> DiskSpace { DiskSpace(free: 0, used: 0) }
 
   func open(_ path: String, named name: String) throws(CommitLogError) -> FuzzFile {

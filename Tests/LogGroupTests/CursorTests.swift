@@ -187,21 +187,6 @@ import Testing
     #expect(group[leader].latest.start.offset > 20)
   }
 
-  @Test func `an estimate of the free space stops appends, but frees no records from cursors`()
-    throws
-  {
-    let (group, leader) = try group(retention: Retention(bytes: 8_000))
-    group.configure(leader, LogSettings(retainForCursors: 1))
-    _ = group.request(change(2), of: leader)
-    var marks = FreeSpace()
-    marks.full = DiskMark(share: 1, maxBytes: 10_000)
-    let node = group[leader]
-    node.measured(DiskSpace(free: 15_000, used: 0), by: marks, after: node.appendedBytes)
-    for _ in 0..<10 { group.propose(leader, [UInt8](repeating: 7, count: 1_000)) }
-    #expect(node.committedEnd < 10)
-    #expect(node.retentionRun(at: group.now).hold != nil)
-  }
-
   @Test func `the leader does not remove records that a cursor needs`() throws {
     let (group, leader) = try group(retention: Retention(bytes: 8_000))
     group.configure(leader, LogSettings(retainForCursors: 1))

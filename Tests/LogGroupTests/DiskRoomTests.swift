@@ -1,11 +1,15 @@
-import LogGroup
+import CommitLog
 import Testing
+
+@testable import LogGroup
 
 @Suite struct DiskRoomTests {
   private let freeSpace = FreeSpace()
 
   private func level(_ free: UInt64, of total: UInt64, before: FreeSpace.Level) -> FreeSpace.Level {
-    freeSpace.level(DiskSpace(free: free, used: total - free), before: before)
+    // In MiB.
+    SpacePlan(freeSpace, total: total << 20, segmentBytes: 4_096, checkpointBytes: 0, packs: true)
+      .level(free: free << 20, before: before)
   }
 
   @Test func `rule 39: a free-space threshold is a share of the disk, up to a maximum`() {
@@ -39,7 +43,7 @@ import Testing
   }
 
   @Test func `if the system does not report the free space, it counts as enough`() {
-    #expect(level(0, of: 0, before: .full) == .enough)
+    #expect(SpaceBudget().level == .enough)
     #expect(DiskSpace("/nonexistent").total == 0)
     #expect(DiskSpace("/").total > 0)
   }

@@ -6,7 +6,7 @@ import Testing
 
 @testable import LogGroup
 
-/// Rule 48 for records that a server has dropped on a full disk, while the others keep them for a cursor.
+/// Rule 48 for records that version 1.0 has dropped on a full disk, while the others keep them for a cursor.
 @Suite struct DroppedRecordsTests {
   /// The log with these records: a named one, or the default log.
   static let logs: [String?] = ["held", nil]
@@ -45,18 +45,20 @@ import Testing
     _ = group.request(.changeLog(LogRequest(name, action)), of: group.leader ?? 1)
   }
 
-  /// Fills the disks of these servers until they have dropped records.
-  private func drop(_ group: Group, on numbers: [Int], leaving space: FreeSpace.Level = .enough)
-    throws
-  {
-    for number in numbers { group.disks[number - 1].faults.capacity = group.disks[number - 1].used }
-    group.propose(try #require(group.leader), Array(repeating: 2, count: 5_000), to: "busy")
+  /// Removes the oldest segments of these servers without an entry, as version 1.0 did, until `leaving` bytes are left.
+  private func drop(_ group: Group, on numbers: [Int], leaving bytes: UInt64 = 12_000) throws {
     for number in numbers {
-      group[number].freeSpace = .full
-      try group.applyRetention(number)
-      try #require(group[number].engine.firstIndex > 1)
-      group.disks[number - 1].faults.capacity = nil
-      group[number].freeSpace = space
+      let node = group[number]
+      while let (step, last) = try node.disk.removeSegment(
+        applied: node.committedIndex,
+        { (mayRemove) throws(CommitLogError) in
+          try node.engine.applyRetention(by: Retention(bytes: bytes), now: nil, mayRemove)
+        })
+      {
+        group.carryOut(
+          number, node.retentionDone(.success(.removed(step, through: last)), at: group.now))
+      }
+      try #require(node.engine.firstIndex > 1)
     }
     group.run(milliseconds: 1_000)
     for number in numbers { group[number].packSoon() }
@@ -79,6 +81,9 @@ import Testing
     let (id, last) = (log.flatMap { node.applied.logs[$0]?.id } ?? 0, node.applied.position.index)
     var (next, count) = (node.engine.firstKeptIndex, 0)
     while next <= last {
+      if let gap = node.engine.packs.first(where: { $0.isGap && $0.indexes.contains(next) }) {
+        next = gap.indexes.upperBound + 1
+      }
       let read = try PieceReader(node.engine).read(next...last) { part in
         if part.log == id { count += 1 }
         return false
@@ -192,24 +197,15 @@ import Testing
     #expect(try group[away].awaitsPacks && stored(group[away], log) == 2)
   }
 
-  @Test func `a server does not fetch dropped records while it lacks space`() throws {
-    let (group, leader) = try holding("held")
-    let full = leader % 3 + 1
-    try drop(group, on: [full], leaving: .full)
-    #expect(group.fetches == 0 && group[full].isIncomplete && group[full].fetchAwaitsSpace)
-  }
-
   @Test func `a truncation needs to give up only what all servers have dropped`() throws {
-    let (group, _) = try holding("held")
-    try drop(group, on: [1, 2, 3])
+    let (group, leader) = try holding("held")
+    group.holdsFetches = true
+    try drop(group, on: [1, 2, 3].filter { $0 != leader })
+    try drop(group, on: [leader], leaving: 4_000)
+    group.holdsFetches = false
     group.run(milliseconds: 2_000)
-    let leader = try #require(group.leader)
-    let end = try #require(group[leader].lostRecords).end
-    _ = group.request(
-      .changeLog(LogRequest("held", .update(LogSettings(retentionBytes: 2_000, retentionMs: 0)))),
-      of: leader)
-    try drop(group, on: [leader])
-    try #require(group.leader == leader && group[leader].lostRecords?.end ?? 0 > end)
+    let end = try #require(group[leader % 3 + 1].lostRecords).end
+    try #require(group[leader].lostRecords?.end ?? 0 > end)
     change(group, "held", .truncate(before: end))
     group.run(milliseconds: 3_000)
     #expect(
@@ -219,9 +215,26 @@ import Testing
   }
 
   @Test(arguments: logs)
-  func `a cluster gives up no records by itself, even if it lacks space`(_ log: String?) throws {
+  func `dropped records are fetched although packing is off`(_ log: String?) throws {
+    let (group, leader) = try holding(log)
+    let full = leader % 3 + 1
+    group.mayPack = false
+    group.cutPower(full, .all)
+    try group.start(full)
+    group.run(milliseconds: 500)
+    group.holdsFetches = true
+    try drop(group, on: [full])
+    #expect(group[full].isIncomplete)
+    group.holdsFetches = false
+    group.run(milliseconds: 2_000)
+    #expect(try !group[full].isIncomplete && stored(group[full], log) == 20)
+    #expect(group[full].engine.offsets.lowerBound == 0)
+  }
+
+  @Test(arguments: logs)
+  func `a cluster gives up no records by itself`(_ log: String?) throws {
     let (group, _) = try holding(log)
-    try drop(group, on: [1, 2, 3], leaving: .low)
+    try drop(group, on: [1, 2, 3])
     try churn(group, on: [1, 2, 3])
     #expect((1...3).allSatisfy { group[$0].isIncomplete })
   }
@@ -234,110 +247,23 @@ import Testing
     #expect(group[1].engine.segmentCount < 10 && !group[1].isIncomplete)
   }
 
-  /// All servers have dropped the 20 records for their age, and have a new one.
-  /// - Parameter dropsNewerEntries: they have also dropped new records of another log.
-  private func droppedByAge(_ log: String?, dropsNewerEntries: Bool = false) throws -> Group {
-    let (group, leader) = try holding(
-      log, limits: LogSettings(retentionBytes: 22_000, retentionMs: 20_000))
-    change(group, "busy", .update(LogSettings(retentionBytes: 1_000, retentionMs: 0)))
-    group.run(milliseconds: 100)
-    for number in 1...3 {
-      try group[number].engine.roll()
-      try group.applyRetention(number)
-    }
-    group.run(milliseconds: 21_000)
-    for _ in 0..<(dropsNewerEntries ? 30 : 0) {
-      group.propose(leader, Array(repeating: 2, count: 1_000), to: "busy")
-    }
-    group.propose(leader, [1], to: log)
-    group.run(milliseconds: 100)
-    try drop(group, on: [1, 2, 3])
-    try #require(try (1...3).allSatisfy { try stored(group[$0], log) == 1 })
-    return group
-  }
-
-  private func restart(_ group: Group) throws {
+  @Test(arguments: logs)
+  func `records that all servers have dropped expire with the next ones, also after a restart`(
+    _ log: String?
+  ) throws {
+    let (group, _) = try holding(log)
+    try drop(group, on: [1, 2, 3], leaving: 15_000)
     for number in 1...3 {
       group.cutPower(number)
       try group.start(number)
     }
     group.run(milliseconds: 3_000)
-  }
-
-  private func releaseCursor(_ group: Group, _ log: String?) throws {
+    try churn(group, on: [1, 2, 3])
+    #expect((1...3).allSatisfy { group[$0].isIncomplete }, "the cursor still holds them")
     var cursor = CursorChange(name: "slow", nextOffset: 20)
     cursor.log = log
     _ = group.request(.changeCursor(cursor), of: try #require(group.leader))
-  }
-
-  /// Both at once are a known defect (docs/operations.md).
-  @Test(arguments: [
-    ("held", false, false), ("held", true, false), ("held", false, true), (nil, false, false),
-    (nil, false, true), (nil, true, false),
-  ])
-  func `dropped records expire by their own age, not by that of the remaining ones`(
-    _ log: String?, dropsNewerEntries: Bool, restarts: Bool
-  ) throws {
-    let group = try droppedByAge(log, dropsNewerEntries: dropsNewerEntries)
-    if restarts { try restart(group) }
     try churn(group, on: [1, 2, 3])
-    #expect((1...3).allSatisfy { group[$0].isIncomplete }, "the cursor still holds them")
-    try releaseCursor(group, log)
-    try churn(group, on: [1, 2, 3])
-    #expect(try (1...3).allSatisfy { try !group[$0].isIncomplete && stored(group[$0], log) == 1 })
-  }
-
-  @Test(arguments: logs)
-  func `dropped records do not expire if their log keeps records longer now`(_ log: String?) throws
-  {
-    let group = try droppedByAge(log)
-    let longer = LogSettings(retentionBytes: 0, retentionMs: 60_000)
-    change(group, "held", .update(longer))
-    _ = group.request(.changeRetention(longer), of: try #require(group.leader))
-    try releaseCursor(group, log)
-    try churn(group, on: [1, 2, 3])
-    #expect((1...3).allSatisfy { group[$0].isIncomplete })
-  }
-
-  @Test(arguments: logs, [false, true])
-  func `dropped records do not expire because a slow clock has stamped them`(
-    _ log: String?, restarts: Bool
-  ) throws {
-    let (group, _) = try holding(log)
-    group.run(milliseconds: 1_000)
-    try drop(group, on: [1, 2, 3])
-    if restarts { try restart(group) }
-    let leader = group[try #require(group.leader)]
-    let byAge = LogSettings(retentionBytes: -1, retentionMs: 60_000)
-    change(group, "held", .update(byAge))
-    _ = group.request(.changeRetention(byAge), of: try #require(group.leader))
-    try releaseCursor(group, log)
-    var run = leader.retentionRun(at: group.now)
-    run.now = try #require(run.now) + 100_000_000_000
-    run.beforeFirst = try leader.disk.stateBeforeFirstEntry()
-    run.ages.note(applied: run.applied, at: run.began)
-    func deletes() throws -> Bool {
-      try log == nil
-        ? leader.disk.expiryOfDropped(run) == .age
-        : leader.disk.trims(run).contains { $0.change.start?.offset ?? 0 > 0 }
-    }
-    #expect(try !deletes())
-    run.began = run.began + 100_000_000_000
-    #expect(try deletes(), "that time has really passed")
-  }
-
-  @Test(arguments: logs)
-  func `a cursor keeps no records on disks that stay full, so a cluster makes space`(_ log: String?)
-    throws
-  {
-    let (group, leader) = try holding(log)
-    try drop(group, on: [1, 2, 3], leaving: .low)
-    try churn(group, on: [1, 2, 3])
-    for number in 1...3 { group[number].freeSpace = .full }
-    for _ in 0..<3 {
-      for number in [leader, 1, 2, 3] { try group.applyRetention(number) }
-      group.run(milliseconds: 500)
-    }
-    #expect((1...3).allSatisfy { group[$0].engine.segmentCount < 10 && !group[$0].isIncomplete })
+    #expect(try (1...3).allSatisfy { try !group[$0].isIncomplete && stored(group[$0], log) >= 7 })
   }
 }

@@ -55,6 +55,9 @@ final class Group {
   private(set) var fetches = 0
   /// `storage.pack` of the nodes that are started from now on.
   var mayPack = true
+  var holdsEndAfter: UInt64? = 60_000_000_000
+  /// `storage.full`, for disks that have a `volume`.
+  static let fullBytes = 128 << 10
   /// Whether requests for packed records stay unanswered.
   var holdsFetches = false
   /// The server whose answers to fetches are invalid.
@@ -105,6 +108,8 @@ final class Group {
     settings.appendBytes = 1024
     settings.upgradeDelay = upgradeDelay
     settings.packs = mayPack
+    settings.holdsEndAfter = holdsEndAfter
+    settings.freeSpace.full = DiskMark(share: 1, maxBytes: UInt64(Self.fullBytes))
     if oldVersions.contains(number) { settings.featureLevel = 0 }
     let clock = clocks[number - 1]
     let steady = steadyClocks[number - 1]
@@ -237,7 +242,9 @@ final class Group {
         guard let node = nodes[number - 1] else { continue }
         if now >= node.deadline { carryOut(number, node.tick(at: now)) }
         if let run = packing.removeValue(forKey: number) {
-          carryOut(number, node.packed(node.disk.pack(run), at: now))
+          let result = node.disk.pack(run)
+          node.measured(node.disk.measureSpace())
+          carryOut(number, node.packed(result, at: now))
         }
         if !holdsFetches, let (indexes, other) = fetching.removeValue(forKey: number) {
           let donor = cutOff.isDisjoint(with: [number, other]) ? nodes[other - 1] : nil
@@ -297,6 +304,13 @@ final class Group {
         fetches += 1
       case .answer(let batch, let term): batch.answer(term: term)
       case .resolved(let id, let outcome): outcomes[id] = outcome
+      case .askForState(let request, let other):
+        let donor =
+          cutOff.isDisjoint(with: [number, Int(other.low)]) ? nodes[Int(other.low) - 1] : nil
+        let state = donor.flatMap {
+          try? $0.disk.answer(request, applied: $0.applied.position.index)
+        }
+        carryOut(number, self[number].learned(state, at: now))
       case .askForLeader(let others):
         let answer = others.lazy.map { self.leaderFirst(of: Int($0.id.low)) }.first { !$0.isEmpty }
         carryOut(number, self[number].heard(of: answer, at: now))
@@ -325,6 +339,7 @@ final class Group {
     for _ in 0..<1_000 {
       let node = self[number]
       let finding = try node.disk.applyRetention(node.retentionRun(at: now))
+      node.measured(node.disk.measureSpace())
       carryOut(number, node.retentionDone(.success(finding), at: now))
       switch finding {
       case .nothing: return

@@ -2,9 +2,9 @@
 
     cluster_full_disks.py [--fills N] [--seed S]
 
-Each server's folder is on its own file system (tmpfs of 64 MiB), which another file fills up. If the leader's disk is
-full, records are refused with DISK_FULL, while reads, votes and membership still work. If a follower's disk is full,
-the others accept writes. If all disks are full, servers that are killed can start again. Within five seconds after
+Each server's folder is on its own file system (tmpfs of 64 MiB), which another file fills up. If one disk is full, the
+others lead and accept writes. If all are, records are refused with DISK_FULL, while reads and votes still work, and servers
+that are killed can start again. Within five seconds after
 space was freed, records are accepted again. All servers have the same records, and none that was acknowledged is
 missing. At the end, one follower's disk is full and the other follower is down: status and log must say why writes have
 stopped. Needs a user namespace; prints NOT TRIED without one.
@@ -12,12 +12,9 @@ stopped. Needs a user namespace; prints NOT TRIED without one.
 
 import argparse
 import contextlib
-import errno
 import json
-import os
 import pathlib
 import random
-import re
 import sys
 import threading
 import time
@@ -33,35 +30,12 @@ import servers
 import stubs
 from checks import true, within
 from history import History, judge
-from logclient import Client, request
+from logclient import Client
+from smalldisks import FullDisk
 from stubs import log_pb2, log_pb2_grpc
 
 MIB = 1 << 20
 RESUMED_WITHIN = 5.0 * checks.PATIENCE
-
-
-class FullDisk:
-    """Another program's file on a server's disk."""
-
-    def __init__(self, folder):
-        self.path = folder / "ballast"
-
-    def fill(self):
-        with open(self.path, "ab", buffering=0) as file:
-            size = MIB
-            while size >= 4096:
-                try:
-                    file.write(bytes(size))
-                except OSError as error:
-                    if error.errno != errno.ENOSPC:
-                        raise
-                    size //= 2
-
-    def shrink(self, size):
-        os.truncate(self.path, self.path.stat().st_size - size)
-
-    def free(self):
-        self.path.unlink(missing_ok=True)
 
 
 class Load:
@@ -119,7 +93,9 @@ def one_fill(cluster, disks, load, whom, chance):
     chosen = {"leader": [leader], "follower": [chance.choice(followers)], "all": cluster.nodes}[whom]
     for node in chosen:
         disks[node.id].fill()
-    if whom == "follower":
+    if whom == "leader":
+        within(20, lambda: cluster.leader(within=20) is not leader, "another server leads")
+    if whom != "all":
         within(20, lambda before=load.count(): load.count() > before + 300, "the others accept writes")
     else:
         within(20, lambda: refuses_writes(cluster.leader(within=20)), "the leader refuses records")
@@ -152,8 +128,7 @@ def one_fill(cluster, disks, load, whom, chance):
 
 
 def check_report_without_majority(cluster, disks, load):
-    """One follower is down, and the other one's disk is full. The leader stays leader but commits
-    nothing, and must report it."""
+    """One follower is down, and the other one's disk is full. The leader must refuse records, and report why."""
     leader = cluster.leader(within=20)
     full, down = (node for node in cluster.nodes if node is not leader)
     down.kill()
@@ -168,9 +143,7 @@ def check_report_without_majority(cluster, disks, load):
         return f"the disk of {full.id}" in told and f"{down.id} is down" in told
 
     within(60, is_reported, "the status says that writes have stopped, and why")
-    # Unless the server with the full disk leads now.
-    within(10, lambda: "COMMIT_STALLED" in leader.log() or cluster.leader(among=(leader, full)) is full,
-           "the leader's log reports it, too")
+    within(10, lambda: refuses_writes(cluster.leader(among=(leader, full))), "writers learn it, too")
     true(b"accepts writes" not in cluster.client("doctor", code=10), "doctor does not say that writes are accepted")
     before = load.count()
     disks[full.id].free()
@@ -179,7 +152,7 @@ def check_report_without_majority(cluster, disks, load):
 
 
 def check_limits_of_named_logs(workspace):
-    """No entry fits on the disk. The server removes what the limits do not keep, and nothing else."""
+    """The disk has no byte left. The server deletes what the limits do not keep, and nothing else."""
     mount = ext4.Tmpfs(workspace.path / "alone", 64)
     mount.mount()
     disk, server = FullDisk(mount.folder), workspace.server("--storage-segment-bytes", "1MiB", "--storage-full", "0")
@@ -220,65 +193,6 @@ def check_limits_of_named_logs(workspace):
     mount.unmount()
 
 
-def check_cursor_of_named_log(cluster, disks):
-    """A follower with a full disk drops records that are kept for a cursor. When it leads, the others keep theirs."""
-    leader = cluster.leader()
-    full = next(node for node in cluster.nodes if node is not leader)
-    client = Client(leader)
-
-    def commit(offset):
-        client.cursors.CommitCursor(log_pb2.CommitCursorRequest(log="held", name="slow", next_offset=offset), timeout=30)
-    client.create("held", retention_bytes=2 * MIB, retain_for_cursors=log_pb2.TOGGLE_ON)
-    client.create("witness", retention_records=1)
-    commit(0)
-    for number in range(115):
-        if number == 100:
-            within(20, lambda: Client(full).offsets("held") == (0, 100), "the follower has all records")
-            disks[full.id].fill()
-        client.produce("held", bytes(100_000))
-    within(20, lambda: Client(full).offsets("held")[0] > 10, "the follower makes space")
-    disks[full.id].free()
-    within(20, lambda: Client(full).offsets("held") == (0, 115), "the follower catches up, and fetches what it has dropped")
-    # A server looks at its free space once a second.
-    within(20, lambda: not any(alarm.kind in ("DISK_FULL", "INCOMPLETE") for alarm in log_pb2_grpc.ClusterStub(client.channel).GetStatus(
-        log_pb2.GetStatusRequest(), timeout=30).alarms), "the follower has noticed the free space")
-
-    def leads():
-        try:
-            return log_pb2_grpc.ClusterStub(client.channel).TransferLeadership(log_pb2.TransferLeadershipRequest(to_id=full.id), timeout=30)
-        except grpc.RpcError as error:  # until the leader knows that the follower is complete
-            checks.equal(stubs.Failure(error).info.reason, "TRANSFER_FAILED", "reason")
-    within(20, leads, "the follower leads")
-
-    appends = 0  # that were not refused
-
-    def writes():
-        nonlocal appends
-        reason = refusal(lambda: commit(10))
-        if reason is None:
-            reason = refusal(lambda: client.produce("witness", b"1", b"2"))
-            appends += reason != "NO_LEADER"
-        return reason is None
-
-    def refusal(call):
-        try:
-            call()
-        except grpc.RpcError as error:  # The former leader forwards calls, while the change of leaders is under way.
-            info = stubs.Failure(error).info
-            true(bool(info) and info.reason in ("OUTCOME_UNKNOWN", "NO_LEADER"), f"{error}")
-            return info.reason
-    within(20, writes, "the new leader accepts writes")
-
-    def has_one_witness():
-        first, end = client.offsets("witness")
-        true(end <= 2 * appends, f"{appends} writes of two records have appended {end}")
-        return 0 < first == end - 1
-    within(20, has_one_witness, "retention has run")
-    true(client.offsets("held")[0] <= 10, f"the cursor's records are kept: {client.offsets('held')}")
-    for name in "held", "witness":
-        client.delete(name)
-
-
 def check_fast_producer(cluster):
     """It fills the disks in less than the second between two measurements. Deleting its log must still work, and free them."""
     cluster.client("produce", "kept")
@@ -286,63 +200,6 @@ def check_fast_producer(cluster):
     cluster.client("produce", "--log", "big", "--batch", "100", "--max-in-flight", "4", text=(b"x" * 999 + b"\n") * 70_000, code=75)
     cluster.client("log", "delete", "big", "--yes")
     cluster.client("cluster", "health", "--wait", "--timeout", "60s", timeout=90)
-
-
-def check_space_for_packing(cluster, disks):
-    """The log that fills the disks lies behind segments with only live records, each of more than 3 % of a disk."""
-    def alarm(node):
-        status = node.call(lambda channel: log_pb2_grpc.ClusterStub(channel).GetStatus(log_pb2.GetStatusRequest(), timeout=30))
-        return "".join(alarm.message for alarm in status.alarms if (alarm.kind, alarm.server_id) == ("DISK_FULL", node.id))
-
-    def is_filled():
-        cluster.client("produce", "--log", "big", "--batch", "10", "--max-in-flight", "4", text=line * 7000, code=75)
-        return alarm(leader)
-
-    def has_space(node):
-        return ext4.free_bytes(node.data) > 24 * MIB
-
-    line, leader = b"x" * 9_999 + b"\n", cluster.leader()
-    followers = [node for node in cluster.nodes if node is not leader]
-    cluster.client("produce", text=line * 1800)
-    cluster.client("log", "create", "big")
-    checks.true("writes resume at 20 MiB free" in within(30, is_filled, "the leader's disk is full"), "the alarm names the goal")
-    # On the leader, another program takes the space for packing.
-    disks[leader.id].fill()
-    disks[leader.id].shrink(MIB)
-    cluster.client("log", "delete", "big", "--yes")
-
-    within(30, lambda: all(map(has_space, followers)), "the deletion frees space")
-    needed = within(30, lambda: re.search(r"free (\d+) MiB outside.* oldest records", alarm(leader)), "the alarm says how much space is needed")
-    disks[leader.id].shrink(int(needed[1]) * MIB)
-    within(30, lambda: has_space(leader), "that is enough")
-    cluster.client("cluster", "health", "--wait", "--timeout", "30s", timeout=90)
-    for node in cluster.nodes:
-        checks.equal(len(clusters.read_all(node)), 1800, f"live records of {node.id}")
-
-
-def check_deletion_of_small_parts(workspace):
-    """A segment waits, as its pack would be larger. Deleting small parts shrinks the pack by more than they take in the segment."""
-    mount = ext4.Tmpfs(workspace.path / "small", 64)
-    mount.mount()
-    server = workspace.server("--storage-segment-bytes", "1MiB", "--storage-full", "8MiB", "--storage-low", "16MiB", data="small/data").start()
-    client, names = Client(server), [f"s{number}" for number in range(50)]
-    for name in *names, "gone", "kept":
-        client.create(name)
-    while len(list(server.data.glob("logs/*/*.store"))) < 2:
-        client.produce_all(*(request(name, b"x") for name in names))
-    for name in ["gone"] * 60 + ["kept"] * 100:
-        client.produce(name, bytes(100_000))
-    client.delete("gone")
-    # Just above storage.full, also after the server has reserved one more segment.
-    (mount.folder / "ballast").write_bytes(bytes(ext4.free_bytes(server.data) - 9 * MIB - 400_000))
-    within(10, lambda: "DISK_LOW" in server.log(), "the server has measured its disk")
-    time.sleep(2)  # packing runs each second, and gives no sign when it waits
-    true(ext4.free_bytes(server.data) < 12 * MIB, "packing waits")
-    for name in names[:19]:
-        client.delete(name)
-    within(20, lambda: ext4.free_bytes(server.data) > 12 * MIB, "the dead segments are freed")
-    checks.equal(server.terminate(), 0, "exit code")
-    mount.unmount()
 
 
 @contextlib.contextmanager
@@ -373,14 +230,10 @@ def main():
         return 0
     checks.give_up_after(100 + 60 * options.fills)
     chance = random.Random(options.seed)
-    with servers.Workspace() as workspace, cluster_on_small_disks(workspace) as (cluster, disks):
+    with servers.Workspace() as workspace:
         check_limits_of_named_logs(workspace)
-        check_deletion_of_small_parts(workspace)
-        check_cursor_of_named_log(cluster, disks)
     with servers.Workspace() as workspace, cluster_on_small_disks(workspace, "--storage-full", "3%", segment="40MiB") as (cluster, _):
         check_fast_producer(cluster)
-    with servers.Workspace() as workspace, cluster_on_small_disks(workspace, segment="8MiB") as (cluster, disks):
-        check_space_for_packing(cluster, disks)
     with servers.Workspace() as workspace, cluster_on_small_disks(workspace) as (cluster, disks):
         load = Load(cluster)
         for number in range(options.fills):

@@ -119,7 +119,7 @@ def one_cut(workspace, run, end, variant, rng):
         pairs = {path.name for segment in segments for path in (segment.store, segment.index)}
         # There is a checkpoint once entries were removed. An incomplete one is written again.
         files = {name for name in files if not name.endswith((".checkpoint", ".checkpoint.new"))}
-        equal(files - pairs - {"checkpoint", "checkpoint.new", "reserve"}, {"meta", "hardstate"}, "files beside the pairs of store and index")
+        equal({name for name in files - pairs if not name.startswith("reserve")} - {"checkpoint", "checkpoint.new"}, {"meta", "hardstate"}, "files beside the pairs of store and index")
     except Exception:
         print(server.log()[-2000:], file=sys.stderr)
         raise

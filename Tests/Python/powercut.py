@@ -10,11 +10,11 @@ import pathlib
 import struct
 
 _HEAD = struct.Struct("<IIQQ")
-_OPEN, _WRITE, _SIZE, _SYNC, _DROP, _CONTENT, _MAP, _RENAME, _UNLINK, _FOLDER = range(1, 11)
+_OPEN, _WRITE, _SIZE, _SYNC, _DROP, _CONTENT, _MAP, _RENAME, _UNLINK, _FOLDER, _LINK = range(1, 12)
 SECTOR = 512
 PAGE = 4096
 OPERATIONS = {1: "open", 2: "write", 3: "size", 4: "sync", 5: "drop", 6: "content", 7: "map", 8: "rename", 9: "unlink",
-              10: "mkdir"}
+              10: "mkdir", 11: "link"}
 VARIANTS = ["none", "all", "sectors", "torn"]
 
 
@@ -126,6 +126,10 @@ class Disk:
             path = payload.decode()
             self.live.pop(path, None)
             self.names.append((os.path.dirname(path), "unlink", path, None))
+        elif operation == _LINK:
+            old, new = payload.decode().split("\0")
+            self.live[new] = self.live[old]
+            self.names.append((os.path.dirname(new), "link", new, self.live[new]))
         elif operation == _FOLDER:
             self.folders.append(payload.decode())
         else:

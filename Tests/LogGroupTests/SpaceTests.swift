@@ -1,0 +1,126 @@
+import CommitLog
+import Raft
+import SimulatedDisk
+import Testing
+
+@testable import LogGroup
+
+/// Rule 39 in a cluster: what the leader admits, who leads, and when cursors lose their hold.
+@Suite struct SpaceTests {
+  @Test func `records stop first, then commands, and deletions never`() throws {
+    let (group, leader) = try Group.withLogs(3)
+    func limitFollowers(room: Int) {
+      for number in 1...3 where number != leader { group.limit(number, room: room) }
+      group.run(milliseconds: 200)
+    }
+    let commands: [Command] = [
+      .changeCursor(CursorChange(name: "c", nextOffset: 0)), .initProducer(subject: "", name: ""),
+      .changeLog(LogRequest("new", .create(LogSettings(), ifNotExists: true))),
+    ]
+    limitFollowers(room: -1)
+    #expect(!group.append(to: ["gone"]))
+    #expect(
+      commands.allSatisfy { ![nil, .refused(.diskFull)].contains(group.request($0, of: leader)) })
+    limitFollowers(room: -25_000)
+    #expect(commands.allSatisfy { group.request($0, of: leader) == .refused(.diskFull) })
+    #expect(group.changeLog("gone", .delete) == .done)
+  }
+
+  @Test func `a full leader hands over only if a majority has room`() throws {
+    let (group, leader) = try Group.withLogs(3)
+    group.limit(leader % 3 + 1, room: -1)
+    group.run(milliseconds: 200)
+    group.limit(leader, room: -1)
+    group.run(milliseconds: 500)
+    #expect(group.leader == leader && !group.append(to: ["kept"]))
+    group.limit(leader % 3 + 1, room: 1 << 20)
+    group.run(milliseconds: 500)
+    #expect(group.leader != leader && group.append(to: ["kept"]))
+  }
+
+  @Test(arguments: ["gone", nil])
+  func `a small follower keeps its reserve, and catches up after a deletion that it cannot store`(
+    _ log: String?
+  ) throws {
+    let (group, leader) = try Group.withLogs(3)
+    let small = leader % 3 + 1
+    group.append(to: ["kept"])
+    group.limit(small, room: 60_000)
+    for _ in 0..<150 { #expect(group.append(to: [log])) }
+    try #require(group[small].isHeldBack && group.offsets(log, on: small).count < 100)
+    #expect(group[small].engine.reserve.timesUsed == 0)
+    if let log {
+      group.changeLog(log, .delete)
+    } else {
+      _ = group.request(
+        .moveStart(group[leader].disk.logStart(at: 150, applied: group[leader].committedIndex)),
+        of: leader)
+    }
+    try group.maintain(rounds: 8)
+    #expect(
+      try group[small].applied.position == group[leader].applied.position
+        && group.readable("kept", on: small) == 1)
+  }
+
+  /// A cursor holds all of "kept", which is small, and all of `log`, which fills the disks `full`.
+  private func holding(_ log: String?, full: [Int], endAfter: UInt64?) throws -> Group {
+    let (group, _) = try Group.withLogs(3)
+    group.holdsEndAfter = endAfter
+    for number in 1...3 {
+      group.cutPower(number, .all)
+      try group.start(number)
+    }
+    group.run(milliseconds: 3_000) { group.leader != nil }
+    let leader = try #require(group.leader)
+    var limits = LogSettings(retainForCursors: 1)
+    limits.retentionRecords = 2
+    _ = group.request(.changeRetention(limits), of: leader)
+    for name in ["kept", log] {
+      if let name { group.changeLog(name, .update(limits)) }
+      var cursor = CursorChange(name: "dead", nextOffset: 0)
+      cursor.log = name
+      _ = group.request(.changeCursor(cursor), of: leader)
+    }
+    for _ in 0..<5 { group.append(to: ["kept"], bytes: 10) }
+    for _ in 0..<60 { group.append(to: [log]) }
+    for _ in 0..<2 {
+      for number in full { group.limit(number, room: -1) }
+      try group.maintain(rounds: 2)
+    }
+    return group
+  }
+
+  @Test(arguments: ["gone", nil])
+  func `the hold that keeps a majority full ends after a while, and no other`(_ log: String?) throws
+  {
+    let group = try holding(log, full: [1, 2, 3], endAfter: 3_000_000_000)
+    #expect(group.offsets(log, on: 1) == 0..<60 && !group.append(to: [log]))
+    try group.maintain(rounds: 12)
+    #expect(
+      group.offsets(log, on: 1) == 58..<60 && group.offsets("kept", on: 1) == 0..<5
+        && group.append(to: [log]))
+  }
+
+  @Test(arguments: [false, true])
+  func `holds stay if the setting says so, or if a silent server would make the majority`(
+    _ isSilent: Bool
+  ) throws {
+    let group = try holding(
+      "gone", full: isSilent ? [1, 2] : [1, 2, 3], endAfter: isSilent ? 3_000_000_000 : nil)
+    if isSilent { group.cutOff = [1] }
+    try group.maintain(rounds: 15)
+    #expect(group.offsets("gone", on: 2) == 0..<60)
+  }
+
+  @Test func `the leader names the members with other defaults for retention`() throws {
+    let (group, leader) = try Group.withLogs(3)
+    let other = leader % 3 + 1
+    for delay in [nil, group.holdsEndAfter] {
+      group.holdsEndAfter = delay
+      group.cutPower(other, .all)
+      try group.start(other)
+      group.run(milliseconds: 300)
+      #expect(group[leader].otherDefaults == (delay == nil ? ["n\(other)"] : []))
+    }
+  }
+}

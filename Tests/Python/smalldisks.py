@@ -1,0 +1,135 @@
+"""Clusters whose servers each have a small file system of their own."""
+
+import contextlib
+import errno
+import json
+import subprocess
+
+import grpc
+
+import checks
+import clusters
+import ext4
+import servers
+import stubs
+from logclient import Client
+from stubs import log_pb2, log_pb2_grpc
+
+MIB = 1 << 20
+LONG = 20  # seconds
+
+
+class FullDisk:
+    """Another program's file on a server's disk."""
+
+    def __init__(self, folder):
+        self.path = folder / "ballast"
+
+    def fill(self, leaving=0):
+        with open(self.path, "ab", buffering=0) as file:
+            size = MIB
+            while size >= 1024:
+                try:
+                    file.write(bytes(size))
+                except OSError as error:
+                    if error.errno != errno.ENOSPC:
+                        raise
+                    size //= 2
+            file.truncate(max(0, self.path.stat().st_size - leaving))
+
+    def free(self):
+        self.path.unlink(missing_ok=True)
+
+
+class SmallDisks:
+    """Three servers, of which the first leads. Sizes are counted in segments."""
+
+    def __init__(self, cluster, segment):
+        self.cluster, self.nodes, self.segment = cluster, cluster.nodes, segment
+        self.ballast = [FullDisk(node.data.parent) for node in self.nodes]
+        self.value = bytes(segment // 66)
+        self.client = None
+
+    def start(self):
+        self.cluster.start()
+        self.lead(self.nodes[0])
+
+    def lead(self, node):
+        def leads():
+            request = log_pb2.TransferLeadershipRequest(to_id=node.id)
+            with contextlib.suppress(grpc.RpcError):
+                self.cluster.leader().call(lambda channel: log_pb2_grpc.ClusterStub(channel).TransferLeadership(request, timeout=30))
+            return self.cluster.leader() is node
+        checks.within(LONG, leads, f"{node.id} leads")
+        self.client = Client(node)
+
+    def accepts(self, log, value=b"probe"):
+        """Whether a record is stored. It must be refused for a full disk otherwise, unless the leader changes."""
+        try:
+            self.client.produce(log, value)
+            return True
+        except grpc.RpcError as error:
+            info = stubs.Failure(error).info
+            checks.true(bool(info) and info.reason in ("DISK_FULL", "OUTCOME_UNKNOWN", "NO_LEADER"), f"refusal: {error}")
+            return False
+
+    def write(self, log, segments):
+        for _ in range(int(segments * 66)):
+            self.client.produce(log, self.value)
+
+    def fill(self, log):
+        """Writes until two servers are full."""
+        def is_full():
+            while self.accepts(log, self.value):
+                pass
+            return len(self.alarms("DISK_FULL")) >= 2
+        checks.within(LONG, is_full, "writes are refused")
+
+    def alarms(self, kind):
+        status = log_pb2_grpc.ClusterStub(self.client.channel).GetStatus(log_pb2.GetStatusRequest(), timeout=30)
+        return {alarm.server_id: alarm.message for alarm in status.alarms if alarm.kind == kind}
+
+    def stored(self, node):
+        """The size of a server's segments and packs."""
+        total = 0
+        for path in [*node.data.glob("logs/*/*.store"), *node.data.glob("logs/*/*.pack")]:
+            with contextlib.suppress(FileNotFoundError):
+                total += path.stat().st_size
+        return total / self.segment
+
+    def expect_everywhere(self, log, values):
+        def read(node):
+            with contextlib.suppress(grpc.RpcError):
+                return Client(node).read(log) == values
+        for node in self.nodes:
+            checks.within(LONG, lambda node=node: read(node), f"{node.id} has the records of {log}")
+
+    def expect_healthy(self):
+        self.cluster.client("cluster", "health", "--wait", "--timeout", "60s", timeout=90)
+        checks.true(json.loads(self.cluster.client("-o", "json", "cluster", "verify"))["same"], "all have the same records")
+
+
+@contextlib.contextmanager
+def small_disks(kind, segment, sizes, *flags):
+    """Yields `SmallDisks` that are not started. Afterwards, each server must stop cleanly and have a sound folder."""
+    with servers.Workspace() as workspace:
+        own = [] if segment == 64 * MIB else ["--storage-segment-bytes", str(segment)]
+        cluster, mounts = clusters.Cluster(workspace, flags=[*own, *flags, *clusters.CALM]), []
+        for node, size in zip(cluster.nodes, sizes, strict=True):
+            folder, mib = workspace.path / f"disk{node.number}", size * segment // MIB
+            mounts.append(ext4.Tmpfs(folder, mib) if kind == "tmpfs" else ext4.Ext4(folder, mib + 2, "-m", "0", "-N", "512"))
+            mounts[-1].mount()
+            node.data = folder / "data"
+        try:
+            yield SmallDisks(cluster, segment)
+            for node in cluster.nodes:
+                checks.equal(node.terminate(), 0, "exit code")
+                found = subprocess.run([servers.program("distlogd"), "verify", node.data], capture_output=True, text=True, timeout=90)
+                checks.equal(found.returncode, 0, f"verify of {node.id}: {found.stdout}{found.stderr}")
+        except BaseException:
+            cluster.print_logs()
+            raise
+        finally:
+            for node, mount in zip(cluster.nodes, mounts, strict=True):
+                node.kill()
+                mount.unmount()
