@@ -174,6 +174,8 @@ chaos: deps-test release ## real servers under all faults at once, upgrades from
 test-upgrade: deps-test release ## upgrade from the previous release, or from VERSION, and go back
 	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/upgrade.py \
 	  --old "$$(scripts/old.sh $(or $(VERSION),$(PREVIOUS)))"
+	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/upgrade_space.py \
+	  --old "$$(scripts/old.sh 1.0.0)"
 
 fuzz: deps-test ## each fuzz target for FUZZ_SECONDS (60); fails on a crash, a hang, or too much memory
 	@scripts/fuzz.sh $${FUZZ_SECONDS:-60}

@@ -166,15 +166,14 @@ def a_disk_is_full(cluster, _):
         shutil.move(saved, first.data)
         first.start()
         wait_for_voters(cluster, 3)
-        cluster.client("cluster", "transfer", first.id)
+        cluster.client("log", "create", "clicks")
+        cluster.client("produce", "--log", "clicks", text=(b"x" * 99_999 + b"\n") * 1500)
         with open(disk / "other", "wb", buffering=0) as other:
             while shutil.disk_usage(disk).free > 5_000_000:  # the server may take space meanwhile, too
                 other.write(bytes(1_000_000))
         within(10, lambda: "DISK_FULL" in first.log(), "the alarm")
-        task.run("the disk of node1, the leader, is full", code=10)
-        for _ in range(4):
-            task.run()
-        (disk / "other").unlink()
+        task.run("clicks")
+        task.run()
         task.run("healthy")
 
 

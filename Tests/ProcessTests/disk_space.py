@@ -120,7 +120,7 @@ def a_deletion_frees_disks_whose_last_byte_another_program_has_taken(options):
             equal(node.terminate(), 0, "exit code")
             ballast.fill()
         disks.start()
-        true(not disks.accepts("busy"), "records are refused")
+        disks.cluster.client("produce", "--log", "busy", "one", "--timeout", "2s", code=75, says="full")
         resumes_after(disks, "delete", "busy")
         within(LONG, lambda: all(disks.stored(node) < 2 for node in disks.nodes), "its space comes back")
         disks.expect_everywhere("quiet", [b"first"])

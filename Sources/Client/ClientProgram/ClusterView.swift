@@ -115,8 +115,9 @@ package struct ClusterView {
           "\(server.id) is \(DecimalText.grouped(replica.lagRecords)) records behind the leader")
       }
     }
-    // These two are only warnings: writes continue.
-    for alarm in status.alarms where !["DISK_LOW", "LOG_PINS_SPACE"].contains(alarm.kind) {
+    // These are only warnings: writes continue.
+    for alarm in status.alarms
+    where !["DISK_LOW", "LOG_PINS_SPACE", "RETENTION_DIFFERS"].contains(alarm.kind) {
       problems.append("\(alarm.server): \(alarm.kind): \(alarm.message)")
     }
     if status.state == "none" { problems.append("\(status.serverID) is not a member") }
