@@ -1882,7 +1882,7 @@ const ProtobufCMessageDescriptor raft__v1__deliver_response__descriptor =
   (ProtobufCMessageInit) raft__v1__deliver_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[19] =
+static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[24] =
 {
   {
     "kind",
@@ -2112,10 +2112,71 @@ static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "record_room",
+    24,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__PeerMessage, record_room),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "command_room",
+    25,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__PeerMessage, command_room),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "space_window",
+    26,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__PeerMessage, space_window),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_exhausted",
+    27,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__PeerMessage, is_exhausted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retention_defaults",
+    28,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__PeerMessage, retention_defaults),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__peer_message__field_indices_by_name[] = {
   9,   /* field[9] = asked */
   15,   /* field[15] = clock */
+  20,   /* field[20] = command_room */
   4,   /* field[4] = commit */
   16,   /* field[16] = feature_level */
   8,   /* field[8] = frames */
@@ -2123,6 +2184,7 @@ static const unsigned raft__v1__peer_message__field_indices_by_name[] = {
   13,   /* field[13] = incarnation */
   2,   /* field[2] = index */
   3,   /* field[3] = index_term */
+  22,   /* field[22] = is_exhausted */
   18,   /* field[18] = is_incomplete */
   7,   /* field[7] = is_positive */
   12,   /* field[12] = is_surveyed */
@@ -2130,14 +2192,18 @@ static const unsigned raft__v1__peer_message__field_indices_by_name[] = {
   0,   /* field[0] = kind */
   14,   /* field[14] = led_term */
   6,   /* field[6] = number */
+  19,   /* field[19] = record_room */
+  23,   /* field[23] = retention_defaults */
   5,   /* field[5] = session */
+  21,   /* field[21] = space_window */
   1,   /* field[1] = term */
   17,   /* field[17] = traces */
 };
-static const ProtobufCIntRange raft__v1__peer_message__number_ranges[1 + 1] =
+static const ProtobufCIntRange raft__v1__peer_message__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 19 }
+  { 24, 19 },
+  { 0, 24 }
 };
 const ProtobufCMessageDescriptor raft__v1__peer_message__descriptor =
 {
@@ -2147,10 +2213,10 @@ const ProtobufCMessageDescriptor raft__v1__peer_message__descriptor =
   "Raft__V1__PeerMessage",
   "raft.v1",
   sizeof(Raft__V1__PeerMessage),
-  19,
+  24,
   raft__v1__peer_message__field_descriptors,
   raft__v1__peer_message__field_indices_by_name,
-  1,  raft__v1__peer_message__number_ranges,
+  2,  raft__v1__peer_message__number_ranges,
   (ProtobufCMessageInit) raft__v1__peer_message__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

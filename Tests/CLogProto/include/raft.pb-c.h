@@ -187,10 +187,33 @@ struct  Raft__V1__PeerMessage
    * heartbeat responses: the sender lacks packed records
    */
   protobuf_c_boolean is_incomplete;
+  /*
+   * Vote and heartbeat responses: the sender's disk. Without space_window, as from version 1.0, it counts as having room.
+   */
+  /*
+   * bytes of records that it may still store
+   */
+  uint64_t record_room;
+  /*
+   * the same for cursor commits, new producers and new logs
+   */
+  uint64_t command_room;
+  /*
+   * bytes of uncommitted records that its reserve covers
+   */
+  uint64_t space_window;
+  /*
+   * it is full, and cleaning frees nothing more
+   */
+  protobuf_c_boolean is_exhausted;
+  /*
+   * a digest of its settings for retention
+   */
+  uint32_t retention_defaults;
 };
 #define RAFT__V1__PEER_MESSAGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__peer_message__descriptor) \
-    , RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0, {0,NULL}, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0 }
+    , RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0, {0,NULL}, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Raft__V1__ReportRequest
