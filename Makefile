@@ -10,7 +10,7 @@ MAKEFLAGS += --no-print-directory
 
 # An import that the manifest does not declare compiles without this flag, and breaks later.
 IMPORTS := --explicit-target-dependency-import-check error
-# More flags for the builds of `make test` and `make sim`. All that share a folder need the same, or everything is built twice.
+# More flags for the builds of `check`, `test` and `sim`. All that share a folder need the same, or everything is built twice.
 export BUILD_FLAGS :=
 SWIFT_SOURCES := Package.swift Sources Tests Examples
 # Tests of values and of simulated disks only compute. All others have servers, files, threads or time limits, and run one
@@ -79,8 +79,10 @@ test: deps-test certs ## build with the tests and run them all
 test-go: deps-test release ## stock clients in Go and Python write through a follower while leaders are killed: ROUNDS (20)
 	@DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" scripts/test-go.sh --rounds $${ROUNDS:-20}
 
-check: deps-test ## format, layers, protos, documents; changes nothing
+check: deps-test ## format, layers, protos, documents, linters; then builds, and compares with what was released
 	@scripts/check.sh
+	swift build $(IMPORTS) $(BUILD_FLAGS)
+	@DISTLOG_BIN_DIR="$$(swift build --show-bin-path)" .tools/venv/bin/python -B Tests/Interfaces/interfaces.py
 
 fix: ## format the Swift sources in place
 	swift format --in-place --recursive $(SWIFT_SOURCES)
@@ -96,7 +98,7 @@ ci: ## what must pass before a change is merged
 	@log=$$(mktemp); code=0; set -m; \
 	chrt --idle 0 $(MAKE) simulations SIM_BUILD=.build/simulations BUILD_FLAGS='-debug-info-format none --static-swift-stdlib' </dev/null >"$$log" 2>&1 & simulations=$$!; \
 	set +m; trap 'kill -- -$$simulations 2>/dev/null || true; rm -f "$$log"' EXIT; trap 'trap "" TERM; exit 143' TERM; \
-	$(MAKE) check; \
+	$(MAKE) check BUILD_FLAGS='$(CI_FLAGS)'; \
 	swift build --build-tests $(IMPORTS) $(CI_FLAGS); \
 	$(MAKE) test BUILD_FLAGS='$(CI_FLAGS)' || code=$$?; \
 	wait $$simulations || { cat "$$log"; exit 1; }; [ $$code -ne 0 ] || cat "$$log"; exit $$code
