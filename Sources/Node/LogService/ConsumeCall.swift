@@ -383,6 +383,7 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
   private func sendHeartbeat() {
     // Also sends heartbeats during a long filtered scan. Otherwise the client would assume that the stream hangs.
     guard hasBegun, phase != .sending, call.bufferedBytes == 0 else { return }
+    do throws(Status) { try checkHistory(end: end) } catch { return finish(error) }
     sendPosition(isStalled: phase == .waiting && service.runner.status.isStalled)
   }
 
@@ -404,7 +405,6 @@ final class ConsumeCall: ServerCallHandler, TailWaiter, OpenCall {
 
   func check(_ now: NIODeadline) {
     if let refusal = service.memberRefusal { return finish(refusal) }
-    do throws(Status) { try checkHistory(end: end) } catch { return finish(error) }
     backpressure.endIfStalled(call, at: now, after: service.limits.consumerStall, release: release)
     {
       .consumerStalled(nextOffset: cursor.nextOffset, after: $0)

@@ -224,6 +224,7 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
   }
 
   private func sendPosition() {
+    guard checkHistory(in: service.runner.logs) else { return }
     var response = ConsumeResponse()
     response.heartbeat = true
     response.position =
@@ -238,7 +239,6 @@ final class ConsumeSeveralCall: TailWaiter, OpenCall {
 
   func check(_ now: NIODeadline) {
     if let refusal = service.memberRefusal { return finish(refusal) }
-    guard checkHistory(in: service.runner.logs) else { return }
     backpressure.endIfStalled(call, at: now, after: service.limits.consumerStall, release: release)
     {
       Status(

@@ -23,6 +23,8 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
   let subject: String
   var cut: LogFailure?
   private let mayForward: Bool
+  /// Nil if it is too long to keep.
+  private let userAgent: String?
   /// A stream may last for days, so each of its requests is sampled by itself, unless the client samples.
   private let mayBeginTraces: Bool
   private let service: LogServiceCore
@@ -56,6 +58,7 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
     self.call = call
     subject = call.subject
     mayForward = call.mayForward
+    userAgent = call.metadata["user-agent"].flatMap { $0.utf8.count <= 64 ? $0 : nil }
     mayBeginTraces = call.metadata["traceparent"] == nil
     call.managesFlowControl = true
     loop.opened(self)
@@ -160,7 +163,7 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
   private func finishIfDone() {
     guard isClosing, answered == accepted, refused.isEmpty, let call else { return }
     release()
-    call.finish(lastStatus.endingProduceStream(of: call.metadata["user-agent"]))
+    call.finish(lastStatus.endingProduceStream(of: userAgent))
   }
 
   func receiveEnd(on call: ServerCall) {
