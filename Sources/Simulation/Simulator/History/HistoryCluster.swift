@@ -59,8 +59,7 @@ final class HistoryCluster {
     let cluster = InitialCluster(
       clusterID: "\(identity?.clusterID ?? newID())",
       logID: "\(identity?.logInstanceID ?? newID())",
-      time: wallClock.now, members: nodes.isEmpty ? [member(NodeID(id))] : [],
-      featureLevel: FeatureLevel.current)
+      time: wallClock.now, members: nodes.isEmpty ? [member(NodeID(id))] : [])
     try disk.makeFolder(Self.path)
     try BootstrapFile(in: Self.path, disk: disk).write(
       BootstrapState(nodes.isEmpty ? .forming : .joining, id, cluster))
@@ -123,7 +122,8 @@ final class HistoryCluster {
     return outcome
   }
 
-  func append(_ value: [UInt8], to log: String?, as stamp: ProducerStamp) throws -> ProduceOutcome {
+  func append(_ value: [UInt8], to log: String?, as stamp: ProducerStamp?) throws -> ProduceOutcome
+  {
     let (node, inbox, batch) = (try leader(), SimulatedCall.Inbox(), AppendBatch())
     let call = SimulatedCall(to: 0, incarnation: 0, inbox)
     batch.add(
@@ -149,6 +149,9 @@ final class HistoryCluster {
         for other in nodes where other.id == id {
           add(other, other.receive(packet, from: node.id, at: instant))
         }
+      case .readSnapshot(let id, let session):
+        let snapshot = node.disk.readSnapshot(session: session, nil)
+        add(node, node.read(snapshot, for: id, at: instant))
       case .answer(let batch, let term): batch.answer(term: term)
       case .resolved(_, let resolved): outcome = resolved
       default: break

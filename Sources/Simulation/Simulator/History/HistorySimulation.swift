@@ -35,6 +35,10 @@ final class HistorySimulation {
     var verdict = Simulation.Verdict(seed: options.seed, nodes: options.nodes, profile: .history)
     do {
       try cluster.addServer()
+      // The backups have no state, like those of the oldest versions: they begin with the first record.
+      _ = try cluster.append([0], to: nil, as: nil)
+      clients.contents.records[0] = [0]
+      _ = try cluster.request(.finishUpgrade)
       for round in 0..<2 * options.duration / Plan.second {
         if round > 1, round % 2 == 0 {
           try goBack(to: remains[random.oneIn(2) ? remains.count - 1 : random.below(remains.count)])
