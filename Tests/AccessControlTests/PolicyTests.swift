@@ -49,7 +49,7 @@ import Testing
     ("p, root, *, produce # all", "unknown action", "\"produce\"?"),
     ("p, root, *, ", "an empty action", "The actions are produce"),
     ("p, root, *, produce, denied", "unknown effect \"denied\"", "Did you mean \"deny\"?"),
-    ("p, root, *, produce,", "an empty effect", "The effects are allow, deny."),
+    ("p, root, *, produce,, deny", "expected 4 or 5 columns but found 6", "p, subject"),
     ("p, root, *", "expected 4 or 5 columns but found 3", "p, subject, object, action"),
     ("p, root, *, produce, deny, x", "expected 4 or 5 columns but found 6", "p, subject"),
     ("p", "expected 4 or 5 columns but found 1", "p, subject"),

@@ -1,3 +1,5 @@
+import SavedText
+
 /// The contents of a policy file: access rules and group memberships.
 ///
 /// The file format is that of casbin's CSV adapter:
@@ -17,6 +19,10 @@ package struct Policy: Sendable {
   package let file: String
   package private(set) var rules: [PolicyRule] = []
   package private(set) var memberships: [PolicyMembership] = []
+  /// Numbers of the comment lines that go on after a CR, which an editor shows as the end of a line.
+  private(set) var joinedLines: [Int] = []
+  /// Whether the last line ends in a line feed.
+  package let endsInLineFeed: Bool
   /// Tells different files apart (64-bit FNV-1a). Never 0.
   package let hash: UInt64
 
@@ -25,7 +31,7 @@ package struct Policy: Sendable {
     try self.init(parsing: Array(text.utf8), file: file)
   }
 
-  /// Parses the bytes of a policy file: UTF-8, with or without a byte order mark.
+  /// Parses the bytes of a policy file: UTF-8, or UTF-16 with a byte order mark.
   package init(parsing bytes: [UInt8], file: String) throws(PolicyError) {
     self.file = file
     hash = max(1, bytes.reduce(0xcbf2_9ce4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01b3 })
@@ -35,13 +41,15 @@ package struct Policy: Sendable {
         remedy: "The maximum is \(Self.maxBytes) bytes. Use groups and prefixes for fewer rules."
       )
     }
-    let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
-    let content = bytes.starts(with: byteOrderMark) ? bytes.dropFirst(3) : bytes[...]
+    let content = SavedText.utf8(bytes)
+    endsInLineFeed = content.last == UInt8(ascii: "\n")
     var number = 0
     for line in content.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false) {
       number += 1
       switch try PolicyLine(line, number: number, file: file).parse() {
-      case .nothing: break
+      case .nothing:
+        let afterReturn = line.drop { $0 != UInt8(ascii: "\r") }
+        if afterReturn.contains(UInt8(ascii: ",")) { joinedLines.append(number) }
       case .rule(let rule): rules.append(rule)
       case .membership(let membership): memberships.append(membership)
       }

@@ -23,14 +23,20 @@ struct PolicyLine {
     guard let first = bytes.first(where: { !isBlank($0) }), first != UInt8(ascii: "#") else {
       return .nothing
     }
-    let columns = try splitColumns()
+    var columns = try splitColumns()
+    // A spreadsheet pads all rows to the same number of columns, and may put a comment in quotes.
+    if columns.allSatisfy(\.isEmpty) || columns[0].utf8.first == UInt8(ascii: "#") {
+      return .nothing
+    }
+    while columns.count > (columns[0] == "g" ? 3 : 4), columns.last == "" { columns.removeLast() }
     switch columns[0] {
     case "p": return .rule(try rule(columns))
     case "g": return .membership(try membership(columns))
     default:
       throw bad(
         "unknown kind of rule \(quoted(columns[0]))",
-        "A line begins with p (a rule) or g (a group membership), in lower case.")
+        "A line begins with p (a rule) or g (a group membership), in lower case, and commas separate its columns."
+      )
     }
   }
 
@@ -52,7 +58,8 @@ struct PolicyLine {
       throw bad("expected 3 columns but found \(columns.count)", "Write \"g, member, group\".")
     }
     return PolicyMembership(
-      member: try name(columns[1], of: "member"), group: try name(columns[2], of: "group"))
+      member: try name(columns[1], of: "member"), group: try name(columns[2], of: "group"),
+      line: number)
   }
 
   // MARK: - Columns
@@ -102,7 +109,8 @@ struct PolicyLine {
     let list = "The \(what)s are \(names.joined(separator: ", "))."
     let nearest = Nearest.name(to: text, among: names).map { "Did you mean \"\($0)\"? " } ?? ""
     guard !text.isEmpty else { throw bad("an empty \(what)", list) }
-    throw bad("unknown \(what) \(quoted(text))", nearest + list)
+    let comment = text.utf8.contains(UInt8(ascii: "#")) ? "A comment needs a line of its own. " : ""
+    throw bad("unknown \(what) \(quoted(text))", comment + nearest + list)
   }
 
   // MARK: - Bytes
@@ -153,7 +161,9 @@ struct PolicyLine {
       throw bad("bytes that are not UTF-8", "Save the file as UTF-8.")
     }
     guard column.allSatisfy({ $0 >= 0x20 && $0 != 0x7F }) else {
-      throw bad("a control character", "Remove it; lines end with LF or CR LF.")
+      throw bad(
+        "a control character", "Remove it; commas separate columns, and lines end with LF or CR LF."
+      )
     }
     return text
   }

@@ -38,4 +38,5 @@ package enum ObjectPattern: Sendable {
 package struct PolicyMembership: Sendable {
   package let member: String
   package let group: String
+  let line: Int
 }
