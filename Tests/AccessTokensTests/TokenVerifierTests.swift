@@ -66,8 +66,8 @@ import Testing
     }
     #expect(refusal(token + "A") != "no error")
     #expect(
-      refusal(token + String(repeating: "A", count: 8192))
-        == "the access token is longer than 8192 bytes")
+      refusal(token + String(repeating: "A", count: 15360))
+        == "the access token is longer than 15360 bytes")
   }
 
   @Test(arguments: [
@@ -114,7 +114,7 @@ import Testing
     (#""iss":"idp","aud":"log","sub":"a""#, "(exp)"),
     (#""iss":"idp","aud":"log","sub":"a","exp":"1000060""#, "(exp)"),
     (#""iss":"idp","aud":"log","sub":"a","exp":1e400"#, "the access token"),
-    (#""iss":"idp","aud":"log","sub":"a","exp":1000060.5"#, "(exp)"),
+    (#""iss":"idp","aud":"log","sub":"a","exp":1000060.5"#, "no error"),
     (#""iss":"idp","aud":"log","sub":"a","exp":99999999999999999999"#, "(exp)"),
     (#""iss":"idp","aud":"log","sub":"a","exp":-9223372036854775808"#, "expired"),
     (#""iss":"idp","aud":"log","sub":"a","exp":NaN"#, "not a JSON object"),

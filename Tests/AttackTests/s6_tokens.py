@@ -75,7 +75,7 @@ def forged():
     yield "truncated", good[:-1]
     yield "without a signature", f"{head}.{claims}."
     yield "of two parts", f"{head}.{claims}"
-    yield "huge", token(padding="x" * 9000)
+    yield "huge", token(padding="x" * 11_400)
     yield "empty", ""
 
 

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import SavedText
 
 /// An access token, such as a JWT, that says who a client is. The client sends it with every call.
 ///
@@ -47,13 +48,13 @@ public struct AccessToken: Sendable {
       throw .badToken("\(name) is not a regular file")
     }
     // Read more than the maximum, to notice a file that is too large.
-    let size = 2 * maxBytes
+    let size = 4 * maxBytes
     var bytes = [UInt8](repeating: 0, count: size)
     let count = read(descriptor, &bytes, size)
     guard count >= 0 else {
       throw .badToken("\(name) cannot be read: \(String(cString: strerror(errno)))")
     }
-    return Array(bytes.prefix(count))
+    return SavedText.utf8(Array(bytes.prefix(count)))
   }
 
   /// Returns the token without the white space around it, such as the line feed at the end of a file.

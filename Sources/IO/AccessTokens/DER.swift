@@ -12,6 +12,10 @@ enum DER {
     0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01,
     0x06, 0x05, 0x2b, 0x81, 0x04, 0x00, 0x22,
   ]
+  private static let p521: [UInt8] = [
+    0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01,
+    0x06, 0x05, 0x2b, 0x81, 0x04, 0x00, 0x23,
+  ]
   private static let ed25519: [UInt8] = [0x06, 0x03, 0x2b, 0x65, 0x70]
 
   // Public keys (SubjectPublicKeyInfo, RFC 5280 section 4.1). Numbers and coordinates are big-endian.
@@ -22,6 +26,11 @@ enum DER {
 
   static func p256Key(x: [UInt8], y: [UInt8]) -> [UInt8] { publicKey(p256, [4] + x + y) }
   static func p384Key(x: [UInt8], y: [UInt8]) -> [UInt8] { publicKey(p384, [4] + x + y) }
+  /// Every second coordinate of P-521 begins with a zero byte, which some issuers leave out.
+  static func p521Key(x: [UInt8], y: [UInt8]) -> [UInt8] {
+    let padded = [x, y].flatMap { [UInt8](repeating: 0, count: max(0, 66 - $0.count)) + $0 }
+    return publicKey(p521, [4] + padded)
+  }
   static func ed25519Key(_ x: [UInt8]) -> [UInt8] { publicKey(ed25519, x) }
 
   private static func publicKey(_ algorithm: [UInt8], _ key: [UInt8]) -> [UInt8] {

@@ -24,10 +24,11 @@ struct JSONFields {
     return text
   }
 
-  /// nil if the member is missing, is not a whole number, or does not fit into 64 bits.
-  func integer(_ name: String) -> Int64? {
+  /// A time (RFC 7519 section 2: NumericDate) in whole seconds. nil if the member is missing, is not a number, or does not
+  /// fit into 64 bits.
+  func seconds(_ name: String, rounded rule: FloatingPointRoundingRule) -> Int64? {
     guard case .number(let text)? = values[name] else { return nil }
-    return Int64(text)
+    return Int64(text) ?? Double(text).flatMap { Int64(exactly: $0.rounded(rule)) }
   }
 
   /// The bytes of a member in base64url; empty if it is missing or malformed.

@@ -1,11 +1,16 @@
 internal import JSON
 internal import Protobuf
+internal import SavedText
 
 /// A JWK set (RFC 7517): the public keys whose signatures are accepted.
 struct KeySet: Sendable {
   private let keys: [PublicKey]
+  /// Names of the keys in the set that verify nothing.
+  private var unused: [String] = []
+  private(set) var warnings: [String] = []
 
-  private static let maxTokenBytes = 8 << 10
+  /// Servers accept 16 KiB of headers in a call.
+  private static let maxTokenBytes = 15 << 10
   /// Maximum number of keys tried for one token, if it does not name its key.
   private static let maxKeysTried = 16
 
@@ -13,7 +18,8 @@ struct KeySet: Sendable {
   init(_ text: [UInt8], file: String) throws(TokenError) {
     let value: JSONValue
     do {
-      value = try text.withUnsafeBufferPointer { bytes throws(JSONValue.Malformed) in
+      value = try SavedText.utf8(text).withUnsafeBufferPointer {
+        bytes throws(JSONValue.Malformed) in
         try JSONValue(parsing: UnsafeRawBufferPointer(bytes))
       }
     } catch {
@@ -33,14 +39,19 @@ struct KeySet: Sendable {
             + "get the file again from the identity provider")
       }
       let id = fields.string("kid")?.debugDescription ?? "\(index + 1)"
-      if let key = try PublicKey(fields, name: "key \(id) in key set \(file)") { keys.append(key) }
+      let key = try PublicKey(fields, name: "key \(id) in key set \(file)")
+      if let key { keys.append(key) }
+      if key?.mayVerify != true, let id = fields.string("kid") { unused.append(id) }
+      if key?.mayVerify == false {
+        warnings.append("key \(id) in key set \(file) is not used: its key_ops lack \"verify\"")
+      }
     }
     guard !keys.isEmpty else {
       throw TokenError(
         "key set \(file) has no key for signatures that is supported; "
-          + "add a public key: RSA, EC with curve P-256 or P-384, or Ed25519")
+          + "add a public key: RSA, EC with curve P-256, P-384 or P-521, or Ed25519")
     }
-    self.keys = keys
+    self.keys = keys.filter(\.mayVerify)
   }
 
   /// Returns the payload of a token in the compact form (RFC 7515 section 7.1). Throws unless one of the keys signed it.
@@ -80,7 +91,11 @@ struct KeySet: Sendable {
         return !own.isExactly(id)
       }
       guard !keys.isEmpty else {
-        throw TokenError("the access token's key (kid) is not in the key set")
+        if let id, unused.contains(where: { $0.isExactly(id) }) {
+          throw TokenError(
+            "the access token's key (kid) is not for signatures, or is weak or not supported")
+        }
+        throw TokenError("the access token's key (kid) is not in the key set", isUnknownKey: true)
       }
     }
     let algorithm = header.string("alg") ?? ""

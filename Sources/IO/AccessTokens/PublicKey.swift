@@ -1,4 +1,5 @@
 internal import COpenSSL
+internal import JSON
 
 /// A public key of a key set, and the one algorithm whose signatures it verifies. The key determines the algorithm, never
 /// the token.
@@ -6,6 +7,8 @@ struct PublicKey: Sendable {
   /// The key's name in tokens (`kid`).
   let id: String?
   let algorithm: SignatureAlgorithm
+  /// False if the key's operations (`key_ops`, RFC 7517 section 4.3) have nothing to do with signatures.
+  let mayVerify: Bool
   private let key: OpenSSLKey
 
   private static let minRSABits = 2048
@@ -25,24 +28,36 @@ struct PublicKey: Sendable {
     let encoded: [UInt8]
     switch (kind, fields.string("crv")) {
     case ("RSA"?, _):
-      algorithms = [.rs256, .rs384, .rs512, .ps256]
+      algorithms = [.rs256, .rs384, .rs512, .ps256, .ps384, .ps512]
       encoded = DER.rsaKey(modulus: fields.bytes("n"), exponent: fields.bytes("e"))
     case ("EC"?, "P-256"?): (algorithms, encoded) = ([.es256], DER.p256Key(x: x, y: y))
     case ("EC"?, "P-384"?): (algorithms, encoded) = ([.es384], DER.p384Key(x: x, y: y))
+    case ("EC"?, "P-521"?): (algorithms, encoded) = ([.es512], DER.p521Key(x: x, y: y))
     case ("OKP"?, "Ed25519"?): (algorithms, encoded) = ([.edDSA], DER.ed25519Key(x))
     default: return nil
     }
     let named = fields["alg"] == nil ? algorithms[0].rawValue : fields.string("alg")
     guard let algorithm = algorithms.first(where: { $0.rawValue == named }) else { return nil }
+    // A server of 1.0 starts with bad keys for these algorithms, so this one does, too.
+    let isSkippedIfBad = [.ps384, .ps512, .es512].contains(algorithm)
     guard let key = OpenSSLKey(publicKey: encoded) else {
+      if isSkippedIfBad { return nil }
       throw TokenError("\(name) is damaged; get the file again from the identity provider")
     }
     guard kind != "RSA" || key.bits >= Self.minRSABits else {
+      if isSkippedIfBad { return nil }
       throw TokenError(
         "\(name) has only \(key.bits) bits; "
           + "replace it by an RSA key of at least \(Self.minRSABits) bits")
     }
     id = fields.string("kid")
+    if case .array(let operations)? = fields["key_ops"] {
+      mayVerify = operations.contains { operation in
+        if case .string(let name) = operation { name == "verify" || name == "sign" } else { false }
+      }
+    } else {
+      mayVerify = fields.string("key_ops").map { $0 == "verify" || $0 == "sign" } ?? true
+    }
     self.algorithm = algorithm
     self.key = key
   }
@@ -58,7 +73,7 @@ struct PublicKey: Sendable {
     guard EVP_DigestVerifyInit(context, &settings, algorithm.hash, nil, key.pointer) == 1 else {
       return false
     }
-    if algorithm == .ps256 {
+    if [.ps256, .ps384, .ps512].contains(algorithm) {
       // RFC 7518 section 3.5: the salt is as long as the hash.
       guard EVP_PKEY_CTX_set_rsa_padding(settings, RSA_PKCS1_PSS_PADDING) == 1,
         EVP_PKEY_CTX_set_rsa_pss_saltlen(settings, RSA_PSS_SALTLEN_DIGEST) == 1

@@ -4,8 +4,11 @@ package struct TokenError: Error, Sendable, CustomStringConvertible, Equatable {
   package let description: String
   /// Whether the token was good and has expired, so that a new one helps.
   package let isExpiry: Bool
+  /// Whether a newer key set may have the token's key.
+  package let isUnknownKey: Bool
 
-  init(_ description: String, isExpiry: Bool = false) {
+  init(_ description: String, isExpiry: Bool = false, isUnknownKey: Bool = false) {
+    self.isUnknownKey = isUnknownKey
     self.description = description
     self.isExpiry = isExpiry
   }

@@ -37,6 +37,9 @@ package struct TokenVerifier: Sendable {
     self.audience = audience
   }
 
+  /// What an operator should know about the key set.
+  package var warnings: [String] { keys.warnings }
+
   /// Returns whom `token` identifies. Throws unless it is valid at the time `now`, in seconds since 1970.
   package func verify(_ token: String, at now: Int64) throws(TokenError) -> TokenIdentity {
     guard let claims = JSONFields(parsing: try keys.payload(of: token)) else {
@@ -48,14 +51,15 @@ package struct TokenVerifier: Sendable {
     guard isAddressee(claims["aud"]) else {
       throw TokenError("the access token is not for audience \(audience) (aud)")
     }
-    guard let expiry = claims.integer("exp") else {
-      throw TokenError("the access token has no expiry time in whole seconds (exp)")
+    guard let expiry = claims.seconds("exp", rounded: .down) else {
+      throw TokenError("the access token has no expiry time in seconds (exp)")
     }
     guard expiry > now - Self.leewaySeconds else {
       throw TokenError("the access token has expired", isExpiry: true)
     }
     if claims["nbf"] != nil {
-      guard let start = claims.integer("nbf"), start <= now + Self.leewaySeconds else {
+      guard let start = claims.seconds("nbf", rounded: .up), start <= now + Self.leewaySeconds
+      else {
         throw TokenError("the access token is not valid yet (nbf)")
       }
     }
