@@ -204,7 +204,7 @@ def cert_show_prints_a_certificate_and_cert_check_finds_its_faults(setup):
     equal(cert("check", folder / "node.pem", *ca, "--server", "--host", "localhost", "--days", "0")[:4], "good")
     for arguments, words in (
             ((folder / "expired.pem",), "has expired on"),
-            ((folder / "root.pem",), "days left: 0"),
+            ((folder / "root.pem", "--days", "14"), "days left: 0"),
             ((folder / "ca.pem",), "is a CA certificate"),
             ((folder / "stranger.pem", *ca, "--days", "0"), "unknown CA"),
             ((folder / "root.pem", "--key", folder / "nobody-key.pem", "--days", "0"), "does not belong to the key"),

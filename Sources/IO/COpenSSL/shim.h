@@ -22,6 +22,11 @@ static inline int cossl_set_groups(SSL_CTX *context, const char *names) {
   return (int)SSL_CTX_set1_groups_list(context, names);
 }
 
+/// Sets the groups of one connection.
+static inline int cossl_set_session_groups(SSL *session, const char *names) {
+  return (int)SSL_set1_groups_list(session, names);
+}
+
 /// Frees the buffers of idle connections, allows a write to be retried from another address, and lets a read return
 /// after each record without data, so that the caller can count such records.
 static inline void cossl_set_modes(SSL_CTX *context) {

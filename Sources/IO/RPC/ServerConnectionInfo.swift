@@ -9,7 +9,7 @@ package final class ServerConnectionInfo {
   /// The client's `address:port`.
   package let remoteAddress: String
   /// The client's name for limits: its certificate's subject or, without a certificate, its host.
-  var caller: String { identity?.subject ?? host }
+  var caller: String { identity?.holder ?? host }
   private let host: String
   /// Who makes the calls of this connection that have no access token.
   package var authorization: (any CallAuthorization)?

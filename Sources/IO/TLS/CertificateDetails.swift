@@ -22,7 +22,7 @@ package struct CertificateDetails: Sendable {
 package final class CertificateFile {
   package let path: String
   private let certificates: [OpaquePointer]
-  private var certificate: OpaquePointer { certificates[0] }
+  var certificate: OpaquePointer { certificates[0] }
 
   package init(_ path: String) throws(TLSError) {
     TLSContext.startLibrary()
@@ -78,6 +78,7 @@ package final class CertificateFile {
         path: "CA file \(ca)", problem: "cannot be read, or holds no certificate in PEM form",
         remedy: "give the certificate of the CA")
     }
+    X509_STORE_set_flags(roots, UInt(X509_V_FLAG_PARTIAL_CHAIN))
     guard let chain = OPENSSL_sk_new_null() else { throw .setup(OpenSSLError.takeText()) }
     defer { OPENSSL_sk_free(chain) }
     for next in certificates.dropFirst() { OPENSSL_sk_push(chain, UnsafeRawPointer(next)) }

@@ -130,7 +130,7 @@ package struct CertificateMaker {
     return BN_to_ASN1_INTEGER(number, X509_get_serialNumber(certificate)) != nil
   }
 
-  private static func text(_ write: (OpaquePointer) -> Int32) throws(TLSError) -> String {
+  static func text(_ write: (OpaquePointer) -> Int32) throws(TLSError) -> String {
     guard let memory = BIO_new(BIO_s_mem()) else { throw .setup(OpenSSLError.takeText()) }
     defer { BIO_free_all(memory) }
     guard write(memory) == 1 else { throw .setup(OpenSSLError.takeText()) }
@@ -143,7 +143,7 @@ package struct CertificateMaker {
 }
 
 /// The parsed certificate and key of a CA.
-private final class Signer {
+final class Signer {
   let certificate: OpaquePointer
   let key: OpaquePointer
 

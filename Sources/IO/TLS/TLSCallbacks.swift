@@ -3,13 +3,32 @@ internal import COpenSSL
 /// Records in the session which certificate failed verification, and why, before OpenSSL discards this information.
 enum VerifyCallback {
   static let function: @convention(c) (Int32, OpaquePointer?) -> Int32 = { accepted, store in
-    guard accepted != 1, let store else { return accepted }
+    guard let store else { return accepted }
     let raw = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx())
+    if accepted == 1 || VerifyCallback.concernsListOfAnchor(store) {
+      if accepted != 1 { X509_STORE_CTX_set_error(store, X509_V_OK) }
+      // The group of the key exchange is chosen by now, so a client cannot choose one of the costly curves for that.
+      if let raw { _ = cossl_set_session_groups(OpaquePointer(raw), TLSContext.certificateCurves) }
+      return 1
+    }
     guard let raw, let session = TLSSession.of(OpaquePointer(raw)) else { return 0 }
     session.recordVerifyFailure(
       code: X509_STORE_CTX_get_error(store), depth: X509_STORE_CTX_get_error_depth(store),
       certificate: X509_STORE_CTX_get_current_cert(store).map { PeerIdentity(x509: $0) })
     return 0
+  }
+
+  /// Whether OpenSSL lacks a revocation list for the trusted intermediate CA that ends a partial chain. That would be the
+  /// root's list, which cannot be verified without the root.
+  private static func concernsListOfAnchor(_ store: OpaquePointer) -> Bool {
+    let depth = X509_STORE_CTX_get_error_depth(store)
+    let errors = [
+      X509_V_ERR_UNABLE_TO_GET_CRL, X509_V_ERR_UNABLE_TO_GET_CRL_ISSUER,
+      X509_V_ERR_CRL_SIGNATURE_FAILURE,
+    ]
+    return errors.contains(X509_STORE_CTX_get_error(store)) && depth > 0
+      && depth == OPENSSL_sk_num(X509_STORE_CTX_get0_chain(store)) - 1
+      && X509_self_signed(X509_STORE_CTX_get_current_cert(store), 0) == 0
   }
 }
 

@@ -1,4 +1,5 @@
 internal import COpenSSL
+internal import COpenSSLStart
 
 /// TLS configuration shared by many sessions: certificate chain, key, trusted CAs and protocol rules. Immutable, so any
 /// thread can create sessions from it. Certificate rotation creates a new context.
@@ -22,12 +23,18 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
   /// Identity in this side's certificate; nil for a client without a certificate.
   package let certificate: PeerIdentity?
 
+  /// The validity of the revocation list of each CA, by the CA's name.
+  package let revocationLists: [String: Validity]
+
+  /// The curves that a peer's certificate may have. TLS 1.2 takes them from the groups of the key exchange.
+  static let certificateCurves = "X25519:P-256:P-384:P-521"
+
   /// Version of the linked library, such as "OpenSSL 3.0.17 1 Jul 2025".
   package static var libraryVersion: String { String(cString: OpenSSL_version(OPENSSL_VERSION)) }
 
   /// Keeps OpenSSL from freeing its locks and tables in `exit`, which would crash an event loop that is still in a handshake.
-  /// It has an effect only before the first other use of OpenSSL in the process.
-  package static func startLibrary() { OPENSSL_init_crypto(UInt64(OPENSSL_INIT_NO_ATEXIT), nil) }
+  /// This has happened when the program was loaded; the call makes a linker keep that code.
+  package static func startLibrary() { distlog_start_openssl() }
 
   /// Whether the certificate may be used by a server, by its extended key usage (RFC 5280 section 4.2.1.12).
   package var isForServers: Bool {
@@ -39,15 +46,18 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
   ///
   /// `crl` is a file with the revocation lists (RFC 5280 section 5) of every CA in `ca`. A client is rejected if its
   /// CA's list is missing or expired, because its certificate might have been revoked.
+  ///
+  /// With `allowsPartialChain`, an intermediate CA in `ca` is trusted without its root.
   package static func server(
     certificate: String, key: String, ca: String, crl: String? = nil,
+    allowsPartialChain: Bool = false,
     minimumVersion: MinimumVersion = .tls12, clientAuth: ClientAuthentication = .require,
     protocols: [String] = ["h2"]
   ) throws(TLSError) -> TLSContext {
     let context = try TLSContext(
-      TLS_server_method(), ca: ca, certificate: certificate, key: key,
+      TLS_server_method(), ca: ca, crl: crl, allowsPartialChain: allowsPartialChain,
+      certificate: certificate, key: key,
       minimumVersion: minimumVersion, protocols: protocols)
-    if let crl { try TLSFiles.loadRevocations(crl, into: context.pointer) }
     let mode = clientAuth == .require ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0
     SSL_CTX_set_verify(context.pointer, SSL_VERIFY_PEER | mode, VerifyCallback.function)
     // HTTP/1.1 clients need not use ALPN.
@@ -60,15 +70,20 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
     return context
   }
 
-  /// Creates the context of a client, which trusts the CAs in `ca`. The certificate is optional.
+  /// Creates the context of a client, which trusts the CAs in `ca`, or those of the system if that is nil. The certificate is optional.
   package static func client(
-    ca: String, certificate: String? = nil, key: String? = nil,
+    ca: String?, certificate: String? = nil, key: String? = nil, crl: String? = nil,
+    allowsPartialChain: Bool = true,
     minimumVersion: MinimumVersion = .tls12, protocols: [String] = ["h2"]
   ) throws(TLSError) -> TLSContext {
     let context = try TLSContext(
-      TLS_client_method(), ca: ca, certificate: certificate, key: key,
+      TLS_client_method(), ca: ca, crl: crl, allowsPartialChain: allowsPartialChain,
+      certificate: certificate, key: key,
       minimumVersion: minimumVersion, protocols: protocols)
     SSL_CTX_set_verify(context.pointer, SSL_VERIFY_PEER, VerifyCallback.function)
+    guard cossl_set_groups(context.pointer, certificateCurves) == 1 else {
+      throw .setup(OpenSSLError.takeText())
+    }
     let offer = ProtocolChoice.wireFormat(protocols)
     guard SSL_CTX_set_alpn_protos(context.pointer, offer, UInt32(offer.count)) == 0 else {
       throw .setup("OpenSSL rejected the ALPN protocol list")
@@ -77,7 +92,8 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
   }
 
   private init(
-    _ method: OpaquePointer?, ca: String, certificate: String?, key: String?,
+    _ method: OpaquePointer?, ca: String?, crl: String?, allowsPartialChain: Bool,
+    certificate: String?, key: String?,
     minimumVersion: MinimumVersion, protocols: [String]
   ) throws(TLSError) {
     Self.startLibrary()
@@ -90,7 +106,11 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
     do {
       try Self.setRules(pointer, minimumVersion)
       try TLSFiles.loadAuthority(ca, into: pointer)
+      if allowsPartialChain {
+        X509_STORE_set_flags(SSL_CTX_get_cert_store(pointer), UInt(X509_V_FLAG_PARTIAL_CHAIN))
+      }
       self.certificate = try TLSFiles.loadCertificate(certificate, key: key, into: pointer)
+      revocationLists = try TLSFiles.loadRevocations(crl, into: pointer)
     } catch {
       SSL_CTX_free(pointer)
       throw error

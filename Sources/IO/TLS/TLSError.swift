@@ -1,3 +1,5 @@
+internal import COpenSSL
+
 /// Why TLS could not be set up, or why a connection failed. Each description is a sentence for users.
 package enum TLSError: Error, Equatable, Sendable, CustomStringConvertible {
   /// A certificate, key or CA file cannot be used. The description reads "`path` `problem`; `remedy`".
@@ -23,6 +25,12 @@ package enum TLSError: Error, Equatable, Sendable, CustomStringConvertible {
   case flooded(peer: String)
   /// The session is closed or has already failed.
   case closed(peer: String)
+
+  /// Whether a server's certificate is not valid for the name or address at which it was reached.
+  package var isWrongHost: Bool {
+    guard case .certificateRefused(_, let code, _) = self else { return false }
+    return code == X509_V_ERR_HOSTNAME_MISMATCH || code == X509_V_ERR_IP_ADDRESS_MISMATCH
+  }
 
   package var description: String {
     switch self {

@@ -3,7 +3,13 @@ internal import Glibc
 
 /// Loads certificate, key and CA files. Each file is checked by itself, so that an error names the file and the remedy.
 enum TLSFiles {
-  static func loadAuthority(_ path: String, into context: OpaquePointer) throws(TLSError) {
+  static func loadAuthority(_ path: String?, into context: OpaquePointer) throws(TLSError) {
+    guard let path else {
+      guard SSL_CTX_set_default_verify_paths(context) == 1 else {
+        throw .setup(OpenSSLError.takeText())
+      }
+      return
+    }
     try requireReadable(path, what: "CA file", option: "--tls-ca (tls.ca)")
     guard SSL_CTX_load_verify_file(context, path) == 1 else {
       ERR_clear_error()
@@ -13,8 +19,19 @@ enum TLSFiles {
     }
   }
 
-  /// Loads every revocation list in the file and turns on revocation checks for client certificates.
-  static func loadRevocations(_ path: String, into context: OpaquePointer) throws(TLSError) {
+  /// Loads every revocation list in the file and turns on revocation checks. Returns the validity of the newest list of
+  /// each CA.
+  static func loadRevocations(
+    _ path: String?, into context: OpaquePointer
+  ) throws(TLSError) -> [String: Validity] {
+    guard let path else { return [:] }
+    let (lists, store) = (try revocationLists(path), SSL_CTX_get_cert_store(context))
+    for list in lists { X509_STORE_add_crl(store, list.pointer) }
+    X509_STORE_set_flags(store, UInt(X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL))
+    return Dictionary(lists.map { ($0.issuer, $0.validity) }) { $0.end > $1.end ? $0 : $1 }
+  }
+
+  static func revocationLists(_ path: String) throws(TLSError) -> [RevocationList] {
     try requireReadable(path, what: "CRL file", option: "--tls-crl (tls.crl)")
     guard let file = BIO_new_file(path, "r") else {
       throw .file(
@@ -22,14 +39,12 @@ enum TLSFiles {
         remedy: "name another file with --tls-crl (tls.crl)")
     }
     defer { BIO_free_all(file) }
-    let store = SSL_CTX_get_cert_store(context)
-    var count = 0
+    var lists: [RevocationList] = []
     ERR_clear_error()
     while let list = PEM_read_bio_X509_CRL(file, nil, nil, nil) {
-      X509_STORE_add_crl(store, list)
-      X509_CRL_free(list)
-      count += 1
+      lists.append(RevocationList(owning: list))
     }
+    let count = lists.count
     let code = ERR_peek_error()
     ERR_clear_error()
     // NO_START_LINE means that no more lists follow. After any other error, the file is damaged or has other content.
@@ -43,7 +58,7 @@ enum TLSFiles {
           : "is damaged after list \(count) (\(OpenSSLError.text(of: code)))",
         remedy: "put the revocation lists of all CAs in tls.ca into this file")
     }
-    X509_STORE_set_flags(store, UInt(X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL))
+    return lists
   }
 
   /// Loads a certificate and its key. Returns the identity in the certificate; nil if both are nil.

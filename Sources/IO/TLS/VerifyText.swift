@@ -15,6 +15,7 @@ enum VerifyText {
       throw .setup(OpenSSLError.takeText())
     }
     X509_STORE_CTX_set_default(store, asServer ? "ssl_server" : "ssl_client")
+    X509_STORE_CTX_set_verify_cb(store, VerifyCallback.function)
     guard X509_verify_cert(store) != 1 else { return nil }
     let code = X509_STORE_CTX_get_error(store)
     let bad = X509_STORE_CTX_get_current_cert(store).map { PeerIdentity(x509: $0) }
@@ -31,8 +32,10 @@ enum VerifyText {
       "is not valid before \((certificate?.notBefore ?? 0).asTime); are the clocks right?"
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
       "is self-signed (\(issuer)), not signed by the CA in use; replace it with one that this CA has signed"
-    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN, X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT,
-      X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY,
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
+      "is signed by an unknown CA (\(issuer)); the CA file has only an intermediate CA: "
+        + "add its root, or set tls.partialChain to on"
+    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN, X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY,
       X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
       "is signed by an unknown CA (\(issuer)); "
         + "to trust that CA, add its certificate to the file named by --tls-ca (tls.ca)"

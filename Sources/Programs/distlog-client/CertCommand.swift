@@ -7,12 +7,14 @@ import TLS
 struct CertCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "cert",
-    abstract: "Create development certificates, and check any certificate.",
+    abstract: "Create and revoke development certificates, and check any certificate.",
     discussion: """
         distlog-client cert create alice
         distlog-client cert check client.pem
       """,
-    subcommands: [CertCreateCommand.self, CertShowCommand.self, CertCheckCommand.self])
+    subcommands: [
+      CertCreateCommand.self, CertRevokeCommand.self, CertShowCommand.self, CertCheckCommand.self,
+    ])
 }
 
 struct CertShowCommand: Verb {
@@ -53,8 +55,20 @@ struct CertCheckCommand: Verb {
       "The host name that clients connect to; the certificate must contain it.", valueName: "host"))
   var host: String?
   @Option(
-    help: ArgumentHelp("Minimum number of days until the certificate expires.", valueName: "n"))
-  var days: Int = 14
+    help: ArgumentHelp(
+      "Minimum number of days until the certificate expires. (default: a seventh of its lifetime, 14 at most)",
+      valueName: "n"))
+  var days: Int?
+  @Option(
+    help: ArgumentHelp(
+      "The servers' auth.subject: cn, san-dns, san-uri or dn.", valueName: "field"))
+  var subject = "cn"
+
+  private var field: PeerIdentity.SubjectSource? { .init(rawValue: subject) }
+
+  func validate() throws {
+    if field == nil { throw ValidationError("--subject must be cn, san-dns, san-uri or dn.") }
+  }
 
   @MainActor
   func run(_ context: VerbContext) async throws {
@@ -89,7 +103,9 @@ struct CertCheckCommand: Verb {
       faults.append("is not valid before \(identity.notBefore.asTime)")
     }
     let left = (identity.notAfter - now) / 86_400
-    if identity.notAfter >= now, left < Int64(days) {
+    if identity.notAfter >= now,
+      days.map({ left < Int64($0) }) ?? identity.validity.endsSoon(at: now)
+    {
       faults.append("expires on \(identity.notAfter.asTime) (days left: \(left))")
     }
     if !(server ? details.isForServers : details.isForClients) {
@@ -102,8 +118,10 @@ struct CertCheckCommand: Verb {
     {
       faults.append("is signed with a hash that is too weak (\(details.signature))")
     }
-    if !server, identity.commonName == nil {
-      faults.append("needs exactly one common name, which identifies a client in access rules")
+    if !server, let field, identity.subject(from: field) == nil {
+      let name = field == .commonName ? "common name" : "name in the field \(subject)"
+      faults.append(
+        "needs exactly one \(name), which identifies a client in access rules (--subject)")
     }
     if let host, !found.isFor(host: host) {
       faults.append("is not valid for \(host), only for \(CertificateText.names(identity))")

@@ -50,32 +50,23 @@ struct CertCreateCommand: Verb {
 
   @MainActor
   func run(_ context: VerbContext) async throws {
-    let authority = connection.ca ?? context.environment["CA"] ?? "certs/ca.pem"
-    let stem = authority.hasSuffix(".pem") ? String(authority.dropLast(4)) : authority
-    let folder = authority.lastIndex(of: "/").map { String(authority[...$0]) } ?? ""
+    let authority = AuthorityFiles(connection.ca ?? context.environment["CA"])
+    let folder = authority.folder
     let (certificate, key) = ("\(folder)\(name).pem", "\(folder)\(name)-key.pem")
     for file in [certificate, key] where !force && access(file, F_OK) == 0 {
       throw ProgramFailure(
         .localIO, code: "LOCAL_IO", "\(file) already exists",
         hint: "choose another name, or use --force")
     }
-    guard try CertificateText.read(authority).details.isAuthority else {
-      throw ProgramFailure(
-        .configuration, code: "BAD_CERTIFICATE_FILE", "\(authority) is not a CA certificate",
-        hint: "name the CA certificate with --ca")
-    }
+    let maker = CertificateMaker(authority: try authority.read())
     let pair: CertificateMaker.Pair
     do {
-      let maker = CertificateMaker(
-        authority: .init(
-          certificate: try Self.read(authority), key: try Self.read("\(stem)-key.pem")))
       pair = try maker.make(name, client ? .client : .node, hosts: host)
-    } catch let error as ProgramFailure {
-      throw error
     } catch {
       throw ProgramFailure(
-        .configuration, code: "BAD_CERTIFICATE_FILE", "cannot sign with \(authority): \(error)",
-        hint: "check that \(stem)-key.pem is the CA's key")
+        .configuration, code: "BAD_CERTIFICATE_FILE",
+        "cannot sign with \(authority.certificate): \(error)",
+        hint: "check that \(authority.key) is the CA's key")
     }
     // Write the key first, so that no certificate is ever left without its key.
     try Self.write(pair.key, to: key, mode: 0o600)
@@ -99,7 +90,7 @@ struct CertCreateCommand: Verb {
   }
 
   /// Writes a temporary file with permissions `mode`, then renames it: no reader sees a partial file.
-  private static func write(
+  static func write(
     _ text: String, to file: String, mode: mode_t
   ) throws(ProgramFailure) {
     let draft = file + ".new"

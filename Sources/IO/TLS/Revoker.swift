@@ -1,0 +1,105 @@
+internal import COpenSSL
+
+/// Signs a new revocation list of a CA, with all entries of its earlier ones.
+package final class Revoker {
+  private let signer: Signer
+  private let list: RevocationList
+  /// The lists of other CAs in the same file.
+  private var others: [RevocationList] = []
+  private var lastNumber = 0
+
+  /// - Parameter file: a file with the lists so far; nil if there are none.
+  package init(authority: CertificateMaker.Pair, continuing file: String?) throws(TLSError) {
+    signer = try Signer(authority)
+    guard X509_check_private_key(signer.certificate, signer.key) == 1, let new = X509_CRL_new()
+    else { throw .setup(OpenSSLError.takeText()) }
+    list = RevocationList(owning: new)
+    guard X509_get_key_usage(signer.certificate) & UInt32(KU_CRL_SIGN) != 0 else {
+      throw .file(
+        path: "the CA", problem: "may not sign revocation lists (its key usage lacks cRLSign)",
+        remedy: "remove the subject from the access rules instead")
+    }
+    guard let file else { return }
+    defer { ERR_clear_error() }
+    for earlier in try TLSFiles.revocationLists(file) {
+      // By the signature, because two CAs may have the same name.
+      guard X509_CRL_verify(earlier.pointer, signer.key) == 1 else {
+        others.append(earlier)
+        continue
+      }
+      lastNumber = max(lastNumber, earlier.number)
+      for entry in earlier.entries { try add(X509_REVOKED_dup(entry)) }
+    }
+  }
+
+  /// Number of revoked certificates.
+  package var count: Int { list.entries.count }
+
+  package func hasIssued(_ file: CertificateFile) -> Bool {
+    defer { ERR_clear_error() }
+    return X509_verify(file.certificate, signer.key) == 1
+  }
+
+  /// Adds a serial number in hexadecimal, unless it is in the list.
+  package func revoke(serial: String, at now: Int64) throws(TLSError) {
+    var parsed: OpaquePointer?
+    defer { BN_free(parsed) }
+    guard BN_hex2bn(&parsed, serial) == serial.utf8.count, parsed != nil,
+      let number = BN_to_ASN1_INTEGER(parsed, nil)
+    else { throw .setup("\"\(serial)\" is not a serial number") }
+    defer { ASN1_INTEGER_free(number) }
+    var known: OpaquePointer?
+    guard X509_CRL_get0_by_serial(list.pointer, &known, number) == 0 else { return }
+    let entry = X509_REVOKED_new()
+    guard X509_REVOKED_set_serialNumber(entry, number) == 1,
+      Self.set(now, { X509_REVOKED_set_revocationDate(entry, $0) })
+    else {
+      X509_REVOKED_free(entry)
+      throw .setup(OpenSSLError.takeText())
+    }
+    try add(entry)
+  }
+
+  /// Returns the new contents of the file, in PEM form. Times are in seconds since 1970.
+  package func sign(at now: Int64, until end: Int64) throws(TLSError) -> String {
+    let pointer = list.pointer
+    let number = ASN1_INTEGER_new()
+    var context = X509V3_CTX()
+    X509V3_set_ctx(&context, signer.certificate, nil, nil, pointer, 0)
+    let keyID = X509V3_EXT_nconf_nid(nil, &context, NID_authority_key_identifier, "keyid,issuer")
+    defer {
+      ASN1_INTEGER_free(number)
+      X509_EXTENSION_free(keyID)
+    }
+    guard X509_CRL_set_version(pointer, 1) == 1,  // 1 means version 2
+      X509_CRL_set_issuer_name(pointer, X509_get_subject_name(signer.certificate)) == 1,
+      // Valid since an hour ago, for servers whose clock is slow.
+      Self.set(now - 3600, { X509_CRL_set1_lastUpdate(pointer, $0) }),
+      Self.set(end, { X509_CRL_set1_nextUpdate(pointer, $0) }),
+      ASN1_INTEGER_set_uint64(number, UInt64(lastNumber) + 1) == 1,
+      X509_CRL_add1_ext_i2d(pointer, NID_crl_number, number, 0, 0) == 1,
+      X509_CRL_add_ext(pointer, keyID, -1) == 1, X509_CRL_sort(pointer) == 1,
+      X509_CRL_sign(pointer, signer.key, nil) > 0  // with the default hash of the key's type
+    else { throw .setup(OpenSSLError.takeText()) }
+    var text = ""
+    for one in others + [list] {
+      text += try CertificateMaker.text { PEM_write_bio_X509_CRL($0, one.pointer) }
+    }
+    return text
+  }
+
+  private func add(_ entry: OpaquePointer?) throws(TLSError) {
+    guard entry != nil, X509_CRL_add0_revoked(list.pointer, entry) == 1 else {
+      X509_REVOKED_free(entry)
+      throw .setup(OpenSSLError.takeText())
+    }
+  }
+
+  private static func set(
+    _ seconds: Int64, _ store: (UnsafeMutablePointer<ASN1_TIME>) -> Int32
+  ) -> Bool {
+    guard let time = ASN1_TIME_set(nil, Int(seconds)) else { return false }
+    defer { ASN1_TIME_free(time) }
+    return store(time) == 1
+  }
+}

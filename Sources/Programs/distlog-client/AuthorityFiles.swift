@@ -1,0 +1,25 @@
+import ClientProgram
+import TLS
+
+/// The files of a CA whose key lies beside its certificate.
+struct AuthorityFiles {
+  let certificate: String
+
+  init(_ certificate: String?) { self.certificate = certificate ?? "certs/ca.pem" }
+
+  /// Empty, or ends in a slash.
+  var folder: String { certificate.lastIndex(of: "/").map { String(certificate[...$0]) } ?? "" }
+  var key: String { "\(stem)-key.pem" }
+  var revocations: String { "\(stem).crl" }
+  private var stem: Substring { certificate.dropLast(certificate.hasSuffix(".pem") ? 4 : 0) }
+
+  func read() throws(ProgramFailure) -> CertificateMaker.Pair {
+    guard try CertificateText.read(certificate).details.isAuthority else {
+      throw ProgramFailure(
+        .configuration, code: "BAD_CERTIFICATE_FILE", "\(certificate) is not a CA certificate",
+        hint: "name the CA certificate with --ca")
+    }
+    return CertificateMaker.Pair(
+      certificate: try CertCreateCommand.read(certificate), key: try CertCreateCommand.read(key))
+  }
+}
