@@ -27,6 +27,12 @@ final class TLSHandler: ChannelDuplexHandler {
     self.onRefusal = onRefusal
   }
 
+  /// Sends a client's first message.
+  func startHandshake(_ context: ChannelHandlerContext) throws(TLSError) {
+    try session.start()
+    writePending(context)
+  }
+
   func channelRead(context: ChannelHandlerContext, data: NIOAny) {
     guard !isClosed else { return }
     let bytes = unwrapInboundIn(data)

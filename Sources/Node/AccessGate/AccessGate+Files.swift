@@ -2,29 +2,70 @@ import AccessControl
 import AccessTokens
 import Foundation
 package import Settings
+import Synchronization
 
 /// Reads the access rules, and the keys that verify access tokens, from the files that the settings name.
 extension AccessGate {
   /// - Throws: `PolicyError`, `TokenError` or `ConfigurationError`. The error names the file.
   package convenience init(_ configuration: AgentConfiguration) throws {
+    let policy = try Self.policy(configuration)
     self.init(
-      try Self.rules(configuration), tokens: try Self.tokens(configuration),
+      Authorizer(policy), tokens: try Self.tokens(configuration),
       certificateName: configuration.subject)
+    noteWarnings(of: policy)
+    keyDemand.note(isRemote: configuration.tokenKeysURL != nil, loaded: nil)
   }
 
+  /// The lines of the rules in force that cannot do what they seem to.
+  package var ruleWarnings: [String] { review.withLock { $0 }.map(\.description) }
+
+  /// Those of `ruleWarnings` that are hardly meant as they are.
+  package var mistakesInRules: [String] {
+    review.withLock { $0 }.filter(\.isMistake).map(\.description)
+  }
+
+  /// Rejects a changed file without a final line feed, which may be incomplete. A last rule that has lost its "deny" would
+  /// allow what it should forbid.
   package func reloadRules(_ configuration: AgentConfiguration) throws {
-    replace(try Self.rules(configuration, mustBeComplete: true))
+    let policy = try Self.policy(configuration)
+    guard policy.endsInLineFeed || policy.hash == rulesHash else {
+      throw ConfigurationError(
+        "\(policy.file): the last line lacks a line feed, so the file may be incomplete; "
+          + "end that line, write the whole file under another name, then rename it")
+    }
+    replace(Authorizer(policy))
+    noteWarnings(of: policy)
   }
 
   package func reloadTokenKeys(_ configuration: AgentConfiguration) throws {
     replace(try Self.tokens(configuration))
+    fetched.withLock { $0 = [] }
+    keyDemand.note(isRemote: false, loaded: .now)
   }
 
-  /// - Parameter mustBeComplete: whether to reject a file without a final line feed, which may be incomplete. A last
-  ///   rule that has lost its "deny" would allow what it should forbid.
-  private static func rules(
-    _ configuration: AgentConfiguration, mustBeComplete: Bool = false
-  ) throws -> Authorizer {
+  /// Puts the key set from the URL in `auth.jwt.jwks` in force. Returns whether that changes anything.
+  @discardableResult
+  package func useFetchedKeys(_ keySet: [UInt8], _ configuration: AgentConfiguration) throws -> Bool
+  {
+    let (issuer, audience) = (configuration.tokenIssuer, configuration.tokenAudience)
+    let source = [keySet, Array(issuer.utf8), Array(audience.utf8)]
+    let isNew = fetched.withLock { $0 != source }
+    if isNew {
+      replace(
+        try TokenVerifier(
+          keySet: keySet, file: configuration.tokenKeys ?? "", issuer: issuer, audience: audience))
+      fetched.withLock { $0 = source }
+    }
+    keyDemand.note(isRemote: true, loaded: .now)
+    return isNew
+  }
+
+  private func noteWarnings(of policy: Policy) {
+    let warnings = PolicyReview(policy, clusterLog: Self.log).warnings
+    review.withLock { $0 = warnings }
+  }
+
+  private static func policy(_ configuration: AgentConfiguration) throws -> Policy {
     let file = configuration.policy
     let bytes: Data
     do {
@@ -33,18 +74,12 @@ extension AccessGate {
       let why = (error as NSError).userInfo[NSUnderlyingErrorKey].map { ": \($0)" } ?? ""
       throw ConfigurationError("\(file): cannot read the access rules (acl.policy)\(why)")
     }
-    let policy = try Policy(parsing: Array(bytes), file: file)
-    guard !mustBeComplete || bytes.last == UInt8(ascii: "\n") else {
-      throw ConfigurationError(
-        "\(file): the last line lacks a line feed, so the file may be incomplete; "
-          + "write the whole file under another name, then rename it")
-    }
-    return Authorizer(policy)
+    return try Policy(parsing: Array(bytes), file: file)
   }
 
-  /// The keys for access tokens; nil if the server accepts no tokens.
+  /// The keys for access tokens; nil if the server accepts no tokens, or has to fetch the keys.
   private static func tokens(_ configuration: AgentConfiguration) throws -> TokenVerifier? {
-    guard let file = configuration.tokenKeys else { return nil }
+    guard let file = configuration.tokenKeys, configuration.tokenKeysURL == nil else { return nil }
     guard let bytes = FileManager.default.contents(atPath: file) else {
       throw ConfigurationError("\(file): cannot read the keys for access tokens (auth.jwt.jwks)")
     }

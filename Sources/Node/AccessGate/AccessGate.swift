@@ -23,6 +23,11 @@ package final class AccessGate: Sendable {
   private let verified = Mutex(WireMap<(caller: Caller, generation: Int, time: Int64)>())
   private static let maxVerified = 1_024
   private let replaced = Atomic<Int>(0)
+  /// The warnings about the rules in force.
+  let review = Mutex<[PolicyWarning]>([])
+  /// What `tokens` was made from, if its keys came from a URL.
+  let fetched = Mutex<[[UInt8]]>([])
+  package let keyDemand = KeyDemand()
 
   init(
     _ rules: Authorizer, tokens: TokenVerifier? = nil,
@@ -46,6 +51,8 @@ package final class AccessGate: Sendable {
     self.tokens.withLock { $0 = tokens }
     replaced.add(1, ordering: .acquiringAndReleasing)
   }
+
+  package var keyWarnings: [String] { tokens.withLock { $0?.warnings ?? [] } }
 
   /// Hash of the access rules in force.
   package var rulesHash: UInt64 { rules.withLock { $0.hash } }
@@ -104,7 +111,7 @@ package final class AccessGate: Sendable {
       return .success(known.caller)
     }
     let result = verify(token, at: now)
-    guard case .success(let caller) = result, token.utf8.count <= 4_096 else { return result }
+    guard case .success(let caller) = result else { return result }
     verified.withLock { verified in
       if verified.count >= Self.maxVerified { verified = WireMap() }
       verified[token] = (caller, generation, now)
@@ -113,7 +120,10 @@ package final class AccessGate: Sendable {
   }
 
   private func verify(_ token: String, at now: Int64) -> Result<Caller, Status> {
+    // Read before the keys: a fetch that ends in between must not make the old ones look new.
+    let mayBeStale = keyDemand.isOlder(than: KeyDemand.pause)
     guard let tokens = tokens.withLock({ $0 }) else {
+      if mayBeStale { return .failure(requestKeys()) }
       return .failure(
         .unauthenticated("this server accepts no access tokens: auth.jwt.jwks is not set"))
     }
@@ -124,11 +134,20 @@ package final class AccessGate: Sendable {
           subject: tokenPrefix + identity.subject, issuer: identity.issuer,
           notAfter: identity.notAfter, token: token))
     } catch {
+      if error.isUnknownKey, mayBeStale { return .failure(requestKeys()) }
       return .failure(
         .unauthenticated(
           "the access token is refused: \(error)",
           reason: error.isExpiry ? "TOKEN_EXPIRED" : "TOKEN_INVALID"))
     }
+  }
+
+  /// Asks for newer keys. Returns the status that makes the client try again.
+  private func requestKeys() -> Status {
+    keyDemand.request()
+    return Status(
+      .unavailable, "this server has yet to fetch the access token's key from auth.jwt.jwks",
+      reason: "NOT_READY", retryAfter: .seconds(1))
   }
 
   /// Verifies a caller's token again, after it has expired or the keys have changed. Nil if the caller is still valid.

@@ -72,6 +72,7 @@ package final class Agent: Sendable {
   package static func prepare(_ configuration: AgentConfiguration) throws -> Prepared {
     // Checks the limit of open files for a log with one segment. `Ports` repeats this with the actual number.
     _ = try ConnectionLimits(wanted: configuration.connections, segments: 1)
+    _ = try KeySetDownload(configuration)
     // Recorded before the files are read, so that the reloader notices a change in between.
     let files = WatchedFiles(configuration)
     return Prepared(
@@ -81,13 +82,16 @@ package final class Agent: Sendable {
 
   /// Starts a server: opens its log or, if it has none, first joins or forms a cluster. Returns when the server accepts
   /// client calls. Throws `CancellationError` if the task is cancelled before.
-  package static func start(
-    _ configuration: AgentConfiguration, logger: Logger
-  ) async throws -> Agent {
+  package static func start(_ settings: LiveSettings, logger: Logger) async throws -> Agent {
+    let configuration = settings.configuration
     let prepared = try prepare(configuration)
+    let peers = PeerCheck(configuration, prepared.certificates, prepared.certificates.peerNames)
+    for problem in peers.obstacles + peers.doubts where peers.hasPeers {
+      logger.warning("\(problem)")
+    }
     let agent = Agent(configuration, prepared, logger)
     do {
-      try await agent.start(prepared)
+      try await agent.start(prepared, settings)
       return agent
     } catch {
       await agent.tearDown(drain: .zero)
@@ -110,10 +114,11 @@ package final class Agent: Sendable {
     gate = prepared.gate
     ports = Ports(configuration, prepared.certificates, on: group, logger)
     endpoint = RaftEndpoint(
-      isPeer: prepared.certificates.isPeer, permits: gate.permits(_:action:on:))
+      isPeer: prepared.certificates.peerNames.isPeer,
+      peerName: prepared.certificates.peerNames.name, permits: gate.permits(_:action:on:))
   }
 
-  private func start(_ prepared: Prepared) async throws {
+  private func start(_ prepared: Prepared, _ live: LiveSettings) async throws {
     // First, before anything that may take long, such as a repair of the log. Otherwise a supervisor such as Kubernetes
     // would get no response, and kill the server in the middle of the repair.
     try await ports.openForProbes(frontend.forProbes)
@@ -147,7 +152,7 @@ package final class Agent: Sendable {
       $0.membership = membership
       $0.keepingMembership = Task { await membership.keep() }
     }
-    await watchFiles(prepared.files, runner)
+    await watchFiles(prepared, live, runner)
   }
 
   /// Opens the ports for clients and other servers. Returns the advertised address.
@@ -230,11 +235,13 @@ package final class Agent: Sendable {
     return UInt64(status.st_mtim.tv_sec) * 1_000_000_000 + UInt64(status.st_mtim.tv_nsec)
   }
 
-  private func watchFiles(_ files: WatchedFiles, _ runner: GroupRunner) async {
-    guard let server = ports.rpc else { return }
-    let reloader = Reloader(configuration, files, ports, gate, runner, logger)
+  private func watchFiles(_ prepared: Prepared, _ settings: LiveSettings, _ runner: GroupRunner)
+    async
+  {
+    let alarms = OutsideAlarms(runner)
+    let reloader = Reloader(settings, prepared, ports, runner, alarms, logger)
     let surroundings = Task { [gate] in
-      var check = SurroundingsCheck(runner, server) { gate.rulesHash }
+      var check = SurroundingsCheck(runner, alarms) { gate.rulesHash }
       await check.run()
     }
     running.withLock {
@@ -246,7 +253,7 @@ package final class Agent: Sendable {
 
   // MARK: - Running
 
-  /// Reloads certificates, access rules and keys for access tokens, even if their files have not changed.
+  /// Reloads settings, certificates, access rules and keys for access tokens, even if their files have not changed.
   package func reload() async {
     let reloader = running.withLock { $0.reloader }
     await reloader?.look(always: true)

@@ -1,60 +1,122 @@
 import AccessGate
 import GroupRunner
 import Logging
+import Observability
 import Ports
+import Raft
 import Settings
 
-/// Reloads certificates, access rules and keys for access tokens: all of them on SIGHUP, and those whose files have
-/// changed every `tls.reload`. If a file is invalid, the previous version stays in force, and the error is logged once.
+/// Reloads certificates, access rules and keys for access tokens: all of them on SIGHUP, after the settings, and those whose
+/// files have changed every `tls.reload`. If a file is invalid, the previous version stays in force, the error is logged
+/// once, and an alarm is raised.
 actor Reloader {
-  private let configuration: AgentConfiguration
+  private typealias Part = LiveSettings.Part
+
+  /// How often expiry dates are checked, and a failed fetch of keys is repeated.
+  private static let checkInterval = Duration.seconds(10)
+  /// Age at which keys from a URL are fetched again, so that withdrawn ones lose their effect.
+  private static let maxKeyAge = Duration.seconds(300)
+  /// Maximum number of warnings that are logged about one file.
+  private static let maxWarnings = 100
+
+  private var settings: LiveSettings
+  private var configuration: AgentConfiguration { settings.configuration }
   private let ports: Ports
   private let gate: AccessGate
+  private let peerNames: PeerNames
   private let runner: GroupRunner
+  private let alarms: OutsideAlarms
   private let logger: Logger
+  private var certificates: Certificates
   private var files: WatchedFiles
-  /// The last error of each kind of file. Such an error may be temporary, so files with one are read again at each
-  /// check.
-  private var failures: [Kind: String] = [:]
+  private var configurationFile: [Int]?
+  /// The last error of each part. Such an error may be temporary, so files with one are read again at each check. Only
+  /// a lasting one raises the alarm: a certificate and its key are replaced one after the other.
+  private var failures: [Part: (error: String, isLasting: Bool)] = [:]
+  /// Number of reloads of keys that have begun. The result of a fetch counts only if it is the latest.
+  private var keyReloads = 0
+  private var latestLook: Task<Void, Never>?
   private var watch: Task<Void, Never>?
-
-  private enum Kind: String {
-    case certificates
-    case rules = "access rules"
-    case tokenKeys = "keys for access tokens"
-  }
+  private var tasks: [Task<Void, Never>] = []
+  private var isStopped = false
 
   init(
-    _ configuration: AgentConfiguration, _ files: WatchedFiles, _ ports: Ports,
-    _ gate: AccessGate, _ runner: GroupRunner, _ logger: Logger
+    _ settings: LiveSettings, _ prepared: Agent.Prepared, _ ports: Ports, _ runner: GroupRunner,
+    _ alarms: OutsideAlarms, _ logger: Logger
   ) {
-    self.configuration = configuration
-    self.files = files
+    self.settings = settings
+    files = prepared.files
+    configurationFile = settings.file.map(WatchedFiles.state)
+    certificates = prepared.certificates
+    peerNames = prepared.certificates.peerNames
+    gate = prepared.gate
     self.ports = ports
-    self.gate = gate
     self.runner = runner
+    self.alarms = alarms
     self.logger = logger
   }
 
-  /// Checks the files periodically until `stop` is called.
-  func start() {
-    let interval = configuration.reload
-    guard interval > .zero, watch == nil else { return }
-    watch = Task { [weak self] in
-      while !Task.isCancelled {
-        try? await Task.sleep(for: interval)
-        await self?.look()
+  /// Fetches the keys if they are at a URL, and checks the files periodically until `stop` is called.
+  func start() async {
+    warn(gate.ruleWarnings + gate.keyWarnings)
+    await fetchKeys(always: true)
+    raiseAlarms()
+    watchFiles()
+    let fetching = Task {
+      for await _ in gate.keyDemand.requests where needsKeys(after: KeyDemand.pause) {
+        await fetchKeys()
+        if failures[.tokenKeys] != nil { try? await Task.sleep(for: KeyDemand.pause) }
       }
+    }
+    let checking = Task {
+      while (try? await Task.sleep(for: Self.checkInterval)) != nil {
+        raiseAlarms()
+        if needsKeys(after: Self.maxKeyAge) { gate.keyDemand.request() }
+      }
+    }
+    tasks = [fetching, checking]
+  }
+
+  func stop() async {
+    isStopped = true
+    watch?.cancel()
+    for task in tasks { task.cancel() }
+    await latestLook?.value
+  }
+
+  /// Reloads the files that have changed since the last check or, if `always` is true, the settings and all files.
+  func look(always: Bool = false) async {
+    // One after the other: otherwise a port could get older certificates after newer ones.
+    let look = Task { [previous = latestLook] in
+      await previous?.value
+      if !isStopped { await reloadFiles(always) }
+    }
+    latestLook = look
+    await look.value
+    if always { await fetchKeys(always: true) }
+  }
+
+  private func watchFiles() {
+    watch?.cancel()
+    let interval = configuration.reload
+    guard interval > .zero, !isStopped else { return }
+    watch = Task {
+      while (try? await Task.sleep(for: interval)) != nil { await look() }
     }
   }
 
-  func stop() {
-    watch?.cancel()
-    watch = nil
-  }
-
-  /// Reloads the files that have changed since the last check or, if `always` is true, all files.
-  func look(always: Bool = false) async {
+  private func reloadFiles(_ always: Bool) async {
+    if let file = settings.file {
+      let before = configurationFile
+      configurationFile = WatchedFiles.state(of: file)
+      if always {
+        await reload(.settings, always) { try reloadSettings() }
+      } else if configurationFile != before {
+        logger.notice(
+          "the configuration file has changed: it is read only on SIGHUP and at a start",
+          metadata: ["file": "\(file)"])
+      }
+    }
     let before = files
     // Recorded before the files are read, so that the next check notices a change in between.
     files = WatchedFiles(configuration)
@@ -64,46 +126,112 @@ actor Reloader {
     if always || files.rules != before.rules || failures[.rules] != nil {
       await reload(.rules, always, reloadRules)
     }
-    if configuration.tokenKeys != nil,
-      always || files.tokenKeys != before.tokenKeys || failures[.tokenKeys] != nil
+    if configuration.tokenKeysURL == nil,
+      always && configuration.tokenKeys != nil || settings.isChanged("auth.jwt.jwks")
+        || files.tokenKeys != before.tokenKeys || failures[.tokenKeys] != nil
     {
-      await reload(.tokenKeys, always, reloadTokenKeys)
+      await reload(.tokenKeys, always) {
+        try gate.reloadTokenKeys(configuration)
+        return await keysChanged()
+      }
     }
   }
 
   /// - Parameter read: reads the files and puts them in force; returns metadata for the log line.
   private func reload(
-    _ kind: Kind, _ always: Bool, _ read: () async throws -> Logger.Metadata
+    _ part: Part, _ always: Bool, _ read: () async throws -> Logger.Metadata
   ) async {
     do {
-      let metadata = try await read()
-      failures[kind] = nil
-      logger.info("\(kind.rawValue) were reloaded", metadata: metadata)
+      var metadata = try await read()
+      failures[part] = nil
+      let changed = settings.applied(part)
+      if !changed.isEmpty { metadata["changed"] = "\(changed.joined(separator: ", "))" }
+      raiseAlarms()
+      let result = part == .settings ? "read again" : "reloaded"
+      logger.info("\(part.rawValue) were \(result)", metadata: metadata)
     } catch {
-      guard always || failures[kind] != "\(error)" else { return }
-      failures[kind] = "\(error)"
-      logger.error(
-        "\(kind.rawValue) were not reloaded: the old ones stay in force",
-        metadata: ["error": "\(error)"])
+      fail(part, error, always)
     }
   }
 
+  private func fail(_ part: Part, _ error: any Error, _ always: Bool) {
+    let earlier = failures[part]?.error
+    failures[part] = ("\(error)", always || earlier != nil)
+    raiseAlarms()
+    guard always || earlier != "\(error)" else { return }
+    logger.error(
+      "\(part.rawValue) were not reloaded: the old ones stay in force",
+      metadata: ["error": "\(error)"])
+  }
+
+  private func reloadSettings() throws -> Logger.Metadata {
+    let overridden = try settings.reread()
+    warn(configuration.warnings)
+    keyReloads += 1
+    for (keys, message): ([String], Logger.Message) in [
+      (settings.needingRestart, "changed settings need a restart: the old values stay in force"),
+      (overridden, "changed settings have no effect: a flag or variable overrides the file"),
+    ] where !keys.isEmpty {
+      logger.warning(message, metadata: ["settings": "\(keys.joined(separator: ", "))"])
+    }
+    watchFiles()
+    return ["file": "\(settings.file ?? "")"]
+  }
+
   private func reloadTLS() async throws -> Logger.Metadata {
-    let certificates = try Certificates(configuration)
+    certificates = try Certificates(configuration)
     await ports.replace(certificates)
     runner.replaceTLS(certificates.peers)
-    return certificates.metadata
+    let peers = PeerCheck(configuration, certificates, peerNames)
+    if peers.hasPeers { warn(peers.obstacles) }
+    return certificates.metadata.merging(["crl": "\(configuration.revocations ?? "none")"]) { $1 }
   }
 
   private func reloadRules() async throws -> Logger.Metadata {
     try gate.reloadRules(configuration)
     await ports.recheckRights()
+    warn(gate.ruleWarnings)
     return ["file": "\(configuration.policy)"]
   }
 
-  private func reloadTokenKeys() async throws -> Logger.Metadata {
-    try gate.reloadTokenKeys(configuration)
+  private func needsKeys(after age: Duration) -> Bool {
+    failures[.tokenKeys] != nil || gate.keyDemand.isOlder(than: age)
+  }
+
+  /// Runs beside the reloads of files, which a slow identity provider must not delay.
+  private func fetchKeys(always: Bool = false) async {
+    keyReloads += 1
+    let number = keyReloads
+    do {
+      guard let keys = try await KeySetDownload(configuration)?.fetch(), number == keyReloads,
+        !isStopped
+      else { return }
+      let isNew = try gate.useFetchedKeys(keys, configuration)
+      if isNew || always || failures[.tokenKeys] != nil {
+        await reload(.tokenKeys, always, keysChanged)
+      }
+    } catch {
+      if number == keyReloads { fail(.tokenKeys, error, always) }
+    }
+  }
+
+  private func keysChanged() async -> Logger.Metadata {
     await ports.recheckRights()
+    warn(gate.keyWarnings)
     return ["file": "\(configuration.tokenKeys ?? "")"]
+  }
+
+  private func warn(_ warnings: [String]) {
+    for warning in warnings.prefix(Self.maxWarnings) { logger.warning("\(warning)") }
+  }
+
+  private func raiseAlarms() {
+    guard !isStopped else { return }
+    let failed = Part.allCases.compactMap { part -> ServerAlarm? in
+      guard let (error, isLasting) = failures[part], isLasting else { return nil }
+      return ServerAlarm("RELOAD_FAILED", "\(part.rawValue) cannot be loaded: \(error.prefix(500))")
+    }
+    alarms.replace(
+      .files, with: FileAlarms.ofExpiry(certificates) + FileAlarms.ofRules(gate) + failed)
   }
 }

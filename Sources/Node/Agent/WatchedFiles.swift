@@ -17,7 +17,7 @@ struct WatchedFiles: Sendable {
   }
 
   /// Returns numbers that differ for each version of a file. Empty if the file does not exist.
-  private static func state(of path: String) -> [Int] {
+  static func state(of path: String) -> [Int] {
     var status = stat()
     guard stat(path, &status) == 0 else { return [] }
     // The time of the last change, because users can set the modification time to any value.

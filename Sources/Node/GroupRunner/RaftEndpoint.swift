@@ -18,6 +18,7 @@ package final class RaftEndpoint: Sendable {
   /// Open streams of Raft messages from other servers.
   private let calls = Mutex<[ObjectIdentifier: UncheckedBox<ServerCall>]>([:])
   private let isPeer: @Sendable (ServerConnectionInfo) -> Bool
+  private let peerName: @Sendable (ServerConnectionInfo) -> String?
   private let permits: @Sendable (_ subject: String, _ action: String, _ log: String) -> Bool
   private let services = Mutex<Services?>(nil)
 
@@ -39,12 +40,15 @@ package final class RaftEndpoint: Sendable {
 
   /// - Parameters:
   ///   - isPeer: returns whether the client of a connection is a server of this cluster.
+  ///   - peerName: returns the name in that client's certificate; nil stands for the common name.
   ///   - permits: returns whether the access rules allow a client of another server an action on a log.
   package init(
     isPeer: @escaping @Sendable (ServerConnectionInfo) -> Bool,
+    peerName: (@Sendable (ServerConnectionInfo) -> String?)? = nil,
     permits: @escaping @Sendable (_ subject: String, _ action: String, _ log: String) -> Bool
   ) {
     self.isPeer = isPeer
+    self.peerName = peerName ?? { $0.identity?.commonName }
     self.permits = permits
   }
 
@@ -111,7 +115,7 @@ package final class RaftEndpoint: Sendable {
         }
       },
       method(.join) { [self] call in
-        let name = call.connection.identity?.commonName
+        let name = peerName(call.connection)
         return services.withLock { $0 }.map { services in
           AsyncCall { [self] (request: JoinRequest) -> Result<JoinResponse, Status> in
             // A server that has lost its disk still has the name and the certificate of the old member.
@@ -175,7 +179,7 @@ package final class RaftEndpoint: Sendable {
     guard !isPeer(call.connection) else { return nil }
     return Status(
       .permissionDenied,
-      "the certificate name \"\(call.connection.identity?.commonName ?? "")\" is not in tls.peerNames",
+      "the certificate name \"\(peerName(call.connection) ?? "")\" is not in tls.peerNames",
       reason: "ACL_DENIED", metadata: [("action", "peer")])
   }
 
@@ -197,7 +201,7 @@ package final class RaftEndpoint: Sendable {
     if let refusal = hello.refusal(by: runner.identity, featureLevel: level) {
       return RejectedCall(refusal, call)
     }
-    if let refusal = nameRefusal(call.connection.identity?.commonName, of: hello.from) {
+    if let refusal = nameRefusal(peerName(call.connection), of: hello.from) {
       return RejectedCall(refusal, call)
     }
     return start(runner, hello)

@@ -53,6 +53,8 @@ package struct AgentConfiguration: Sendable {
   package var certificate: String
   package var key: String
   package var authority: String
+  /// Whether an intermediate CA in `authority` is trusted without its root.
+  package var allowsPartialChain: Bool
   /// File with revocation lists; nil if there is none.
   package var revocations: String?
   /// How often certificates and access rules are checked for changes; zero turns this off.
@@ -60,8 +62,10 @@ package struct AgentConfiguration: Sendable {
   package var minimumTLS: TLSContext.MinimumVersion
   package var clientAuth: TLSContext.ClientAuthentication
   package var subject: PeerIdentity.SubjectSource
-  /// File with the keys that verify access tokens; nil if the server accepts none.
+  /// File or URL with the keys that verify access tokens; nil if the server accepts none.
   package var tokenKeys: String?
+  /// File with the CA of the server at that URL; nil for the system's CAs.
+  package var tokenKeysAuthority: String?
   package var tokenIssuer: String
   package var tokenAudience: String
   package var policy: String
@@ -155,6 +159,7 @@ package struct AgentConfiguration: Sendable {
     certificate = try read.file("tls.cert", "this node's certificate")
     key = try read.file("tls.key", "its private key")
     authority = try read.file("tls.ca", "the CA of clients and servers")
+    allowsPartialChain = try read.choice("tls.partialChain", Switch.self) == .on
     revocations = values["tls.crl"].text.isEmpty ? nil : values["tls.crl"].text
     reload = try read.duration("tls.reload", .zero)
     try read.check(
@@ -162,6 +167,7 @@ package struct AgentConfiguration: Sendable {
     minimumTLS = try read.choice("tls.minVersion", TLSContext.MinimumVersion.self)
     clientAuth = try read.choice("tls.clientAuth", TLSContext.ClientAuthentication.self)
     tokenKeys = values["auth.jwt.jwks"].text.isEmpty ? nil : values["auth.jwt.jwks"].text
+    tokenKeysAuthority = values["auth.jwt.ca"].text.isEmpty ? nil : values["auth.jwt.ca"].text
     tokenIssuer = values["auth.jwt.issuer"].text
     tokenAudience = values["auth.jwt.audience"].text
     for (key, text) in [("auth.jwt.issuer", tokenIssuer), ("auth.jwt.audience", tokenAudience)] {

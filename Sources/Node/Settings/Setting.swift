@@ -43,15 +43,17 @@ extension Setting {
     tls.cert                    |                | PEM file: the server's certificate chain.
     tls.key                     |                | PEM file: the private key of the certificate in tls.cert, mode 0600.
     tls.ca                      |                | PEM file: the CA that signs the certificates of clients and servers.
+    tls.partialChain            | off            | Trust an intermediate CA in tls.ca without its root: on or off.
     tls.crl                     |                | PEM file: revocation lists of every CA in tls.ca (default: none).
     tls.reload                  | 2s             | How often certificates and access rules are checked for changes; 0s = on SIGHUP only.
     tls.minVersion              | 1.2            | Minimum TLS version: 1.2 or 1.3.
-    tls.peerNames               |                | Common names of the servers' certificates, separated by commas, such as node* (default: this server's own).
+    tls.peerNames               |                | Names in the servers' certificates (common names, or as in auth.subject), separated by commas, such as node* (default: this server's own).
     tls.clientAuth              | require        | Certificates of clients: require, or optional if they have access tokens.
     http.tls                    | on             | TLS on listen.http, on or off; off only on a loopback address, where clients are then called anonymous.
     http.origins                |                | Origins of the web pages that may use listen.http, such as https://app.example.com, separated by commas (default: none).
     auth.subject                | cn             | Certificate field that identifies a client: cn, san-dns, san-uri or dn.
-    auth.jwt.jwks               |                | JSON file: the keys (JWK set) that verify access tokens (default: no tokens).
+    auth.jwt.jwks               |                | JSON file or https URL: the keys (JWK set) that verify access tokens (default: no tokens).
+    auth.jwt.ca                 |                | PEM file: the CA that signs the certificate at the URL in auth.jwt.jwks (default: the system's CAs).
     auth.jwt.issuer             |                | Issuer (iss) that access tokens must have.
     auth.jwt.audience           |                | Audience (aud) that access tokens must have.
     acl.policy                  |                | CSV file: access rules.

@@ -12,7 +12,8 @@ struct Check: AsyncParsableCommand {
         distlogd check --config node1.yaml
 
       Prints every setting and where it comes from. Also checks that the data folder is writable and its format is supported. \
-      Exits 0 if `serve` would start with these settings, otherwise with the exit code of `serve`: 78 or 74.
+      Exits 0 if `serve` would start with these settings, otherwise with the exit code of `serve`: 78 or 74. \
+      Exits 78, too, if the servers in join.seeds could not connect to one with this certificate.
       """)
 
   @OptionGroup var options: ServerOptions
@@ -31,7 +32,9 @@ struct Check: AsyncParsableCommand {
     }
     do {
       let configuration = try AgentConfiguration(values)
-      _ = try Agent.prepare(configuration)
+      try await Agent.check(configuration) {
+        try? FileHandle.standardError.write(contentsOf: Data("warning: \($0)\n".utf8))
+      }
       try configuration.checkDataFolder()
     } catch {
       Exit.leave(error)

@@ -13,7 +13,8 @@ struct Serve: AsyncParsableCommand {
         distlogd serve --config node1.yaml
 
       On SIGTERM or SIGINT, finishes accepted requests and stops; a second signal stops immediately. SIGHUP reloads \
-      certificates, revocation lists, access rules and token keys. Changed files are also reloaded without a signal, within tls.reload. \
+      certificates, revocation lists, access rules and token keys, with the settings that name them, and logs which \
+      other changed settings need a restart. These files are also reloaded without a signal, within tls.reload. \
       SIGUSR1 logs debug messages for \(LogVerbosity.minutes) minutes, or ends that.
       """)
 
@@ -23,10 +24,15 @@ struct Serve: AsyncParsableCommand {
 
   func run() async throws {
     let signals = Exit.orLeave { try Signals(endsWithInput: stopWithStdin) }
-    let configuration = Exit.orLeave { try AgentConfiguration(options.values()) }
+    let values = Exit.orLeave { try options.values() }
+    let configuration = Exit.orLeave { try AgentConfiguration(values) }
     let logger = Self.logger(configuration)
     for warning in configuration.warnings { logger.warning("\(warning)") }
-    let starting = Task { try await Agent.start(configuration, logger: logger) }
+    let file = options.config ?? ProcessInfo.processInfo.environment["DISTLOG_CONFIG"]
+    let settings = Exit.orLeave {
+      try LiveSettings(configuration, values, file: file) { [options] in try options.values() }
+    }
+    let starting = Task { try await Agent.start(settings, logger: logger) }
     let stopRequests = Self.stopSignal(signals, starting, logger)
     let agent: Agent
     do {

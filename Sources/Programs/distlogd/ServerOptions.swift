@@ -38,6 +38,8 @@ struct ServerOptions: ParsableArguments {
   var tlsKey: String?
   @Option(name: .long, help: help("tls.ca"))
   var tlsCa: String?
+  @Option(name: .long, help: help("tls.partialChain"))
+  var tlsPartialChain: String?
   @Option(name: .long, help: help("tls.crl"))
   var tlsCrl: String?
   @Option(name: .long, help: help("tls.reload"))
@@ -58,6 +60,8 @@ struct ServerOptions: ParsableArguments {
   var authSubject: String?
   @Option(name: .long, help: help("auth.jwt.jwks"))
   var authJwtJwks: String?
+  @Option(name: .long, help: help("auth.jwt.ca"))
+  var authJwtCa: String?
   @Option(name: .long, help: help("auth.jwt.issuer"))
   var authJwtIssuer: String?
   @Option(name: .long, help: help("auth.jwt.audience"))
@@ -148,7 +152,8 @@ struct ServerOptions: ParsableArguments {
       "listen.http": listenHttp, "listen.health": listenHealth, "tls.clientAuth": tlsClientAuth,
       "http.tls": httpTls, "http.origins": httpOrigins,
       "limits.httpConnections": limitsHttpConnections, "auth.jwt.jwks": authJwtJwks,
-      "auth.jwt.issuer": authJwtIssuer,
+      "auth.jwt.issuer": authJwtIssuer, "auth.jwt.ca": authJwtCa,
+      "tls.partialChain": tlsPartialChain,
       "auth.jwt.audience": authJwtAudience,
       "log.slowRequest": logSlowRequest, "log.format": logFormat, "shutdown.drain": shutdownDrain,
       "join.voters": joinVoters, "join.promoteAfter": joinPromoteAfter,

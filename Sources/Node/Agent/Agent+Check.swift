@@ -1,0 +1,29 @@
+import AccessGate
+import Ports
+import Raft
+package import Settings
+
+extension Agent {
+  /// Reads certificates, access rules and keys as a start would, and reports what will not work.
+  /// - Throws: the error of `prepare`, or `ConfigurationError` if the other servers could not connect to this one.
+  package static func check(
+    _ configuration: AgentConfiguration, warn: (String) -> Void
+  ) async throws {
+    let prepared = try prepare(configuration)
+    let (gate, certificates) = (prepared.gate, prepared.certificates)
+    do {
+      if let keys = try await KeySetDownload(configuration)?.fetch() {
+        try gate.useFetchedKeys(keys, configuration)
+      }
+    } catch {
+      warn("\(error)")
+    }
+    let peers = PeerCheck(configuration, certificates, certificates.peerNames)
+    let expiries = FileAlarms.ofExpiry(certificates).map(\.message)
+    for warning in gate.ruleWarnings + gate.keyWarnings + expiries + peers.doubts { warn(warning) }
+    guard !peers.hasPeers || peers.obstacles.isEmpty else {
+      throw ConfigurationError(peers.obstacles.joined(separator: "\n"))
+    }
+    for obstacle in peers.obstacles { warn(obstacle) }
+  }
+}
