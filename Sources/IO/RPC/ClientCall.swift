@@ -88,7 +88,7 @@ package final class ClientCall {
     guard state.sendMessage() else { return }
     guard let stream, let connection else {
       let start = waitingBytes.count
-      waitingBytes.append(contentsOf: repeatElement(0, count: MessagePrefix.size + capacity))
+      waitingBytes.append(contentsOf: [UInt8](repeating: 0, count: MessagePrefix.size + capacity))
       let used = waitingBytes.withUnsafeMutableBytes { bytes in
         Self.frame(UnsafeMutableRawBufferPointer(rebasing: bytes[start...]), fill)
       }

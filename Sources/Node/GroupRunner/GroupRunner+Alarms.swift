@@ -103,7 +103,7 @@ extension GroupRunner {
     guard !replica.otherDefaults.isEmpty else { return nil }
     return ServerAlarm(
       "RETENTION_DIFFERS",
-      "the settings logs.retention* or logs.retainForCursors* of \(replica.otherDefaults.joined(separator: ", ")) differ from "
+      "the settings logs.retention* or logs.retain* of \(replica.otherDefaults.joined(separator: ", ")) differ from "
         + "this leader's. Those of whichever server leads delete records on all servers: make them equal"
     )
   }

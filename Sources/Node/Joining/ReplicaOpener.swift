@@ -88,6 +88,7 @@ package struct ReplicaOpener: Sendable {
     settings.slowDisk = configuration.slowDisk.nanoseconds
     settings.maxVoters = configuration.maxVoters
     settings.packs = configuration.packs
+    if configuration.retainsWhenFull { settings.holdsEndAfter = nil }
     settings.freeSpace = configuration.freeSpace
     settings.retainsForCursors = configuration.retainsForCursors
     settings.maxBytesForCursors = UInt64(configuration.maxBytesForCursors)

@@ -82,6 +82,7 @@ package struct AgentConfiguration: Sendable {
   package var createsLogs: Bool
   /// How much is kept for that reason alone, in bytes.
   package var maxBytesForCursors: Int
+  package var retainsWhenFull: Bool
   package var recordBytes: Int
   /// Maximum size of a message from a client. The default is that of gRPC libraries.
   package var messageBytes = 4 << 20
@@ -185,6 +186,7 @@ package struct AgentConfiguration: Sendable {
       bytes: UInt64(try read.size("logs.retentionBytes", 0...(1 << 60))),
       age: try read.duration("logs.retentionAge", .zero).nanoseconds)
     retainsForCursors = try read.choice("logs.retainForCursors", Switch.self) == .on
+    retainsWhenFull = try read.choice("logs.retainWhenFull", Switch.self) == .on
     maxBytesForCursors = try read.size("logs.retainForCursorsBytes", 0...(1 << 60))
     createsLogs = try read.choice("logs.autoCreate", Switch.self) == .on
     recordBytes = try read.size("logs.maxRecordBytes", 1...(3 << 20))

@@ -66,6 +66,7 @@ extension Setting {
     logs.retentionAge           | 0s             | How long each log keeps its records, unless it has a limit of its own; 0s = for ever.
     logs.retainForCursors       | off            | Keep records that a cursor has not passed yet although they exceed these limits: on or off.
     logs.retainForCursorsBytes  | 1GiB           | Maximum size of what is kept for cursors alone.
+    logs.retainWhenFull         | off            | Keep those records even if full disks have stopped writes for a minute: on or off.
     logs.autoCreate             | off            | Create a log with its first record, if the rules allow the client to create it: on or off.
     logs.maxRecordBytes         | 1MiB           | Maximum record size: value, key and headers; up to 3MiB.
     raft.heartbeat              |                | Deprecated. Heartbeat interval of the leader (default: an eighth of raft.electionTimeout, 50ms at most).

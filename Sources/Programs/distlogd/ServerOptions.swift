@@ -88,6 +88,8 @@ struct ServerOptions: ParsableArguments {
   var logsRetainForCursors: String?
   @Option(name: .long, help: help("logs.retainForCursorsBytes"))
   var logsRetainForCursorsBytes: String?
+  @Option(name: .long, help: help("logs.retainWhenFull"))
+  var logsRetainWhenFull: String?
   @Option(name: .long, help: help("logs.maxRecordBytes"))
   var logsMaxRecordBytes: String?
   @Option(name: .long, help: help("raft.electionTimeout"))
@@ -142,6 +144,7 @@ struct ServerOptions: ParsableArguments {
       "logs.autoCreate": logsAutoCreate, "logs.retentionBytes": logsRetentionBytes,
       "logs.retentionAge": logsRetentionAge,
       "logs.retainForCursors": logsRetainForCursors,
+      "logs.retainWhenFull": logsRetainWhenFull,
       "logs.retainForCursorsBytes": logsRetainForCursorsBytes,
       "logs.maxRecordBytes": logsMaxRecordBytes,
       "raft.heartbeat": raftHeartbeat, "limits.messageBytes": limitsMessageBytes,

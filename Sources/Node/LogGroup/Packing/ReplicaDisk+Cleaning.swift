@@ -252,8 +252,9 @@ extension ReplicaDisk {
         return try checkpointed.withLock { (_) throws(CommitLogError) in
           try engine.installAsPack(segment.indexes)
         }
-      } catch .io(_, "link", _) {
-        // The file system has no hard links.
+      } catch {
+        // The file system may have no hard links.
+        guard case .io(_, let call, _) = error, call == "link" else { throw error }
       }
     }
     if bytes <= segment.bytes || run.pressure < .high { try copy(segment, run) }

@@ -110,9 +110,10 @@ extension ReplicaDisk {
         if let fetched = run.fetched, try !store(fetched, run) { throw .invalidPieces }
         try storeSoundRecords(run)
         if run.isStalled, !run.liveness.isAhead { result.lost = try closeDeadGaps(run) }
-      } catch .diskFull(let file) {
+      } catch {
+        guard case .diskFull = error else { throw error }
         // Cleaning may make the space.
-        result.failure = .diskFull(file: file)
+        result.failure = error
       }
       if run.knowsDeletions {
         try settleMissingRecords(run.liveness)
