@@ -24,7 +24,7 @@ def a_list_that_is_added_to_the_configuration_stops_a_revoked_client(workspace):
     site.client("cert", "revoke", "nobody")
     site.reload({"tls.crl": workspace.certificates / "ca.crl"}, "certificates were reloaded", "tls.crl")
     true("revoked" in site.client("produce", "after", name="nobody", code=76), "the client is told why")
-    equal(site.client("consume"), "before\n")
+    true(site.client("consume").startswith("before\n1 record,"), "the log has only the first record")
     site.await_alarms()
 
 
