@@ -21,8 +21,8 @@ package final class ServiceLoop: @unchecked Sendable {
   let requests: ProduceRequestReader
   /// The last valid name of a named log in a produce request.
   private var lastLog: String?
-  /// Whether this server has caught up with a leader for `refusalOfNamedLogs`.
-  private var hasCaughtUp = false
+  /// Until when `refusalOfNamedLogs` relies on the feature level that a leader has confirmed.
+  private var levelLeaseEnd = ContinuousClock.now
   /// Produce requests received in this iteration of the event loop.
   private var batch: AppendBatch?
   /// Requests of ProduceStream calls received in this iteration of the event loop. They have a batch of their own,
@@ -201,16 +201,23 @@ package final class ServiceLoop: @unchecked Sendable {
     return name
   }
 
-  /// Clients do not retry after `FEATURE_LEVEL`. So a follower answers it only after it has caught up with a leader once:
-  /// until then, the entry that raises the level may be on its way.
+  /// Clients do not retry after `FEATURE_LEVEL`. So a follower answers it only if it has just caught up with a leader:
+  /// otherwise the entry that raises the level may be on its way.
   private func refusalOfNamedLogs() -> Status {
     let status = core.runner.status
     guard status.leader != nil else { return Status(.noLeader) }
-    if status.isReady || hasCaughtUp, !core.runner.logs.hasNamedLogs {
+    let now = ContinuousClock.now
+    // The data folder gets the new level before its entry is committed.
+    let isRising = core.runner.log.engine.featureLevel >= FeatureLevel.namedLogs
+    if status.isReady || now < levelLeaseEnd && !isRising, !core.runner.logs.hasNamedLogs {
       return core.needsLevel(.logs)
     }
-    catchUp { [weak self] refusal in if refusal == nil { self?.hasCaughtUp = true } }
-    return .notReady
+    catchUp { [weak self] refusal in
+      if refusal == nil { self?.levelLeaseEnd = now + GroupRunner.levelLease }
+    }
+    return Status(
+      .unavailable, "this server is asking the leader whether the feature level allows named logs",
+      reason: "NOT_READY", retryAfter: .milliseconds(200))
   }
 
   @inline(__always)
