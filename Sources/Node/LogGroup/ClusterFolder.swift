@@ -35,6 +35,8 @@ package struct ClusterFolder<D: Disk> {
     if disk.exists(path + "/identity") { return try adopt(own) }
     let lock = try lock()
     defer { withExtendedLifetime(lock) {} }
+    // Throws after an interrupted restore, which can be repeated only while the folder has no other files.
+    _ = try LogIdentity(ofDataFolder: path, disk: disk)
     if let state = try recorded() { return state }
     let state = BootstrapState(.alone, .random())
     try file.write(state)
