@@ -100,8 +100,8 @@ extension GroupRunner {
     let mayOmitState = salvages && !logs.named.wasUsed
     do throws(CommitLogError) {
       if mayOmitState, let first = log.segmentFiles.first { try log.check(first.path) }
-      return try replica.disk.withFirstState { (state) throws(CommitLogError) in
-        try log.backupStream(committedEnd: committedEnd, state: state)
+      return try replica.disk.withFirstState { (state, index) throws(CommitLogError) in
+        try log.backupStream(committedEnd: committedEnd, state: state, stateIndex: index)
       }
     } catch {
       guard mayOmitState, error.isDamage else { throw error }

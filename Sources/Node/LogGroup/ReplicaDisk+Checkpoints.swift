@@ -174,24 +174,6 @@ extension ReplicaDisk {
     }
   }
 
-  /// Calls `begin` with the serialized state before the log's first entry. No segment is removed meanwhile.
-  package func withFirstState<Value: Sendable>(
-    _ begin: ([UInt8]) throws(CommitLogError) -> Value
-  ) throws(CommitLogError) -> Value {
-    try checkpointed.withLock { (known) throws(CommitLogError) in
-      let first = engine.firstIndex
-      let state = try state(through: first - 1, known)
-      guard state.position.index == first - 1 else {
-        throw .corrupt(
-          file: engine.folder, position: 0, offset: 0,
-          what:
-            "the state before the log's first entry is damaged; ask another server, or use `backup --local`"
-        )
-      }
-      return try begin(state.serialized())
-    }
-  }
-
   /// Calls `begin` with the serialized state before the log's first entry, or the earliest later one if that is lost,
   /// and with the last entry that the state includes. No segment is removed meanwhile.
   package func withFirstState<Value: Sendable>(
