@@ -1,0 +1,109 @@
+"""What `cluster status`, `verify` and `upgrade` report is true of all logs and all servers.
+
+    cluster_reports.py [CHECK ...]
+"""
+
+import errno
+import json
+import pathlib
+import struct
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
+
+import grpc
+
+import checks
+import clusters
+import crc32c
+import faults
+import servers
+import stubs
+from checks import equal, true, within
+from logclient import Client
+from packing import FLAGS, MIB, alarms, distlogd, files
+from restoring import single
+from stubs import log_pb2 as pb
+
+check = checks.Checks()
+
+
+@check
+def status_and_verify_sum_up_all_logs(workspace):
+    cluster, _, client = single(workspace)
+    for name in "a", "b":
+        client.create(name)
+        client.produce(name, *[name.encode()] * 10)
+    client.truncate("b", 3)
+    client.produce("", b"x")
+    status, verified = (json.loads(cluster.client("cluster", verb, "-o", "json")) for verb in ("status", "verify"))
+    equal([(sums["logs"], sums["records"]) for sums in (status["servers"][0], verified)], [(3, 18)] * 2)
+    equal(cluster.client("cluster", "status").split(b"\nnode1 ")[1].splitlines()[0].split()[-3:], [b"3", b"18", b"up"])
+    before = cluster.client("cluster", "verify")
+    true(b"18 records in 3 logs" in before, before)
+    client.produce("a", b"more")
+    checksums = {table.splitlines()[1].split()[-1] for table in (before, cluster.client("cluster", "verify"))}
+    equal(len(checksums), 2, "checksums before and after a write to a named log")
+
+
+@check
+def verify_fails_while_a_server_that_lacks_records_catches_up(workspace):
+    cluster = clusters.Cluster(workspace, flags=FLAGS)
+    disks = {node.id: faults.Faults(workspace, node) for node in cluster.nodes}
+    leader = cluster.start().leader(60)
+    client, full = Client(leader), next(node for node in cluster.nodes if node is not leader)
+    client.create("other")
+    client.update("default", retention_bytes=2 * MIB, retain_for_cursors=pb.TOGGLE_ON)
+    cluster.client("cursor", "set", "slow", "--to", "0")
+    for _ in range(20):
+        client.produce("default", bytes(MIB // 4))
+    cluster.await_same_end()
+    # A folder with the name of this file makes fetching fail.
+    obstacle = files(full, "meta")[0].with_name("fetched.pack.new")
+    obstacle.mkdir()
+    disks[full.id].arm(faults.WRITE | faults.RESERVE, 1, error=errno.ENOSPC, lasting=True, only=".store")
+    client.produce("default", bytes(900_000))
+    within(30, lambda: "INCOMPLETE" in alarms(leader), "the follower has dropped records")
+    for node in cluster.nodes:
+        node.kill()
+        # Without a leader, no server catches up.
+        node.flags = [*FLAGS[:2], "--raft-election-timeout", "30s"]
+    disks[full.id].disarm()
+    obstacle.rmdir()
+    cluster.start()
+    within(20, lambda: cluster.client("cluster", "status", code=10).count(b"does not answer") == 0, "all servers answer")
+    cluster.client("cluster", "verify", "--timeout", "2s", servers_at=leader.address, code=10, says=f"{full.id} is catching up")
+
+
+def backup_at_level_0():
+    """An empty backup of format 1."""
+    header = struct.pack("<HIH32s10Q", 1, 0, 0, bytes(range(32)), 0, 1, 0, 0, 0, 1, 0, 0, 0, 0)
+    return b"DLIM" + struct.pack("<I", crc32c.of(header)) + header + struct.pack("<II24x", 0, crc32c.of(bytes(28)))
+
+
+def refusal(client):
+    try:
+        client.produce("orders", b"x")
+    except grpc.RpcError as error:
+        return stubs.Failure(error).info.reason
+    return None
+
+
+@check
+def no_server_refuses_a_feature_after_the_upgrade(workspace):
+    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=FLAGS)
+    (workspace.path / "backup").write_bytes(backup_at_level_0())
+    distlogd("restore", workspace.path / "backup", "--data", cluster.nodes[0].data)
+    cluster.start()
+    slow = cluster.another()
+    disk = faults.Faults(workspace, slow)
+    client = Client(slow.start())
+    within(30, lambda: refusal(client) == "FEATURE_LEVEL", "the follower refuses named logs")
+    disk["delay"] = 200_000_000
+    cluster.client("cluster", "upgrade", "--yes", "--timeout", "50s")
+    true(refusal(client) in ("LOG_NOT_FOUND", "NOT_READY"), "the follower does not blame the feature level")
+
+
+if __name__ == "__main__":
+    checks.give_up_after(900)
+    sys.exit(check.run_apart(servers.Workspace, only=sys.argv[1:]))
