@@ -5,6 +5,7 @@ extension ConsumeOptions {
     var request = ConsumeRequest()
     request.log = log
     request.logID = logID
+    request.history = history
     request.logs = logs
     request.position = position
     request.maxRecords = max(2, maxRecords)
@@ -80,15 +81,17 @@ extension ConsumeOptions {
   mutating func resume(after batch: RecordBatch) {
     guard logs.isEmpty else { return position = batch.position }
     logID = batch.logID
+    history = batch.history
     start = .offset(batch.nextOffset)
     if stop == .end { stop = .offset(batch.endOffset) }
   }
 
   /// Moves the start forward to `position`, up to which the server has read. With a key filter, that can be far beyond
   /// the last record returned. `earliest` becomes an offset, too: later it could lie beyond records that were not read.
-  mutating func resume(at position: UInt64?) {
+  mutating func resume(at position: (offset: UInt64, history: UInt64)?) {
     guard logs.isEmpty, let position else { return }
-    if case .offset(let offset) = start, position <= offset { return }
-    start = .offset(position)
+    if case .offset(let offset) = start, position.offset < offset { return }
+    start = .offset(position.offset)
+    history = position.history
   }
 }

@@ -66,6 +66,8 @@ public struct ConsumeOptions: Sendable, Equatable {
   public var maxBytes: UInt32 = 256 << 10
   /// Whether to reconnect after a lost connection and continue at the next offset. If false, the read fails.
   public var reconnects = true
+  /// The `ConsumeResponse.history` of `start`, if a server has sent that offset.
+  var history: UInt64?
 
   /// Creates options for a read of the whole default log that then waits for new records.
   public init() {}

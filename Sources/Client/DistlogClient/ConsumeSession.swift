@@ -152,10 +152,14 @@ package final class ConsumeSession {
     let staysAtLeader = options.stop == .end
     let resolvesNames = options.hasOnlyNames && !staysAtLeader
     awaitsPosition = resolvesNames && !options.logs.isEmpty
-    var channel =
-      staysAtLeader || resolvesNames
-      ? try await seeds.leader(before: limit, retries: false)
-      : try await seeds.reader(before: limit)
+    var channel: RPCChannel
+    if options.hasOnlyNames {
+      channel = try await seeds.leaderAmongMembers(before: limit)
+    } else if staysAtLeader {
+      channel = try await seeds.leader(before: limit, retries: false)
+    } else {
+      channel = try await seeds.reader(before: limit)
+    }
     self.channel = channel
     hasConnected = true
     // Replace a start such as "next" with its offset now. After an outage, it would mean a later offset.
@@ -165,6 +169,7 @@ package final class ConsumeSession {
       options.resume(after: position)
       // The read itself counts the records that are already deleted.
       options.start = .offset(position.nextOffset - position.lostRecords)
+      if position.lostRecords > 0 { options.history = nil }
     }
     if resolvesNames, !awaitsPosition {
       if options.logID == 0 {

@@ -23,6 +23,7 @@ final class ConsumeStream: @unchecked Sendable {
     var lastServed: NIODeadline?
     /// The offset at which to continue after the newest message, which may be a heartbeat without records.
     var position: UInt64 = 0
+    var history: UInt64 = 0
   }
 
   private let channel: RPCChannel
@@ -81,7 +82,9 @@ final class ConsumeStream: @unchecked Sendable {
   }
 
   /// The offset at which to continue after all batches received so far; nil before the first message.
-  var position: UInt64? { shared.withLock { $0.lastServed == nil ? nil : $0.position } }
+  var position: (offset: UInt64, history: UInt64)? {
+    shared.withLock { $0.lastServed == nil ? nil : ($0.position, $0.history) }
+  }
 
   var lastServed: NIODeadline? { shared.withLock { $0.lastServed } }
 
@@ -162,6 +165,7 @@ extension ConsumeStream: ClientCallHandler {
         shared.lastHeard = .now()
         shared.lastServed = shared.lastHeard
         shared.position = max(shared.position, batch.nextOffset)
+        shared.history = batch.history
         guard isForReader else { return nil as Waiter? }
         shared.batches.append(batch)
         return shared.waiter.take()

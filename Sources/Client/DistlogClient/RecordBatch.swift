@@ -25,6 +25,8 @@ public struct RecordBatch: Sendable {
   public private(set) var gap: Gap?
   /// Whether the server gets no new records at the moment.
   private(set) var isStalled = false
+  /// Belongs to `nextOffset`: a restore or a recovery may use that offset again.
+  private(set) var history: UInt64 = 0
 
   /// Size of the message in bytes. The server may send as many again when the batch is consumed.
   package var messageBytes: Int { message.count }
@@ -47,6 +49,7 @@ public struct RecordBatch: Sendable {
       case .varint(16): isStalled = try reader.bool()
       case .varint(17): logID = try reader.varint()
       case .length(18): gap = Gap(rawValue: try reader.string(field: 18))
+      case .varint(30): history = try reader.varint()
       default: try reader.skip(tag)
       }
     }

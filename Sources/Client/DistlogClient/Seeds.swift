@@ -145,6 +145,17 @@ actor Seeds {
     }
   }
 
+  /// Like `leader`, but also asks the members that this search has learned: a server that is cut off names no leader.
+  func leaderAmongMembers(
+    before limit: ContinuousClock.Instant
+  ) async throws(DistlogError) -> RPCChannel {
+    let known = addresses.count
+    let first = try await leader(before: limit, retries: false)
+    guard leader == nil, addresses.count > known else { return first }
+    let second = try? await leader(before: limit - (limit - .now) / 2, retries: false)
+    return leader == nil ? first : second ?? first
+  }
+
   func awaitLeader(before limit: ContinuousClock.Instant) async throws(DistlogError) {
     _ = try await retrying(before: limit, retries: true) { seeds throws(DistlogError) in
       try await seeds.findLeader(before: limit, isRequired: true)
