@@ -5087,7 +5087,7 @@ const ProtobufCMessageDescriptor raft__v1__named_log_start__descriptor =
   (ProtobufCMessageInit) raft__v1__named_log_start__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__deletions__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raft__v1__deletions__field_descriptors[4] =
 {
   {
     "logs",
@@ -5125,16 +5125,29 @@ static const ProtobufCFieldDescriptor raft__v1__deletions__field_descriptors[3] 
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "successors",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__Deletions, n_successors),
+    offsetof(Raft__V1__Deletions, successors),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__deletions__field_indices_by_name[] = {
   1,   /* field[1] = forgotten */
   0,   /* field[0] = logs */
+  3,   /* field[3] = successors */
   2,   /* field[2] = trims */
 };
 static const ProtobufCIntRange raft__v1__deletions__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raft__v1__deletions__descriptor =
 {
@@ -5144,7 +5157,7 @@ const ProtobufCMessageDescriptor raft__v1__deletions__descriptor =
   "Raft__V1__Deletions",
   "raft.v1",
   sizeof(Raft__V1__Deletions),
-  3,
+  4,
   raft__v1__deletions__field_descriptors,
   raft__v1__deletions__field_indices_by_name,
   1,  raft__v1__deletions__number_ranges,

@@ -62,6 +62,7 @@ extension Replica {
     // Equal tables share their memory.
     if catchesUp {
       applied.logs = latest.logs
+      applied.deletions = latest.deletions
     } else if pending.isEmpty {
       latest.logs = applied.logs
     }

@@ -31,7 +31,7 @@ package struct ReplicatedState: Sendable {
   }
 
   /// Updates the state with the next entry. `mutant` is a deliberate bug, set only by the simulator.
-  /// - Parameter skipsParts: whether the caller brings `logs` up to date by itself.
+  /// - Parameter skipsParts: whether the caller brings `logs` and `deletions` up to date by itself.
   mutating func apply(_ entry: PendingEntry, _ mutant: RaftMutant? = nil, skipsParts: Bool = false)
   {
     let header = entry.header

@@ -20,6 +20,14 @@ package struct HistoryOffset: Equatable, Sendable {
     return "_\(history)"
   }
 
+  /// This offset as HTTP clients get it. They hold no log id, so in a log that has the name of a deleted one, its id counts
+  /// as a history. It is taken plus 1, because a history's first log has the id of the history.
+  /// - Parameter successor: the id of such a log; nil for another log.
+  func marked(by successor: UInt64?) -> HistoryOffset {
+    guard let successor, offset > 0, history != Histories.unknown else { return self }
+    return HistoryOffset(offset, history: max(history ?? 0, successor + 1))
+  }
+
   /// Throws if the reader has read records that were given up. Must be repeated while the offset is beyond `end`.
   func check(in histories: Histories, of log: UInt64, end: UInt64) throws(Status) {
     guard let history,
@@ -45,8 +53,13 @@ extension LogServiceCore {
 extension LogService {
   /// An offset that the leader has returned for a write, as clients get it.
   package func withHistory(_ offset: UInt64, of name: String) -> HistoryOffset {
-    let logs = core.runner.logs.named
+    let committed = core.runner.logs
+    let (logs, deletions) = (committed.named, committed.deletions)
+    if offset > 0, logs[name] == nil, deletions.names.contains(name) {
+      return HistoryOffset(offset, history: Histories.unknown)
+    }
     let id = LogName.isDefault(name) ? 0 : logs[name]?.id ?? logs.nextID
     return HistoryOffset(offset, history: core.history(before: offset, of: id))
+      .marked(by: deletions.successors.contains(id) ? id : nil)
   }
 }

@@ -52,6 +52,8 @@ package final class LogFollower: TailWaiter, OpenCall {
   private var job: ReaderThread.Job?
   private var coldReads = 0
   private var histories = Histories()
+  /// The log's id, if a deleted log had its name.
+  private var successor: UInt64?
   /// The log's offsets at the last look.
   package private(set) var offsets: Range<UInt64> = 0..<0
   /// Why this server may lack acknowledged records; nil if it had all when the read began.
@@ -75,6 +77,7 @@ package final class LogFollower: TailWaiter, OpenCall {
   /// An offset up to the log's end, as clients get it.
   package func withHistory(_ offset: UInt64) -> HistoryOffset {
     HistoryOffset(offset, history: histories.id(before: offset, of: log?.id ?? 0))
+      .marked(by: successor)
   }
 
   /// Differs for logs that have had the same name, also in other clusters, and for other records before `next`.
@@ -140,7 +143,7 @@ package final class LogFollower: TailWaiter, OpenCall {
     case .end: ready(at: offsets.upperBound)
     case .offset(let start):
       do throws(Status) {
-        try start.check(in: histories, of: log?.id ?? 0, end: offsets.upperBound)
+        try checkOrigin(of: start)
         guard start.offset <= offsets.upperBound else {
           throw Status.offsetOutOfRange(offset: start.offset, available: offsets)
         }
@@ -160,6 +163,19 @@ package final class LogFollower: TailWaiter, OpenCall {
     }
   }
 
+  /// Throws if the client has got this offset after other records than those that precede it now.
+  private func checkOrigin(of start: HistoryOffset) throws(Status) {
+    guard let held = start.history, let own = withHistory(start.offset).history,
+      Histories.isAbandoned(held, own: own, isReached: start.offset <= offsets.upperBound)
+    else { return }
+    // Without a leader, this server may be the one that has the earlier log.
+    if let doubt, held > own { throw doubt }
+    throw Status(
+      .failedPrecondition,
+      "offset \(start.offset) is from a deleted log of this name, or from before a restore or a recovery: choose a new start",
+      reason: "POSITION_MISMATCH")
+  }
+
   private func ready(at offset: UInt64) {
     cursor = LogCursor(nextOffset: offset)
     onEvent?(.ready)
@@ -169,6 +185,9 @@ package final class LogFollower: TailWaiter, OpenCall {
   private func look(first: Bool = false) throws(Status) {
     if first {
       log = try core.log(named: name)
+      successor = log.flatMap {
+        core.runner.logs.deletions.successors.contains($0.id) ? $0.id : nil
+      }
     } else if let id = log?.id {
       guard let new = core.runner.log(id: id) else { throw .logDeleted(name) }
       log = new

@@ -63,11 +63,11 @@ extension OrderPosition {
     deletedAsOf = reader.number()
     let format = token.first ?? 0
     if format >= 2 { part = reader.number() }
+    // Each report raises `deletedAsOf`. Later entries are checked again, because a restore may have replaced them.
+    reportedAsOf = max(max(index, 1) - 1, deletedAsOf)
     if format == 3 {
-      reportedAsOf = reader.number()
+      reportedAsOf = min(reportedAsOf, reader.number())
       rights = reader.number() as UInt64
-    } else {
-      reportedAsOf = max(max(index, 1) - 1, deletedAsOf)
     }
     let fixedBytes = Self.tokenBytes + (format >= 2 ? 4 : 0) + (format == 3 ? 16 : 0)
     for _ in 0..<min(Self.maxStarts, max(0, token.count - fixedBytes) / 16) {

@@ -1025,10 +1025,15 @@ struct  Raft__V1__Deletions
    */
   size_t n_trims;
   uint64_t *trims;
+  /*
+   * ids of the logs that were created with the name of a deleted one
+   */
+  size_t n_successors;
+  uint64_t *successors;
 };
 #define RAFT__V1__DELETIONS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__deletions__descriptor) \
-    , 0,NULL, NULL, 0,NULL }
+    , 0,NULL, NULL, 0,NULL, 0,NULL }
 
 
 struct  Raft__V1__DeletedLog

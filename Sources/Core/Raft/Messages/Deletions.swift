@@ -8,6 +8,8 @@ package struct Deletions: ProtobufMessage {
   package var forgotten: DeletedLog?
   /// For each log whose start has moved: its id, and the entry that moved it last.
   package var trims: [UInt64] = []
+  /// The ids of the logs that were created with the name of a deleted one.
+  package var successors: [UInt64] = []
 
   package init() {}
 
@@ -16,6 +18,7 @@ package struct Deletions: ProtobufMessage {
     FieldDescription(1, "logs", .message, of: "raft.v1.DeletedLog", repeated: true),
     FieldDescription(2, "forgotten", .message, of: "raft.v1.DeletedLog"),
     FieldDescription(3, "trims", .uint64, repeated: true),
+    FieldDescription(4, "successors", .uint64, repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -26,6 +29,9 @@ package struct Deletions: ProtobufMessage {
       case .varint(3): trims.append(try reader.varint())
       case .length(3):
         try reader.packed { number throws(ProtobufError) in trims.append(try number.varint()) }
+      case .varint(4): successors.append(try reader.varint())
+      case .length(4):
+        try reader.packed { number throws(ProtobufError) in successors.append(try number.varint()) }
       default: try reader.skip(tag)
       }
     }
@@ -35,6 +41,7 @@ package struct Deletions: ProtobufMessage {
     writer.messages(1, logs)
     writer.message(2, forgotten)
     writer.packed(3, trims) { $0.rawVarint($1) }
+    writer.packed(4, successors) { $0.rawVarint($1) }
   }
 }
 

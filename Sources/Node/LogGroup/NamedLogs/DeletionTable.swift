@@ -18,12 +18,18 @@ package struct DeletionTable: Sendable {
   /// The highest `index` and `lastIndex` of the logs that have left `logs`.
   private(set) var forgotten = DeletedLog()
   private var trims = SortedTree<Trim>()
+  /// The names in `logs`.
+  package private(set) var names: Set<String> = []
+  /// The ids of the logs that were created with one of `names`.
+  package private(set) var successors: Set<UInt64> = []
 
   package init() {}
 
   init(_ saved: Deletions?) {
     guard let saved else { return }
     logs = saved.logs
+    names = Set(logs.map(\.name))
+    successors = Set(saved.successors)
     forgotten = saved.forgotten ?? DeletedLog()
     for place in stride(from: 0, to: saved.trims.count - 1, by: 2) {
       noteTrim(of: saved.trims[place], in: saved.trims[place + 1])
@@ -35,6 +41,7 @@ package struct DeletionTable: Sendable {
     guard !logs.isEmpty || trims.count > 0 else { return nil }
     var saved = Deletions()
     saved.logs = logs
+    saved.successors = successors.sorted()
     saved.forgotten = forgotten
     trims.scan {
       saved.trims.append($0.pointee.key)
@@ -56,6 +63,7 @@ package struct DeletionTable: Sendable {
 
   /// - Parameter table: the logs before the change.
   mutating func note(_ change: LogChange, of table: LogTable, in index: UInt64) {
+    if !change.name.isEmpty, names.contains(change.name) { successors.insert(change.log) }
     guard change.deletes || change.start != nil, let log = table[id: change.log] else { return }
     if change.deletes {
       noteDeletion(of: log, in: index)
@@ -71,6 +79,8 @@ package struct DeletionTable: Sendable {
 
   private mutating func noteDeletion(of log: NamedLog, in index: UInt64) {
     trims.remove(log.id)
+    successors.remove(log.id)
+    names.insert(log.name)
     var deleted = DeletedLog()
     deleted.id = log.id
     deleted.name = log.name
@@ -85,5 +95,6 @@ package struct DeletionTable: Sendable {
       forgotten.lastIndex = max(forgotten.lastIndex, old.lastIndex)
     }
     logs.removeFirst(Self.keptLogs)
+    names = Set(logs.map(\.name))
   }
 }
