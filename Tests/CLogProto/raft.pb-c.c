@@ -1882,7 +1882,7 @@ const ProtobufCMessageDescriptor raft__v1__deliver_response__descriptor =
   (ProtobufCMessageInit) raft__v1__deliver_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[24] =
+static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[25] =
 {
   {
     "kind",
@@ -2172,6 +2172,18 @@ static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_blocked",
+    29,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__PeerMessage, is_blocked),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__peer_message__field_indices_by_name[] = {
   9,   /* field[9] = asked */
@@ -2184,6 +2196,7 @@ static const unsigned raft__v1__peer_message__field_indices_by_name[] = {
   13,   /* field[13] = incarnation */
   2,   /* field[2] = index */
   3,   /* field[3] = index_term */
+  24,   /* field[24] = is_blocked */
   22,   /* field[22] = is_exhausted */
   18,   /* field[18] = is_incomplete */
   7,   /* field[7] = is_positive */
@@ -2203,7 +2216,7 @@ static const ProtobufCIntRange raft__v1__peer_message__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 24, 19 },
-  { 0, 24 }
+  { 0, 25 }
 };
 const ProtobufCMessageDescriptor raft__v1__peer_message__descriptor =
 {
@@ -2213,7 +2226,7 @@ const ProtobufCMessageDescriptor raft__v1__peer_message__descriptor =
   "Raft__V1__PeerMessage",
   "raft.v1",
   sizeof(Raft__V1__PeerMessage),
-  24,
+  25,
   raft__v1__peer_message__field_descriptors,
   raft__v1__peer_message__field_indices_by_name,
   2,  raft__v1__peer_message__number_ranges,

@@ -73,6 +73,19 @@ import Testing
     #expect(engine.packs.contains { !$0.isSound })
   }
 
+  @Test func `the lost index of a segment that has become a pack is rebuilt`() throws {
+    let group = try filled()
+    group.changeLog("gone", .delete)
+    try group.maintain()
+    let places = try #require(group.disks[0].paths.first { $0.hasSuffix(".places") })
+    let before = group.disks[0].bytes(of: places)
+    try group.disks[0].remove(places)
+    group.cutPower(1, .all)
+    try group.start(1)
+    try expectWhole(group)
+    #expect(group.disks[0].bytes(of: places) == before)
+  }
+
   @Test func `a deletion frees its space although another program takes every free byte`() throws {
     let group = try filled()
     group.besiege(1)

@@ -62,6 +62,51 @@ import Testing
         && group.readable("kept", on: small) == 1)
   }
 
+  @Test func `the room of a voter that lags does not let records into the reserve of another`()
+    throws
+  {
+    let (group, leader) = try Group.withLogs(3)
+    let (slow, full) = (leader % 3 + 1, (leader + 1) % 3 + 1)
+    group.hold(slow, true)
+    #expect(group.append(to: ["gone"]))
+    group.limit(full, room: -1)
+    group.run(milliseconds: 200)
+    group.append(to: ["gone"])
+    group.run(milliseconds: 1_500)
+    #expect(group[leader].latest.logs["gone"]?.offsets == 0..<1)
+    group.hold(slow, false)
+    group.run(milliseconds: 500)
+    #expect(group.offsets("gone", on: leader) == 0..<2)
+  }
+
+  @Test func `a leader that cannot store a deletion makes way for servers that can`() throws {
+    let (group, leader) = try Group.withLogs(3)
+    for number in 1...3 where number != leader { group.limit(number, room: -25_000) }
+    group.run(milliseconds: 200)
+    try group[leader].engine.roll()
+    group.disks[leader - 1].faults.capacity = 0
+    group.changeLog("kept", .close)
+    group.run(milliseconds: 5_000)
+    #expect(group.leader != leader && group.changeLog("gone", .delete) == .done)
+  }
+
+  @Test func `holds stay if no file would be smaller without their records`() throws {
+    let (group, _) = try Group.withLogs(1)
+    let names = (0..<10).map { "small\($0)" }
+    var limits = LogSettings(retainForCursors: 1)
+    limits.retentionRecords = 1
+    for name in names {
+      group.changeLog(name, .create(name == names[0] ? limits : LogSettings(), ifNotExists: false))
+    }
+    var cursor = CursorChange(name: "dead", nextOffset: 0)
+    cursor.log = names[0]
+    _ = group.request(.changeCursor(cursor), of: 1)
+    for _ in 0..<40 { group.append(to: names, bytes: 100) }
+    var run = group[1].retentionRun(at: group.now)
+    run.bytesToRelease = 4_096
+    #expect(try group[1].disk.releaseHolds(run) == nil)
+  }
+
   /// A cursor holds all of "kept", which is small, and all of `log`, which fills the disks `full`.
   private func holding(_ log: String?, full: [Int], endAfter: UInt64?) throws -> Group {
     let (group, _) = try Group.withLogs(3)

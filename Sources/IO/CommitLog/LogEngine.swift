@@ -33,6 +33,7 @@ package final class LogEngine<D: Disk>: Sendable {
   }
 
   /// - Parameter origin: where a new log starts. If it is given, `path` must not contain a log.
+  @_optimize(none)  // Swift 6.3 crashes when it optimizes this in another module.
   init(
     _ path: String, disk: D, options: CommitLog.Options, origin: LogOrigin?,
     restart: (_ folder: String) throws(CommitLogError) -> LogRestart? = { _ in nil }

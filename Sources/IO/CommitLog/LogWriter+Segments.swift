@@ -56,7 +56,7 @@ extension LogWriter {
     do throws(CommitLogError) {
       index = try SegmentIndex(
         try disk.create(indexPath), count: 0, maxBytes: options.indexBytes, disk: disk)
-      try index.reserve()
+      try index.reserve(atLeast: reserve?.has(.index) == false && intoReserve ? 1 : index.capacity)
     } catch {
       guard case .diskFull = error, let reserve else { throw error }
       let file = try reserve.take(.index, as: indexPath, named: indexPath)

@@ -91,7 +91,7 @@ struct Recovery<D: Disk> {
         && packs[place].header.indexes != indexes
         && packs[place].header.lastIndex >= indexes.upperBound
     }
-    return packs
+    return packs.map { (try? $0.reindexed(of: identity.logInstanceID, disk)) ?? $0 }
   }
 
   /// Sets `tail` to the log's start, before the first entry of the first segment.

@@ -120,7 +120,9 @@ package final class Reserve<D: Disk>: Sendable {
   package func refill(to wanted: Sizes) throws(CommitLogError) {
     try sizes.withLock { (sizes) throws(CommitLogError) in
       func isShort(_ sizes: Sizes) -> Bool { wanted.contains { sizes[$0.key] ?? 0 < $0.value } }
-      guard isEnabled, !isComplete || sizes != wanted else { return }
+      guard isEnabled, !isComplete || sizes != wanted || !wanted.keys.allSatisfy(has) else {
+        return
+      }
       defer { total.store(sizes.values.reduce(0, +), ordering: .relaxed) }
       lacksSpace.store(true, ordering: .relaxed)
       for slot in ReserveSlot.allCases {

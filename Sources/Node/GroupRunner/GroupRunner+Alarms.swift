@@ -86,8 +86,8 @@ extension GroupRunner {
   private var spaceRemedy: String {
     if let bytes = replica.spaceForPacking {
       return
-        "the reserve is incomplete or cannot be written, so the space of deleted records does not come back: "
-        + "free \((bytes >> 20) + 1) MiB outside the data folder, or enlarge the disk"
+        "the space of deleted records does not come back, because the reserve cannot take a copy of the live ones beside them: "
+        + "delete those too, free \((bytes >> 20) + 1) MiB outside the data folder, or enlarge the disk"
     }
     guard let space = replica.budget.last, space.free < space.plan.resume else {
       return "free disk space"

@@ -51,7 +51,7 @@ extension Replica {
     guard let oldest = appends.oldest, !appends.mustWaitForLeader else { return .never }
     return switch appendPath(since: oldest) {
     // Requests that arrive during a write share the one after it.
-    case .log: diskQueue.isBusy || isWindowFull ? .never : appends.nextWrite(at: now)
+    case .log: diskQueue.isBusy || nextWriteWaits ? .never : appends.nextWrite(at: now)
     case .leader: appends.forwardsFrom
     case .wait(let end): end
     case .refusal: now

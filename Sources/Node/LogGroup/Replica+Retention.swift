@@ -163,6 +163,8 @@ extension Replica {
     }
     if applied.logs.wasUsed { retention.ages.note(applied: applied.position.index, at: now) }
     effects.append(.applyRetention(retentionRun(at: now)))
+    // Cleaning gets time to free what this run deletes, before more holds end.
+    if bytesToRelease(at: now) > 0 { clusterSpace.restartExhaustion() }
     if applied.logs.wasUsed { retention.lastState = applied }
   }
 
@@ -199,8 +201,6 @@ extension Replica {
         runsAgain = true
       case .success(.moveStarts(let start, let trims, let basis)):
         guard core.canPropose, !diskQueue.isBlocked else { break }
-        // Cleaning gets time to free what this deletes, before more holds end.
-        if bytesToRelease(at: self.now) > 0 { clusterSpace.restartExhaustion() }
         propose(start, trims, basis)
       case .failure(.poisoned(let why)):
         fence(.poisoned(why: why))

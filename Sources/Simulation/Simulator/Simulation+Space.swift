@@ -24,6 +24,10 @@ extension PlanWriter {
       case 3: add(.crash(anyTarget(), power: random.oneIn(2), downFor: short))
       case 4: add(.ambush(at: trigger(), .crash(power: random.oneIn(2), downFor: short)))
       case 5: add(.transfer(to: anyNode()))
+      case 7:
+        let node = anyNode()
+        add(.slowDisk(node, by: ms(10...80)))
+        add(.slowDisk(node, by: 0), after: 3 * short)
       case 6:
         add(.isolate(anyTarget()))
         add(.heal, after: short)

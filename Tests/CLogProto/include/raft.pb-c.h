@@ -210,10 +210,14 @@ struct  Raft__V1__PeerMessage
    * a digest of its settings for retention
    */
   uint32_t retention_defaults;
+  /*
+   * it cannot store even a deletion
+   */
+  protobuf_c_boolean is_blocked;
 };
 #define RAFT__V1__PEER_MESSAGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__peer_message__descriptor) \
-    , RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0, {0,NULL}, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, 0 }
+    , RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0, {0,NULL}, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Raft__V1__ReportRequest

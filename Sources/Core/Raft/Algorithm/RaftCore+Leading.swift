@@ -123,6 +123,11 @@ extension RaftCore {
       runs: log.runs(from: plan.first, through: last), memberships: entries, commit: commit)
   }
 
+  /// Whether `node` is known to have all committed entries.
+  package func hasCommitted(_ node: NodeID) -> Bool {
+    place(of: node).map { progress[$0].match >= commit } ?? false
+  }
+
   /// Whether the leader has yet to find how far the log of `node` matches its own.
   package func isProbing(_ node: NodeID) -> Bool {
     place(of: node).map { progress[$0].state == .probing } ?? false

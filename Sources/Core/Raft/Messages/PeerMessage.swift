@@ -39,6 +39,7 @@ package struct PeerMessage: ProtobufMessage {
   package var commandRoom: UInt64 = 0
   package var spaceWindow: UInt64 = 0
   package var isExhausted = false
+  package var isBlocked = false
   package var retentionDefaults: UInt32 = 0
 
   package init() {}
@@ -58,7 +59,7 @@ package struct PeerMessage: ProtobufMessage {
     FieldDescription(19, "is_incomplete", .bool),
     FieldDescription(24, "record_room", .uint64), FieldDescription(25, "command_room", .uint64),
     FieldDescription(26, "space_window", .uint64), FieldDescription(27, "is_exhausted", .bool),
-    FieldDescription(28, "retention_defaults", .uint32),
+    FieldDescription(28, "retention_defaults", .uint32), FieldDescription(29, "is_blocked", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -88,6 +89,7 @@ package struct PeerMessage: ProtobufMessage {
       case .varint(26): spaceWindow = try reader.varint()
       case .varint(27): isExhausted = try reader.bool()
       case .varint(28): retentionDefaults = try reader.uint32()
+      case .varint(29): isBlocked = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -118,6 +120,7 @@ package struct PeerMessage: ProtobufMessage {
     writer.varint(26, spaceWindow)
     writer.bool(27, isExhausted)
     writer.varint(28, retentionDefaults)
+    writer.bool(29, isBlocked)
   }
 }
 

@@ -2,6 +2,8 @@ import Synchronization
 
 /// What the owner of a log needs to know about a pack.
 package struct PackSummary: Sendable {
+  package static let headerBytes = UInt64(PackHeader.size)
+
   package let indexes: ClosedRange<UInt64>
   /// Size of the file without its header.
   package let bytes: UInt64

@@ -6,7 +6,7 @@ extension Pack {
     _ file: File, _ indexes: ClosedRange<UInt64>, of log: UniqueID, _ disk: D
   ) throws(CommitLogError) -> Pack where D.File == File {
     let path = file.path
-    guard disk.exists(path + PackHeader.placesSuffix), let first = try segmentHeader(of: file)
+    guard let first = try segmentHeader(of: file)
     else {
       return Pack(try PackHeader(of: file, log: log), file)
     }
@@ -14,8 +14,12 @@ extension Pack {
       throw .foreign(file: path, expected: "\(log)", found: "\(first.logInstanceID)")
     }
     let size = try file.size()
-    let index = try SegmentIndex(
-      try disk.open(path + PackHeader.placesSuffix), count: indexes.count, maxBytes: 0, disk: disk)
+    let places = path + PackHeader.placesSuffix
+    // An index without entries never reads its file: each frame is then searched in the store.
+    let index =
+      disk.exists(places)
+      ? try SegmentIndex(try disk.open(places), count: indexes.count, maxBytes: 0, disk: disk)
+      : try SegmentIndex(file, count: 0, maxBytes: 0, disk: disk)
     defer { index.release() }
     let segment = Segment(
       header: first, store: file, index: index, name: path, end: size, reservedEnd: size)
@@ -34,6 +38,25 @@ extension Pack {
       header.defaultBytes = segment.defaultBytes(before: header.defaultEnd)
     }
     return Pack(header, file, segment)
+  }
+
+  /// This pack with a new index, if its own is missing or short.
+  func reindexed<D: Disk>(of log: UniqueID, _ disk: D) throws(CommitLogError) -> Pack
+  where D.File == File {
+    guard let segment, segment.index.count < header.count else { return self }
+    var (entries, place) = (LittleEndianWriter(), try segment.frame(at: 0))
+    while true {
+      entries.add(UInt32(clamping: place.header.baseOffset - segment.baseOffset))
+      entries.add(place.position)
+      guard place.end < segment.end else { break }
+      place = try segment.frame(after: place)
+    }
+    let path = segment.store.path + PackHeader.placesSuffix
+    if disk.exists(path) { try disk.remove(path) }
+    let file = try disk.create(path)
+    try file.write(entries.bytes, at: 0)
+    try file.sync()
+    return try Self.open(segment.store, header.indexes, of: log, disk)
   }
 
   /// Nil if the file does not begin like a store.

@@ -20,8 +20,8 @@ struct Census {
   /// `LogTable.bytes` at that time.
   private let namedBytes: UInt64
 
-  init(from index: UInt64, _ run: PackingRun) {
-    (nextIndex, taken, namedBytes) = (index, run.began, run.liveness.logs.bytes)
+  init(from index: UInt64, _ liveness: Liveness, at now: Instant) {
+    (nextIndex, taken, namedBytes) = (index, now, liveness.logs.bytes)
   }
 
   /// Adds the entries up to `last`.

@@ -164,7 +164,7 @@ extension Replica {
       }
       packing.lost = result.lost
       packing.lackingBytes = result.goesOn ? nil : result.lackingBytes
-      packing.isExhausted = !result.goesOn && result.lackingBytes == nil && result.failure == nil
+      packing.isExhausted = !result.goesOn && result.failure == nil
       checkMissingRecords()
       // Packing takes at most half of the time, unless the space is needed or a snapshot waits.
       packing.pauseEnd = self.now + (pressure == .none && packing.snapshot == nil ? took : 0)

@@ -20,6 +20,10 @@ enum CleaningPressure: Comparable, Sendable {
     case .full: [2, 16, 128]
     }
   }
+
+  func isWorthCopying(_ live: UInt64, of bytes: UInt64) -> Bool {
+    divisors.contains { live + max(1, bytes / $0) <= bytes }
+  }
 }
 
 /// A pack or segment that a smaller pack could replace.
@@ -46,7 +50,6 @@ extension ReplicaDisk {
   private static var shortCopyBytes: UInt64 { 2 << 20 }
   /// A run reads the headers of about so many segments, so that retention does not wait for it.
   private static var segmentsToCount: UInt64 { 4 }
-  private static var packHeaderBytes: UInt64 { 128 }
 
   private func exceeds(twice live: UInt64, andSegments count: UInt64) -> Bool {
     engine.sizeBytes > 2 * live + count * UInt64(engine.options.segmentBytes)
@@ -94,7 +97,7 @@ extension ReplicaDisk {
     var segments = engine.segmentSizes.map {
       Candidate(
         kind: $0.isOpen ? .openSegment : .segment, indexes: $0.indexes,
-        bytes: $0.bytes - min($0.bytes, Self.packHeaderBytes))
+        bytes: $0.bytes - min($0.bytes, PackSummary.headerBytes))
     }
     if run.pressure < .high {
       segments.removeAll { $0.kind == .openSegment }
@@ -152,15 +155,16 @@ extension ReplicaDisk {
           counted += file.bytes
         }
         guard case let bytes = try liveBytes(file, run), bytes <= most else { continue }
-        if bytes + Self.packHeaderBytes <= space { return (file, divisor) }
-        result.lackingBytes = min(result.lackingBytes ?? .max, bytes + Self.packHeaderBytes - space)
+        if bytes + PackSummary.headerBytes <= space { return (file, divisor) }
+        result.lackingBytes = min(
+          result.lackingBytes ?? .max, bytes + PackSummary.headerBytes - space)
       }
       if result.goesOn { break }
     }
     return nil
   }
 
-  private var spaceForCopy: UInt64 {
+  var spaceForCopy: UInt64 {
     let (space, held) = (engine.disk.space(of: engine.folder), engine.reserve.held)
     return space.total == 0 ? .max : max(space.free + (held[.pack] ?? 0), held[.small] ?? 0)
   }
@@ -168,7 +172,7 @@ extension ReplicaDisk {
   /// How much a pack of this file would take. Reads it unless that is known.
   private func liveBytes(_ file: Candidate, _ run: PackingRun) throws(CommitLogError) -> UInt64 {
     let (first, last) = (file.indexes.lowerBound, file.indexes.upperBound)
-    var census = Census(from: first, run)
+    var census = Census(from: first, run.liveness, at: run.began)
     if let known = packing.censuses[first], known.nextIndex <= last + 1,
       known.leastLiveBytes(run) == known.liveBytes
     {
@@ -222,7 +226,7 @@ extension ReplicaDisk {
       }
       let file = Candidate(
         kind: .segment, indexes: oldest.indexes,
-        bytes: oldest.bytes - min(oldest.bytes, Self.packHeaderBytes))
+        bytes: oldest.bytes - min(oldest.bytes, PackSummary.headerBytes))
       try replace(file, deadOneIn: divisor, run)
     }
     let removed = try removeSegment(applied: run.liveness.index) {
@@ -241,7 +245,7 @@ extension ReplicaDisk {
     let (bytes, first) = (try liveBytes(segment, run), segment.indexes.lowerBound)
     let isWorthCopying =
       bytes <= segment.mostLiveBytes(deadOneIn: divisor)
-      && bytes + Self.packHeaderBytes <= spaceForCopy
+      && bytes + PackSummary.headerBytes <= spaceForCopy
     // A copy verifies the records, so it tells whether a damaged segment has to be fetched.
     if isWorthCopying || segment.indexes.upperBound <= run.damaged || mutant == .packsGrow {
       return try copy(segment, run)

@@ -9,6 +9,8 @@ package struct SpaceReport: Sendable, Equatable {
   var isExhausted: Bool
   /// A digest of the configured defaults of retention.
   var defaults: UInt32
+  /// Whether not even a deletion fits.
+  var isBlocked = false
 }
 
 extension SpaceReport {
@@ -18,11 +20,13 @@ extension SpaceReport {
     self.init(
       room: Room(records: message.recordRoom, commands: message.commandRoom),
       window: message.spaceWindow,
-      isExhausted: message.isExhausted, defaults: message.retentionDefaults)
+      isExhausted: message.isExhausted, defaults: message.retentionDefaults,
+      isBlocked: message.isBlocked)
   }
 
   package func write(to message: inout PeerMessage) {
     (message.recordRoom, message.commandRoom) = (room.records, room.commands)
+    message.isBlocked = isBlocked
     (message.spaceWindow, message.isExhausted, message.retentionDefaults) = (
       window, isExhausted, defaults
     )
@@ -83,6 +87,18 @@ struct ClusterSpace {
     return fitting >= quorum || responding < quorum
   }
 
+  /// Whether a commit would have to wait for a voter that lags, or use one for which `fits` is false. The room of the first
+  /// says little: it has older entries to store.
+  func needsLaggingVoter(appended: UInt64, isCurrent: (NodeID) -> Bool, where fits: (Room) -> Bool)
+    -> Bool
+  {
+    peers.contains { $0.isVoter && !fits(room($0, appended)) }
+      && peers.count { $0.isVoter && fits(room($0, appended)) && isCurrent($0.node) } + 1 < quorum
+  }
+
+  /// Whether a majority without the leader can store a deletion.
+  var othersCanDelete: Bool { peers.count { $0.isVoter && !$0.report.isBlocked } >= quorum }
+
   /// The voters with room for `bytes` of records, the roomiest first, if they are a majority without the leader.
   func successors(withRoomFor bytes: UInt64, appended: UInt64) -> [NodeID] {
     let able = peers.filter { $0.isVoter && room($0, appended).records > bytes }
@@ -97,11 +113,11 @@ struct ClusterSpace {
   }
 
   /// Whether a follower is sent entries. One without room keeps its reserve, unless commits need it.
-  func maySend(to node: NodeID, isCommitSlow: Bool) -> Bool {
+  func maySend(to node: NodeID, isCommitSlow: @autoclosure () -> Bool) -> Bool {
     guard let peer = peers.first(where: { $0.node == node }), peer.sent >= peer.report.room.commands
     else { return true }
     return peer.isVoter
-      && (isCommitSlow
+      && (isCommitSlow()
         || peers.count { $0.isVoter && $0.sent < $0.report.room.commands } + 1 < quorum)
   }
 

@@ -46,7 +46,8 @@ extension Replica {
 
   var spaceReport: SpaceReport {
     SpaceReport(
-      room: room, window: budget.window, isExhausted: isExhausted, defaults: retentionDefaults)
+      room: room, window: budget.window, isExhausted: isExhausted, defaults: retentionDefaults,
+      isBlocked: diskQueue.isBlocked)
   }
 
   private var isExhausted: Bool { room.records == 0 && (packing.isExhausted || !mayPack) }
@@ -91,21 +92,33 @@ extension Replica {
 
   /// Throws unless there is room for a command that frees nothing.
   func requireRoom() throws(CommandRefusal) {
-    guard admits({ $0.commands > 0 }) else { throw .diskFull }
+    guard admits({ $0.commands > 0 }),
+      !core.hasCommittedInTerm || !needsLaggingVoter({ $0.commands > 0 })
+    else { throw .diskFull }
+  }
+
+  private func needsLaggingVoter(_ fits: (Room) -> Bool) -> Bool {
+    core.mutant != .admitsByOwnDisk
+      && clusterSpace.needsLaggingVoter(
+        appended: budget.appended, isCurrent: { core.hasCommitted($0) }, where: fits)
   }
 
   var window: UInt64 { min(budget.window, clusterSpace.window) }
 
-  /// Whether the next write has to wait for the commit of earlier ones.
-  var isWindowFull: Bool {
-    let waiting = appends.bytes(after: committedIndex)
-    return waiting > 0 && waiting + appends.nextBytes > window
+  /// Whether the next write has to wait: for the commit of earlier ones, or until a majority with room has caught up.
+  var nextWriteWaits: Bool {
+    let (waiting, bytes) = (appends.bytes(after: committedIndex), appends.nextBytes)
+    return waiting > 0 && waiting + bytes > window || needsLaggingVoter { $0.takes(records: bytes) }
   }
 
   func maySend(to node: NodeID) -> Bool {
-    let waited = commitWait.map { now.since($0.since) } ?? 0
-    return clusterSpace.maySend(
-      to: node, isCommitSlow: waited > settings.raft.electionTimeout.upperBound)
+    clusterSpace.maySend(to: node, isCommitSlow: isDeletionSlow)
+  }
+
+  /// Whether an entry that may use the reserve has been waiting for its commit for long.
+  private var isDeletionSlow: Bool {
+    commitWait.map { now.since($0.since) } ?? 0 > settings.raft.electionTimeout.upperBound
+      && pending.contains { ![.data, .parts, .cursors, .producers].contains($0.header.kind) }
   }
 
   // MARK: A full disk
@@ -125,8 +138,7 @@ extension Replica {
     // With less, the successor would be full at once, too.
     let least = max(appends.nextBytes, budget.last?.plan.allowance ?? 0)
     let able = clusterSpace.successors(withRoomFor: least, appended: budget.appended)
-    guard !able.isEmpty else { return }
-    if diskQueue.isBlocked {
+    if diskQueue.isBlocked, clusterSpace.othersCanDelete {
       // The others cannot get the entries that wait for this disk, so none of them can catch up.
       for isStalled in [true, diskQueue.isStalled] {
         perform(core.handle(.diskStalled(isStalled), at: now))
@@ -162,7 +174,7 @@ extension Replica {
     guard let delay = settings.holdsEndAfter, let since = clusterSpace.exhaustedSince,
       now.since(since) >= delay
     else { return 0 }
-    return max(UInt64(settings.log.segmentBytes), (budget.last?.plan.full ?? 0) / 2)
+    return budget.last.map { $0.plan.resume - $0.plan.full } ?? UInt64(settings.log.segmentBytes)
   }
 }
 

@@ -3,11 +3,10 @@ import Raft
 
 extension ReplicaDisk {
   /// Ends the holds of cursors that keep a majority of the disks full: the largest first, and no more than writes need to
-  /// resume. The limits of retention still apply. Nil if that would not free a segment.
+  /// resume. The limits of retention still apply. Nil if that would not free enough.
   func releaseHolds(_ run: RetentionRun) throws(CommitLogError) -> RetentionResult? {
     var unheld = run
     (unheld.hold, unheld.firstNeeded) = (nil, [:])
-    let segment = UInt64(engine.options.segmentBytes)
     // Nil stands for the default log.
     var gains: [(trim: LogTrim?, bytes: UInt64)] = try trims(unheld).compactMap { trim in
       guard let old = run.logs[id: trim.change.log]?.start, let new = trim.change.start,
@@ -20,25 +19,63 @@ extension ReplicaDisk {
       gains.append((nil, engine.defaultBytes(before: start.offset)))
     }
     gains.sort { $0.bytes > $1.bytes }
-    var (count, sum) = (0, UInt64(0))
-    // A log that holds little keeps its records beside one that holds much.
-    while count < gains.count, sum < run.bytesToRelease, gains[count].bytes >= gains[0].bytes / 16 {
-      sum += gains[count].bytes
-      count += 1
+    var (count, sum, goal) = (0, UInt64(0), run.bytesToRelease)
+    while count < gains.count {
+      repeat {
+        sum += gains[count].bytes
+        count += 1
+      } while count < gains.count && sum < goal
+      goal = 2 * sum
+      let trims = gains[..<count].compactMap(\.trim)
+      let chosen = trims.count < count ? start : nil
+      var after = run
+      after.start = chosen ?? run.start
+      for trim in trims { after.logs.apply(trim.change, in: run.applied, at: 0) }
+      if try freesSpace(after, since: run) { return .moveStarts(chosen, trims, run.basis) }
     }
-    let trims = gains[..<count].compactMap(\.trim)
-    let chosen = trims.count < count ? start : nil
-    guard sum >= segment else { return nil }
-    if !run.packs, try !freesOldestSegment(chosen, trims, run) { return nil }
-    return .moveStarts(chosen, trims, run.basis)
+    return nil
   }
 
-  private func freesOldestSegment(_ start: LogStart?, _ trims: [LogTrim], _ run: RetentionRun)
-    throws(CommitLogError) -> Bool
+  /// Whether the starts in `after` let retention remove a segment, or let cleaning free as much, or what writes need to resume.
+  private func freesSpace(_ after: RetentionRun, since run: RetentionRun) throws(CommitLogError)
+    -> Bool
   {
-    var after = run
-    after.start = start ?? run.start
-    for trim in trims { after.logs.apply(trim.change, in: run.applied, at: 0) }
-    return try lastUnneeded(after) >= engine.segmentEnds.first ?? .max
+    let oldest = engine.segmentEnds.first ?? .max
+    if try lastUnneeded(run) < oldest, try lastUnneeded(after) >= oldest { return true }
+    guard run.packs else { return false }
+    let (before, liveness) = (Liveness(run), Liveness(after))
+    let files =
+      engine.packs.filter { $0.isSound && $0.indexes.upperBound < engine.firstIndex }.map {
+        ($0.indexes, $0.bytes)
+      }
+      + engine.segmentSizes.map { ($0.indexes, $0.bytes) }
+    var freed: UInt64 = 0
+    let least = min(run.bytesToRelease, UInt64(engine.options.segmentBytes))
+    for (indexes, bytes) in files where indexes.upperBound <= run.applied && freed < least {
+      // This disk may have room, and so files that the full ones have cleaned already.
+      let (old, new) = (
+        min(bytes, try packedBytes(indexes, before)), try packedBytes(indexes, liveness)
+      )
+      if CleaningPressure.full.isWorthCopying(new, of: old), new < spaceForCopy {
+        freed += old - new
+      }
+    }
+    return freed >= least
+  }
+
+  private func packedBytes(_ indexes: ClosedRange<UInt64>, _ liveness: Liveness)
+    throws(CommitLogError) -> UInt64
+  {
+    var census = Census(from: indexes.lowerBound, liveness, at: .zero)
+    try census.count(through: indexes.upperBound, PieceReader(engine), liveness)
+    return census.liveBytes
+  }
+}
+
+extension Liveness {
+  fileprivate init(_ run: RetentionRun) {
+    self.init(
+      index: run.applied, asOfIndex: run.applied, lastRemovable: run.start.index, logs: run.logs,
+      offsets: min(run.start.offset, run.end)..<run.end, now: run.now)
   }
 }
