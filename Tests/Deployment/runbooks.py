@@ -195,7 +195,7 @@ def back_up_and_restore(cluster, _):
         task.run("2 records")
         for machine in cluster.nodes:
             machine.wipe()
-        task.run("restored 2 records")
+        task.run(" 2 records, offsets 0-1,")
         cluster.start()
         wait_for_voters(cluster, 3)
     equal(cluster.client("cursor", "lag", "billing"), b"1\n", "lag of the restored cursor")
