@@ -155,7 +155,7 @@ uninstall: ## remove what `make install` put below PREFIX
 test-dist: ## run that archive and package in a bare Debian 12 root (needs root and debootstrap)
 	@scripts/test-dist.sh
 
-test-deploy: deps-test dist ## that, and the Kubernetes manifests, the alerts and docs/operations.md with real servers (needs root); OLD=<folder> to upgrade from
+test-deploy: deps-test dist ## that, and the Kubernetes manifests, the alerts and the runbooks with real servers (needs root); OLD=<folder> to upgrade from
 	@scripts/deps.sh deploy
 	@scripts/test-dist.sh
 	promtool test rules Tests/Deployment/rules-test.yaml

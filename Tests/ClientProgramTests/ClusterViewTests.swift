@@ -63,18 +63,13 @@ struct ClusterViewTests {
     #expect(view { _ in }.stallReason == nil)
     #expect(view { $0.replicas.removeLast() }.stallReason == nil)
     #expect(view { $0.alarms = [alarm("node1", "STORAGE_FAILED")] }.stallReason == nil)
-    // A follower whose disk is full still stores what the leader sends.
-    let reserve = view {
-      $0.replicas.removeLast()
-      $0.alarms = [alarm("node1", "DISK_FULL")]
-    }
-    #expect(reserve.stallReason == nil)
+    #expect(view { $0.alarms = [alarm("node1", "DISK_FULL")] }.stallReason == nil)
   }
 
   @Test func `if writes have stopped, the reason names the servers that cannot store them`() {
     let full = view {
       $0.replicas.removeLast()
-      $0.alarms = [alarm("node1", "DISK_FULL"), alarm("node2", "COMMIT_STALLED")]
+      $0.alarms = [alarm("node1", "DISK_FULL")]
     }
     #expect(full.stallReason == "Writes stopped: the disk of node1 is full, node3 is down")
     let failed = view {
@@ -87,12 +82,14 @@ struct ClusterViewTests {
     )
     #expect(
       view { $0.alarms = [alarm("node2", "DISK_FULL")] }.stallReason
-        == "Writes stopped: the disk of node2, the leader, is full "
-        + "(`cluster transfer` makes another server the leader)")
+        == "Writes stopped: the disk of node2, the leader, is full")
     let allFull = view {
       $0.alarms = ["node1", "node2", "node3"].map { alarm($0, "DISK_FULL") }
     }
-    #expect(allFull.stallReason == "Writes stopped: the disk of node2, the leader, is full")
+    #expect(
+      allFull.stallReason
+        == "Writes stopped: the disk of node1 is full, the disk of node2, the leader, is full, the disk of node3 is full"
+    )
     #expect(
       view { $0.replicas.removeLast(2) }.stallReason
         == "Writes stopped: 1 of 3 servers up, 2 needed")

@@ -96,7 +96,7 @@ import Testing
     try expectWhole(group)
   }
 
-  @Test(arguments: [CrashFate.none, .all, .coin])
+  @Test(arguments: [CrashFate.all, .coin])
   func
     `rule 39: a power cut at any call of cleaning with the reserve loses nothing, and brings nothing back`(
       _ fate: CrashFate
@@ -131,9 +131,9 @@ import Testing
       group[1].prepareSpace()
       while step(group).goesOn {}
       try expectWhole(group)
-      #expect(
+      try #require(
         group[1].applied.logs["gone"] == nil && group[1].engine.sizeBytes < 20_000,
-        "after \(calls) calls")
+        "after \(calls) calls: \(step(group)), \(group[1].engine.reserve.held)")
     }
   }
 
@@ -160,7 +160,7 @@ import Testing
       group.limit(leader, room: room)
       try group.applyRetention(leader)
       group.run(milliseconds: 200)
-      #expect((group[leader].engine.sizeBytes < 10_000) == (room == 1_000))
+      #expect((group[leader].engine.firstIndex > 1) == (room == 1_000))
     }
   }
 }

@@ -84,7 +84,7 @@ def a_full_leader_hands_over_and_cursors_keep_their_records(options):
         disks.client.produce("held", *values)
         disks.ballast[0].fill(leaving=disks.segment // 64)
         # The open segment has space for some more records.
-        within(LONG, lambda: disks.accepts("", disks.value) and disks.cluster.leader() is not disks.nodes[0], "another server leads")
+        within(LONG, lambda: disks.accepts("", disks.value) and disks.cluster.leader() is not disks.nodes[0], "it hands over")
         leader = Client(disks.cluster.leader())
         leader.produce("witness", b"1", b"2")
         within(LONG, lambda: leader.offsets("witness") == (1, 2), "retention has run")

@@ -58,7 +58,7 @@ class SmallDisks:
         def leads():
             request = log_pb2.TransferLeadershipRequest(to_id=node.id)
             with contextlib.suppress(grpc.RpcError):
-                self.cluster.leader().call(lambda channel: log_pb2_grpc.ClusterStub(channel).TransferLeadership(request, timeout=30))
+                log_pb2_grpc.ClusterStub(Client(self.cluster.leader()).channel).TransferLeadership(request, timeout=30)
             return self.cluster.leader() is node
         checks.within(LONG, leads, f"{node.id} leads")
         self.client = Client(node)
@@ -124,7 +124,8 @@ def small_disks(kind, segment, sizes, *flags):
             yield SmallDisks(cluster, segment)
             for node in cluster.nodes:
                 checks.equal(node.terminate(), 0, "exit code")
-                found = subprocess.run([servers.program("distlogd"), "verify", node.data], capture_output=True, text=True, timeout=90)
+                command = [servers.program("distlogd"), "verify", node.data]
+                found = subprocess.run(command, capture_output=True, text=True, timeout=90)
                 checks.equal(found.returncode, 0, f"verify of {node.id}: {found.stdout}{found.stderr}")
         except BaseException:
             cluster.print_logs()

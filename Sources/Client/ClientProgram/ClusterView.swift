@@ -72,13 +72,7 @@ package struct ClusterView {
     if hasAlarm(id, "STORAGE_FAILED") { return "\(name) cannot write to its disk" }
     if hasAlarm(id, "OLD_VERSION") { return "\(name) runs an older version than the leader" }
     if hasAlarm(id, "SLOW_DISK") { return "the disk of \(name) does not answer" }
-    // A follower stores what the leader sends even if its free space is below the setting `storage.full`.
-    if hasAlarm(id, "DISK_FULL"), isLeader || isCommitStalled {
-      let others = status.replicas.filter { $0.id != id && !hasAlarm($0.id, "DISK_FULL") }
-      return "the disk of \(name) is full"
-        + (isLeader && !others.isEmpty
-          ? " (`cluster transfer` makes another server the leader)" : "")
-    }
+    if hasAlarm(id, "DISK_FULL") { return "the disk of \(name) is full" }
     return silence(of: id).map { "\(id) has not answered the leader for \($0) s" }
   }
 

@@ -80,7 +80,7 @@ extension LogWriter {
     let path = DataFolder.metaFile(in: folder)
     let file = try reserve.create(
       path + ".new", named: path,
-      bytes: TwoSlotFile<D.File>.slotDistance + UInt64(LogMeta.slotBytes), orTake: .small)
+      bytes: TwoSlotFile<D.File>.slotDistance + UInt64(LogMeta.slotBytes))
     let written = try MetaFile(creating: file, logInstanceID: identity.logInstanceID, meta)
     try disk.rename(path + ".new", to: path)
     try disk.syncFolder(folder)

@@ -112,10 +112,10 @@ package final class LogEngine<D: Disk>: Sendable {
       raised.featureLevel = new
       do throws(CommitLogError) {
         try home.writeIdentity(raised, disk)
-      } catch .diskFull where reserve.has(.small) {
+      } catch .diskFull where reserve.largestFile > 0 {
         let new = folder + "/identity.new"
         let file = try reserve.create(
-          new, bytes: UInt64(DataFolder.identityText(raised).utf8.count), orTake: .small)
+          new, bytes: UInt64(DataFolder.identityText(raised).utf8.count))
         try home.writeIdentity(raised, through: file, disk)
       }
       level = new

@@ -77,7 +77,7 @@ struct Recovery<D: Disk> {
   /// Opens the packs, and removes those that a crash has left. One that cannot be read becomes a gap.
   private func openPacks(floor: UInt64) throws(CommitLogError) -> [Pack<D.File>] {
     guard meta.current.hasPacks else {
-      try disk.removePacks(in: folder)
+      try disk.removePacks(in: folder, into: reserve)
       return []
     }
     // An earlier process may have renamed a pack without a sync. The files that it replaces must not go before it is durable.
@@ -150,7 +150,9 @@ struct Recovery<D: Disk> {
   ) throws(CommitLogError) {
     var removed = false
     for name in names {
-      let isDraft = name.hasSuffix(".store.new") || name.hasSuffix(".pack.new")
+      let isDraft = [".store.new", ".pack.new", ".checkpoint.new", "identity.new"].contains {
+        name.hasSuffix($0)
+      }
       let isLoneIndex = name.hasSuffix(".index") && !stores.contains(String(name.dropLast(6)))
       guard isDraft || isLoneIndex else { continue }
       try reserve.remove(folder + "/" + name)
@@ -165,7 +167,7 @@ struct Recovery<D: Disk> {
     while let first = found.first, first.header.firstIndex < meta.current.firstIndex {
       let path = folder + "/" + Segment<D.File>.indexName(first.name)
       try reserve.remove(first.store.path)
-      if disk.exists(path) { try disk.remove(path) }
+      if disk.exists(path) { try reserve.remove(path) }
       found.removeFirst()
       removed = true
     }

@@ -25,6 +25,8 @@ package final class Reserve<D: Disk>: Sendable {
   /// Smaller files are of no use.
   private static var leastBytes: UInt64 { 128 }
 
+  private static var forCleaning: [ReserveSlot] { [.small, .checkpoint, .pack] }
+
   private let disk: D
   private let folder: String
   private let isEnabled: Bool
@@ -44,6 +46,10 @@ package final class Reserve<D: Disk>: Sendable {
   package var held: Sizes { sizes.withLock { $0 } }
   /// The sum of `held` after the last `refill`. Never waits for the disk.
   package var bytes: UInt64 { total.load(ordering: .relaxed) }
+  /// The largest file that `create` can make without free space.
+  package var largestFile: UInt64 {
+    held.filter { Self.forCleaning.contains($0.key) }.values.max() ?? 0
+  }
   package var isComplete: Bool { !lacksSpace.load(ordering: .relaxed) }
   /// How many files were taken from the reserve.
   package var timesUsed: Int { uses.load(ordering: .relaxed) }
@@ -71,21 +77,26 @@ package final class Reserve<D: Disk>: Sendable {
     }
   }
 
-  /// Creates the file `new` in the log's folder, with `bytes` zeros that have their disk space: from `slot`, if the disk is full.
+  /// Creates the file `new` in the log's folder, with `bytes` zeros that have their disk space: on a full disk, from
+  /// the smallest file of the reserve that is large enough. Those for entries are not used.
   package func create(
-    _ new: String, named name: String? = nil, bytes: UInt64, orTake slot: ReserveSlot
+    _ new: String, named name: String? = nil, bytes: UInt64
   ) throws(CommitLogError) -> D.File {
     do throws(CommitLogError) {
       return try disk.create(new, named: name, bytes: bytes)
     } catch {
       guard case .diskFull = error else { throw error }
-      // The file stays in the reserve if it is too small and cannot grow.
-      try sizes.withLock { (_) throws(CommitLogError) in
-        guard has(slot) else { throw error }
+      let slot = try sizes.withLock { (sizes) throws(CommitLogError) -> ReserveSlot in
+        let slots = Self.forCleaning.filter(has).sorted { (sizes[$0] ?? 0) < (sizes[$1] ?? 0) }
+        guard let slot = slots.first(where: { sizes[$0] ?? 0 >= bytes }) ?? slots.last else {
+          throw error
+        }
+        // The file stays in the reserve if it is too small and cannot grow.
         let spare = try disk.open(path(slot))
         if case let size = try spare.size(), size < bytes {
           try spare.allocate(from: size, to: bytes)
         }
+        return slot
       }
       let file = try take(slot, as: new, named: name ?? new)
       try file.truncate(to: bytes)

@@ -143,8 +143,7 @@ struct CheckpointFile<D: Disk> {
     let new = path + ".new"
     let file: D.File
     if let reserve {
-      let isTooLarge = 2 * distance > reserve.held[.checkpoint] ?? 0 && reserve.held[.pack] != nil
-      file = try reserve.create(new, bytes: 2 * distance, orTake: isTooLarge ? .pack : .checkpoint)
+      file = try reserve.create(new, bytes: 2 * distance)
     } else {
       file = try disk.create(new, bytes: 2 * distance)
     }

@@ -95,9 +95,10 @@ struct Checkpoints<D: Disk> {
   }
 
   /// Removes the checkpoints for entries before `index`, including incomplete files that a crash has left.
-  func remove(before index: UInt64) throws(CommitLogError) {
+  func remove(before index: UInt64, into reserve: Reserve<D>? = nil) throws(CommitLogError) {
     for name in try disk.names(in: folder) where name.dropFirst(20).hasPrefix(Self.suffix) {
       guard let old = UInt64(name.prefix(20)), old < index else { continue }
+      reserve?.claim(folder + "/" + name)
       try disk.remove(folder + "/" + name)
     }
   }

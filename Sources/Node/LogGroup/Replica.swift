@@ -143,7 +143,7 @@ package final class Replica<D: Disk> {
     var opened = try OpenedLog(engine, initialMembers: initialMembers, mutant: mutant)
     // Old checkpoints are removed only now, after the log was opened. If that had failed, the server would have
     // needed them: they contain the addresses of the members to ask for a repair.
-    try engine.checkpoints.remove(before: engine.firstIndex - 1)
+    try engine.checkpoints.remove(before: engine.firstIndex - 1, into: engine.reserve)
     opened.start.hard = hardState.current
     // The first entries of a new log have term 1, but this server has not saved a term yet: adopt the log's term.
     if hardState.current.term < opened.start.log.last.term {

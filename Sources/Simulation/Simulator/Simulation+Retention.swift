@@ -11,6 +11,7 @@ extension Simulation {
   ) {
     let result = Result { () throws(CommitLogError) in try replica.disk.applyRetention(run) }
     replica.measured(replica.disk.measureSpace())
+    checkReserve(node, replica)
     if case .success(.removed(let step, let last)) = result {
       mix(step.removed.upperBound)
       note("n\(node + 1) removes \(step.removed), all entries up to \(last)")

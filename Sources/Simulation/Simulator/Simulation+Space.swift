@@ -123,6 +123,18 @@ extension Simulation {
     }
   }
 
+  /// Checks that a disk with space to spare has its reserve in files, where the other program cannot take it.
+  mutating func checkReserve(_ node: Int, _ replica: Replica<SimulatedDisk>) {
+    let (disk, folder) = (nodes[node].disk, replica.engine.folder)
+    guard hasFiniteDisks, disk.space(of: folder).free > Self.fullBytes else { return }
+    let bytes = ReserveSlot.allCases.compactMap {
+      try? disk.open(folder + "/" + $0.rawValue).size()
+    }.reduce(0, +)
+    if bytes < Self.fullBytes / 2 {
+      oracle.fail("the reserve of n\(node + 1) has only \(bytes) bytes")
+    }
+  }
+
   /// The size of the packs, and of the segments that have entries.
   func storedBytes(_ replica: Replica<SimulatedDisk>) -> UInt64 {
     (replica.engine.packs.map(\.bytes) + replica.engine.segmentSizes.map(\.bytes)).reduce(0, +)

@@ -20,7 +20,7 @@ package final class PackWriter<D: Disk> {
     let path = "\(engine.folder)/\(name).pack.new"
     if let size = bytes.map({ $0 + UInt64(PackHeader.size) }) {
       file = try engine.reserve.create(
-        path, bytes: size, orTake: size <= engine.reserve.held[.small] ?? 0 ? .small : .pack)
+        path, bytes: size)
     } else {
       file = try engine.disk.create(path)
     }

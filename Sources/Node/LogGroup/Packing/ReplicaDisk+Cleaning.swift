@@ -165,8 +165,8 @@ extension ReplicaDisk {
   }
 
   var spaceForCopy: UInt64 {
-    let (space, held) = (engine.disk.space(of: engine.folder), engine.reserve.held)
-    return space.total == 0 ? .max : max(space.free + (held[.pack] ?? 0), held[.small] ?? 0)
+    let space = engine.disk.space(of: engine.folder)
+    return space.total == 0 ? .max : space.free + engine.reserve.largestFile
   }
 
   /// How much a pack of this file would take. Reads it unless that is known.
