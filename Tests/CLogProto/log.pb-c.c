@@ -4049,7 +4049,7 @@ const ProtobufCMessageDescriptor log__v1__cursor__descriptor =
   (ProtobufCMessageInit) log__v1__cursor__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__commit_cursor_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor log__v1__commit_cursor_request__field_descriptors[7] =
 {
   {
     "log",
@@ -4123,10 +4123,23 @@ static const ProtobufCFieldDescriptor log__v1__commit_cursor_request__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "history",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Log__V1__CommitCursorRequest, origin_case),
+    offsetof(Log__V1__CommitCursorRequest, history),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__commit_cursor_request__field_indices_by_name[] = {
   4,   /* field[4] = allow_rewind */
   3,   /* field[3] = expected_revision */
+  6,   /* field[6] = history */
   0,   /* field[0] = log */
   5,   /* field[5] = metadata */
   1,   /* field[1] = name */
@@ -4135,7 +4148,7 @@ static const unsigned log__v1__commit_cursor_request__field_indices_by_name[] = 
 static const ProtobufCIntRange log__v1__commit_cursor_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor log__v1__commit_cursor_request__descriptor =
 {
@@ -4145,7 +4158,7 @@ const ProtobufCMessageDescriptor log__v1__commit_cursor_request__descriptor =
   "Log__V1__CommitCursorRequest",
   "log.v1",
   sizeof(Log__V1__CommitCursorRequest),
-  6,
+  7,
   log__v1__commit_cursor_request__field_descriptors,
   log__v1__commit_cursor_request__field_indices_by_name,
   1,  log__v1__commit_cursor_request__number_ranges,

@@ -104,9 +104,9 @@ extension RealServerTests {
     @Test func `an older position from a server never moves a reader back`() {
       var options = ConsumeOptions()
       options.start = .offset(5)
-      options.resume(at: 3)
+      options.resume(at: (offset: 3, history: 0))
       #expect(options.start == .offset(5))
-      options.resume(at: 6)
+      options.resume(at: (offset: 6, history: 0))
       #expect(options.start == .offset(6))
     }
   }

@@ -13,6 +13,7 @@ extension RealProcesses {
         "a_deleted_log_is_reported_also_when_its_entries_are_gone",
         "exactly_the_logs_that_lose_unread_records_are_reported",
         "an_http_offset_of_a_deleted_log_is_not_used_in_a_new_one",
+        "a_follower_answers_a_write_with_an_offset_of_the_new_log",
         "consume_does_not_go_on_after_records_that_a_restore_gave_up",
       ])
       #expect(faults == [])

@@ -21,6 +21,8 @@ from cluster_doubt import tear
 from grpc import StatusCode as Code
 from logclient import Client, request
 from packing import distlogd
+from python_client import client as library
+from python_client import distlog, raises
 from stubs import expect, status_pb2
 from stubs import log_pb2 as pb
 from stubs import log_pb2_grpc as rpc
@@ -77,6 +79,8 @@ class Held:
                     lambda s=sequence, i=identity: client.produce("default", b"x", sequence=s, **i), FAILED, "PRODUCER_UNKNOWN"
                 )
         expect(lambda: commit(client, expected_revision=self.revision), FAILED, "REVISION_MISMATCH")
+        read = self.reads["default"]
+        expect(lambda: commit(client, next_offset=read.next_offset, history=read.history), FAILED, "POSITION_MISMATCH")
         expect(lambda: client.read("short", log_id=self.log_id), Code.NOT_FOUND, "LOG_NOT_FOUND")
         expect(lambda: client.in_order(*LOGS, position=self.position), FAILED, "POSITION_MISMATCH")
         for log in LOGS:
@@ -141,6 +145,25 @@ def a_backup_is_restored_again_and_again(workspace):
     node.terminate()
     abandoned.pop().works(cluster.start().leader(60), [])
     abandoned.pop().is_refused(node)
+
+
+@check
+def a_consumer_does_not_commit_what_a_restore_gave_up(workspace):
+    cluster, _ = begin(workspace, 1)
+    node, backup = cluster.nodes[0], workspace.path / "backup"
+    cluster.client("backup", str(backup))
+    Client(node).produce("", b"lost", b"lost")
+    with library(cluster) as log:
+        records = log.consume(cursor="c", commit_every=600)
+        equal([next(records).value for _ in range(3)], [b"kept", b"lost", b"lost"])
+        node.kill()
+        shutil.rmtree(node.data)
+        distlogd("restore", backup, "--data-dir", node.data, "--keep-cluster-id")
+        Client(cluster.start().leader(60)).produce("", b"a", b"b")
+        raises(distlog.DistlogError, log.close, "was not moved")
+    # The first run commits inside a batch that ends in a later history.
+    equal(cluster.client("consume", "--cursor", "c", "-n", "1"), b"kept\n")
+    equal(cluster.client("consume", "--cursor", "c"), b"a\nb\n")
 
 
 @check

@@ -247,12 +247,26 @@ def an_http_offset_of_a_deleted_log_is_not_used_in_a_new_one(workspace):
 
 
 @check
+def a_follower_answers_a_write_with_an_offset_of_the_new_log(workspace):
+    cluster = streams.cluster(workspace)
+    stream = streams.Stream(cluster.leader(60)).having(b"a", b"b")
+    forwarded = stream.at(next(node for node in cluster.nodes if node is not stream.server))
+    for _ in range(10):
+        stream.ask("DELETE", 204)
+        offset = forwarded.put(body=b"a").headers["stream-next-offset"]
+        equal(offset, stream.head().headers["stream-next-offset"])
+        true(offset.startswith(streams.offset(1) + "~"), "the suffix cannot be read as digits")
+        forwarded.get(f"offset={offset}")
+
+
+@check
 def consume_does_not_go_on_after_records_that_a_restore_gave_up(workspace):
     cluster, server = alone(workspace)
     cluster.client("produce", "kept")
+    Client(server).cursors.CommitCursor(pb.CommitCursorRequest(name="c"), timeout=30)
     cluster.client("backup", str(workspace.path / "backup"))
     cluster.client("produce", "given up")
-    with running(cluster, "consume", "--follow", "-n", "3") as consumer:
+    with running(cluster, "consume", "--follow", "-n", "3", "--cursor", "c", "--commit-every", "100") as consumer:
         equal([consumer.stdout.readline() for _ in range(2)], [b"kept\n", b"given up\n"])
         consumer.send_signal(signal.SIGSTOP)
         server.kill()
@@ -263,6 +277,7 @@ def consume_does_not_go_on_after_records_that_a_restore_gave_up(workspace):
         consumer.send_signal(signal.SIGCONT)
         output, errors = consumer.communicate(timeout=60)
         equal((consumer.returncode, output), (12, b""), errors.decode())
+    equal(cluster.client("consume", "--cursor", "c"), b"kept\nunseen\nlater\n")
 
 
 if __name__ == "__main__":

@@ -153,7 +153,8 @@ package final class ConsumeRun {
     }
     summary = whole
     // If the limit was reached inside this batch, the rest of it was not printed.
-    try keeper?.passed(isFull ? (summary.lastOffset ?? 0) + 1 : batch.nextOffset)
+    try keeper?.passed(
+      isFull ? (summary.lastOffset ?? 0) + 1 : batch.nextOffset, history: batch.history)
     notes.progress(records: summary.records, bytes: summary.bytes)
   }
 

@@ -49,8 +49,7 @@ public struct ClusterStatus: Sendable, Equatable {
   public struct Alarm: Sendable, Equatable {
     /// The `node.id` of the server that the alarm is about.
     public var server: String
-    /// DISK_LOW, DISK_FULL, SLOW_DISK, STORAGE_FAILED, OLD_VERSION, COMMIT_STALLED, CORRUPTION, LOSS_IN_DOUBT, CLOCK,
-    /// CERTIFICATE_EXPIRES, RULES_DIFFER, NEW_DATA_FOLDER, OTHER_CLUSTER, LOG_PINS_SPACE or INCOMPLETE. Later versions may add more.
+    /// Kind of alarm, such as DISK_LOW. docs/operations.md lists all kinds. Later versions may add more.
     public var kind: String
     /// A description for people. In most cases it also says how to fix the problem.
     public var message: String

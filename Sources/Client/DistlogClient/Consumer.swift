@@ -33,12 +33,13 @@ public struct Consumer: AsyncSequence, Sendable {
     var records: [Record] = []
     /// The offset after the current batch. With a filter, it can be far beyond the last record.
     var batchEnd: UInt64 = 0
+    var history: UInt64?
 
     public mutating func next(
       isolation actor: isolated (any Actor)?
     ) async throws(DistlogError) -> Record? {
       while true {
-        try consumer.keeper.passed(records.last?.offset ?? batchEnd)
+        try consumer.keeper.passed(records.last?.offset ?? batchEnd, history: history)
         if let record = records.popLast() { return record }
         guard let batch = try await session.next(isolation: actor) else {
           try await consumer.commit()
@@ -46,6 +47,7 @@ public struct Consumer: AsyncSequence, Sendable {
         }
         records = try batch.records().reversed()
         batchEnd = batch.nextOffset
+        history = batch.history
         consumer.lost.change { $0 += batch.lostRecords }
       }
     }

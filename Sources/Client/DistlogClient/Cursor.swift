@@ -80,7 +80,18 @@ extension DistlogClient {
     _ offset: UInt64, to name: String, in log: String = "", expectedRevision: UInt64? = nil,
     allowsRewind: Bool = false, metadata: String = ""
   ) async throws(DistlogError) -> Cursor {
+    try await commit(
+      offset, history: nil, to: name, in: log, expectedRevision: expectedRevision,
+      allowsRewind: allowsRewind, metadata: metadata)
+  }
+
+  /// - Parameter history: of the batch that led to `offset`.
+  func commit(
+    _ offset: UInt64, history: UInt64?, to name: String, in log: String, expectedRevision: UInt64?,
+    allowsRewind: Bool = false, metadata: String
+  ) async throws(DistlogError) -> Cursor {
     var request = CommitCursorRequest()
+    request.history = history
     request.log = log
     request.name = name
     request.nextOffset = offset

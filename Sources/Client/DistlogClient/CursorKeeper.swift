@@ -14,6 +14,8 @@ package final class CursorKeeper: Sendable {
     var processed: UInt64
     var committed: UInt64
     var revision: UInt64
+    /// The history of the batch that led to `processed`.
+    var history: UInt64?
     /// Whether a task commits, or waits until it may.
     var isRunning = false
     /// Whether that task must not wait.
@@ -57,8 +59,9 @@ package final class CursorKeeper: Sendable {
   }
 
   /// Notes that all records before `offset` are processed. Throws if the cursor cannot be moved any more.
-  package func passed(_ offset: UInt64) throws(DistlogError) {
+  package func passed(_ offset: UInt64, history: UInt64? = nil) throws(DistlogError) {
     let (failure, begins) = state.read { [interval] state in
+      if offset > state.processed { state.history = history }
       state.processed = max(state.processed, offset)
       return (state.failure, state.begins(interval))
     }
@@ -97,15 +100,15 @@ package final class CursorKeeper: Sendable {
       _ = await state.wait { $0.isDue ? true : nil }
       timer.cancel()
     }
-    let (offset, revision) = state.read { state in
+    let (offset, history, revision) = state.read { state in
       state.isDue = false
-      return (state.processed, state.revision)
+      return (state.processed, state.history, state.revision)
     }
     while true {
       do throws(DistlogError) {
         // If the response is lost, the same commit is repeated. The server recognizes it by `metadata`.
         let cursor = try await client.commit(
-          offset, to: name, in: log, expectedRevision: revision, metadata: owner)
+          offset, history: history, to: name, in: log, expectedRevision: revision, metadata: owner)
         return committed(cursor)
       } catch {
         guard error.mayRepeatCommit else { return end(error) }

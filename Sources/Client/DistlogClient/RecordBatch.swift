@@ -26,7 +26,7 @@ public struct RecordBatch: Sendable {
   /// Whether the server gets no new records at the moment.
   private(set) var isStalled = false
   /// Belongs to `nextOffset`: a restore or a recovery may use that offset again.
-  private(set) var history: UInt64 = 0
+  package private(set) var history: UInt64 = 0
 
   /// Size of the message in bytes. The server may send as many again when the batch is consumed.
   package var messageBytes: Int { message.count }

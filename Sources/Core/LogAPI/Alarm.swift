@@ -3,8 +3,7 @@ import Protobuf
 /// A condition of a server that an operator should check.
 package struct Alarm: TableDrivenMessage, Equatable {
   package var serverID = ""
-  /// Kind of alarm: DISK_LOW, DISK_FULL, SLOW_DISK, STORAGE_FAILED, OLD_VERSION, COMMIT_STALLED, CORRUPTION,
-  /// LOSS_IN_DOUBT, CLOCK, CERTIFICATE_EXPIRES, RULES_DIFFER, NEW_DATA_FOLDER, OTHER_CLUSTER, LOG_PINS_SPACE or INCOMPLETE.
+  /// Kind of alarm, such as DISK_LOW. docs/operations.md lists all kinds.
   package var kind = ""
   package var message = ""
   /// Time at which the condition started, in nanoseconds since 1970.

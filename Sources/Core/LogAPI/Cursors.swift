@@ -42,6 +42,8 @@ package struct CommitCursorRequest: ProtobufMessage {
   /// Permits to move the cursor back.
   package var allowRewind = false
   package var metadata = ""
+  /// The `history` of the response that led to `nextOffset`; nil if the offset is from elsewhere.
+  package var history: UInt64?
 
   package init() {}
 
@@ -55,6 +57,7 @@ package struct CommitCursorRequest: ProtobufMessage {
     FieldDescription(3, "next_offset", .uint64),
     FieldDescription(4, "expected_revision", .uint64),
     FieldDescription(5, "allow_rewind", .bool), FieldDescription(6, "metadata", .string),
+    FieldDescription(7, "history", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -66,6 +69,7 @@ package struct CommitCursorRequest: ProtobufMessage {
       case .varint(4): expectedRevision = try reader.varint()
       case .varint(5): allowRewind = try reader.bool()
       case .length(6): metadata = try reader.string(field: 6)
+      case .varint(7): history = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -79,6 +83,7 @@ package struct CommitCursorRequest: ProtobufMessage {
     if let expectedRevision { writer.varint(4, expectedRevision, always: true) }
     writer.bool(5, allowRewind)
     writer.string(6, metadata)
+    if let history { writer.varint(7, history, always: true) }
   }
 }
 

@@ -105,6 +105,8 @@ package struct CursorChange: Sendable {
   package var nextOffset: UInt64?
   /// The revision that the cursor must have, 0 if it must not exist; nil permits any.
   package var expectedRevision: UInt64?
+  /// The history of the batch in which the consumer has reached `nextOffset`; nil permits any.
+  package var history: UInt64?
   package var allowsRewind = false
   package var metadata = ""
 
@@ -159,6 +161,8 @@ package enum CursorRefusal: Error, Equatable, Sendable {
   case rewind(CursorState)
   /// The new position is beyond the end of the log.
   case beyondEnd(UInt64)
+  /// The consumer has read records that a restore or a recovery has given up.
+  case abandoned
   case tooMany(limit: Int)
 }
 

@@ -93,6 +93,13 @@ package struct Histories: Equatable, Sendable {
     list.last { offset > $0.ends[log] ?? 0 }?.id ?? 0
   }
 
+  /// Whether a consumer has reached `offset` in a batch with records that were given up.
+  /// - Parameter held: the history of the batch's end. Its earlier records may be of the histories before that one.
+  func isAbandoned(batch held: UInt64, at offset: UInt64, of log: UInt64) -> Bool {
+    let isKept = list.contains { $0.id == held }
+    return Self.isAbandoned(held, own: id(before: offset, of: log), isReached: !isKept)
+  }
+
   /// Whether a reader has read records that were given up.
   /// - Parameters:
   ///   - held: the history that the reader got with its offset or position.

@@ -27,6 +27,12 @@ extension Replica {
         outcomes.append((id, .refused(.log(.notFound(name)))))
         continue
       }
+      if let held = change.history, let offset = change.nextOffset,
+        latest.histories.isAbandoned(batch: held, at: offset, of: log?.id ?? 0)
+      {
+        outcomes.append((id, .refused(.cursor(.abandoned))))
+        continue
+      }
       do throws(CursorRefusal) {
         let current = table[change.name, of: log?.id ?? 0]
         let new = try change.applied(

@@ -2,6 +2,8 @@ import GRPCWire
 import GroupRunner
 import LogAPI
 import LogGroup
+package import NIOCore
+import Raft
 
 /// An offset at which a reader resumes, with the history (`Histories`) of the record before it.
 package struct HistoryOffset: Equatable, Sendable {
@@ -17,7 +19,7 @@ package struct HistoryOffset: Equatable, Sendable {
   /// What follows the offset in text; empty in a cluster's first history.
   package var suffix: String {
     guard let history, history != 0 else { return "" }
-    return "_\(history)"
+    return "~\(history)"
   }
 
   /// This offset as HTTP clients get it. They hold no log id, so in a log that has the name of a deleted one, its id counts
@@ -51,8 +53,22 @@ extension LogServiceCore {
 }
 
 extension LogService {
-  /// An offset that the leader has returned for a write, as clients get it.
-  package func withHistory(_ offset: UInt64, of name: String) -> HistoryOffset {
+  /// Passes on an offset that the leader has returned for a write, as clients get it. A follower catches up first: the log
+  /// that it knows by this name may be an earlier one, of any length.
+  package func withHistory(
+    _ offset: UInt64, of name: String, on eventLoop: any EventLoop,
+    _ done: @escaping (HistoryOffset) -> Void
+  ) {
+    if offset == 0 || LogName.isDefault(name) || core.runner.status.role == .leader {
+      return done(withHistory(offset, of: name))
+    }
+    loop(on: eventLoop).catchUp { refusal in
+      guard refusal == nil else { return done(HistoryOffset(offset, history: Histories.unknown)) }
+      done(self.withHistory(offset, of: name))
+    }
+  }
+
+  private func withHistory(_ offset: UInt64, of name: String) -> HistoryOffset {
     let committed = core.runner.logs
     let (logs, deletions) = (committed.named, committed.deletions)
     if offset > 0, logs[name] == nil, deletions.names.contains(name) {

@@ -19,6 +19,7 @@ extension LogServiceCore {
     var change = CursorChange(name: request.name, nextOffset: request.nextOffset)
     change.log = LogName.isDefault(request.log) ? nil : request.log
     change.expectedRevision = request.expectedRevision
+    change.history = request.history
     change.allowsRewind = request.allowRewind
     change.metadata = request.metadata
     let outcome = await self.change(change, by: rights)
@@ -159,6 +160,11 @@ extension Status {
         .failedPrecondition,
         "the cursor \"\(name)\" is at offset \(cursor.nextOffset) already, and moves back only with allow_rewind",
         reason: "CURSOR_REWIND", metadata: [("next_offset", "\(cursor.nextOffset)")])
+    case .abandoned:
+      self.init(
+        .failedPrecondition,
+        "the cursor \"\(name)\" was not moved: a restore or a recovery has given up records that its consumer has read; start the consumer again",
+        reason: "POSITION_MISMATCH")
     case .beyondEnd(let end):
       self.init(
         .outOfRange, "the log ends at offset \(end): a cursor cannot be beyond it",

@@ -624,6 +624,12 @@ typedef enum {
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(LOG__V1__COMMIT_CURSOR_REQUEST__EXPECT__CASE)
 } Log__V1__CommitCursorRequest__ExpectCase;
 
+typedef enum {
+  LOG__V1__COMMIT_CURSOR_REQUEST__ORIGIN__NOT_SET = 0,
+  LOG__V1__COMMIT_CURSOR_REQUEST__ORIGIN_HISTORY = 7
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(LOG__V1__COMMIT_CURSOR_REQUEST__ORIGIN__CASE)
+} Log__V1__CommitCursorRequest__OriginCase;
+
 struct  Log__V1__CommitCursorRequest
 {
   ProtobufCMessage base;
@@ -646,10 +652,14 @@ struct  Log__V1__CommitCursorRequest
      */
     uint64_t expected_revision;
   };
+  Log__V1__CommitCursorRequest__OriginCase origin_case;
+  union {
+    uint64_t history;
+  };
 };
 #define LOG__V1__COMMIT_CURSOR_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__commit_cursor_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, LOG__V1__COMMIT_CURSOR_REQUEST__EXPECT__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, LOG__V1__COMMIT_CURSOR_REQUEST__EXPECT__NOT_SET, {0}, LOG__V1__COMMIT_CURSOR_REQUEST__ORIGIN__NOT_SET, {0} }
 
 
 struct  Log__V1__GetCursorRequest
@@ -795,7 +805,7 @@ struct  Log__V1__Alarm
   ProtobufCMessage base;
   char *server_id;
   /*
-   * DISK_LOW, DISK_FULL, SLOW_DISK, STORAGE_FAILED, OLD_VERSION, COMMIT_STALLED, CORRUPTION, LOSS_IN_DOUBT, CLOCK, CERTIFICATE_EXPIRES, RULES_DIFFER, NEW_DATA_FOLDER, OTHER_CLUSTER, LOG_PINS_SPACE, INCOMPLETE
+   * such as DISK_LOW; docs/operations.md lists all kinds
    */
   char *kind;
   char *message;

@@ -207,14 +207,15 @@ class Client:
             raise
 
     async def commit(self, name: str, next_offset: int, *, expected_revision: int | None = None,
-                     allow_rewind: bool = False, metadata: str = "") -> Cursor:
+                     allow_rewind: bool = False, metadata: str = "", history: int | None = None) -> Cursor:
         """Moves a cursor, or creates it. `consume` does this by itself.
 
         With `expected_revision`, it fails with REVISION_MISMATCH if somebody else has committed; 0 means: if it exists. Give it
         a unique `metadata`, too: by that, the server recognizes a request that is repeated because its response was lost.
+        With the `history` of the response that was read, it fails with POSITION_MISMATCH if a restore has given that up.
         """
         path = "/log.v1.Cursors/CommitCursor"
-        request = method(path)[0](name=name, next_offset=next_offset, allow_rewind=allow_rewind, metadata=metadata)
+        request = method(path)[0](name=name, next_offset=next_offset, allow_rewind=allow_rewind, metadata=metadata, history=history)
         if expected_revision is not None:
             request.expected_revision = expected_revision
         return _cursor(await self._call(path, request, repeats=not allow_rewind if expected_revision is None else metadata != ""))
@@ -244,7 +245,9 @@ class CursorKeeper:
     def __init__(self, client: Client, cursor: Cursor, owner: str, interval: float) -> None:
         self._client, self.cursor, self._owner = client, cursor, owner
         self.processed = cursor.next_offset
-        self._tried = 0  # the offset of the last commit, which may have got no response
+        # `processed` and its history: one value, because another thread sets it.
+        self._reached: tuple[int, int | None] = (cursor.next_offset, None)
+        self._tried = self._reached  # the same for the last commit, which may have got no response
         self._failure: Exception | None = None
         self._lock = asyncio.Lock()
         self._work = asyncio.create_task(self._run(interval))
@@ -263,11 +266,11 @@ class CursorKeeper:
             name, await client.offset(start), expected_revision=0, metadata=owner)
         return cls(client, cursor, owner, interval)
 
-    def passed(self, offset: int) -> None:
+    def passed(self, offset: int, history: int | None = None) -> None:
         """Notes that all records before `offset` are processed. Raises the error if the cursor cannot be moved any more."""
         if self._failure:
             raise self._failure
-        self.processed = offset
+        self.processed, self._reached = offset, (offset, history)
 
     async def close(self) -> None:
         """Commits what is processed, and stops."""
@@ -297,11 +300,11 @@ class CursorKeeper:
             if self._failure:
                 raise self._failure
             # A commit without a response is repeated first, to learn the revision.
-            for offset in (self._tried, self.processed):
+            for offset, history in (self._tried, self._reached):
                 if offset > self.cursor.next_offset:
-                    self._tried = offset
+                    self._tried = (offset, history)
                     self.cursor = await self._client.commit(
-                        self.cursor.name, offset, expected_revision=self.cursor.revision, metadata=self._owner)
+                        self.cursor.name, offset, expected_revision=self.cursor.revision, metadata=self._owner, history=history)
 
 
 def records_in(response: Any, on_lost: OnLost, keeper: CursorKeeper | None = None) -> Iterator[Record]:
@@ -312,10 +315,10 @@ def records_in(response: Any, on_lost: OnLost, keeper: CursorKeeper | None = Non
         _log.warning("skipped records that were already deleted: %d", response.lost_records)
     for record in response.records:
         if keeper:
-            keeper.passed(record.offset)
+            keeper.passed(record.offset, response.history)
         yield record_of(record)
     if keeper:  # with a filter, this can be far beyond the last record
-        keeper.passed(response.next_offset)
+        keeper.passed(response.next_offset, response.history)
 
 
 def _resume(request: Any, response: Any) -> None:

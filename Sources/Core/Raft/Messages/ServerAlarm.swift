@@ -2,8 +2,7 @@ package import Protobuf
 
 /// A problem of a server that needs an operator's attention.
 package struct ServerAlarm: ProtobufMessage, Equatable {
-  /// Kind of alarm: DISK_LOW, DISK_FULL, SLOW_DISK, STORAGE_FAILED, OLD_VERSION, COMMIT_STALLED, CORRUPTION,
-  /// LOSS_IN_DOUBT, CLOCK, CERTIFICATE_EXPIRES or RULES_DIFFER.
+  /// Kind of alarm, such as DISK_LOW. docs/operations.md lists all kinds.
   package var kind = ""
   package var message = ""
   /// Start of the problem, in nanoseconds since 1970.

@@ -123,7 +123,7 @@ async function follow(place, signal) {
     const events = (rest + value).split("\n\n");
     rest = events.pop();
     const lastID = events.findLast((event) => /^id: -?\d/m.test(event))?.match(/^id: (.*)/m)[1];
-    if (lastID) place.query = `offset=${parseInt(lastID) + 1}_${lastID.split("_")[1] ?? 0}`;
+    if (lastID) place.query = `offset=${parseInt(lastID) + 1}~${lastID.split("~")[1] ?? 0}`;
     const data = (event) => JSON.parse(event.slice(event.indexOf("data: ") + 6));
     add(events.filter((event) => event.startsWith("id: ")).slice(-PAGE).map(data));
     if (events.at(-1)?.startsWith("event: closed")) return say("The log is closed: no more records will come.");

@@ -121,7 +121,7 @@ enum StreamOffset {
 
   /// Reads what `text` has written. Fewer digits are a record's offset, in whatever history.
   static func place(_ text: String) -> HistoryOffset? {
-    let parts = text.split(separator: "_", omittingEmptySubsequences: false).map {
+    let parts = text.split(separator: "~", omittingEmptySubsequences: false).map {
       parse(String($0))
     }
     guard parts.count <= 2, let offset = parts[0] else { return nil }

@@ -179,9 +179,9 @@ extension HTTPFrontend {
       timer.cancel()
       switch result {
       case .success(let next):
-        reply.send(
-          Self.response(
-            to: request, !values.isEmpty, next: service.withHistory(next, of: request.log), reply))
+        service.withHistory(next, of: request.log, on: reply.eventLoop) { place in
+          reply.send(Self.response(to: request, !values.isEmpty, next: place, reply))
+        }
       case .failure(let status):
         Self.respond(to: request, !values.isEmpty, refusal: status, service, reply)
       }
@@ -210,8 +210,16 @@ extension HTTPFrontend {
   ) {
     let facts = Dictionary(refusal.metadata() ?? []) { $1 }
     guard let next = facts["next"].flatMap({ UInt64($0) }) else { return reply.fail(refusal) }
-    var headers = StreamOffset.headers(
-      service.withHistory(next, of: request.log), isClosed: facts["closed"] == "true")
+    service.withHistory(next, of: request.log, on: reply.eventLoop) { place in
+      Self.respond(to: request, hasRecords, refusal: refusal, facts: facts, next: place, reply)
+    }
+  }
+
+  private static func respond(
+    to request: StreamRequest, _ hasRecords: Bool, refusal: Status, facts: [String: String],
+    next: HistoryOffset, _ reply: Reply
+  ) {
+    var headers = StreamOffset.headers(next, isClosed: facts["closed"] == "true")
     switch (refusal.errorInfo()?.reason, request.producer) {
     case ("LOG_EXISTS", _):
       return reply.send(HTTPResponse(200, type: facts["content_type"], headers: headers))
