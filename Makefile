@@ -14,10 +14,11 @@ IMPORTS := --explicit-target-dependency-import-check error
 export BUILD_FLAGS :=
 SWIFT_SOURCES := Package.swift Sources Tests Examples
 # Tests of values and of simulated disks only compute. All others have servers, files, threads or time limits, and run one
-# after the other, in three lanes.
+# after the other, in four lanes.
 SIMULATED_DISKS := (Backup|Damage|Fault|Inspection|Model|PowerCut|RandomRead|SegmentRepair|TimeLookUp|TornWrite)Tests
 ONLY_COMPUTE := ^((BootstrapTests|RaftCoreTests|LogGroupTests|SimulationTests)\.|CommitLogTests\.$(SIMULATED_DISKS)/)
-LANES := '(ClusterTests|DurableStreamsTests)/' '(DiskFaultTests|OfflineToolTests|AttackTests|StockClientTests|CursorTests|PackedLogTests|RetentionTests)/'
+LANES := '(ClusterTests|DurableStreamsTests)/' '(DiskFaultTests|OfflineToolTests|AttackTests|StockClientTests|CursorTests|PackedLogTests|RetentionTests)/' \
+	'(DiskSpaceTests|HistoryTests|OperatorTests|CredentialTests|ReleasedFormatTests)/'
 
 .PHONY: help deps deps-run deps-test build release run up down test test-go check fix ci simulations certs protos docs bench bench-logs old dist install \
 	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean

@@ -89,6 +89,8 @@ def yaml_may_have_lists_booleans_and_nulls(user):
     equal((limits["logs.retentionAge"], limits["logs.retentionBytes"]), (604_800_000, 3 << 29))
     user.settings("\nlogs.retentionAge: 6M\n", code=78)
     user.heard("c.yaml:2", "months")
+    equal(user.settings("logs.retentionAge: 6m\nlogs.retentionBytes: none\n")["logs.retentionBytes"], "0")
+    user.heard("c.yaml:1", "minutes, not months")
     user.settings("node:\n  id:\u00a0a\n  eventLoops: 1\n", code=78)
     user.heard("line 2 has a no-break space")
 
@@ -161,6 +163,7 @@ def a_cursor_moves_by_a_distance(user):
     user.heard("--to +1", "--by 1")
     user.run(*move, "--by", "-2", code=11)
     user.run(*move, "--by", "500", code=11)
+    user.run(*move[:-1], "--by", "500", "--dry-run", code=11)
     user.run(*move, "--by", "1", "--to", "1", code=64)
 
 

@@ -32,7 +32,9 @@ enum TLSFiles {
   }
 
   static func revocationLists(_ path: String) throws(TLSError) -> [RevocationList] {
-    try requireReadable(path, what: "CRL file", option: "--tls-crl (tls.crl)")
+    try requireReadable(
+      path, what: "CRL file", option: "--tls-crl (tls.crl)",
+      source: "copy the list from `distlog-client cert revoke` there")
     guard let file = BIO_new_file(path, "r") else {
       throw .file(
         path: "CRL file \(path)", problem: "cannot be opened (\(OpenSSLError.takeText()))",
@@ -115,7 +117,8 @@ enum TLSFiles {
   }
 
   private static func requireReadable(
-    _ path: String, what: String, option: String
+    _ path: String, what: String, option: String,
+    source: String = "run `make certs` to create development certificates"
   ) throws(TLSError) {
     var status = stat()
     guard stat(path, &status) == 0 else {
@@ -124,8 +127,7 @@ enum TLSFiles {
         path: "\(what) \(path)",
         problem: missing
           ? "does not exist" : "cannot be opened (\(String(cString: strerror(errno))))",
-        remedy: "run `make certs` to create development certificates, "
-          + "or name another file with \(option)")
+        remedy: "\(source), or name another file with \(option)")
     }
     guard status.st_mode & S_IFMT != S_IFDIR else {
       throw .file(

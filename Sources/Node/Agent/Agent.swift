@@ -86,7 +86,8 @@ package final class Agent: Sendable {
     let configuration = settings.configuration
     let prepared = try prepare(configuration)
     let peers = PeerCheck(configuration, prepared.certificates, prepared.certificates.peerNames)
-    for problem in peers.obstacles + peers.doubts where peers.hasPeers {
+    let obstacles = peers.hasPeers || configuration.revocations != nil ? peers.obstacles : []
+    for problem in obstacles + (peers.hasPeers ? peers.doubts : []) {
       logger.warning("\(problem)")
     }
     let agent = Agent(configuration, prepared, logger)

@@ -183,7 +183,8 @@ actor Reloader {
     await ports.replace(certificates)
     runner.replaceTLS(certificates.peers)
     let peers = PeerCheck(configuration, certificates, peerNames)
-    if peers.hasPeers { warn(peers.obstacles) }
+    // Revocation lists that refuse this server's certificate may refuse those of its clients, too.
+    if peers.hasPeers || configuration.revocations != nil { warn(peers.obstacles) }
     return certificates.metadata.merging(["crl": "\(configuration.revocations ?? "none")"]) { $1 }
   }
 

@@ -366,7 +366,7 @@ private final class Reader {
   func duration(_ key: String, _ least: Duration) throws(ConfigurationError) -> Duration {
     guard let duration = DurationText.parse(values[key].text), duration >= least else {
       throw wrong(
-        key, "a duration such as 500ms or 10min, at least \(least)",
+        key, "a duration such as 500ms or 10min" + (least > .zero ? ", at least \(least)" : ""),
         because: DurationText.ambiguity(of: values[key].text))
     }
     return duration

@@ -49,6 +49,16 @@ package struct SettingValues: Sendable {
           value.text = expanded
         }
       }
+      if setting.key == "logs.retentionAge", value.text.hasSuffix("m"),
+        let count = UInt64(value.text.dropLast())
+      {
+        warn(
+          setting, value,
+          "\(value.text) is minutes, not months; write \(count)min, or days as in 30d")
+      }
+      if setting.key.hasPrefix("logs.retention"), value.text.lowercased() == "none" {
+        value.text = setting.standard
+      }
       if setting.isDeprecated, value.origin != "default" {
         warn(setting, value, "this setting is deprecated")
       }

@@ -89,7 +89,8 @@ struct CertRevokeCommand: Verb {
     of name: String, _ authority: AuthorityFiles, _ revoker: Revoker
   ) throws(ProgramFailure) -> String {
     let named = "\(authority.folder)\(name).pem"
-    let found = try CertificateText.read(access(named, F_OK) == 0 ? named : name)
+    let found = try CertificateText.read(
+      access(named, F_OK) != 0 && (name.contains("/") || access(name, F_OK) == 0) ? name : named)
     let details = found.details
     let own = try CertificateText.read(authority.certificate).details
     guard details.fingerprint != own.fingerprint else {

@@ -162,6 +162,13 @@ struct CursorSetCommand: Verb {
     let (offset, revision) = try await target(client, in: log)
     let goesOn = try await confirmation.permits(context) {
       var effect = Confirmation.Effect()
+      // The server refuses such a commit, too. This client may lack the right to ask for the end.
+      if let end = try? await client.offset(of: .next, in: log), offset > end {
+        throw ProgramFailure(
+          .offsetOutOfRange, code: "OFFSET_OUT_OF_RANGE",
+          "\(name) cannot move to offset \(offset): the log ends at \(end)",
+          hint: "`--to latest` skips all records")
+      }
       effect.json.set("nextOffset", offset)
       let cursor = try await client.cursor(name, in: log)
       effect.state =
@@ -171,7 +178,8 @@ struct CursorSetCommand: Verb {
         let isBack = offset < cursor.nextOffset
         let records = DecimalText.grouped(
           isBack ? cursor.nextOffset - offset : offset - cursor.nextOffset)
-        effect.text = "make \(name) \(isBack ? "repeat" : "skip") \(records) records"
+        effect.text =
+          "make \(name) \(isBack ? "repeat" : "skip") \(records) record\(records == "1" ? "" : "s")"
         effect.json.set("previousOffset", cursor.nextOffset)
       }
       return effect
