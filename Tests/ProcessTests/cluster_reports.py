@@ -3,7 +3,6 @@
     cluster_reports.py [CHECK ...]
 """
 
-import errno
 import json
 import pathlib
 import struct
@@ -21,7 +20,7 @@ import servers
 import stubs
 from checks import equal, true, within
 from logclient import Client
-from packing import FLAGS, MIB, alarms, distlogd, files
+from packing import FLAGS, MIB, distlogd, files
 from restoring import single
 from stubs import log_pb2 as pb
 
@@ -46,10 +45,20 @@ def status_and_verify_sum_up_all_logs(workspace):
     equal(len(checksums), 2, "checksums before and after a write to a named log")
 
 
+def drop_oldest_segment(node):
+    """Moves the start in the file `meta` without an entry, as version 1.0 did on a full disk."""
+    start = sorted(files(node, "*.store"))[1].read_bytes()[40:56]  # first offset and index
+    path = files(node, "meta")[0]
+    meta = bytearray(path.read_bytes())
+    for slot in 0, 4096:
+        meta[slot + 40:slot + 56] = start
+        struct.pack_into("<I", meta, slot + 4, crc32c.of(bytes(meta[slot + 8:slot + 120])))
+    path.write_bytes(meta)
+
+
 @check
 def verify_fails_while_a_server_that_lacks_records_catches_up(workspace):
     cluster = clusters.Cluster(workspace, flags=FLAGS)
-    disks = {node.id: faults.Faults(workspace, node) for node in cluster.nodes}
     leader = cluster.start().leader(60)
     client, full = Client(leader), next(node for node in cluster.nodes if node is not leader)
     client.create("other")
@@ -58,18 +67,13 @@ def verify_fails_while_a_server_that_lacks_records_catches_up(workspace):
     for _ in range(20):
         client.produce("default", bytes(MIB // 4))
     cluster.await_same_end()
-    # A folder with the name of this file makes fetching fail.
-    obstacle = files(full, "meta")[0].with_name("fetched.pack.new")
-    obstacle.mkdir()
-    disks[full.id].arm(faults.WRITE | faults.RESERVE, 1, error=errno.ENOSPC, lasting=True, only=".store")
-    client.produce("default", bytes(900_000))
-    within(30, lambda: "INCOMPLETE" in alarms(leader), "the follower has dropped records")
+    within(30, lambda: len(files(full, "*.checkpoint")) > 1, "the follower has checkpoints")
+    equal(full.terminate(), 0, "exit code")
+    drop_oldest_segment(full)
     for node in cluster.nodes:
         node.kill()
         # Without a leader, no server catches up.
         node.flags = [*FLAGS[:2], "--raft-election-timeout", "30s"]
-    disks[full.id].disarm()
-    obstacle.rmdir()
     cluster.start()
     within(20, lambda: cluster.client("cluster", "status", code=10).count(b"does not answer") == 0, "all servers answer")
     cluster.client("cluster", "verify", "--timeout", "2s", servers_at=leader.address, code=10, says=f"{full.id} is catching up")
