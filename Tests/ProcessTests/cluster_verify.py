@@ -3,7 +3,6 @@
     cluster_verify.py [CHECK ...]
 """
 
-import errno
 import json
 import pathlib
 import sys
@@ -15,6 +14,7 @@ import clusters
 import faults
 import servers
 from checks import equal, within
+from cluster_reports import drop_oldest_segment
 from logclient import Client
 from packing import FLAGS, MIB, alarms, files
 from stubs import log_pb2 as pb
@@ -25,7 +25,6 @@ check = checks.Checks()
 @check
 def verify_fails_until_a_server_has_fetched_what_it_dropped(workspace):
     cluster = clusters.Cluster(workspace, flags=FLAGS)
-    disks = {node.id: faults.Faults(workspace, node) for node in cluster.nodes}
     leader = cluster.start().leader(60)
     client, full = Client(leader), next(node for node in cluster.nodes if node is not leader)
     client.create("other")
@@ -34,13 +33,18 @@ def verify_fails_until_a_server_has_fetched_what_it_dropped(workspace):
     for _ in range(50):
         client.produce("default", bytes(100_000))
     within(30, lambda: Client(full).offsets("default")[1] == 50, "the follower has all records")
+    within(30, lambda: len(files(full, "*.checkpoint")) > 1, "the follower has checkpoints")
+    equal(full.terminate(), 0, "exit code")
+    drop_oldest_segment(full)
+    others = [node for node in cluster.nodes if node is not full]
+    for node in others:
+        node.kill()
+    full.start()
     # A folder with the name of this file makes fetching fail.
     obstacle = files(full, "meta")[0].with_name("fetched.pack.new")
     obstacle.mkdir()
-    disks[full.id].arm(faults.WRITE | faults.RESERVE, 1, error=errno.ENOSPC, lasting=True, only=".store")
-    client.produce("default", bytes(900_000))
+    cluster.start(others).leader(60)
     within(30, lambda: "INCOMPLETE" in alarms(leader), "the follower has dropped records")
-    disks[full.id].disarm()
     cluster.await_same_end()
     shown = cluster.client("-o", "json", "cluster", "verify", code=10, says=f"{full.id}: this server lacks old records")
     equal(json.loads(shown)["incomplete"], [full.id])

@@ -223,6 +223,10 @@ def damaged_and_missing_packs_are_fetched_again(workspace):
     # Of "single" it has no record left that could be compared.
     cluster.client("log", "delete", "quiet", "--yes")
     within(20, lambda: all(b"quiet" not in cluster.client("log", "list", servers_at=node.address) for node in cluster.nodes), "it is deleted")
+    cluster.client("cluster", "verify", code=10, says=f'{robbed.id} lacks records of the log "default"')
+    end = Client(robbed).offsets("default")[1]
+    cluster.client("log", "truncate", "--before", str(end), "--yes")
+    within(20, lambda: all(Client(node).offsets("default")[0] == end for node in cluster.nodes), "it is truncated")
     cluster.client("cluster", "verify", code=10, says=f'{robbed.id} lacks records of the log "single"')
 
 

@@ -29,7 +29,14 @@ struct ClusterVerifyCommand: Verb {
     let servers = view.servers.servers.filter { server in replicas.contains { $0.id == server.id } }
     let missing = view.servers.servers.map(\.id).filter { id in !servers.contains { $0.id == id } }
     var clients: [String: DistlogClient] = [:]
-    for server in servers { clients[server.id] = try context.client(at: server.address) }
+    // A server that lacks records cannot be compared. Its alarm does not say in which logs they are.
+    let incomplete = view.status.alarms.filter { $0.kind == "INCOMPLETE" }
+    for server in servers where !incomplete.contains(where: { $0.server == server.id }) {
+      clients[server.id] = try context.client(at: server.address)
+    }
+    if clients.isEmpty, let alarm = incomplete.first {
+      throw failure(incomplete: alarm.server, alarm.message)
+    }
     let only = try context.log(log)
     var named = try await describeLogs(clients, only: only)
     // A server's own report says more than the start of its default log.
@@ -58,8 +65,6 @@ struct ClusterVerifyCommand: Verb {
     }
     try await starts.run(clients, context)
     let isSame = summary.isSame
-    // Only records that all servers had at the start were compared. The alarm does not say which logs lack some.
-    let incomplete = view.status.alarms.filter { $0.kind == "INCOMPLETE" }
     summary.missing = missing
     summary.incomplete = incomplete.map(\.server) + view.undecided
     try context.show(json: summary.json.text, table: summary.table)
@@ -70,16 +75,18 @@ struct ClusterVerifyCommand: Verb {
         : "the servers hold different records"
       throw ProgramFailure(.unhealthy, code: isSame ? "UNREACHABLE" : "DIVERGED", what)
     }
-    if let alarm = incomplete.first {
-      throw ProgramFailure(
-        .unhealthy, code: alarm.kind, "\(alarm.server): \(alarm.message)",
-        hint: "verify again when `cluster status` no longer shows this alarm")
-    }
+    if let alarm = incomplete.first { throw failure(incomplete: alarm.server, alarm.message) }
     if let id = view.undecided.first {
       throw ProgramFailure(
         .unhealthy, code: "INCOMPLETE", "\(id) is catching up, and may lack old records",
         hint: "verify again when `cluster health` succeeds")
     }
+  }
+
+  private func failure(incomplete server: String, _ message: String) -> ProgramFailure {
+    ProgramFailure(
+      .unhealthy, code: "INCOMPLETE", "\(server): \(message)",
+      hint: "verify again when `cluster status` no longer shows this alarm")
   }
 
   /// The cluster's state when each server knows whether it lacks old records, or at the timeout.
