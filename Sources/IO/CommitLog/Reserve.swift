@@ -212,6 +212,9 @@ package final class Reserve<D: Disk>: Sendable {
       let file = try disk.open(path)
       if file.sharing != .linked, case let size = try file.size(), size >= Self.leastBytes {
         files.append((path, size))
+      } else {
+        // At once: after a crash, the file's other name may be among these, too.
+        try disk.remove(path)
       }
     }
     var inUse: [String] = []
