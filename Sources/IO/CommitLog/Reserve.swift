@@ -25,7 +25,7 @@ package final class Reserve<D: Disk>: Sendable {
   /// Smaller files are of no use.
   private static var leastBytes: UInt64 { 128 }
 
-  private static var forCleaning: [ReserveSlot] { [.small, .checkpoint, .pack] }
+  private static var forCleaning: [ReserveSlot] { [.small, .pack] }
 
   private let disk: D
   private let folder: String
@@ -46,7 +46,7 @@ package final class Reserve<D: Disk>: Sendable {
   package var held: Sizes { sizes.withLock { $0 } }
   /// The sum of `held` after the last `refill`. Never waits for the disk.
   package var bytes: UInt64 { total.load(ordering: .relaxed) }
-  /// The largest file that `create` can make without free space.
+  /// The largest pack that `create` can make without free space.
   package var largestFile: UInt64 {
     held.filter { Self.forCleaning.contains($0.key) }.values.max() ?? 0
   }
@@ -78,16 +78,18 @@ package final class Reserve<D: Disk>: Sendable {
   }
 
   /// Creates the file `new` in the log's folder, with `bytes` zeros that have their disk space: on a full disk, from
-  /// the smallest file of the reserve that is large enough. Those for entries are not used.
+  /// the smallest file of the reserve that is large enough. Entries and checkpoints keep theirs.
   package func create(
-    _ new: String, named name: String? = nil, bytes: UInt64
+    _ new: String, named name: String? = nil, bytes: UInt64, isCheckpoint: Bool = false
   ) throws(CommitLogError) -> D.File {
     do throws(CommitLogError) {
       return try disk.create(new, named: name, bytes: bytes)
     } catch {
       guard case .diskFull = error else { throw error }
       let slot = try sizes.withLock { (sizes) throws(CommitLogError) -> ReserveSlot in
-        let slots = Self.forCleaning.filter(has).sorted { (sizes[$0] ?? 0) < (sizes[$1] ?? 0) }
+        let slots = (Self.forCleaning + (isCheckpoint ? [.checkpoint] : [])).filter(has).sorted {
+          (sizes[$0] ?? 0) < (sizes[$1] ?? 0)
+        }
         guard let slot = slots.first(where: { sizes[$0] ?? 0 >= bytes }) ?? slots.last else {
           throw error
         }
@@ -218,14 +220,17 @@ package final class Reserve<D: Disk>: Sendable {
       }
     }
     var inUse: [String] = []
-    for slot in [ReserveSlot.pack, .checkpoint, .small, .entries, .index] {
+    for slot in [ReserveSlot.checkpoint, .pack, .small, .entries, .index] {
       let (size, goal) = (sizes[slot] ?? 0, wanted[slot] ?? 0)
       files.sort { $0.size < $1.size }
       // A file that is only a little short does not take what a missing one needs.
-      guard size <= goal / 2, goal > 0,
-        let best = files.firstIndex(where: { $0.size >= goal }) ?? files.indices.last,
-        files[best].size > size
-      else { continue }
+      guard size < goal / 2 else { continue }
+      // The last checkpoint is smaller than the goal, and does for the next. Nothing much smaller does.
+      let fitting =
+        slot == .checkpoint
+        ? files.firstIndex { $0.size >= goal / 2 }
+        : files.firstIndex { $0.size >= goal } ?? files.indices.last
+      guard let best = fitting, files[best].size > size else { continue }
       let found = files.remove(at: best)
       let file = try disk.open(found.path)
       guard file.sharing == .exclusive else {

@@ -143,7 +143,7 @@ struct CheckpointFile<D: Disk> {
     let new = path + ".new"
     let file: D.File
     if let reserve {
-      file = try reserve.create(new, bytes: 2 * distance)
+      file = try reserve.create(new, bytes: 2 * distance, isCheckpoint: true)
     } else {
       file = try disk.create(new, bytes: 2 * distance)
     }

@@ -180,7 +180,7 @@ extension LogEngine {
       }
     }
     try withWriter { [packs] (writer) throws(CommitLogError) in try writer.replacePacks(by: packs) }
-    try disk.removePacks(in: folder) { $0.upperBound >= view.firstIndex }
+    try disk.removePacks(in: folder, into: reserve) { $0.upperBound >= view.firstIndex }
   }
 
   /// Notes that a log without packs lacks live records before its first entry, so that they are fetched; durable on return.

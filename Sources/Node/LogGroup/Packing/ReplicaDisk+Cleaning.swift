@@ -216,6 +216,8 @@ extension ReplicaDisk {
     else { return }
     if last > run.goal, engine.lastPacked >= engine.firstIndex {
       try checkpointed.withLock { (_) throws(CommitLogError) in try engine.cutPacksAtFloor() }
+      // A pack that a crash has left may have been the last file of the reserve. The next run has it back.
+      return result.goesOn = true
     }
     if engine.lastPacked < last {
       guard isDue || last <= run.goal else { return }
