@@ -71,25 +71,33 @@ extension ReplicaDisk {
       $0.bytes > $1.bytes
     }
     .map { Candidate(kind: .pack, indexes: $0.indexes, bytes: $0.bytes) }
-    let found = try choose(
-      segments.prefix(1) + segments.dropFirst().reversed() + packs, pressure, run, &result)
-    var isDue = false
-    switch found?.file.kind {
-    case .pack?:
-      if let file = found?.file { try copy(file, run) }
+    let closed = segments.filter { $0.kind == .segment }
+    var found = try choose(
+      closed.prefix(1) + closed.dropFirst().reversed() + packs, pressure, run, &result)
+    if found == nil, !result.goesOn { packing.isSweeping = false }
+    var isDue = found?.file.kind == .segment
+    if found == nil, let oldest = closed.first {
+      isDue = try self.isDue(oldest, pressure, run, live: live)
+    }
+    do throws(CommitLogError) {
+      try moveFloor(ifDue: isDue, deadOneIn: found?.divisor ?? 2, run, &result)
+    } catch {
+      guard case .diskFull = error else { throw error }
+      result.failure = error
+    }
+    guard result.removed == nil else { return }
+    // A segment that cannot go now must not keep the packs from making the space for that.
+    if found?.file.kind == .segment { found = try choose(packs, pressure, run, &result) }
+    if let pack = found?.file, engine.lastPacked >= pack.indexes.upperBound {
+      try copy(pack, run)
       result.goesOn = true
-    case .openSegment?:
+    } else if !result.goesOn,
+      try choose(segments.filter { $0.kind == .openSegment }, pressure, run, &result) != nil
+    {
       let count = engine.segmentCount
       try engine.roll()
       result.goesOn = engine.segmentCount > count
-    case .segment?: isDue = true
-    case nil:
-      if !result.goesOn { packing.isSweeping = false }
-      if let oldest = segments.first, oldest.kind == .segment {
-        isDue = try self.isDue(oldest, pressure, run, live: live)
-      }
     }
-    try moveFloor(ifDue: isDue, deadOneIn: found?.divisor ?? 2, run, &result)
   }
 
   /// The segments that may pass below the floor now, the oldest first.
