@@ -74,7 +74,10 @@ extension ReplicaDisk {
     let closed = segments.filter { $0.kind == .segment }
     var found = try choose(
       closed.prefix(1) + closed.dropFirst().reversed() + packs, pressure, run, &result)
-    if found == nil, !result.goesOn { packing.isSweeping = false }
+    // Segments that are not applied yet, or that a follower needs, have not had their turn.
+    if found == nil, !result.goesOn, closed.count == engine.segmentCount - 1 {
+      packing.isSweeping = false
+    }
     var isDue = found?.file.kind == .segment
     if found == nil, let oldest = closed.first {
       isDue = try self.isDue(oldest, pressure, run, live: live)
