@@ -376,6 +376,10 @@ package struct Simulation {
       ambush(.heardOfLoss, parcel.to)
       guard nodes[parcel.to].replica === replica else { return }
     }
+    // The leader answers a conflict at once, also one that an acknowledgement has overtaken.
+    if case .appendResponse(let answer) = parcel.packet.message, case .conflict = answer.outcome {
+      noteAnswer(answer, from: parcel.sender, to: parcel.to)
+    }
     carryOut(
       parcel.to, replica.receive(parcel.packet, from: parcel.sender, at: instant))
     if case .appendResponse(let answer) = parcel.packet.message {
