@@ -71,6 +71,7 @@ extension ReplicaDisk {
       $0.bytes > $1.bytes
     }
     .map { Candidate(kind: .pack, indexes: $0.indexes, bytes: $0.bytes) }
+    let lastPacked = engine.lastPacked
     let closed = segments.filter { $0.kind == .segment }
     var found = try choose(
       closed.prefix(1) + closed.dropFirst().reversed() + packs, pressure, run, &result)
@@ -88,10 +89,11 @@ extension ReplicaDisk {
       guard case .diskFull = error else { throw error }
       result.failure = error
     }
-    guard result.removed == nil else { return }
+    // If the packs have changed, the next run lists them again.
+    guard result.removed == nil, engine.lastPacked == lastPacked else { return }
     // A segment that cannot go now must not keep the packs from making the space for that.
     if found?.file.kind == .segment { found = try choose(packs, pressure, run, &result) }
-    if let pack = found?.file, engine.lastPacked >= pack.indexes.upperBound {
+    if let pack = found?.file {
       try copy(pack, run)
       result.goesOn = true
     } else if !result.goesOn,
