@@ -42,7 +42,7 @@ package struct PolicyReview {
     let isDenial = rule.effect == .deny
     if let finding = review(subject: rule.subject, isDenied: isDenial) { return finding }
     if rule.action == .peer {
-      return ("the action peer has no effect: tls.peerNames says who is a server", isDenial)
+      return ("the action peer has no effect: tls.peerNames lists the servers", isDenial)
     }
     if [.clusterRead, .clusterAdmin, .metrics].contains(rule.action), !coversCluster(rule.object) {
       return ("\(rule.action.rawValue) counts only on * or on the log \(clusterLog)", isDenial)

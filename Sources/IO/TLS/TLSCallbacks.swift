@@ -7,7 +7,7 @@ enum VerifyCallback {
     let raw = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx())
     if accepted == 1 || VerifyCallback.concernsListOfAnchor(store) {
       if accepted != 1 { X509_STORE_CTX_set_error(store, X509_V_OK) }
-      // The group of the key exchange is chosen by now, so a client cannot choose one of the costly curves for that.
+      // The key exchange group is already negotiated, so a client cannot select a slow curve for it.
       if let raw { _ = cossl_set_session_groups(OpaquePointer(raw), TLSContext.certificateCurves) }
       return 1
     }
