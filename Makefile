@@ -28,6 +28,8 @@ FAILED_SEEDS := 411165 415994 500063 600058 606374 700983 701356 800046 800092 8
 	2602935 2603639 2303480 2204094 2901186 3000374 3004169 3004724 3034236 3132503 3201030 3530564 5000162
 # The same for runs of 20 s.
 FAILED_SHORT_SEEDS := 900016 900150 900325 900372 1001852 1003093 1003255 1003263
+# The same for the profile space.
+FAILED_SPACE_SEEDS := 5100042 5200125 5200196 5200207
 
 # Where the simulator is built.
 SIM_BUILD := .build
@@ -110,6 +112,7 @@ simulations: # what the simulator does in CI
 	@$(MAKE) sim SEEDS=100 LENGTH=20 MUTANTS=1
 	@echo $(FAILED_SEEDS) | xargs -n 1 -P 2 $(SIM_BUILD)/release/distlog-sim --seed
 	@echo $(FAILED_SHORT_SEEDS) | xargs -n 1 -P 2 $(SIM_BUILD)/release/distlog-sim --seconds 20 --seed
+	@echo $(FAILED_SPACE_SEEDS) | xargs -n 1 -P 2 $(SIM_BUILD)/release/distlog-sim --profile space --seed
 
 certs: deps-run ## make development certificates, unless there are good ones
 	@scripts/certs.sh
