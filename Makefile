@@ -61,8 +61,7 @@ build: deps-run ## build everything but the tests, with debug information
 	swift build $(IMPORTS)
 
 release: deps-run ## build both programs, optimised
-	swift build -c release $(IMPORTS) --product distlogd
-	swift build -c release $(IMPORTS) --product distlog-client
+	scripts/release.sh distlogd distlog-client
 
 run: ## the whole way once: three nodes, a real file in, kill -9 of the leader, the same bytes on all
 	@started=$$(date +%s); $(MAKE) deps-run release certs; DISTLOG_STARTED=$$started scripts/run.sh
@@ -131,11 +130,11 @@ sim: deps-run ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated seco
 	  $${LENGTH:+--seconds $$LENGTH} $${PROFILE:+--profile $$PROFILE} $${NODES:+--nodes $$NODES} $${MUTANTS:+--mutants}
 
 bench: deps-test release certs ## measure three servers; PEERS=<folder>: other systems, too; AGAINST=<commit, version or folder>: is this build slower?
-	swift build -c release $(IMPORTS) --product distlog-bench
+	scripts/release.sh distlog-bench
 	@$(if $(AGAINST),scripts/compare.sh '$(AGAINST)',scripts/bench.sh $(if $(PEERS),'$(PEERS)'))
 
 bench-logs: release certs ## measure three servers with 100,000 named logs
-	swift build -c release $(IMPORTS) --product distlog-bench
+	scripts/release.sh distlog-bench
 	@scripts/bench-logs.sh
 
 old: deps-run ## build the release programs of an earlier VERSION (scripts/versions.txt, or a commit)

@@ -9,12 +9,9 @@ cd "$(dirname "$0")/.."
 version=$(sed -n 's/.*current = "\(.*\)".*/\1/p' Sources/Core/LogAPI/ProjectVersion.swift)
 [ -n "$version" ] || { echo "dist: no version in Sources/Core/LogAPI/ProjectVersion.swift" >&2; exit 1; }
 name=distlog-$version-linux-$(uname -m)
-build=(swift build -c release --static-swift-stdlib --scratch-path .build-dist
-  --explicit-target-dependency-import-check error)
 
-"${build[@]}" --product distlogd
-"${build[@]}" --product distlog-client
-programs=$("${build[@]}" --show-bin-path)
+scripts/release.sh distlogd distlog-client
+programs=$(swift build -c release --show-bin-path)
 mkdir -p dist
 work=$(mktemp -d dist/.new-XXXXXX)
 trap 'rm -rf "$work"' EXIT
