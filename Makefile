@@ -13,12 +13,9 @@ IMPORTS := --explicit-target-dependency-import-check error
 # More flags for the builds of `check`, `test` and `sim`. All that share a folder need the same, or everything is built twice.
 export BUILD_FLAGS :=
 SWIFT_SOURCES := Package.swift Sources Tests Examples
-# Tests of values and of simulated disks only compute. All others have servers, files, threads or time limits, and run one
-# after the other, in four lanes.
+# Tests of values and of simulated disks only compute. All others have servers, files, threads or time limits, and run in lanes.
 SIMULATED_DISKS := (Backup|Damage|Fault|Inspection|Model|PowerCut|RandomRead|SegmentRepair|TimeLookUp|TornWrite)Tests
 ONLY_COMPUTE := ^((BootstrapTests|RaftCoreTests|LogGroupTests|SimulationTests)\.|CommitLogTests\.$(SIMULATED_DISKS)/)
-LANES := '(ClusterTests|DurableStreamsTests)/' '(DiskFaultTests|OfflineToolTests|AttackTests|StockClientTests|CursorTests|PackedLogTests|RetentionTests)/' \
-	'(DiskSpaceTests|HistoryTests|OperatorTests|CredentialTests|ReleasedFormatTests)/'
 
 .PHONY: help deps deps-run deps-test build release run up down test test-go check fix ci simulations certs protos docs bench bench-logs old dist install \
 	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean
@@ -76,7 +73,7 @@ test: deps-test certs ## build with the tests and run them all
 	swift build --build-tests $(IMPORTS) $(BUILD_FLAGS)
 	@scripts/test-example.sh
 	DISTLOG_BIN_DIR="$$(swift build --show-bin-path)" scripts/test-five-minutes.sh
-	scripts/test-lanes.sh '$(ONLY_COMPUTE)' $(LANES)
+	scripts/test-lanes.sh '$(ONLY_COMPUTE)'
 
 test-go: deps-test release ## stock clients in Go and Python write through a follower while leaders are killed: ROUNDS (20)
 	@DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" scripts/test-go.sh --rounds $${ROUNDS:-20}

@@ -178,7 +178,6 @@ let tests: [Target] = [
   test("BenchTests", uses: "Metrics", "distlog-bench"),
   test(
     "InteropTests", uses: "TestSupport"),
-  test("AttackTests", uses: "TestSupport"),
   test(
     "ProcessTests", uses: "CommitLog", "TestSupport"),
 ]

@@ -1,5 +1,7 @@
 """Tests the reflection service with a standard client that reads no proto files."""
 
+# test: => reflection_can_be_switched_off
+
 import pathlib
 import sys
 

@@ -53,42 +53,6 @@ extension RealProcesses {
       #expect(codes == [0, 1, 10, 11, 12, 64, 69, 70, 74, 75, 76, 77, 78, 130])
     }
 
-    @Test func `commands for everyday use work as documented`() async throws {
-      let report = try await PythonScript("ProcessTests/everyday_use.py").run(timeoutSeconds: 300)
-      #expect(
-        report.faults(expecting: [
-          "tail_prints_the_last_records",
-          "reading_from_latest_next_or_end_returns_only_new_records",
-          "numbers_in_json_results_are_not_text",
-          "truncate_needs_a_confirmation_to_remove_records",
-          "a_stricter_retention_needs_a_confirmation_to_remove_records",
-          "offset_ranges_are_printed_as_first_and_last_offset",
-          "errors_about_invalid_values_name_valid_ones",
-          "help_begins_with_examples_and_has_topics",
-          "a_consumer_beyond_the_log_end_reports_what_it_waits_for",
-          "backup_and_restore_work_through_a_pipe",
-          "a_mistyped_command_gets_a_suggestion",
-          "one_command_prints_an_access_token",
-          "acl_check_takes_one_to_three_words",
-          "a_consumer_waits_for_a_new_access_token",
-          "one_command_creates_a_certificate_for_another_server",
-          "doctor_checks_all_servers",
-          "the_first_make_up_prints_nothing_to_standard_error",
-        ]) == [])
-    }
-
-    @Test func `each error status of a server and each signal has its exit code`() async throws {
-      let report = try await PythonScript("ProcessTests/exit_codes.py").run()
-      #expect(
-        report.faults(expecting: [
-          "each_grpc_status_has_its_exit_code",
-          "a_server_without_descriptors_for_its_signals_exits_with_74",
-          "a_consumer_exits_with_130_after_sigint_and_0_after_a_closed_pipe",
-          "a_second_signal_ends_a_server_before_its_drain_timeout",
-          "openssl_works_until_a_program_has_ended",
-        ]) == [])
-    }
-
     @Test func `errors are JSON on standard error if results are JSON`() async throws {
       let server = try await ServerProcess.started()
       let denied = try await DistlogClientProcess(server, as: "nobody").run(

@@ -9,6 +9,8 @@ their server is down. At the end the majority is stopped, and a producer must re
 would notice errors.
 """
 
+# no test: it takes many minutes
+
 import argparse
 import collections
 import pathlib

@@ -10,6 +10,8 @@ missing. At the end, one follower's disk is full and the other follower is down:
 stopped. Needs a user namespace; prints NOT TRIED without one.
 """
 
+# test: => cluster_full_disks
+
 import argparse
 import contextlib
 import json

@@ -7,6 +7,9 @@
 Prints `ok steady` or `ok replace`, and the measurements.
 """
 
+# test: --calm steady --minutes 0.3 --cold-gib 0.2 => steady
+# test: --calm replace --records 80000 => replace
+
 import argparse
 import contextlib
 import os

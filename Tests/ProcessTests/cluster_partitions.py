@@ -15,6 +15,8 @@ No acknowledged record is lost, there are no duplicates, and no linearizable rea
 Needs network namespaces; prints NOT TRIED without them.
 """
 
+# test: => all_rounds
+
 import argparse
 import pathlib
 import random

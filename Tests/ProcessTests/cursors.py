@@ -3,6 +3,8 @@
     cursors.py [--kills N] [--seed S] [CHECK ...]
 """
 
+# test: --kills 5
+
 import argparse
 import itertools
 import json

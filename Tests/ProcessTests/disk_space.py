@@ -6,6 +6,9 @@ Disks and logs are sized in segments. With --segment-mib 64 the storage has its 
 after each deletion. ext4 needs root, tmpfs a user namespace; without, the script prints NOT TRIED.
 """
 
+# test: --disk tmpfs
+# test: --disk ext4
+
 import argparse
 import contextlib
 import pathlib

@@ -12,6 +12,10 @@ ext3 cannot reserve space (fallocate). tmpfs needs a user namespace, the others 
 none, the script prints NOT TRIED and passes.
 """
 
+# test: --disk tmpfs --seed ${DISTLOG_FAULT_SEED:-1} => full_disk
+# test: --disk ext4 --seed ${DISTLOG_FAULT_SEED:-1} => full_disk
+# test: --disk ext3 --seed ${DISTLOG_FAULT_SEED:-1} => full_disk
+
 import argparse
 import collections
 import errno

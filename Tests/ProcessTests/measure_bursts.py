@@ -3,6 +3,8 @@
     measure_bursts.py [--bursts N]
 """
 
+# no test: a benchmark
+
 import argparse
 import pathlib
 import sys

@@ -7,6 +7,8 @@ constant rate. Two servers run, one with the idle connections and one without, a
 the machine affects both.
 """
 
+# no test: a benchmark
+
 import argparse
 import json
 import pathlib

@@ -7,6 +7,8 @@ leader fails, and comes back before the next turn. A cut loses all its packets, 
 namespaces.
 """
 
+# no test: a benchmark
+
 import argparse
 import pathlib
 import signal

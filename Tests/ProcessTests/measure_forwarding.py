@@ -3,6 +3,8 @@
     measure_forwarding.py [--turns N]
 """
 
+# no test: a benchmark
+
 import argparse
 import contextlib
 import pathlib

@@ -4,6 +4,8 @@
     measure_packing.py latency [--rounds N]   p99 of writes with and without packing, in turn; the busy log keeps 5 s
 """
 
+# no test: a benchmark
+
 import argparse
 import json
 import pathlib

@@ -3,6 +3,8 @@
     measure_streams.py [name of a measurement...]
 """
 
+# no test: a benchmark
+
 import pathlib
 import re
 import socket

@@ -5,6 +5,8 @@
 Each gives lines of the report: title, figure, target, and whether it is reached. FOLDER is on the disk to measure.
 """
 
+# no test: a benchmark
+
 import argparse
 import json
 import pathlib

@@ -5,6 +5,8 @@
 Exits with 1 if the leader has changed.
 """
 
+# no test: a benchmark
+
 import concurrent.futures
 import pathlib
 import sys

@@ -6,6 +6,8 @@ Each connection gets `--each` calls of WatchServers and as many of ConsumeStream
 measured, and a record must reach every consumer.
 """
 
+# test: --connections 20 --seconds 1 --most-cpu 10 => waiting_clients_are_cheap
+
 import argparse
 import pathlib
 import sys

@@ -3,6 +3,8 @@
     named_logs.py [--kills N] [CHECK ...]
 """
 
+# test: --kills 2
+
 import argparse
 import base64
 import collections

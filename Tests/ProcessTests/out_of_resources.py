@@ -9,6 +9,10 @@ writes succeed within five seconds after the resource is available again, withou
 without a message, or lose a record.
 """
 
+# test: --what open --seed ${DISTLOG_FAULT_SEED:-1} => out_of_resources
+# test: --what mmap --seed ${DISTLOG_FAULT_SEED:-1} => out_of_resources
+# test: --what fallocate --seed ${DISTLOG_FAULT_SEED:-1} => out_of_resources
+
 import argparse
 import collections
 import errno

@@ -12,6 +12,12 @@ far as the server reports it. With --control syncs do nothing, and the script mu
 This shows that it would find one.
 """
 
+# test: --cuts ${DISTLOG_POWER_CUTS:-4} --seed ${DISTLOG_FAULT_SEED:-1} --disk model => model
+# test: --cuts ${DISTLOG_POWER_CUTS:-4} --seed ${DISTLOG_FAULT_SEED:-1} --disk model --retention 1MiB => model
+# test: --cuts ${DISTLOG_POWER_CUTS:-4} --seed ${DISTLOG_FAULT_SEED:-1} --disk ext4 => ext4
+# test: --cuts ${DISTLOG_POWER_CUTS:-4} --seed ${DISTLOG_FAULT_SEED:-1} --disk model --control => control
+# test: --cuts ${DISTLOG_POWER_CUTS:-4} --seed ${DISTLOG_FAULT_SEED:-1} --disk ext4 --control => control
+
 import argparse
 import pathlib
 import random

@@ -6,6 +6,8 @@
 Each archive in Tests/Fixtures/released has the folder, the backup, and what the release itself served from each.
 """
 
+# test: => level_0_opens_whole, level_5_opens_whole
+
 import argparse
 import json
 import pathlib

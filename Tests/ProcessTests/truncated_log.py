@@ -6,6 +6,8 @@ DATA is a data folder whose log has the records START to END - 1. The value of e
 Prints `ok <name>` or `FAIL <name>: <why>` for each check.
 """
 
+# no test: LibraryFolderTests prepares its folder and runs it
+
 import pathlib
 import sys
 

@@ -11,6 +11,8 @@ Then a cluster of the earlier version is upgraded under load, one server after a
 Its clients never wait for a second or more. If the feature level can be raised, the earlier version is refused afterwards.
 """
 
+# no test: `make test-upgrade` runs it
+
 import argparse
 import functools
 import json

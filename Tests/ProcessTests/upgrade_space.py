@@ -3,6 +3,8 @@
     upgrade_space.py --old FOLDER [CHECK...]
 """
 
+# no test: `make test-upgrade` runs it
+
 import argparse
 import os
 import pathlib

@@ -1,6 +1,6 @@
 """Named checks that print one line each: `ok <name>` or `FAIL <name>: <why>`.
 
-The test that runs a script compares these names with its own list. So a script that stops early fails.
+discovery.py compares these names with those that the script declares. So a script that stops early fails.
 """
 
 import os
