@@ -4216,7 +4216,7 @@ const ProtobufCMessageDescriptor log__v1__get_cursor_request__descriptor =
   (ProtobufCMessageInit) log__v1__get_cursor_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__list_cursors_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor log__v1__list_cursors_request__field_descriptors[4] =
 {
   {
     "log",
@@ -4254,16 +4254,29 @@ static const ProtobufCFieldDescriptor log__v1__list_cursors_request__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "after_log",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListCursorsRequest, after_log),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__list_cursors_request__field_indices_by_name[] = {
   2,   /* field[2] = after */
+  3,   /* field[3] = after_log */
   0,   /* field[0] = log */
   1,   /* field[1] = prefix */
 };
 static const ProtobufCIntRange log__v1__list_cursors_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor log__v1__list_cursors_request__descriptor =
 {
@@ -4273,7 +4286,7 @@ const ProtobufCMessageDescriptor log__v1__list_cursors_request__descriptor =
   "Log__V1__ListCursorsRequest",
   "log.v1",
   sizeof(Log__V1__ListCursorsRequest),
-  3,
+  4,
   log__v1__list_cursors_request__field_descriptors,
   log__v1__list_cursors_request__field_indices_by_name,
   1,  log__v1__list_cursors_request__number_ranges,

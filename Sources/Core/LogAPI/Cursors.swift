@@ -110,6 +110,13 @@ package struct ListCursorsRequest: TableDrivenMessage {
   package var prefix = ""
   /// The last name of the previous page.
   package var after = ""
+  /// The log of that cursor, if `log` ends with "*".
+  package var afterLog = ""
+
+  /// What the names of the logs begin with if `log` ends with "*"; nil if it is one log.
+  package var logPrefix: String? {
+    log.utf8.last == UInt8(ascii: "*") ? String(Substring(log.utf8.dropLast())) : nil
+  }
 
   package init() {}
 
@@ -122,6 +129,7 @@ package struct ListCursorsRequest: TableDrivenMessage {
   package static let descriptorName = "log.v1.ListCursorsRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "log", \.log), .string(2, "prefix", \.prefix), .string(3, "after", \.after),
+    .string(4, "after_log", \.afterLog),
   ]
 }
 

@@ -675,6 +675,8 @@ struct  Log__V1__GetCursorRequest
 
 /*
  * By name, in pages: if the response has `more`, call again with the last name in `after`.
+ * A `log` that ends with "*" stands for all logs whose names begin with the text before it, as far as the caller may list their
+ * cursors. These are sorted by log and name: also pass the last cursor's log in `after_log`. Servers of version 1.0 refuse "*".
  */
 struct  Log__V1__ListCursorsRequest
 {
@@ -682,10 +684,11 @@ struct  Log__V1__ListCursorsRequest
   char *log;
   char *prefix;
   char *after;
+  char *after_log;
 };
 #define LOG__V1__LIST_CURSORS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_cursors_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
 
 
 struct  Log__V1__ListCursorsResponse
