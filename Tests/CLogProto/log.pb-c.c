@@ -2416,6 +2416,1131 @@ void   log__v1__check_access_response__free_unpacked
   assert(message->base.descriptor == &log__v1__check_access_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   log__v1__group_config__init
+                     (Log__V1__GroupConfig         *message)
+{
+  static const Log__V1__GroupConfig init_value = LOG__V1__GROUP_CONFIG__INIT;
+  *message = init_value;
+}
+size_t log__v1__group_config__get_packed_size
+                     (const Log__V1__GroupConfig *message)
+{
+  assert(message->base.descriptor == &log__v1__group_config__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__group_config__pack
+                     (const Log__V1__GroupConfig *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__group_config__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__group_config__pack_to_buffer
+                     (const Log__V1__GroupConfig *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__group_config__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__GroupConfig *
+       log__v1__group_config__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__GroupConfig *)
+     protobuf_c_message_unpack (&log__v1__group_config__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__group_config__free_unpacked
+                     (Log__V1__GroupConfig *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__group_config__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__group_start__init
+                     (Log__V1__GroupStart         *message)
+{
+  static const Log__V1__GroupStart init_value = LOG__V1__GROUP_START__INIT;
+  *message = init_value;
+}
+size_t log__v1__group_start__get_packed_size
+                     (const Log__V1__GroupStart *message)
+{
+  assert(message->base.descriptor == &log__v1__group_start__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__group_start__pack
+                     (const Log__V1__GroupStart *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__group_start__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__group_start__pack_to_buffer
+                     (const Log__V1__GroupStart *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__group_start__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__GroupStart *
+       log__v1__group_start__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__GroupStart *)
+     protobuf_c_message_unpack (&log__v1__group_start__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__group_start__free_unpacked
+                     (Log__V1__GroupStart *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__group_start__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__join_group_request__init
+                     (Log__V1__JoinGroupRequest         *message)
+{
+  static const Log__V1__JoinGroupRequest init_value = LOG__V1__JOIN_GROUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__join_group_request__get_packed_size
+                     (const Log__V1__JoinGroupRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__join_group_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__join_group_request__pack
+                     (const Log__V1__JoinGroupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__join_group_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__join_group_request__pack_to_buffer
+                     (const Log__V1__JoinGroupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__join_group_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__JoinGroupRequest *
+       log__v1__join_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__JoinGroupRequest *)
+     protobuf_c_message_unpack (&log__v1__join_group_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__join_group_request__free_unpacked
+                     (Log__V1__JoinGroupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__join_group_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__group_assignment__init
+                     (Log__V1__GroupAssignment         *message)
+{
+  static const Log__V1__GroupAssignment init_value = LOG__V1__GROUP_ASSIGNMENT__INIT;
+  *message = init_value;
+}
+size_t log__v1__group_assignment__get_packed_size
+                     (const Log__V1__GroupAssignment *message)
+{
+  assert(message->base.descriptor == &log__v1__group_assignment__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__group_assignment__pack
+                     (const Log__V1__GroupAssignment *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__group_assignment__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__group_assignment__pack_to_buffer
+                     (const Log__V1__GroupAssignment *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__group_assignment__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__GroupAssignment *
+       log__v1__group_assignment__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__GroupAssignment *)
+     protobuf_c_message_unpack (&log__v1__group_assignment__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__group_assignment__free_unpacked
+                     (Log__V1__GroupAssignment *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__group_assignment__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__group_slot__init
+                     (Log__V1__GroupSlot         *message)
+{
+  static const Log__V1__GroupSlot init_value = LOG__V1__GROUP_SLOT__INIT;
+  *message = init_value;
+}
+size_t log__v1__group_slot__get_packed_size
+                     (const Log__V1__GroupSlot *message)
+{
+  assert(message->base.descriptor == &log__v1__group_slot__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__group_slot__pack
+                     (const Log__V1__GroupSlot *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__group_slot__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__group_slot__pack_to_buffer
+                     (const Log__V1__GroupSlot *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__group_slot__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__GroupSlot *
+       log__v1__group_slot__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__GroupSlot *)
+     protobuf_c_message_unpack (&log__v1__group_slot__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__group_slot__free_unpacked
+                     (Log__V1__GroupSlot *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__group_slot__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__heartbeat_group_request__init
+                     (Log__V1__HeartbeatGroupRequest         *message)
+{
+  static const Log__V1__HeartbeatGroupRequest init_value = LOG__V1__HEARTBEAT_GROUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__heartbeat_group_request__get_packed_size
+                     (const Log__V1__HeartbeatGroupRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__heartbeat_group_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__heartbeat_group_request__pack
+                     (const Log__V1__HeartbeatGroupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__heartbeat_group_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__heartbeat_group_request__pack_to_buffer
+                     (const Log__V1__HeartbeatGroupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__heartbeat_group_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__HeartbeatGroupRequest *
+       log__v1__heartbeat_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__HeartbeatGroupRequest *)
+     protobuf_c_message_unpack (&log__v1__heartbeat_group_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__heartbeat_group_request__free_unpacked
+                     (Log__V1__HeartbeatGroupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__heartbeat_group_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__read_group_request__init
+                     (Log__V1__ReadGroupRequest         *message)
+{
+  static const Log__V1__ReadGroupRequest init_value = LOG__V1__READ_GROUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__read_group_request__get_packed_size
+                     (const Log__V1__ReadGroupRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__read_group_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__read_group_request__pack
+                     (const Log__V1__ReadGroupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__read_group_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__read_group_request__pack_to_buffer
+                     (const Log__V1__ReadGroupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__read_group_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ReadGroupRequest *
+       log__v1__read_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ReadGroupRequest *)
+     protobuf_c_message_unpack (&log__v1__read_group_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__read_group_request__free_unpacked
+                     (Log__V1__ReadGroupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__read_group_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__read_group_response__init
+                     (Log__V1__ReadGroupResponse         *message)
+{
+  static const Log__V1__ReadGroupResponse init_value = LOG__V1__READ_GROUP_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__read_group_response__get_packed_size
+                     (const Log__V1__ReadGroupResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__read_group_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__read_group_response__pack
+                     (const Log__V1__ReadGroupResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__read_group_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__read_group_response__pack_to_buffer
+                     (const Log__V1__ReadGroupResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__read_group_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ReadGroupResponse *
+       log__v1__read_group_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ReadGroupResponse *)
+     protobuf_c_message_unpack (&log__v1__read_group_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__read_group_response__free_unpacked
+                     (Log__V1__ReadGroupResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__read_group_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__group_records__init
+                     (Log__V1__GroupRecords         *message)
+{
+  static const Log__V1__GroupRecords init_value = LOG__V1__GROUP_RECORDS__INIT;
+  *message = init_value;
+}
+size_t log__v1__group_records__get_packed_size
+                     (const Log__V1__GroupRecords *message)
+{
+  assert(message->base.descriptor == &log__v1__group_records__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__group_records__pack
+                     (const Log__V1__GroupRecords *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__group_records__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__group_records__pack_to_buffer
+                     (const Log__V1__GroupRecords *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__group_records__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__GroupRecords *
+       log__v1__group_records__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__GroupRecords *)
+     protobuf_c_message_unpack (&log__v1__group_records__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__group_records__free_unpacked
+                     (Log__V1__GroupRecords *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__group_records__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__group_loss__init
+                     (Log__V1__GroupLoss         *message)
+{
+  static const Log__V1__GroupLoss init_value = LOG__V1__GROUP_LOSS__INIT;
+  *message = init_value;
+}
+size_t log__v1__group_loss__get_packed_size
+                     (const Log__V1__GroupLoss *message)
+{
+  assert(message->base.descriptor == &log__v1__group_loss__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__group_loss__pack
+                     (const Log__V1__GroupLoss *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__group_loss__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__group_loss__pack_to_buffer
+                     (const Log__V1__GroupLoss *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__group_loss__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__GroupLoss *
+       log__v1__group_loss__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__GroupLoss *)
+     protobuf_c_message_unpack (&log__v1__group_loss__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__group_loss__free_unpacked
+                     (Log__V1__GroupLoss *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__group_loss__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__commit_group_request__init
+                     (Log__V1__CommitGroupRequest         *message)
+{
+  static const Log__V1__CommitGroupRequest init_value = LOG__V1__COMMIT_GROUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__commit_group_request__get_packed_size
+                     (const Log__V1__CommitGroupRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__commit_group_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__commit_group_request__pack
+                     (const Log__V1__CommitGroupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__commit_group_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__commit_group_request__pack_to_buffer
+                     (const Log__V1__CommitGroupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__commit_group_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__CommitGroupRequest *
+       log__v1__commit_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__CommitGroupRequest *)
+     protobuf_c_message_unpack (&log__v1__commit_group_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__commit_group_request__free_unpacked
+                     (Log__V1__CommitGroupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__commit_group_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__group_progress__init
+                     (Log__V1__GroupProgress         *message)
+{
+  static const Log__V1__GroupProgress init_value = LOG__V1__GROUP_PROGRESS__INIT;
+  *message = init_value;
+}
+size_t log__v1__group_progress__get_packed_size
+                     (const Log__V1__GroupProgress *message)
+{
+  assert(message->base.descriptor == &log__v1__group_progress__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__group_progress__pack
+                     (const Log__V1__GroupProgress *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__group_progress__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__group_progress__pack_to_buffer
+                     (const Log__V1__GroupProgress *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__group_progress__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__GroupProgress *
+       log__v1__group_progress__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__GroupProgress *)
+     protobuf_c_message_unpack (&log__v1__group_progress__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__group_progress__free_unpacked
+                     (Log__V1__GroupProgress *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__group_progress__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__leave_group_request__init
+                     (Log__V1__LeaveGroupRequest         *message)
+{
+  static const Log__V1__LeaveGroupRequest init_value = LOG__V1__LEAVE_GROUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__leave_group_request__get_packed_size
+                     (const Log__V1__LeaveGroupRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__leave_group_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__leave_group_request__pack
+                     (const Log__V1__LeaveGroupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__leave_group_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__leave_group_request__pack_to_buffer
+                     (const Log__V1__LeaveGroupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__leave_group_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__LeaveGroupRequest *
+       log__v1__leave_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__LeaveGroupRequest *)
+     protobuf_c_message_unpack (&log__v1__leave_group_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__leave_group_request__free_unpacked
+                     (Log__V1__LeaveGroupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__leave_group_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__leave_group_response__init
+                     (Log__V1__LeaveGroupResponse         *message)
+{
+  static const Log__V1__LeaveGroupResponse init_value = LOG__V1__LEAVE_GROUP_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__leave_group_response__get_packed_size
+                     (const Log__V1__LeaveGroupResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__leave_group_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__leave_group_response__pack
+                     (const Log__V1__LeaveGroupResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__leave_group_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__leave_group_response__pack_to_buffer
+                     (const Log__V1__LeaveGroupResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__leave_group_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__LeaveGroupResponse *
+       log__v1__leave_group_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__LeaveGroupResponse *)
+     protobuf_c_message_unpack (&log__v1__leave_group_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__leave_group_response__free_unpacked
+                     (Log__V1__LeaveGroupResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__leave_group_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__create_group_request__init
+                     (Log__V1__CreateGroupRequest         *message)
+{
+  static const Log__V1__CreateGroupRequest init_value = LOG__V1__CREATE_GROUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__create_group_request__get_packed_size
+                     (const Log__V1__CreateGroupRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__create_group_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__create_group_request__pack
+                     (const Log__V1__CreateGroupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__create_group_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__create_group_request__pack_to_buffer
+                     (const Log__V1__CreateGroupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__create_group_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__CreateGroupRequest *
+       log__v1__create_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__CreateGroupRequest *)
+     protobuf_c_message_unpack (&log__v1__create_group_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__create_group_request__free_unpacked
+                     (Log__V1__CreateGroupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__create_group_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__describe_group_request__init
+                     (Log__V1__DescribeGroupRequest         *message)
+{
+  static const Log__V1__DescribeGroupRequest init_value = LOG__V1__DESCRIBE_GROUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__describe_group_request__get_packed_size
+                     (const Log__V1__DescribeGroupRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__describe_group_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__describe_group_request__pack
+                     (const Log__V1__DescribeGroupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__describe_group_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__describe_group_request__pack_to_buffer
+                     (const Log__V1__DescribeGroupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__describe_group_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__DescribeGroupRequest *
+       log__v1__describe_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__DescribeGroupRequest *)
+     protobuf_c_message_unpack (&log__v1__describe_group_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__describe_group_request__free_unpacked
+                     (Log__V1__DescribeGroupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__describe_group_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__list_groups_request__init
+                     (Log__V1__ListGroupsRequest         *message)
+{
+  static const Log__V1__ListGroupsRequest init_value = LOG__V1__LIST_GROUPS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__list_groups_request__get_packed_size
+                     (const Log__V1__ListGroupsRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__list_groups_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__list_groups_request__pack
+                     (const Log__V1__ListGroupsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__list_groups_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__list_groups_request__pack_to_buffer
+                     (const Log__V1__ListGroupsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__list_groups_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ListGroupsRequest *
+       log__v1__list_groups_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ListGroupsRequest *)
+     protobuf_c_message_unpack (&log__v1__list_groups_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__list_groups_request__free_unpacked
+                     (Log__V1__ListGroupsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__list_groups_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__list_groups_response__init
+                     (Log__V1__ListGroupsResponse         *message)
+{
+  static const Log__V1__ListGroupsResponse init_value = LOG__V1__LIST_GROUPS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__list_groups_response__get_packed_size
+                     (const Log__V1__ListGroupsResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__list_groups_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__list_groups_response__pack
+                     (const Log__V1__ListGroupsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__list_groups_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__list_groups_response__pack_to_buffer
+                     (const Log__V1__ListGroupsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__list_groups_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ListGroupsResponse *
+       log__v1__list_groups_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ListGroupsResponse *)
+     protobuf_c_message_unpack (&log__v1__list_groups_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__list_groups_response__free_unpacked
+                     (Log__V1__ListGroupsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__list_groups_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__reset_group_request__init
+                     (Log__V1__ResetGroupRequest         *message)
+{
+  static const Log__V1__ResetGroupRequest init_value = LOG__V1__RESET_GROUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__reset_group_request__get_packed_size
+                     (const Log__V1__ResetGroupRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__reset_group_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__reset_group_request__pack
+                     (const Log__V1__ResetGroupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__reset_group_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__reset_group_request__pack_to_buffer
+                     (const Log__V1__ResetGroupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__reset_group_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ResetGroupRequest *
+       log__v1__reset_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ResetGroupRequest *)
+     protobuf_c_message_unpack (&log__v1__reset_group_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__reset_group_request__free_unpacked
+                     (Log__V1__ResetGroupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__reset_group_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__skip_group_record_request__init
+                     (Log__V1__SkipGroupRecordRequest         *message)
+{
+  static const Log__V1__SkipGroupRecordRequest init_value = LOG__V1__SKIP_GROUP_RECORD_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__skip_group_record_request__get_packed_size
+                     (const Log__V1__SkipGroupRecordRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__skip_group_record_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__skip_group_record_request__pack
+                     (const Log__V1__SkipGroupRecordRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__skip_group_record_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__skip_group_record_request__pack_to_buffer
+                     (const Log__V1__SkipGroupRecordRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__skip_group_record_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__SkipGroupRecordRequest *
+       log__v1__skip_group_record_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__SkipGroupRecordRequest *)
+     protobuf_c_message_unpack (&log__v1__skip_group_record_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__skip_group_record_request__free_unpacked
+                     (Log__V1__SkipGroupRecordRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__skip_group_record_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__delete_group_request__init
+                     (Log__V1__DeleteGroupRequest         *message)
+{
+  static const Log__V1__DeleteGroupRequest init_value = LOG__V1__DELETE_GROUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__delete_group_request__get_packed_size
+                     (const Log__V1__DeleteGroupRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__delete_group_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__delete_group_request__pack
+                     (const Log__V1__DeleteGroupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__delete_group_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__delete_group_request__pack_to_buffer
+                     (const Log__V1__DeleteGroupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__delete_group_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__DeleteGroupRequest *
+       log__v1__delete_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__DeleteGroupRequest *)
+     protobuf_c_message_unpack (&log__v1__delete_group_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__delete_group_request__free_unpacked
+                     (Log__V1__DeleteGroupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__delete_group_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__delete_group_response__init
+                     (Log__V1__DeleteGroupResponse         *message)
+{
+  static const Log__V1__DeleteGroupResponse init_value = LOG__V1__DELETE_GROUP_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__delete_group_response__get_packed_size
+                     (const Log__V1__DeleteGroupResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__delete_group_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__delete_group_response__pack
+                     (const Log__V1__DeleteGroupResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__delete_group_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__delete_group_response__pack_to_buffer
+                     (const Log__V1__DeleteGroupResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__delete_group_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__DeleteGroupResponse *
+       log__v1__delete_group_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__DeleteGroupResponse *)
+     protobuf_c_message_unpack (&log__v1__delete_group_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__delete_group_response__free_unpacked
+                     (Log__V1__DeleteGroupResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__delete_group_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__group_info__init
+                     (Log__V1__GroupInfo         *message)
+{
+  static const Log__V1__GroupInfo init_value = LOG__V1__GROUP_INFO__INIT;
+  *message = init_value;
+}
+size_t log__v1__group_info__get_packed_size
+                     (const Log__V1__GroupInfo *message)
+{
+  assert(message->base.descriptor == &log__v1__group_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__group_info__pack
+                     (const Log__V1__GroupInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__group_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__group_info__pack_to_buffer
+                     (const Log__V1__GroupInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__group_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__GroupInfo *
+       log__v1__group_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__GroupInfo *)
+     protobuf_c_message_unpack (&log__v1__group_info__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__group_info__free_unpacked
+                     (Log__V1__GroupInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__group_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__group_member_info__init
+                     (Log__V1__GroupMemberInfo         *message)
+{
+  static const Log__V1__GroupMemberInfo init_value = LOG__V1__GROUP_MEMBER_INFO__INIT;
+  *message = init_value;
+}
+size_t log__v1__group_member_info__get_packed_size
+                     (const Log__V1__GroupMemberInfo *message)
+{
+  assert(message->base.descriptor == &log__v1__group_member_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__group_member_info__pack
+                     (const Log__V1__GroupMemberInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__group_member_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__group_member_info__pack_to_buffer
+                     (const Log__V1__GroupMemberInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__group_member_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__GroupMemberInfo *
+       log__v1__group_member_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__GroupMemberInfo *)
+     protobuf_c_message_unpack (&log__v1__group_member_info__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__group_member_info__free_unpacked
+                     (Log__V1__GroupMemberInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__group_member_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__group_slot_info__init
+                     (Log__V1__GroupSlotInfo         *message)
+{
+  static const Log__V1__GroupSlotInfo init_value = LOG__V1__GROUP_SLOT_INFO__INIT;
+  *message = init_value;
+}
+size_t log__v1__group_slot_info__get_packed_size
+                     (const Log__V1__GroupSlotInfo *message)
+{
+  assert(message->base.descriptor == &log__v1__group_slot_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__group_slot_info__pack
+                     (const Log__V1__GroupSlotInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__group_slot_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__group_slot_info__pack_to_buffer
+                     (const Log__V1__GroupSlotInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__group_slot_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__GroupSlotInfo *
+       log__v1__group_slot_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__GroupSlotInfo *)
+     protobuf_c_message_unpack (&log__v1__group_slot_info__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__group_slot_info__free_unpacked
+                     (Log__V1__GroupSlotInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__group_slot_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor log__v1__record__field_descriptors[8] =
 {
   {
@@ -6913,6 +8038,2035 @@ const ProtobufCMessageDescriptor log__v1__check_access_response__descriptor =
   (ProtobufCMessageInit) log__v1__check_access_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor log__v1__group_config__field_descriptors[8] =
+{
+  {
+    "logs",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Log__V1__GroupConfig, n_logs),
+    offsetof(Log__V1__GroupConfig, logs),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "slots",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupConfig, slots),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "by_log",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupConfig, by_log),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "session_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupConfig, session_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "processing_limit_ms",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupConfig, processing_limit_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "dead_letter_log",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupConfig, dead_letter_log),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "max_attempts",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupConfig, max_attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retry_ms",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupConfig, retry_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__group_config__field_indices_by_name[] = {
+  2,   /* field[2] = by_log */
+  5,   /* field[5] = dead_letter_log */
+  0,   /* field[0] = logs */
+  6,   /* field[6] = max_attempts */
+  4,   /* field[4] = processing_limit_ms */
+  7,   /* field[7] = retry_ms */
+  3,   /* field[3] = session_ms */
+  1,   /* field[1] = slots */
+};
+static const ProtobufCIntRange log__v1__group_config__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 8 }
+};
+const ProtobufCMessageDescriptor log__v1__group_config__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.GroupConfig",
+  "GroupConfig",
+  "Log__V1__GroupConfig",
+  "log.v1",
+  sizeof(Log__V1__GroupConfig),
+  8,
+  log__v1__group_config__field_descriptors,
+  log__v1__group_config__field_indices_by_name,
+  1,  log__v1__group_config__number_ranges,
+  (ProtobufCMessageInit) log__v1__group_config__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__group_start__field_descriptors[3] =
+{
+  {
+    "start",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupStart, start),
+    &log__v1__start_from__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "offset",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupStart, offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "timestamp_unix_nano",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupStart, timestamp_unix_nano),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__group_start__field_indices_by_name[] = {
+  1,   /* field[1] = offset */
+  0,   /* field[0] = start */
+  2,   /* field[2] = timestamp_unix_nano */
+};
+static const ProtobufCIntRange log__v1__group_start__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor log__v1__group_start__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.GroupStart",
+  "GroupStart",
+  "Log__V1__GroupStart",
+  "log.v1",
+  sizeof(Log__V1__GroupStart),
+  3,
+  log__v1__group_start__field_descriptors,
+  log__v1__group_start__field_indices_by_name,
+  1,  log__v1__group_start__number_ranges,
+  (ProtobufCMessageInit) log__v1__group_start__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__join_group_request__field_descriptors[6] =
+{
+  {
+    "group",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JoinGroupRequest, group),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "config",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JoinGroupRequest, config),
+    &log__v1__group_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "start",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JoinGroupRequest, start),
+    &log__v1__group_start__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "member_name",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JoinGroupRequest, member_name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "group_id",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JoinGroupRequest, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "max_uncommitted",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JoinGroupRequest, max_uncommitted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__join_group_request__field_indices_by_name[] = {
+  1,   /* field[1] = config */
+  0,   /* field[0] = group */
+  4,   /* field[4] = group_id */
+  5,   /* field[5] = max_uncommitted */
+  3,   /* field[3] = member_name */
+  2,   /* field[2] = start */
+};
+static const ProtobufCIntRange log__v1__join_group_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor log__v1__join_group_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.JoinGroupRequest",
+  "JoinGroupRequest",
+  "Log__V1__JoinGroupRequest",
+  "log.v1",
+  sizeof(Log__V1__JoinGroupRequest),
+  6,
+  log__v1__join_group_request__field_descriptors,
+  log__v1__join_group_request__field_indices_by_name,
+  1,  log__v1__join_group_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__join_group_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__group_assignment__field_descriptors[6] =
+{
+  {
+    "group_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupAssignment, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "member_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupAssignment, member_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "generation",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupAssignment, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "slots",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__GroupAssignment, n_slots),
+    offsetof(Log__V1__GroupAssignment, slots),
+    &log__v1__group_slot__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "session_ms",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupAssignment, session_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "duplicate",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupAssignment, duplicate),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__group_assignment__field_indices_by_name[] = {
+  5,   /* field[5] = duplicate */
+  2,   /* field[2] = generation */
+  0,   /* field[0] = group_id */
+  1,   /* field[1] = member_id */
+  4,   /* field[4] = session_ms */
+  3,   /* field[3] = slots */
+};
+static const ProtobufCIntRange log__v1__group_assignment__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor log__v1__group_assignment__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.GroupAssignment",
+  "GroupAssignment",
+  "Log__V1__GroupAssignment",
+  "log.v1",
+  sizeof(Log__V1__GroupAssignment),
+  6,
+  log__v1__group_assignment__field_descriptors,
+  log__v1__group_assignment__field_indices_by_name,
+  1,  log__v1__group_assignment__number_ranges,
+  (ProtobufCMessageInit) log__v1__group_assignment__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__group_slot__field_descriptors[7] =
+{
+  {
+    "slot",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlot, slot),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "epoch",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlot, epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "position",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlot, position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempts",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlot, attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "release",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlot, release),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "paused",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlot, paused),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "isolated",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlot, isolated),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__group_slot__field_indices_by_name[] = {
+  3,   /* field[3] = attempts */
+  1,   /* field[1] = epoch */
+  6,   /* field[6] = isolated */
+  5,   /* field[5] = paused */
+  2,   /* field[2] = position */
+  4,   /* field[4] = release */
+  0,   /* field[0] = slot */
+};
+static const ProtobufCIntRange log__v1__group_slot__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor log__v1__group_slot__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.GroupSlot",
+  "GroupSlot",
+  "Log__V1__GroupSlot",
+  "log.v1",
+  sizeof(Log__V1__GroupSlot),
+  7,
+  log__v1__group_slot__field_descriptors,
+  log__v1__group_slot__field_indices_by_name,
+  1,  log__v1__group_slot__number_ranges,
+  (ProtobufCMessageInit) log__v1__group_slot__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__heartbeat_group_request__field_descriptors[5] =
+{
+  {
+    "group",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__HeartbeatGroupRequest, group),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "member_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__HeartbeatGroupRequest, member_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "generation",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__HeartbeatGroupRequest, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "wait_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__HeartbeatGroupRequest, wait_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "busy_ms",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__HeartbeatGroupRequest, busy_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__heartbeat_group_request__field_indices_by_name[] = {
+  4,   /* field[4] = busy_ms */
+  2,   /* field[2] = generation */
+  0,   /* field[0] = group */
+  1,   /* field[1] = member_id */
+  3,   /* field[3] = wait_ms */
+};
+static const ProtobufCIntRange log__v1__heartbeat_group_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor log__v1__heartbeat_group_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.HeartbeatGroupRequest",
+  "HeartbeatGroupRequest",
+  "Log__V1__HeartbeatGroupRequest",
+  "log.v1",
+  sizeof(Log__V1__HeartbeatGroupRequest),
+  5,
+  log__v1__heartbeat_group_request__field_descriptors,
+  log__v1__heartbeat_group_request__field_indices_by_name,
+  1,  log__v1__heartbeat_group_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__heartbeat_group_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__read_group_request__field_descriptors[7] =
+{
+  {
+    "group",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ReadGroupRequest, group),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "group_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ReadGroupRequest, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "slots",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT32,
+    offsetof(Log__V1__ReadGroupRequest, n_slots),
+    offsetof(Log__V1__ReadGroupRequest, slots),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "positions",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Log__V1__ReadGroupRequest, n_positions),
+    offsetof(Log__V1__ReadGroupRequest, positions),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "max_records",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ReadGroupRequest, max_records),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "max_bytes",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ReadGroupRequest, max_bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "wait_ms",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ReadGroupRequest, wait_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__read_group_request__field_indices_by_name[] = {
+  0,   /* field[0] = group */
+  1,   /* field[1] = group_id */
+  5,   /* field[5] = max_bytes */
+  4,   /* field[4] = max_records */
+  3,   /* field[3] = positions */
+  2,   /* field[2] = slots */
+  6,   /* field[6] = wait_ms */
+};
+static const ProtobufCIntRange log__v1__read_group_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor log__v1__read_group_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ReadGroupRequest",
+  "ReadGroupRequest",
+  "Log__V1__ReadGroupRequest",
+  "log.v1",
+  sizeof(Log__V1__ReadGroupRequest),
+  7,
+  log__v1__read_group_request__field_descriptors,
+  log__v1__read_group_request__field_indices_by_name,
+  1,  log__v1__read_group_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__read_group_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__read_group_response__field_descriptors[6] =
+{
+  {
+    "batches",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__ReadGroupResponse, n_batches),
+    offsetof(Log__V1__ReadGroupResponse, batches),
+    &log__v1__group_records__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "positions",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Log__V1__ReadGroupResponse, n_positions),
+    offsetof(Log__V1__ReadGroupResponse, positions),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "should_commit",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ReadGroupResponse, should_commit),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "end_position",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ReadGroupResponse, end_position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "losses",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__ReadGroupResponse, n_losses),
+    offsetof(Log__V1__ReadGroupResponse, losses),
+    &log__v1__group_loss__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "closed",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ReadGroupResponse, closed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__read_group_response__field_indices_by_name[] = {
+  0,   /* field[0] = batches */
+  5,   /* field[5] = closed */
+  3,   /* field[3] = end_position */
+  4,   /* field[4] = losses */
+  1,   /* field[1] = positions */
+  2,   /* field[2] = should_commit */
+};
+static const ProtobufCIntRange log__v1__read_group_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor log__v1__read_group_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ReadGroupResponse",
+  "ReadGroupResponse",
+  "Log__V1__ReadGroupResponse",
+  "log.v1",
+  sizeof(Log__V1__ReadGroupResponse),
+  6,
+  log__v1__read_group_response__field_descriptors,
+  log__v1__read_group_response__field_indices_by_name,
+  1,  log__v1__read_group_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__read_group_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__group_records__field_descriptors[4] =
+{
+  {
+    "log",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupRecords, log),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "slots",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT32,
+    offsetof(Log__V1__GroupRecords, n_slots),
+    offsetof(Log__V1__GroupRecords, slots),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "positions",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Log__V1__GroupRecords, n_positions),
+    offsetof(Log__V1__GroupRecords, positions),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "records",
+    8,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__GroupRecords, n_records),
+    offsetof(Log__V1__GroupRecords, records),
+    &log__v1__record__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__group_records__field_indices_by_name[] = {
+  0,   /* field[0] = log */
+  2,   /* field[2] = positions */
+  3,   /* field[3] = records */
+  1,   /* field[1] = slots */
+};
+static const ProtobufCIntRange log__v1__group_records__number_ranges[2 + 1] =
+{
+  { 1, 0 },
+  { 8, 3 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor log__v1__group_records__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.GroupRecords",
+  "GroupRecords",
+  "Log__V1__GroupRecords",
+  "log.v1",
+  sizeof(Log__V1__GroupRecords),
+  4,
+  log__v1__group_records__field_descriptors,
+  log__v1__group_records__field_indices_by_name,
+  2,  log__v1__group_records__number_ranges,
+  (ProtobufCMessageInit) log__v1__group_records__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__group_loss__field_descriptors[3] =
+{
+  {
+    "log",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupLoss, log),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "records",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupLoss, records),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cause",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupLoss, cause),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__group_loss__field_indices_by_name[] = {
+  2,   /* field[2] = cause */
+  0,   /* field[0] = log */
+  1,   /* field[1] = records */
+};
+static const ProtobufCIntRange log__v1__group_loss__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor log__v1__group_loss__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.GroupLoss",
+  "GroupLoss",
+  "Log__V1__GroupLoss",
+  "log.v1",
+  sizeof(Log__V1__GroupLoss),
+  3,
+  log__v1__group_loss__field_descriptors,
+  log__v1__group_loss__field_indices_by_name,
+  1,  log__v1__group_loss__number_ranges,
+  (ProtobufCMessageInit) log__v1__group_loss__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__commit_group_request__field_descriptors[4] =
+{
+  {
+    "group",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__CommitGroupRequest, group),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "member_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__CommitGroupRequest, member_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "progress",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__CommitGroupRequest, n_progress),
+    offsetof(Log__V1__CommitGroupRequest, progress),
+    &log__v1__group_progress__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "appends",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__CommitGroupRequest, n_appends),
+    offsetof(Log__V1__CommitGroupRequest, appends),
+    &log__v1__produce_request__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__commit_group_request__field_indices_by_name[] = {
+  3,   /* field[3] = appends */
+  0,   /* field[0] = group */
+  1,   /* field[1] = member_id */
+  2,   /* field[2] = progress */
+};
+static const ProtobufCIntRange log__v1__commit_group_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor log__v1__commit_group_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.CommitGroupRequest",
+  "CommitGroupRequest",
+  "Log__V1__CommitGroupRequest",
+  "log.v1",
+  sizeof(Log__V1__CommitGroupRequest),
+  4,
+  log__v1__commit_group_request__field_descriptors,
+  log__v1__commit_group_request__field_indices_by_name,
+  1,  log__v1__commit_group_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__commit_group_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__group_progress__field_descriptors[7] =
+{
+  {
+    "slot",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupProgress, slot),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "epoch",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupProgress, epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "from_position",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupProgress, from_position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "to_position",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupProgress, to_position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "release",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupProgress, release),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "error",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupProgress, error),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempt",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupProgress, attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__group_progress__field_indices_by_name[] = {
+  6,   /* field[6] = attempt */
+  1,   /* field[1] = epoch */
+  5,   /* field[5] = error */
+  2,   /* field[2] = from_position */
+  4,   /* field[4] = release */
+  0,   /* field[0] = slot */
+  3,   /* field[3] = to_position */
+};
+static const ProtobufCIntRange log__v1__group_progress__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor log__v1__group_progress__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.GroupProgress",
+  "GroupProgress",
+  "Log__V1__GroupProgress",
+  "log.v1",
+  sizeof(Log__V1__GroupProgress),
+  7,
+  log__v1__group_progress__field_descriptors,
+  log__v1__group_progress__field_indices_by_name,
+  1,  log__v1__group_progress__number_ranges,
+  (ProtobufCMessageInit) log__v1__group_progress__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__leave_group_request__field_descriptors[2] =
+{
+  {
+    "group",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LeaveGroupRequest, group),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "member_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LeaveGroupRequest, member_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__leave_group_request__field_indices_by_name[] = {
+  0,   /* field[0] = group */
+  1,   /* field[1] = member_id */
+};
+static const ProtobufCIntRange log__v1__leave_group_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__leave_group_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.LeaveGroupRequest",
+  "LeaveGroupRequest",
+  "Log__V1__LeaveGroupRequest",
+  "log.v1",
+  sizeof(Log__V1__LeaveGroupRequest),
+  2,
+  log__v1__leave_group_request__field_descriptors,
+  log__v1__leave_group_request__field_indices_by_name,
+  1,  log__v1__leave_group_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__leave_group_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define log__v1__leave_group_response__field_descriptors NULL
+#define log__v1__leave_group_response__field_indices_by_name NULL
+#define log__v1__leave_group_response__number_ranges NULL
+const ProtobufCMessageDescriptor log__v1__leave_group_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.LeaveGroupResponse",
+  "LeaveGroupResponse",
+  "Log__V1__LeaveGroupResponse",
+  "log.v1",
+  sizeof(Log__V1__LeaveGroupResponse),
+  0,
+  log__v1__leave_group_response__field_descriptors,
+  log__v1__leave_group_response__field_indices_by_name,
+  0,  log__v1__leave_group_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__leave_group_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__create_group_request__field_descriptors[4] =
+{
+  {
+    "group",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__CreateGroupRequest, group),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "config",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__CreateGroupRequest, config),
+    &log__v1__group_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "start",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__CreateGroupRequest, start),
+    &log__v1__group_start__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "if_not_exists",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__CreateGroupRequest, if_not_exists),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__create_group_request__field_indices_by_name[] = {
+  1,   /* field[1] = config */
+  0,   /* field[0] = group */
+  3,   /* field[3] = if_not_exists */
+  2,   /* field[2] = start */
+};
+static const ProtobufCIntRange log__v1__create_group_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor log__v1__create_group_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.CreateGroupRequest",
+  "CreateGroupRequest",
+  "Log__V1__CreateGroupRequest",
+  "log.v1",
+  sizeof(Log__V1__CreateGroupRequest),
+  4,
+  log__v1__create_group_request__field_descriptors,
+  log__v1__create_group_request__field_indices_by_name,
+  1,  log__v1__create_group_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__create_group_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__describe_group_request__field_descriptors[2] =
+{
+  {
+    "group",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__DescribeGroupRequest, group),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "with_records",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__DescribeGroupRequest, with_records),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__describe_group_request__field_indices_by_name[] = {
+  0,   /* field[0] = group */
+  1,   /* field[1] = with_records */
+};
+static const ProtobufCIntRange log__v1__describe_group_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__describe_group_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.DescribeGroupRequest",
+  "DescribeGroupRequest",
+  "Log__V1__DescribeGroupRequest",
+  "log.v1",
+  sizeof(Log__V1__DescribeGroupRequest),
+  2,
+  log__v1__describe_group_request__field_descriptors,
+  log__v1__describe_group_request__field_indices_by_name,
+  1,  log__v1__describe_group_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__describe_group_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__list_groups_request__field_descriptors[3] =
+{
+  {
+    "prefix",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListGroupsRequest, prefix),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "after",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListGroupsRequest, after),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "limit",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListGroupsRequest, limit),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__list_groups_request__field_indices_by_name[] = {
+  1,   /* field[1] = after */
+  2,   /* field[2] = limit */
+  0,   /* field[0] = prefix */
+};
+static const ProtobufCIntRange log__v1__list_groups_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor log__v1__list_groups_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ListGroupsRequest",
+  "ListGroupsRequest",
+  "Log__V1__ListGroupsRequest",
+  "log.v1",
+  sizeof(Log__V1__ListGroupsRequest),
+  3,
+  log__v1__list_groups_request__field_descriptors,
+  log__v1__list_groups_request__field_indices_by_name,
+  1,  log__v1__list_groups_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__list_groups_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__list_groups_response__field_descriptors[2] =
+{
+  {
+    "groups",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__ListGroupsResponse, n_groups),
+    offsetof(Log__V1__ListGroupsResponse, groups),
+    &log__v1__group_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "more",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListGroupsResponse, more),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__list_groups_response__field_indices_by_name[] = {
+  0,   /* field[0] = groups */
+  1,   /* field[1] = more */
+};
+static const ProtobufCIntRange log__v1__list_groups_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__list_groups_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ListGroupsResponse",
+  "ListGroupsResponse",
+  "Log__V1__ListGroupsResponse",
+  "log.v1",
+  sizeof(Log__V1__ListGroupsResponse),
+  2,
+  log__v1__list_groups_response__field_descriptors,
+  log__v1__list_groups_response__field_indices_by_name,
+  1,  log__v1__list_groups_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__list_groups_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__reset_group_request__field_descriptors[2] =
+{
+  {
+    "group",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ResetGroupRequest, group),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "start",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ResetGroupRequest, start),
+    &log__v1__group_start__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__reset_group_request__field_indices_by_name[] = {
+  0,   /* field[0] = group */
+  1,   /* field[1] = start */
+};
+static const ProtobufCIntRange log__v1__reset_group_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__reset_group_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ResetGroupRequest",
+  "ResetGroupRequest",
+  "Log__V1__ResetGroupRequest",
+  "log.v1",
+  sizeof(Log__V1__ResetGroupRequest),
+  2,
+  log__v1__reset_group_request__field_descriptors,
+  log__v1__reset_group_request__field_indices_by_name,
+  1,  log__v1__reset_group_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__reset_group_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__skip_group_record_request__field_descriptors[3] =
+{
+  {
+    "group",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__SkipGroupRecordRequest, group),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "slot",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__SkipGroupRecordRequest, slot),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "position",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__SkipGroupRecordRequest, position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__skip_group_record_request__field_indices_by_name[] = {
+  0,   /* field[0] = group */
+  2,   /* field[2] = position */
+  1,   /* field[1] = slot */
+};
+static const ProtobufCIntRange log__v1__skip_group_record_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor log__v1__skip_group_record_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.SkipGroupRecordRequest",
+  "SkipGroupRecordRequest",
+  "Log__V1__SkipGroupRecordRequest",
+  "log.v1",
+  sizeof(Log__V1__SkipGroupRecordRequest),
+  3,
+  log__v1__skip_group_record_request__field_descriptors,
+  log__v1__skip_group_record_request__field_indices_by_name,
+  1,  log__v1__skip_group_record_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__skip_group_record_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__delete_group_request__field_descriptors[1] =
+{
+  {
+    "group",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__DeleteGroupRequest, group),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__delete_group_request__field_indices_by_name[] = {
+  0,   /* field[0] = group */
+};
+static const ProtobufCIntRange log__v1__delete_group_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor log__v1__delete_group_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.DeleteGroupRequest",
+  "DeleteGroupRequest",
+  "Log__V1__DeleteGroupRequest",
+  "log.v1",
+  sizeof(Log__V1__DeleteGroupRequest),
+  1,
+  log__v1__delete_group_request__field_descriptors,
+  log__v1__delete_group_request__field_indices_by_name,
+  1,  log__v1__delete_group_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__delete_group_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define log__v1__delete_group_response__field_descriptors NULL
+#define log__v1__delete_group_response__field_indices_by_name NULL
+#define log__v1__delete_group_response__number_ranges NULL
+const ProtobufCMessageDescriptor log__v1__delete_group_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.DeleteGroupResponse",
+  "DeleteGroupResponse",
+  "Log__V1__DeleteGroupResponse",
+  "log.v1",
+  sizeof(Log__V1__DeleteGroupResponse),
+  0,
+  log__v1__delete_group_response__field_descriptors,
+  log__v1__delete_group_response__field_indices_by_name,
+  0,  log__v1__delete_group_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__delete_group_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__group_info__field_descriptors[14] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "group_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, group_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "config",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, config),
+    &log__v1__group_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "member_count",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, member_count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lag",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, lag),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "oldest_waiting_unix_nano",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, oldest_waiting_unix_nano),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "blocked_slots",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, blocked_slots),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "dead_letters",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, dead_letters),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "skipped",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, skipped),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lost",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, lost),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "updated_unix_nano",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, updated_unix_nano),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "members",
+    12,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__GroupInfo, n_members),
+    offsetof(Log__V1__GroupInfo, members),
+    &log__v1__group_member_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "slots",
+    13,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__GroupInfo, n_slots),
+    offsetof(Log__V1__GroupInfo, slots),
+    &log__v1__group_slot_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "end_position",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, end_position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__group_info__field_indices_by_name[] = {
+  6,   /* field[6] = blocked_slots */
+  2,   /* field[2] = config */
+  7,   /* field[7] = dead_letters */
+  13,   /* field[13] = end_position */
+  1,   /* field[1] = group_id */
+  4,   /* field[4] = lag */
+  9,   /* field[9] = lost */
+  3,   /* field[3] = member_count */
+  11,   /* field[11] = members */
+  0,   /* field[0] = name */
+  5,   /* field[5] = oldest_waiting_unix_nano */
+  8,   /* field[8] = skipped */
+  12,   /* field[12] = slots */
+  10,   /* field[10] = updated_unix_nano */
+};
+static const ProtobufCIntRange log__v1__group_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 14 }
+};
+const ProtobufCMessageDescriptor log__v1__group_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.GroupInfo",
+  "GroupInfo",
+  "Log__V1__GroupInfo",
+  "log.v1",
+  sizeof(Log__V1__GroupInfo),
+  14,
+  log__v1__group_info__field_descriptors,
+  log__v1__group_info__field_indices_by_name,
+  1,  log__v1__group_info__number_ranges,
+  (ProtobufCMessageInit) log__v1__group_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__group_member_info__field_descriptors[4] =
+{
+  {
+    "member_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupMemberInfo, member_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "name",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupMemberInfo, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "subject",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupMemberInfo, subject),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "slots",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupMemberInfo, slots),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__group_member_info__field_indices_by_name[] = {
+  0,   /* field[0] = member_id */
+  1,   /* field[1] = name */
+  3,   /* field[3] = slots */
+  2,   /* field[2] = subject */
+};
+static const ProtobufCIntRange log__v1__group_member_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor log__v1__group_member_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.GroupMemberInfo",
+  "GroupMemberInfo",
+  "Log__V1__GroupMemberInfo",
+  "log.v1",
+  sizeof(Log__V1__GroupMemberInfo),
+  4,
+  log__v1__group_member_info__field_descriptors,
+  log__v1__group_member_info__field_indices_by_name,
+  1,  log__v1__group_member_info__number_ranges,
+  (ProtobufCMessageInit) log__v1__group_member_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__group_slot_info__field_descriptors[6] =
+{
+  {
+    "state",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlotInfo, state),
+    &log__v1__group_slot__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "member_id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlotInfo, member_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "log",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlotInfo, log),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "offset",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlotInfo, offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "error",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlotInfo, error),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "record",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlotInfo, record),
+    &log__v1__record__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__group_slot_info__field_indices_by_name[] = {
+  4,   /* field[4] = error */
+  2,   /* field[2] = log */
+  1,   /* field[1] = member_id */
+  3,   /* field[3] = offset */
+  5,   /* field[5] = record */
+  0,   /* field[0] = state */
+};
+static const ProtobufCIntRange log__v1__group_slot_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor log__v1__group_slot_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.GroupSlotInfo",
+  "GroupSlotInfo",
+  "Log__V1__GroupSlotInfo",
+  "log.v1",
+  sizeof(Log__V1__GroupSlotInfo),
+  6,
+  log__v1__group_slot_info__field_descriptors,
+  log__v1__group_slot_info__field_indices_by_name,
+  1,  log__v1__group_slot_info__number_ranges,
+  (ProtobufCMessageInit) log__v1__group_slot_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCEnumValue log__v1__durability__enum_values_by_number[2] =
 {
   { "DURABILITY_UNSPECIFIED", "LOG__V1__DURABILITY__DURABILITY_UNSPECIFIED", 0 },
@@ -7563,5 +10717,138 @@ void log__v1__access__init (Log__V1__Access_Service *service,
 {
   protobuf_c_service_generated_init (&service->base,
                                      &log__v1__access__descriptor,
+                                     (ProtobufCServiceDestroy) destroy);
+}
+static const ProtobufCMethodDescriptor log__v1__groups__method_descriptors[11] =
+{
+  { "JoinGroup", &log__v1__join_group_request__descriptor, &log__v1__group_assignment__descriptor },
+  { "HeartbeatGroup", &log__v1__heartbeat_group_request__descriptor, &log__v1__group_assignment__descriptor },
+  { "ReadGroup", &log__v1__read_group_request__descriptor, &log__v1__read_group_response__descriptor },
+  { "CommitGroup", &log__v1__commit_group_request__descriptor, &log__v1__group_assignment__descriptor },
+  { "LeaveGroup", &log__v1__leave_group_request__descriptor, &log__v1__leave_group_response__descriptor },
+  { "CreateGroup", &log__v1__create_group_request__descriptor, &log__v1__group_info__descriptor },
+  { "DescribeGroup", &log__v1__describe_group_request__descriptor, &log__v1__group_info__descriptor },
+  { "ListGroups", &log__v1__list_groups_request__descriptor, &log__v1__list_groups_response__descriptor },
+  { "ResetGroup", &log__v1__reset_group_request__descriptor, &log__v1__group_info__descriptor },
+  { "SkipGroupRecord", &log__v1__skip_group_record_request__descriptor, &log__v1__group_info__descriptor },
+  { "DeleteGroup", &log__v1__delete_group_request__descriptor, &log__v1__delete_group_response__descriptor },
+};
+const unsigned log__v1__groups__method_indices_by_name[] = {
+  3,        /* CommitGroup */
+  5,        /* CreateGroup */
+  10,        /* DeleteGroup */
+  6,        /* DescribeGroup */
+  1,        /* HeartbeatGroup */
+  0,        /* JoinGroup */
+  4,        /* LeaveGroup */
+  7,        /* ListGroups */
+  2,        /* ReadGroup */
+  8,        /* ResetGroup */
+  9         /* SkipGroupRecord */
+};
+const ProtobufCServiceDescriptor log__v1__groups__descriptor =
+{
+  PROTOBUF_C__SERVICE_DESCRIPTOR_MAGIC,
+  "log.v1.Groups",
+  "Groups",
+  "Log__V1__Groups",
+  "log.v1",
+  11,
+  log__v1__groups__method_descriptors,
+  log__v1__groups__method_indices_by_name
+};
+void log__v1__groups__join_group(ProtobufCService *service,
+                                 const Log__V1__JoinGroupRequest *input,
+                                 Log__V1__GroupAssignment_Closure closure,
+                                 void *closure_data)
+{
+  assert(service->descriptor == &log__v1__groups__descriptor);
+  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__groups__heartbeat_group(ProtobufCService *service,
+                                      const Log__V1__HeartbeatGroupRequest *input,
+                                      Log__V1__GroupAssignment_Closure closure,
+                                      void *closure_data)
+{
+  assert(service->descriptor == &log__v1__groups__descriptor);
+  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__groups__read_group(ProtobufCService *service,
+                                 const Log__V1__ReadGroupRequest *input,
+                                 Log__V1__ReadGroupResponse_Closure closure,
+                                 void *closure_data)
+{
+  assert(service->descriptor == &log__v1__groups__descriptor);
+  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__groups__commit_group(ProtobufCService *service,
+                                   const Log__V1__CommitGroupRequest *input,
+                                   Log__V1__GroupAssignment_Closure closure,
+                                   void *closure_data)
+{
+  assert(service->descriptor == &log__v1__groups__descriptor);
+  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__groups__leave_group(ProtobufCService *service,
+                                  const Log__V1__LeaveGroupRequest *input,
+                                  Log__V1__LeaveGroupResponse_Closure closure,
+                                  void *closure_data)
+{
+  assert(service->descriptor == &log__v1__groups__descriptor);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__groups__create_group(ProtobufCService *service,
+                                   const Log__V1__CreateGroupRequest *input,
+                                   Log__V1__GroupInfo_Closure closure,
+                                   void *closure_data)
+{
+  assert(service->descriptor == &log__v1__groups__descriptor);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__groups__describe_group(ProtobufCService *service,
+                                     const Log__V1__DescribeGroupRequest *input,
+                                     Log__V1__GroupInfo_Closure closure,
+                                     void *closure_data)
+{
+  assert(service->descriptor == &log__v1__groups__descriptor);
+  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__groups__list_groups(ProtobufCService *service,
+                                  const Log__V1__ListGroupsRequest *input,
+                                  Log__V1__ListGroupsResponse_Closure closure,
+                                  void *closure_data)
+{
+  assert(service->descriptor == &log__v1__groups__descriptor);
+  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__groups__reset_group(ProtobufCService *service,
+                                  const Log__V1__ResetGroupRequest *input,
+                                  Log__V1__GroupInfo_Closure closure,
+                                  void *closure_data)
+{
+  assert(service->descriptor == &log__v1__groups__descriptor);
+  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__groups__skip_group_record(ProtobufCService *service,
+                                        const Log__V1__SkipGroupRecordRequest *input,
+                                        Log__V1__GroupInfo_Closure closure,
+                                        void *closure_data)
+{
+  assert(service->descriptor == &log__v1__groups__descriptor);
+  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__groups__delete_group(ProtobufCService *service,
+                                   const Log__V1__DeleteGroupRequest *input,
+                                   Log__V1__DeleteGroupResponse_Closure closure,
+                                   void *closure_data)
+{
+  assert(service->descriptor == &log__v1__groups__descriptor);
+  service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__groups__init (Log__V1__Groups_Service *service,
+                            Log__V1__Groups_ServiceDestroy destroy)
+{
+  protobuf_c_service_generated_init (&service->base,
+                                     &log__v1__groups__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }

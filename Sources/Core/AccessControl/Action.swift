@@ -13,6 +13,7 @@ package enum Action: String, CaseIterable, Sendable {
   case backup
   case metrics
   case peer
+  case group
 
   /// The action with this name, compared by bytes: comparing a crafted text by Unicode's rules can take seconds.
   package init?(exactly name: String) {

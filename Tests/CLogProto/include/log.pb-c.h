@@ -72,6 +72,31 @@ typedef struct Log__V1__WhoAmIRequest Log__V1__WhoAmIRequest;
 typedef struct Log__V1__WhoAmIResponse Log__V1__WhoAmIResponse;
 typedef struct Log__V1__CheckAccessRequest Log__V1__CheckAccessRequest;
 typedef struct Log__V1__CheckAccessResponse Log__V1__CheckAccessResponse;
+typedef struct Log__V1__GroupConfig Log__V1__GroupConfig;
+typedef struct Log__V1__GroupStart Log__V1__GroupStart;
+typedef struct Log__V1__JoinGroupRequest Log__V1__JoinGroupRequest;
+typedef struct Log__V1__GroupAssignment Log__V1__GroupAssignment;
+typedef struct Log__V1__GroupSlot Log__V1__GroupSlot;
+typedef struct Log__V1__HeartbeatGroupRequest Log__V1__HeartbeatGroupRequest;
+typedef struct Log__V1__ReadGroupRequest Log__V1__ReadGroupRequest;
+typedef struct Log__V1__ReadGroupResponse Log__V1__ReadGroupResponse;
+typedef struct Log__V1__GroupRecords Log__V1__GroupRecords;
+typedef struct Log__V1__GroupLoss Log__V1__GroupLoss;
+typedef struct Log__V1__CommitGroupRequest Log__V1__CommitGroupRequest;
+typedef struct Log__V1__GroupProgress Log__V1__GroupProgress;
+typedef struct Log__V1__LeaveGroupRequest Log__V1__LeaveGroupRequest;
+typedef struct Log__V1__LeaveGroupResponse Log__V1__LeaveGroupResponse;
+typedef struct Log__V1__CreateGroupRequest Log__V1__CreateGroupRequest;
+typedef struct Log__V1__DescribeGroupRequest Log__V1__DescribeGroupRequest;
+typedef struct Log__V1__ListGroupsRequest Log__V1__ListGroupsRequest;
+typedef struct Log__V1__ListGroupsResponse Log__V1__ListGroupsResponse;
+typedef struct Log__V1__ResetGroupRequest Log__V1__ResetGroupRequest;
+typedef struct Log__V1__SkipGroupRecordRequest Log__V1__SkipGroupRecordRequest;
+typedef struct Log__V1__DeleteGroupRequest Log__V1__DeleteGroupRequest;
+typedef struct Log__V1__DeleteGroupResponse Log__V1__DeleteGroupResponse;
+typedef struct Log__V1__GroupInfo Log__V1__GroupInfo;
+typedef struct Log__V1__GroupMemberInfo Log__V1__GroupMemberInfo;
+typedef struct Log__V1__GroupSlotInfo Log__V1__GroupSlotInfo;
 
 
 /* --- enums --- */
@@ -1309,6 +1334,558 @@ struct  Log__V1__CheckAccessResponse
     , 0, (char *)protobuf_c_empty_string }
 
 
+/*
+ * In requests, 0 or empty = as the group has it, or the default. logs, slots and by_log are fixed at creation; a member that
+ * joins with other values of the rest changes them for the group.
+ * A record's slot is CRC-32C(key) mod slots. Without a key it is offset mod slots if the source is one log. In all other
+ * cases, and always with by_log, it is CRC-32C(name of the log) mod slots.
+ */
+struct  Log__V1__GroupConfig
+{
+  ProtobufCMessage base;
+  /*
+   * the source: one log, or up to 100 names and prefixes such as orders-*
+   */
+  size_t n_logs;
+  char **logs;
+  /*
+   * 1 to 1,024; default 64
+   */
+  uint32_t slots;
+  /*
+   * keep each log in order, whatever its keys
+   */
+  protobuf_c_boolean by_log;
+  /*
+   * a silent member loses its slots after this time; 100 to 3,600,000, default 10,000
+   */
+  uint32_t session_ms;
+  /*
+   * the same for a member that is busy with one record; at least 100, default 300,000
+   */
+  uint32_t processing_limit_ms;
+  /*
+   * none: a failing record is retried for ever. Created if the caller may create it
+   */
+  char *dead_letter_log;
+  /*
+   * before a record becomes a dead letter, or raises an alarm; default 5
+   */
+  uint32_t max_attempts;
+  /*
+   * pause after the first failure; doubles up to 30 s; default 200
+   */
+  uint32_t retry_ms;
+};
+#define LOG__V1__GROUP_CONFIG__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_config__descriptor) \
+    , 0,NULL, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0 }
+
+
+/*
+ * START_OFFSET (0 = the oldest record), START_EARLIEST, START_NEXT or START_TIMESTAMP. Other offsets need a source of one log.
+ */
+struct  Log__V1__GroupStart
+{
+  ProtobufCMessage base;
+  Log__V1__StartFrom start;
+  uint64_t offset;
+  uint64_t timestamp_unix_nano;
+};
+#define LOG__V1__GROUP_START__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_start__descriptor) \
+    , LOG__V1__START_FROM__START_OFFSET, 0, 0 }
+
+
+struct  Log__V1__JoinGroupRequest
+{
+  ProtobufCMessage base;
+  /*
+   * 1 to 128 characters of A-Z a-z 0-9 . _ -
+   */
+  char *group;
+  Log__V1__GroupConfig *config;
+  /*
+   * used only if the group is created
+   */
+  Log__V1__GroupStart *start;
+  /*
+   * Shown to operators; characters as for `group`, or empty. Unique for each worker: the caller's member of this name is
+   * replaced, so a repeated request leaves no dead member behind.
+   */
+  char *member_name;
+  /*
+   * to join again: fail with GROUP_NOT_FOUND if that group was deleted
+   */
+  uint64_t group_id;
+  /*
+   * most records of one slot that the member handles ahead of its commits; default 1,000
+   */
+  uint32_t max_uncommitted;
+};
+#define LOG__V1__JOIN_GROUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__join_group_request__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0, 0 }
+
+
+struct  Log__V1__GroupAssignment
+{
+  ProtobufCMessage base;
+  /*
+   * differs for each group that has had this name
+   */
+  uint64_t group_id;
+  uint64_t member_id;
+  /*
+   * grows when anything but positions changes; ignore a response with a lower one
+   */
+  uint64_t generation;
+  /*
+   * all that the member owns
+   */
+  size_t n_slots;
+  Log__V1__GroupSlot **slots;
+  uint32_t session_ms;
+  /*
+   * CommitGroup: the progress was stored already, and nothing was appended now
+   */
+  protobuf_c_boolean duplicate;
+};
+#define LOG__V1__GROUP_ASSIGNMENT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_assignment__descriptor) \
+    , 0, 0, 0, 0,NULL, 0, 0 }
+
+
+struct  Log__V1__GroupSlot
+{
+  ProtobufCMessage base;
+  uint32_t slot;
+  /*
+   * a fencing token that only grows. If it is new, start again at `position`
+   */
+  uint64_t epoch;
+  /*
+   * committed
+   */
+  uint64_t position;
+  /*
+   * failed attempts at the record at `position`
+   */
+  uint32_t attempts;
+  /*
+   * another member waits for the slot: commit it with `release`
+   */
+  protobuf_c_boolean release;
+  /*
+   * back-off after a failure: do not read it
+   */
+  protobuf_c_boolean paused;
+  /*
+   * its owners have died: handle its records alone, each after a commit with `attempt`
+   */
+  protobuf_c_boolean isolated;
+};
+#define LOG__V1__GROUP_SLOT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_slot__descriptor) \
+    , 0, 0, 0, 0, 0, 0, 0 }
+
+
+struct  Log__V1__HeartbeatGroupRequest
+{
+  ProtobufCMessage base;
+  char *group;
+  uint64_t member_id;
+  /*
+   * the newest that the member knows
+   */
+  uint64_t generation;
+  /*
+   * how long to wait for a newer one; the server waits at most a third of the session
+   */
+  uint32_t wait_ms;
+  /*
+   * for how long the member's oldest running handler has had its record
+   */
+  uint32_t busy_ms;
+};
+#define LOG__V1__HEARTBEAT_GROUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__heartbeat_group_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
+
+
+struct  Log__V1__ReadGroupRequest
+{
+  ProtobufCMessage base;
+  char *group;
+  /*
+   * 0 = whichever has the name
+   */
+  uint64_t group_id;
+  /*
+   * at least one, each once
+   */
+  size_t n_slots;
+  uint32_t *slots;
+  /*
+   * one for each slot
+   */
+  size_t n_positions;
+  uint64_t *positions;
+  /*
+   * default 1,000, at most 10,000
+   */
+  uint32_t max_records;
+  /*
+   * default 1 MiB; a larger record is sent alone
+   */
+  uint32_t max_bytes;
+  /*
+   * how long to wait if the slots have no records; at most 60,000
+   */
+  uint32_t wait_ms;
+};
+#define LOG__V1__READ_GROUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__read_group_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0, 0, 0 }
+
+
+struct  Log__V1__ReadGroupResponse
+{
+  ProtobufCMessage base;
+  /*
+   * the records of each slot are in order
+   */
+  size_t n_batches;
+  Log__V1__GroupRecords **batches;
+  /*
+   * for each slot of the request: its position once its records here are handled
+   */
+  size_t n_positions;
+  uint64_t *positions;
+  /*
+   * `positions` pass records of the source, of whichever slot, or losses
+   */
+  protobuf_c_boolean should_commit;
+  /*
+   * where the source ends on this server
+   */
+  uint64_t end_position;
+  /*
+   * deleted records that `positions` pass
+   */
+  size_t n_losses;
+  Log__V1__GroupLoss **losses;
+  /*
+   * the slots are at the end of a source that takes no more records
+   */
+  protobuf_c_boolean closed;
+};
+#define LOG__V1__READ_GROUP_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__read_group_response__descriptor) \
+    , 0,NULL, 0,NULL, 0, 0, 0,NULL, 0 }
+
+
+struct  Log__V1__GroupRecords
+{
+  ProtobufCMessage base;
+  char *log;
+  /*
+   * one for each record
+   */
+  size_t n_slots;
+  uint32_t *slots;
+  /*
+   * one for each record; after the record, its slot is at this position plus 1
+   */
+  size_t n_positions;
+  uint64_t *positions;
+  size_t n_records;
+  Log__V1__Record **records;
+};
+#define LOG__V1__GROUP_RECORDS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_records__descriptor) \
+    , (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL }
+
+
+struct  Log__V1__GroupLoss
+{
+  ProtobufCMessage base;
+  /*
+   * empty = unknown
+   */
+  char *log;
+  /*
+   * of all slots; 0 = an unknown number
+   */
+  uint64_t records;
+  /*
+   * OFFSET_TRUNCATED or LOG_DELETED
+   */
+  char *cause;
+};
+#define LOG__V1__GROUP_LOSS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_loss__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+
+
+struct  Log__V1__CommitGroupRequest
+{
+  ProtobufCMessage base;
+  char *group;
+  uint64_t member_id;
+  /*
+   * at least one, each for another slot
+   */
+  size_t n_progress;
+  Log__V1__GroupProgress **progress;
+  /*
+   * Each for another log, without producer fields. At most 100 logs and 10,000 records, in a request of at most 4 MiB.
+   * Some slot must advance.
+   */
+  size_t n_appends;
+  Log__V1__ProduceRequest **appends;
+};
+#define LOG__V1__COMMIT_GROUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__commit_group_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL }
+
+
+struct  Log__V1__GroupProgress
+{
+  ProtobufCMessage base;
+  uint32_t slot;
+  uint64_t epoch;
+  /*
+   * the committed position
+   */
+  uint64_t from_position;
+  uint64_t to_position;
+  /*
+   * give the slot up
+   */
+  protobuf_c_boolean release;
+  /*
+   * Not empty: the record at to_position has failed with this error, of which 1,024 bytes are kept. The slot gets a new
+   * epoch, and pauses or passes the record as a dead letter.
+   */
+  char *error;
+  /*
+   * The member is about to handle the record at to_position, and no other; its death counts against that record. If the
+   * response has another epoch for the slot, the record must not be handled.
+   */
+  protobuf_c_boolean attempt;
+};
+#define LOG__V1__GROUP_PROGRESS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_progress__descriptor) \
+    , 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Log__V1__LeaveGroupRequest
+{
+  ProtobufCMessage base;
+  char *group;
+  uint64_t member_id;
+};
+#define LOG__V1__LEAVE_GROUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__leave_group_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Log__V1__LeaveGroupResponse
+{
+  ProtobufCMessage base;
+};
+#define LOG__V1__LEAVE_GROUP_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__leave_group_response__descriptor) \
+     }
+
+
+struct  Log__V1__CreateGroupRequest
+{
+  ProtobufCMessage base;
+  char *group;
+  Log__V1__GroupConfig *config;
+  Log__V1__GroupStart *start;
+  protobuf_c_boolean if_not_exists;
+};
+#define LOG__V1__CREATE_GROUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__create_group_request__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL, NULL, 0 }
+
+
+/*
+ * with_records: include the blocking records that the caller may consume, up to 2 MiB and at least one.
+ */
+struct  Log__V1__DescribeGroupRequest
+{
+  ProtobufCMessage base;
+  char *group;
+  protobuf_c_boolean with_records;
+};
+#define LOG__V1__DESCRIBE_GROUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__describe_group_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0 }
+
+
+/*
+ * The groups that the caller may see, by name, without `members` and `slots`, in pages of at most 100: if the response has
+ * `more`, call again with the last name in `after`.
+ */
+struct  Log__V1__ListGroupsRequest
+{
+  ProtobufCMessage base;
+  char *prefix;
+  char *after;
+  uint32_t limit;
+};
+#define LOG__V1__LIST_GROUPS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_groups_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Log__V1__ListGroupsResponse
+{
+  ProtobufCMessage base;
+  size_t n_groups;
+  Log__V1__GroupInfo **groups;
+  protobuf_c_boolean more;
+};
+#define LOG__V1__LIST_GROUPS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_groups_response__descriptor) \
+    , 0,NULL, 0 }
+
+
+struct  Log__V1__ResetGroupRequest
+{
+  ProtobufCMessage base;
+  char *group;
+  Log__V1__GroupStart *start;
+};
+#define LOG__V1__RESET_GROUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__reset_group_request__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
+
+
+/*
+ * Fails with SLOT_MOVED unless the slot is at `position`, so a repeat skips nothing more.
+ */
+struct  Log__V1__SkipGroupRecordRequest
+{
+  ProtobufCMessage base;
+  char *group;
+  uint32_t slot;
+  uint64_t position;
+};
+#define LOG__V1__SKIP_GROUP_RECORD_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__skip_group_record_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0 }
+
+
+struct  Log__V1__DeleteGroupRequest
+{
+  ProtobufCMessage base;
+  char *group;
+};
+#define LOG__V1__DELETE_GROUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__delete_group_request__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+struct  Log__V1__DeleteGroupResponse
+{
+  ProtobufCMessage base;
+};
+#define LOG__V1__DELETE_GROUP_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__delete_group_response__descriptor) \
+     }
+
+
+struct  Log__V1__GroupInfo
+{
+  ProtobufCMessage base;
+  char *name;
+  uint64_t group_id;
+  /*
+   * the settings in effect
+   */
+  Log__V1__GroupConfig *config;
+  uint32_t member_count;
+  /*
+   * records of the source from the lowest position on; other slots may have passed some
+   */
+  uint64_t lag;
+  /*
+   * timestamp of the first of them; 0 = none
+   */
+  uint64_t oldest_waiting_unix_nano;
+  /*
+   * slots whose next record has failed
+   */
+  uint32_t blocked_slots;
+  /*
+   * since the group's creation
+   */
+  uint64_t dead_letters;
+  /*
+   * by SkipGroupRecord
+   */
+  uint64_t skipped;
+  /*
+   * for a source of one log: deleted records from the lowest position on
+   */
+  uint64_t lost;
+  /*
+   * of the last change of a position
+   */
+  uint64_t updated_unix_nano;
+  size_t n_members;
+  Log__V1__GroupMemberInfo **members;
+  size_t n_slots;
+  Log__V1__GroupSlotInfo **slots;
+  uint64_t end_position;
+};
+#define LOG__V1__GROUP_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_info__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0 }
+
+
+struct  Log__V1__GroupMemberInfo
+{
+  ProtobufCMessage base;
+  uint64_t member_id;
+  char *name;
+  char *subject;
+  /*
+   * how many it owns
+   */
+  uint32_t slots;
+};
+#define LOG__V1__GROUP_MEMBER_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_member_info__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Log__V1__GroupSlotInfo
+{
+  ProtobufCMessage base;
+  Log__V1__GroupSlot *state;
+  /*
+   * 0 = no owner
+   */
+  uint64_t member_id;
+  /*
+   * If state.attempts > 0, the blocking record. `error` and `record` need the right to consume its log.
+   */
+  char *log;
+  uint64_t offset;
+  char *error;
+  Log__V1__Record *record;
+};
+#define LOG__V1__GROUP_SLOT_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_slot_info__descriptor) \
+    , NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL }
+
+
 /* Log__V1__Record methods */
 void   log__v1__record__init
                      (Log__V1__Record         *message);
@@ -2328,6 +2905,481 @@ Log__V1__CheckAccessResponse *
 void   log__v1__check_access_response__free_unpacked
                      (Log__V1__CheckAccessResponse *message,
                       ProtobufCAllocator *allocator);
+/* Log__V1__GroupConfig methods */
+void   log__v1__group_config__init
+                     (Log__V1__GroupConfig         *message);
+size_t log__v1__group_config__get_packed_size
+                     (const Log__V1__GroupConfig   *message);
+size_t log__v1__group_config__pack
+                     (const Log__V1__GroupConfig   *message,
+                      uint8_t             *out);
+size_t log__v1__group_config__pack_to_buffer
+                     (const Log__V1__GroupConfig   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__GroupConfig *
+       log__v1__group_config__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__group_config__free_unpacked
+                     (Log__V1__GroupConfig *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__GroupStart methods */
+void   log__v1__group_start__init
+                     (Log__V1__GroupStart         *message);
+size_t log__v1__group_start__get_packed_size
+                     (const Log__V1__GroupStart   *message);
+size_t log__v1__group_start__pack
+                     (const Log__V1__GroupStart   *message,
+                      uint8_t             *out);
+size_t log__v1__group_start__pack_to_buffer
+                     (const Log__V1__GroupStart   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__GroupStart *
+       log__v1__group_start__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__group_start__free_unpacked
+                     (Log__V1__GroupStart *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__JoinGroupRequest methods */
+void   log__v1__join_group_request__init
+                     (Log__V1__JoinGroupRequest         *message);
+size_t log__v1__join_group_request__get_packed_size
+                     (const Log__V1__JoinGroupRequest   *message);
+size_t log__v1__join_group_request__pack
+                     (const Log__V1__JoinGroupRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__join_group_request__pack_to_buffer
+                     (const Log__V1__JoinGroupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__JoinGroupRequest *
+       log__v1__join_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__join_group_request__free_unpacked
+                     (Log__V1__JoinGroupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__GroupAssignment methods */
+void   log__v1__group_assignment__init
+                     (Log__V1__GroupAssignment         *message);
+size_t log__v1__group_assignment__get_packed_size
+                     (const Log__V1__GroupAssignment   *message);
+size_t log__v1__group_assignment__pack
+                     (const Log__V1__GroupAssignment   *message,
+                      uint8_t             *out);
+size_t log__v1__group_assignment__pack_to_buffer
+                     (const Log__V1__GroupAssignment   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__GroupAssignment *
+       log__v1__group_assignment__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__group_assignment__free_unpacked
+                     (Log__V1__GroupAssignment *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__GroupSlot methods */
+void   log__v1__group_slot__init
+                     (Log__V1__GroupSlot         *message);
+size_t log__v1__group_slot__get_packed_size
+                     (const Log__V1__GroupSlot   *message);
+size_t log__v1__group_slot__pack
+                     (const Log__V1__GroupSlot   *message,
+                      uint8_t             *out);
+size_t log__v1__group_slot__pack_to_buffer
+                     (const Log__V1__GroupSlot   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__GroupSlot *
+       log__v1__group_slot__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__group_slot__free_unpacked
+                     (Log__V1__GroupSlot *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__HeartbeatGroupRequest methods */
+void   log__v1__heartbeat_group_request__init
+                     (Log__V1__HeartbeatGroupRequest         *message);
+size_t log__v1__heartbeat_group_request__get_packed_size
+                     (const Log__V1__HeartbeatGroupRequest   *message);
+size_t log__v1__heartbeat_group_request__pack
+                     (const Log__V1__HeartbeatGroupRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__heartbeat_group_request__pack_to_buffer
+                     (const Log__V1__HeartbeatGroupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__HeartbeatGroupRequest *
+       log__v1__heartbeat_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__heartbeat_group_request__free_unpacked
+                     (Log__V1__HeartbeatGroupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ReadGroupRequest methods */
+void   log__v1__read_group_request__init
+                     (Log__V1__ReadGroupRequest         *message);
+size_t log__v1__read_group_request__get_packed_size
+                     (const Log__V1__ReadGroupRequest   *message);
+size_t log__v1__read_group_request__pack
+                     (const Log__V1__ReadGroupRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__read_group_request__pack_to_buffer
+                     (const Log__V1__ReadGroupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ReadGroupRequest *
+       log__v1__read_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__read_group_request__free_unpacked
+                     (Log__V1__ReadGroupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ReadGroupResponse methods */
+void   log__v1__read_group_response__init
+                     (Log__V1__ReadGroupResponse         *message);
+size_t log__v1__read_group_response__get_packed_size
+                     (const Log__V1__ReadGroupResponse   *message);
+size_t log__v1__read_group_response__pack
+                     (const Log__V1__ReadGroupResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__read_group_response__pack_to_buffer
+                     (const Log__V1__ReadGroupResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ReadGroupResponse *
+       log__v1__read_group_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__read_group_response__free_unpacked
+                     (Log__V1__ReadGroupResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__GroupRecords methods */
+void   log__v1__group_records__init
+                     (Log__V1__GroupRecords         *message);
+size_t log__v1__group_records__get_packed_size
+                     (const Log__V1__GroupRecords   *message);
+size_t log__v1__group_records__pack
+                     (const Log__V1__GroupRecords   *message,
+                      uint8_t             *out);
+size_t log__v1__group_records__pack_to_buffer
+                     (const Log__V1__GroupRecords   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__GroupRecords *
+       log__v1__group_records__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__group_records__free_unpacked
+                     (Log__V1__GroupRecords *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__GroupLoss methods */
+void   log__v1__group_loss__init
+                     (Log__V1__GroupLoss         *message);
+size_t log__v1__group_loss__get_packed_size
+                     (const Log__V1__GroupLoss   *message);
+size_t log__v1__group_loss__pack
+                     (const Log__V1__GroupLoss   *message,
+                      uint8_t             *out);
+size_t log__v1__group_loss__pack_to_buffer
+                     (const Log__V1__GroupLoss   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__GroupLoss *
+       log__v1__group_loss__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__group_loss__free_unpacked
+                     (Log__V1__GroupLoss *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__CommitGroupRequest methods */
+void   log__v1__commit_group_request__init
+                     (Log__V1__CommitGroupRequest         *message);
+size_t log__v1__commit_group_request__get_packed_size
+                     (const Log__V1__CommitGroupRequest   *message);
+size_t log__v1__commit_group_request__pack
+                     (const Log__V1__CommitGroupRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__commit_group_request__pack_to_buffer
+                     (const Log__V1__CommitGroupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__CommitGroupRequest *
+       log__v1__commit_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__commit_group_request__free_unpacked
+                     (Log__V1__CommitGroupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__GroupProgress methods */
+void   log__v1__group_progress__init
+                     (Log__V1__GroupProgress         *message);
+size_t log__v1__group_progress__get_packed_size
+                     (const Log__V1__GroupProgress   *message);
+size_t log__v1__group_progress__pack
+                     (const Log__V1__GroupProgress   *message,
+                      uint8_t             *out);
+size_t log__v1__group_progress__pack_to_buffer
+                     (const Log__V1__GroupProgress   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__GroupProgress *
+       log__v1__group_progress__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__group_progress__free_unpacked
+                     (Log__V1__GroupProgress *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__LeaveGroupRequest methods */
+void   log__v1__leave_group_request__init
+                     (Log__V1__LeaveGroupRequest         *message);
+size_t log__v1__leave_group_request__get_packed_size
+                     (const Log__V1__LeaveGroupRequest   *message);
+size_t log__v1__leave_group_request__pack
+                     (const Log__V1__LeaveGroupRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__leave_group_request__pack_to_buffer
+                     (const Log__V1__LeaveGroupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__LeaveGroupRequest *
+       log__v1__leave_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__leave_group_request__free_unpacked
+                     (Log__V1__LeaveGroupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__LeaveGroupResponse methods */
+void   log__v1__leave_group_response__init
+                     (Log__V1__LeaveGroupResponse         *message);
+size_t log__v1__leave_group_response__get_packed_size
+                     (const Log__V1__LeaveGroupResponse   *message);
+size_t log__v1__leave_group_response__pack
+                     (const Log__V1__LeaveGroupResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__leave_group_response__pack_to_buffer
+                     (const Log__V1__LeaveGroupResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__LeaveGroupResponse *
+       log__v1__leave_group_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__leave_group_response__free_unpacked
+                     (Log__V1__LeaveGroupResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__CreateGroupRequest methods */
+void   log__v1__create_group_request__init
+                     (Log__V1__CreateGroupRequest         *message);
+size_t log__v1__create_group_request__get_packed_size
+                     (const Log__V1__CreateGroupRequest   *message);
+size_t log__v1__create_group_request__pack
+                     (const Log__V1__CreateGroupRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__create_group_request__pack_to_buffer
+                     (const Log__V1__CreateGroupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__CreateGroupRequest *
+       log__v1__create_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__create_group_request__free_unpacked
+                     (Log__V1__CreateGroupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__DescribeGroupRequest methods */
+void   log__v1__describe_group_request__init
+                     (Log__V1__DescribeGroupRequest         *message);
+size_t log__v1__describe_group_request__get_packed_size
+                     (const Log__V1__DescribeGroupRequest   *message);
+size_t log__v1__describe_group_request__pack
+                     (const Log__V1__DescribeGroupRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__describe_group_request__pack_to_buffer
+                     (const Log__V1__DescribeGroupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__DescribeGroupRequest *
+       log__v1__describe_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__describe_group_request__free_unpacked
+                     (Log__V1__DescribeGroupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ListGroupsRequest methods */
+void   log__v1__list_groups_request__init
+                     (Log__V1__ListGroupsRequest         *message);
+size_t log__v1__list_groups_request__get_packed_size
+                     (const Log__V1__ListGroupsRequest   *message);
+size_t log__v1__list_groups_request__pack
+                     (const Log__V1__ListGroupsRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__list_groups_request__pack_to_buffer
+                     (const Log__V1__ListGroupsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ListGroupsRequest *
+       log__v1__list_groups_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__list_groups_request__free_unpacked
+                     (Log__V1__ListGroupsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ListGroupsResponse methods */
+void   log__v1__list_groups_response__init
+                     (Log__V1__ListGroupsResponse         *message);
+size_t log__v1__list_groups_response__get_packed_size
+                     (const Log__V1__ListGroupsResponse   *message);
+size_t log__v1__list_groups_response__pack
+                     (const Log__V1__ListGroupsResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__list_groups_response__pack_to_buffer
+                     (const Log__V1__ListGroupsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ListGroupsResponse *
+       log__v1__list_groups_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__list_groups_response__free_unpacked
+                     (Log__V1__ListGroupsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ResetGroupRequest methods */
+void   log__v1__reset_group_request__init
+                     (Log__V1__ResetGroupRequest         *message);
+size_t log__v1__reset_group_request__get_packed_size
+                     (const Log__V1__ResetGroupRequest   *message);
+size_t log__v1__reset_group_request__pack
+                     (const Log__V1__ResetGroupRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__reset_group_request__pack_to_buffer
+                     (const Log__V1__ResetGroupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ResetGroupRequest *
+       log__v1__reset_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__reset_group_request__free_unpacked
+                     (Log__V1__ResetGroupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__SkipGroupRecordRequest methods */
+void   log__v1__skip_group_record_request__init
+                     (Log__V1__SkipGroupRecordRequest         *message);
+size_t log__v1__skip_group_record_request__get_packed_size
+                     (const Log__V1__SkipGroupRecordRequest   *message);
+size_t log__v1__skip_group_record_request__pack
+                     (const Log__V1__SkipGroupRecordRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__skip_group_record_request__pack_to_buffer
+                     (const Log__V1__SkipGroupRecordRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__SkipGroupRecordRequest *
+       log__v1__skip_group_record_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__skip_group_record_request__free_unpacked
+                     (Log__V1__SkipGroupRecordRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__DeleteGroupRequest methods */
+void   log__v1__delete_group_request__init
+                     (Log__V1__DeleteGroupRequest         *message);
+size_t log__v1__delete_group_request__get_packed_size
+                     (const Log__V1__DeleteGroupRequest   *message);
+size_t log__v1__delete_group_request__pack
+                     (const Log__V1__DeleteGroupRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__delete_group_request__pack_to_buffer
+                     (const Log__V1__DeleteGroupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__DeleteGroupRequest *
+       log__v1__delete_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__delete_group_request__free_unpacked
+                     (Log__V1__DeleteGroupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__DeleteGroupResponse methods */
+void   log__v1__delete_group_response__init
+                     (Log__V1__DeleteGroupResponse         *message);
+size_t log__v1__delete_group_response__get_packed_size
+                     (const Log__V1__DeleteGroupResponse   *message);
+size_t log__v1__delete_group_response__pack
+                     (const Log__V1__DeleteGroupResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__delete_group_response__pack_to_buffer
+                     (const Log__V1__DeleteGroupResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__DeleteGroupResponse *
+       log__v1__delete_group_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__delete_group_response__free_unpacked
+                     (Log__V1__DeleteGroupResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__GroupInfo methods */
+void   log__v1__group_info__init
+                     (Log__V1__GroupInfo         *message);
+size_t log__v1__group_info__get_packed_size
+                     (const Log__V1__GroupInfo   *message);
+size_t log__v1__group_info__pack
+                     (const Log__V1__GroupInfo   *message,
+                      uint8_t             *out);
+size_t log__v1__group_info__pack_to_buffer
+                     (const Log__V1__GroupInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__GroupInfo *
+       log__v1__group_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__group_info__free_unpacked
+                     (Log__V1__GroupInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__GroupMemberInfo methods */
+void   log__v1__group_member_info__init
+                     (Log__V1__GroupMemberInfo         *message);
+size_t log__v1__group_member_info__get_packed_size
+                     (const Log__V1__GroupMemberInfo   *message);
+size_t log__v1__group_member_info__pack
+                     (const Log__V1__GroupMemberInfo   *message,
+                      uint8_t             *out);
+size_t log__v1__group_member_info__pack_to_buffer
+                     (const Log__V1__GroupMemberInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__GroupMemberInfo *
+       log__v1__group_member_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__group_member_info__free_unpacked
+                     (Log__V1__GroupMemberInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__GroupSlotInfo methods */
+void   log__v1__group_slot_info__init
+                     (Log__V1__GroupSlotInfo         *message);
+size_t log__v1__group_slot_info__get_packed_size
+                     (const Log__V1__GroupSlotInfo   *message);
+size_t log__v1__group_slot_info__pack
+                     (const Log__V1__GroupSlotInfo   *message,
+                      uint8_t             *out);
+size_t log__v1__group_slot_info__pack_to_buffer
+                     (const Log__V1__GroupSlotInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__GroupSlotInfo *
+       log__v1__group_slot_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__group_slot_info__free_unpacked
+                     (Log__V1__GroupSlotInfo *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Log__V1__Record_Closure)
@@ -2500,6 +3552,81 @@ typedef void (*Log__V1__CheckAccessRequest_Closure)
                   void *closure_data);
 typedef void (*Log__V1__CheckAccessResponse_Closure)
                  (const Log__V1__CheckAccessResponse *message,
+                  void *closure_data);
+typedef void (*Log__V1__GroupConfig_Closure)
+                 (const Log__V1__GroupConfig *message,
+                  void *closure_data);
+typedef void (*Log__V1__GroupStart_Closure)
+                 (const Log__V1__GroupStart *message,
+                  void *closure_data);
+typedef void (*Log__V1__JoinGroupRequest_Closure)
+                 (const Log__V1__JoinGroupRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__GroupAssignment_Closure)
+                 (const Log__V1__GroupAssignment *message,
+                  void *closure_data);
+typedef void (*Log__V1__GroupSlot_Closure)
+                 (const Log__V1__GroupSlot *message,
+                  void *closure_data);
+typedef void (*Log__V1__HeartbeatGroupRequest_Closure)
+                 (const Log__V1__HeartbeatGroupRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__ReadGroupRequest_Closure)
+                 (const Log__V1__ReadGroupRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__ReadGroupResponse_Closure)
+                 (const Log__V1__ReadGroupResponse *message,
+                  void *closure_data);
+typedef void (*Log__V1__GroupRecords_Closure)
+                 (const Log__V1__GroupRecords *message,
+                  void *closure_data);
+typedef void (*Log__V1__GroupLoss_Closure)
+                 (const Log__V1__GroupLoss *message,
+                  void *closure_data);
+typedef void (*Log__V1__CommitGroupRequest_Closure)
+                 (const Log__V1__CommitGroupRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__GroupProgress_Closure)
+                 (const Log__V1__GroupProgress *message,
+                  void *closure_data);
+typedef void (*Log__V1__LeaveGroupRequest_Closure)
+                 (const Log__V1__LeaveGroupRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__LeaveGroupResponse_Closure)
+                 (const Log__V1__LeaveGroupResponse *message,
+                  void *closure_data);
+typedef void (*Log__V1__CreateGroupRequest_Closure)
+                 (const Log__V1__CreateGroupRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__DescribeGroupRequest_Closure)
+                 (const Log__V1__DescribeGroupRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__ListGroupsRequest_Closure)
+                 (const Log__V1__ListGroupsRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__ListGroupsResponse_Closure)
+                 (const Log__V1__ListGroupsResponse *message,
+                  void *closure_data);
+typedef void (*Log__V1__ResetGroupRequest_Closure)
+                 (const Log__V1__ResetGroupRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__SkipGroupRecordRequest_Closure)
+                 (const Log__V1__SkipGroupRecordRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__DeleteGroupRequest_Closure)
+                 (const Log__V1__DeleteGroupRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__DeleteGroupResponse_Closure)
+                 (const Log__V1__DeleteGroupResponse *message,
+                  void *closure_data);
+typedef void (*Log__V1__GroupInfo_Closure)
+                 (const Log__V1__GroupInfo *message,
+                  void *closure_data);
+typedef void (*Log__V1__GroupMemberInfo_Closure)
+                 (const Log__V1__GroupMemberInfo *message,
+                  void *closure_data);
+typedef void (*Log__V1__GroupSlotInfo_Closure)
+                 (const Log__V1__GroupSlotInfo *message,
                   void *closure_data);
 
 /* --- services --- */
@@ -2846,6 +3973,117 @@ void log__v1__access__check_access(ProtobufCService *service,
                                    const Log__V1__CheckAccessRequest *input,
                                    Log__V1__CheckAccessResponse_Closure closure,
                                    void *closure_data);
+typedef struct Log__V1__Groups_Service Log__V1__Groups_Service;
+struct Log__V1__Groups_Service
+{
+  ProtobufCService base;
+  void (*join_group)(Log__V1__Groups_Service *service,
+                     const Log__V1__JoinGroupRequest *input,
+                     Log__V1__GroupAssignment_Closure closure,
+                     void *closure_data);
+  void (*heartbeat_group)(Log__V1__Groups_Service *service,
+                          const Log__V1__HeartbeatGroupRequest *input,
+                          Log__V1__GroupAssignment_Closure closure,
+                          void *closure_data);
+  void (*read_group)(Log__V1__Groups_Service *service,
+                     const Log__V1__ReadGroupRequest *input,
+                     Log__V1__ReadGroupResponse_Closure closure,
+                     void *closure_data);
+  void (*commit_group)(Log__V1__Groups_Service *service,
+                       const Log__V1__CommitGroupRequest *input,
+                       Log__V1__GroupAssignment_Closure closure,
+                       void *closure_data);
+  void (*leave_group)(Log__V1__Groups_Service *service,
+                      const Log__V1__LeaveGroupRequest *input,
+                      Log__V1__LeaveGroupResponse_Closure closure,
+                      void *closure_data);
+  void (*create_group)(Log__V1__Groups_Service *service,
+                       const Log__V1__CreateGroupRequest *input,
+                       Log__V1__GroupInfo_Closure closure,
+                       void *closure_data);
+  void (*describe_group)(Log__V1__Groups_Service *service,
+                         const Log__V1__DescribeGroupRequest *input,
+                         Log__V1__GroupInfo_Closure closure,
+                         void *closure_data);
+  void (*list_groups)(Log__V1__Groups_Service *service,
+                      const Log__V1__ListGroupsRequest *input,
+                      Log__V1__ListGroupsResponse_Closure closure,
+                      void *closure_data);
+  void (*reset_group)(Log__V1__Groups_Service *service,
+                      const Log__V1__ResetGroupRequest *input,
+                      Log__V1__GroupInfo_Closure closure,
+                      void *closure_data);
+  void (*skip_group_record)(Log__V1__Groups_Service *service,
+                            const Log__V1__SkipGroupRecordRequest *input,
+                            Log__V1__GroupInfo_Closure closure,
+                            void *closure_data);
+  void (*delete_group)(Log__V1__Groups_Service *service,
+                       const Log__V1__DeleteGroupRequest *input,
+                       Log__V1__DeleteGroupResponse_Closure closure,
+                       void *closure_data);
+};
+typedef void (*Log__V1__Groups_ServiceDestroy)(Log__V1__Groups_Service *);
+void log__v1__groups__init (Log__V1__Groups_Service *service,
+                            Log__V1__Groups_ServiceDestroy destroy);
+#define LOG__V1__GROUPS__BASE_INIT \
+    { &log__v1__groups__descriptor, protobuf_c_service_invoke_internal, NULL }
+#define LOG__V1__GROUPS__INIT(function_prefix__) \
+    { LOG__V1__GROUPS__BASE_INIT,\
+      function_prefix__ ## join_group,\
+      function_prefix__ ## heartbeat_group,\
+      function_prefix__ ## read_group,\
+      function_prefix__ ## commit_group,\
+      function_prefix__ ## leave_group,\
+      function_prefix__ ## create_group,\
+      function_prefix__ ## describe_group,\
+      function_prefix__ ## list_groups,\
+      function_prefix__ ## reset_group,\
+      function_prefix__ ## skip_group_record,\
+      function_prefix__ ## delete_group  }
+void log__v1__groups__join_group(ProtobufCService *service,
+                                 const Log__V1__JoinGroupRequest *input,
+                                 Log__V1__GroupAssignment_Closure closure,
+                                 void *closure_data);
+void log__v1__groups__heartbeat_group(ProtobufCService *service,
+                                      const Log__V1__HeartbeatGroupRequest *input,
+                                      Log__V1__GroupAssignment_Closure closure,
+                                      void *closure_data);
+void log__v1__groups__read_group(ProtobufCService *service,
+                                 const Log__V1__ReadGroupRequest *input,
+                                 Log__V1__ReadGroupResponse_Closure closure,
+                                 void *closure_data);
+void log__v1__groups__commit_group(ProtobufCService *service,
+                                   const Log__V1__CommitGroupRequest *input,
+                                   Log__V1__GroupAssignment_Closure closure,
+                                   void *closure_data);
+void log__v1__groups__leave_group(ProtobufCService *service,
+                                  const Log__V1__LeaveGroupRequest *input,
+                                  Log__V1__LeaveGroupResponse_Closure closure,
+                                  void *closure_data);
+void log__v1__groups__create_group(ProtobufCService *service,
+                                   const Log__V1__CreateGroupRequest *input,
+                                   Log__V1__GroupInfo_Closure closure,
+                                   void *closure_data);
+void log__v1__groups__describe_group(ProtobufCService *service,
+                                     const Log__V1__DescribeGroupRequest *input,
+                                     Log__V1__GroupInfo_Closure closure,
+                                     void *closure_data);
+void log__v1__groups__list_groups(ProtobufCService *service,
+                                  const Log__V1__ListGroupsRequest *input,
+                                  Log__V1__ListGroupsResponse_Closure closure,
+                                  void *closure_data);
+void log__v1__groups__reset_group(ProtobufCService *service,
+                                  const Log__V1__ResetGroupRequest *input,
+                                  Log__V1__GroupInfo_Closure closure,
+                                  void *closure_data);
+void log__v1__groups__skip_group_record(ProtobufCService *service,
+                                        const Log__V1__SkipGroupRecordRequest *input,
+                                        Log__V1__GroupInfo_Closure closure,
+                                        void *closure_data);
+void log__v1__groups__delete_group(ProtobufCService *service,
+                                   const Log__V1__DeleteGroupRequest *input,
+                                   Log__V1__DeleteGroupResponse_Closure closure,
+                                   void *closure_data);
 
 /* --- descriptors --- */
 
@@ -2913,12 +4151,38 @@ extern const ProtobufCMessageDescriptor log__v1__who_am_irequest__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__who_am_iresponse__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__check_access_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__check_access_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__group_config__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__group_start__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__join_group_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__group_assignment__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__group_slot__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__heartbeat_group_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__read_group_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__read_group_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__group_records__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__group_loss__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__commit_group_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__group_progress__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__leave_group_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__leave_group_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__create_group_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__describe_group_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__list_groups_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__list_groups_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__reset_group_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__skip_group_record_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__delete_group_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__delete_group_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__group_info__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__group_member_info__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__group_slot_info__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__log__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__producers__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__logs__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__cursors__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__cluster__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__access__descriptor;
+extern const ProtobufCServiceDescriptor log__v1__groups__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -1,0 +1,78 @@
+import Protobuf
+
+/// Settings and progress of a group.
+package struct GroupInfo: TableDrivenMessage {
+  package var name = ""
+  package var groupID: UInt64 = 0
+  package var config: GroupConfig?
+  package var memberCount: UInt32 = 0
+  package var lag: UInt64 = 0
+  package var oldestWaitingUnixNano: UInt64 = 0
+  package var blockedSlots: UInt32 = 0
+  package var deadLetters: UInt64 = 0
+  package var skipped: UInt64 = 0
+  package var lost: UInt64 = 0
+  package var updatedUnixNano: UInt64 = 0
+  package var members: [GroupMemberInfo] = []
+  package var slots: [GroupSlotInfo] = []
+  package var endPosition: UInt64 = 0
+
+  package init() {}
+
+  package static let descriptorName = "log.v1.GroupInfo"
+  package static let table: [TableField<Self>] = [
+    .string(1, "name", \.name),
+    .uint64(2, "group_id", \.groupID),
+    .message(3, "config", \.config),
+    .uint32(4, "member_count", \.memberCount),
+    .uint64(5, "lag", \.lag),
+    .fixed64(6, "oldest_waiting_unix_nano", \.oldestWaitingUnixNano),
+    .uint32(7, "blocked_slots", \.blockedSlots),
+    .uint64(8, "dead_letters", \.deadLetters),
+    .uint64(9, "skipped", \.skipped),
+    .uint64(10, "lost", \.lost),
+    .fixed64(11, "updated_unix_nano", \.updatedUnixNano),
+    .messages(12, "members", \.members),
+    .messages(13, "slots", \.slots),
+    .uint64(14, "end_position", \.endPosition),
+  ]
+}
+
+package struct GroupMemberInfo: TableDrivenMessage {
+  package var memberID: UInt64 = 0
+  package var name = ""
+  package var subject = ""
+  package var slots: UInt32 = 0
+
+  package init() {}
+
+  package static let descriptorName = "log.v1.GroupMemberInfo"
+  package static let table: [TableField<Self>] = [
+    .uint64(1, "member_id", \.memberID),
+    .string(2, "name", \.name),
+    .string(3, "subject", \.subject),
+    .uint32(4, "slots", \.slots),
+  ]
+}
+
+/// A slot with its owner, and the record that blocks it.
+package struct GroupSlotInfo: TableDrivenMessage {
+  package var state: GroupSlot?
+  package var memberID: UInt64 = 0
+  package var log = ""
+  package var offset: UInt64 = 0
+  package var error = ""
+  package var record: Record?
+
+  package init() {}
+
+  package static let descriptorName = "log.v1.GroupSlotInfo"
+  package static let table: [TableField<Self>] = [
+    .message(1, "state", \.state),
+    .uint64(2, "member_id", \.memberID),
+    .string(3, "log", \.log),
+    .uint64(4, "offset", \.offset),
+    .string(5, "error", \.error),
+    .message(6, "record", \.record),
+  ]
+}

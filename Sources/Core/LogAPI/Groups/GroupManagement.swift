@@ -1,0 +1,164 @@
+package import Protobuf
+
+/// The settings of a group. In requests, 0 or empty means "as the group has it", or the default.
+package struct GroupConfig: TableDrivenMessage {
+  package var logs: [String] = []
+  package var slots: UInt32 = 0
+  package var byLog = false
+  package var sessionMs: UInt32 = 0
+  package var processingLimitMs: UInt32 = 0
+  package var deadLetterLog = ""
+  package var maxAttempts: UInt32 = 0
+  package var retryMs: UInt32 = 0
+
+  package init() {}
+
+  package static let descriptorName = "log.v1.GroupConfig"
+  package static let table: [TableField<Self>] = [
+    .strings(1, "logs", \.logs),
+    .uint32(2, "slots", \.slots),
+    .bool(3, "by_log", \.byLog),
+    .uint32(4, "session_ms", \.sessionMs),
+    .uint32(5, "processing_limit_ms", \.processingLimitMs),
+    .string(6, "dead_letter_log", \.deadLetterLog),
+    .uint32(7, "max_attempts", \.maxAttempts),
+    .uint32(8, "retry_ms", \.retryMs),
+  ]
+}
+
+/// Where a new or reset group starts.
+package struct GroupStart: ProtobufMessage {
+  package var start = StartFrom.offset
+  package var offset: UInt64 = 0
+  package var timestampUnixNano: UInt64 = 0
+
+  package init() {}
+
+  package static let descriptorName = "log.v1.GroupStart"
+  package static let fields = [
+    FieldDescription(1, "start", .enum, of: "log.v1.StartFrom"),
+    FieldDescription(2, "offset", .uint64),
+    FieldDescription(3, "timestamp_unix_nano", .fixed64),
+  ]
+
+  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
+    while let tag = try reader.next() {
+      switch tag {
+      case .varint(1): start = StartFrom(rawValue: try reader.int32())
+      case .varint(2): offset = try reader.varint()
+      case .fixed64(3): timestampUnixNano = try reader.fixed64()
+      default: try reader.skip(tag)
+      }
+    }
+  }
+
+  package func write(to writer: inout WireWriter) {
+    writer.signed(1, start.rawValue)
+    writer.varint(2, offset)
+    writer.fixed64(3, timestampUnixNano)
+  }
+}
+
+package struct CreateGroupRequest: TableDrivenMessage {
+  package var group = ""
+  package var config: GroupConfig?
+  package var start: GroupStart?
+  package var ifNotExists = false
+
+  package init() {}
+
+  package static let descriptorName = "log.v1.CreateGroupRequest"
+  package static let table: [TableField<Self>] = [
+    .string(1, "group", \.group),
+    .message(2, "config", \.config),
+    .message(3, "start", \.start),
+    .bool(4, "if_not_exists", \.ifNotExists),
+  ]
+}
+
+package struct DescribeGroupRequest: TableDrivenMessage {
+  package var group = ""
+  package var withRecords = false
+
+  package init() {}
+
+  package static let descriptorName = "log.v1.DescribeGroupRequest"
+  package static let table: [TableField<Self>] = [
+    .string(1, "group", \.group),
+    .bool(2, "with_records", \.withRecords),
+  ]
+}
+
+package struct ListGroupsRequest: TableDrivenMessage {
+  package var prefix = ""
+  package var after = ""
+  package var limit: UInt32 = 0
+
+  package init() {}
+
+  package static let descriptorName = "log.v1.ListGroupsRequest"
+  package static let table: [TableField<Self>] = [
+    .string(1, "prefix", \.prefix),
+    .string(2, "after", \.after),
+    .uint32(3, "limit", \.limit),
+  ]
+}
+
+package struct ListGroupsResponse: TableDrivenMessage {
+  package var groups: [GroupInfo] = []
+  package var more = false
+
+  package init() {}
+
+  package static let descriptorName = "log.v1.ListGroupsResponse"
+  package static let table: [TableField<Self>] = [
+    .messages(1, "groups", \.groups),
+    .bool(2, "more", \.more),
+  ]
+}
+
+package struct ResetGroupRequest: TableDrivenMessage {
+  package var group = ""
+  package var start: GroupStart?
+
+  package init() {}
+
+  package static let descriptorName = "log.v1.ResetGroupRequest"
+  package static let table: [TableField<Self>] = [
+    .string(1, "group", \.group),
+    .message(2, "start", \.start),
+  ]
+}
+
+package struct SkipGroupRecordRequest: TableDrivenMessage {
+  package var group = ""
+  package var slot: UInt32 = 0
+  package var position: UInt64 = 0
+
+  package init() {}
+
+  package static let descriptorName = "log.v1.SkipGroupRecordRequest"
+  package static let table: [TableField<Self>] = [
+    .string(1, "group", \.group),
+    .uint32(2, "slot", \.slot),
+    .uint64(3, "position", \.position),
+  ]
+}
+
+package struct DeleteGroupRequest: TableDrivenMessage {
+  package var group = ""
+
+  package init() {}
+
+  package static let descriptorName = "log.v1.DeleteGroupRequest"
+  package static let table: [TableField<Self>] = [
+    .string(1, "group", \.group)
+  ]
+}
+
+package struct DeleteGroupResponse: TableDrivenMessage {
+  package init() {}
+
+  package static let descriptorName = "log.v1.DeleteGroupResponse"
+  package static let table: [TableField<Self>] = []
+}
