@@ -1,3 +1,4 @@
+import ClusterProtocol
 import Raft
 
 /// Simulates servers that form a cluster, in one thread, with lost messages and crashes between any

@@ -1,4 +1,5 @@
 import Administration
+import ClusterProtocol
 import CommitLog
 import GroupRunner
 import LogGroup

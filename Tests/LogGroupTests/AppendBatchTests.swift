@@ -1,5 +1,7 @@
+import ClusterProtocol
 import CommitLog
 @testable import LogGroup
+import LogState
 import Protobuf
 import Raft
 import TestSupport

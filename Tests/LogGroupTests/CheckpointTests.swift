@@ -1,4 +1,6 @@
+import ClusterProtocol
 import LogGroup
+import LogState
 import Raft
 import CommitLog
 import Dispatch

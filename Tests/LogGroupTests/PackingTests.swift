@@ -1,3 +1,5 @@
+import ClusterProtocol
+import LogState
 import TestSupport
 import CommitLog
 import Raft

@@ -1,3 +1,5 @@
+import ClusterProtocol
+import LogState
 import TestSupport
 @testable import LogGroup
 import Raft

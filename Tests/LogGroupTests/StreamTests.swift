@@ -1,3 +1,4 @@
+import ClusterProtocol
 import CommitLog
 import GRPCWire
 import Raft
@@ -5,6 +6,7 @@ import TestSupport
 import Testing
 
 @testable import LogGroup
+@testable import LogState
 
 @Suite struct StreamTests {
   private func group(_ count: Int = 1, idleMs: Int64 = 0) throws -> (Group, leader: Int) {

@@ -1,6 +1,7 @@
 import GRPCWire
 import LogAPI
 import LogGroup
+import LogState
 import Protobuf
 import Testing
 

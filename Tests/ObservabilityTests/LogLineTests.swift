@@ -1,3 +1,4 @@
+import ClusterProtocol
 import GroupRunner
 import Logging
 import Raft

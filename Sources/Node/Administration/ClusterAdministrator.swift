@@ -1,3 +1,4 @@
+package import ClusterProtocol
 package import GRPCWire
 package import GroupRunner
 package import LogAPI
@@ -5,7 +6,7 @@ import LogGroup
 package import LogService
 import NIOCore
 import RPC
-package import Raft
+import Raft
 
 /// Reports the status of the cluster's servers, and changes the membership and leadership on an operator's request.
 package struct ClusterAdministrator: ClusterOperations {

@@ -1,6 +1,6 @@
 import AccessGate
+import ClusterProtocol
 import Ports
-import Raft
 package import Settings
 
 extension Agent {

@@ -1,5 +1,6 @@
 import AccessGate
 import Administration
+import ClusterProtocol
 import CommitLog
 import Foundation
 import GroupRunner
@@ -13,7 +14,6 @@ import Observability
 package import Ports
 import Protobuf
 import RPC
-import Raft
 package import Settings
 import Synchronization
 

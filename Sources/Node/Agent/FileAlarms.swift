@@ -1,7 +1,7 @@
 import AccessGate
+import ClusterProtocol
 import Foundation
 import Ports
-import Raft
 import TLS
 
 /// The alarms about a server's certificates and access rules.

@@ -1,4 +1,5 @@
 import AccessGate
+import ClusterProtocol
 import GroupRunner
 import Logging
 import Observability

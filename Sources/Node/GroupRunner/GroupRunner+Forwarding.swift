@@ -1,10 +1,11 @@
+package import ClusterProtocol
 package import GRPCWire
 import LogGroup
 import NIOCore
 import Protobuf
 import RPC
 import Synchronization
-package import Raft
+import Raft
 
 /// What a server that does not lead does for its clients: it has the leader carry out their requests.
 extension GroupRunner {

@@ -1,4 +1,6 @@
-package import Raft
+package import ClusterProtocol
+import LogState
+import Raft
 import CommitLog
 import NIOCore
 import LogGroup

@@ -1,7 +1,9 @@
+package import ClusterProtocol
 package import CommitLog
-package import LogGroup
+import LogGroup
+package import LogState
 import NIOCore
-package import Raft
+import Raft
 import Synchronization
 
 /// What readers may see of all logs, as of one committed entry.

@@ -1,7 +1,8 @@
+package import ClusterProtocol
 package import CommitLog
 import LogGroup
 import NIOCore
-package import Raft
+import Raft
 
 extension GroupRunner {
   /// See `ReplicaDisk.previewStart`. Waits for the event loop and the disk, so it must not run on an event loop.

@@ -1,3 +1,5 @@
+package import ClusterProtocol
+import LogState
 import RPC
 package import Raft
 import CommitLog

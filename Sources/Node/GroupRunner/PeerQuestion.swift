@@ -1,3 +1,4 @@
+import ClusterProtocol
 import Dispatch
 import Synchronization
 package import NIOCore

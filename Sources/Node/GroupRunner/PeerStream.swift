@@ -1,3 +1,4 @@
+import ClusterProtocol
 import GRPCWire
 import NIOCore
 import RPC

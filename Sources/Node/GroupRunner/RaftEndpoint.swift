@@ -1,5 +1,6 @@
+package import ClusterProtocol
 import LogGroup
-package import Raft
+import Raft
 package import GRPCWire
 import NIOCore
 import Protobuf

@@ -1,10 +1,12 @@
+package import ClusterProtocol
 package import CommitLog
 import GRPCWire
+package import LogState
 import NIOCore
 import Protobuf
 import RPC
-package import Raft
-package import LogGroup
+import Raft
+import LogGroup
 
 extension PeerClient {
   /// Gets the replicated state (`ReplicatedState`) from another server, because this one cannot compute it: some of

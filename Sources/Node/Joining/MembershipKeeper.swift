@@ -1,10 +1,10 @@
+import ClusterProtocol
 import CommitLog
 import GRPCWire
 package import GroupRunner
 import LogGroup
 package import Logging
 import RPC
-import Raft
 package import Settings
 
 /// Keeps this server in its cluster's list of members: asks the leader to add it after it has joined, and to note its

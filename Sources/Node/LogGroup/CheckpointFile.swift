@@ -1,6 +1,8 @@
+import ClusterProtocol
+import LogState
 import Raft
 import CommitLog
-package import Protobuf
+import Protobuf
 
 /// A checkpoint: a file with the replicated state after one log entry. The file holds two copies of the state in
 /// separate disk sectors, and one intact copy is enough. Each write replaces the whole file.
@@ -196,53 +198,5 @@ extension Checkpoint {
       }
       return position
     }
-  }
-}
-
-extension ReplicatedState {
-  /// Parses a serialized `raft.v1.Checkpoint`.
-  package init(serialized bytes: [UInt8]) throws(ProtobufError) {
-    let checkpoint = try Checkpoint(serialized: bytes)
-    var tail = LogTail()
-    tail.nextIndex = checkpoint.index + 1
-    tail.lastTerm = checkpoint.term
-    tail.nextOffset = checkpoint.nextOffset
-    tail.lastLogTime = checkpoint.logTime
-    tail.maxTimestamp = checkpoint.maxTimestamp
-    self.init(tail: tail, members: checkpoint.members)
-    producers = ProducerTable(checkpoint.producers)
-    start = checkpoint.start ?? LogStart()
-    settings = checkpoint.settings ?? LogSettings()
-    featureLevel = checkpoint.featureLevel
-    cursors = CursorTable(checkpoint.cursors)
-    logs = LogTable(checkpoint.logs, lastID: checkpoint.lastLog)
-    isPacked = checkpoint.isPacked
-    histories = Histories(checkpoint.histories, term: checkpoint.term)
-    logs.firstID = histories.current
-    deletions = DeletionTable(checkpoint.deletions)
-  }
-
-  /// The state as a serialized `raft.v1.Checkpoint`.
-  package func serialized() -> [UInt8] {
-    var checkpoint = Checkpoint()
-    checkpoint.index = tail.nextIndex - 1
-    checkpoint.term = tail.lastTerm
-    checkpoint.nextOffset = tail.nextOffset
-    checkpoint.logTime = tail.lastLogTime
-    checkpoint.maxTimestamp = tail.maxTimestamp
-    checkpoint.members = members
-    checkpoint.start = start
-    checkpoint.settings = settings
-    checkpoint.featureLevel = featureLevel
-    checkpoint.cursors = cursors.sorted
-    checkpoint.lastLog = logs.lastID
-    checkpoint.isPacked = isPacked
-    checkpoint.histories = histories.states
-    checkpoint.deletions = deletions.saved
-    var writer = WireWriter(capacity: 1024 + 128 * logs.count)
-    checkpoint.write(to: &writer)
-    producers.forEachState { Checkpoint.write($0, to: &writer) }
-    logs.scan { log in writer.nested(Checkpoint.logsField) { log.pointee.write(to: &$0) } }
-    return writer.bytes()
   }
 }

@@ -1,4 +1,5 @@
 package import CommitLog
+import LogState
 import Raft
 
 /// The checkpoints (saved replicated states) in a log's folder: one for the end of each closed segment, and the file

@@ -1,3 +1,5 @@
+package import ClusterProtocol
+import LogState
 package import Raft
 package import CommitLog
 import Protobuf

@@ -1,4 +1,6 @@
+import ClusterProtocol
 import CommitLog
+import LogState
 import Raft
 
 /// Finds deletions whose entries a server lacks. A pack omits deleted records, which leaves a hole in a log whose older

@@ -1,4 +1,6 @@
+package import ClusterProtocol
 package import CommitLog
+import LogState
 import Protobuf
 package import Raft
 

@@ -1,3 +1,5 @@
+import ClusterProtocol
+package import LogState
 import Raft
 package import CommitLog
 import Protobuf

@@ -1,3 +1,4 @@
+package import ClusterProtocol
 import GRPCWire
 package import Raft
 

@@ -1,3 +1,4 @@
+import LogState
 import Raft
 import CommitLog
 import Protobuf

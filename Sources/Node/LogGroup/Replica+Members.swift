@@ -1,3 +1,5 @@
+package import ClusterProtocol
+import LogState
 import Protobuf
 import CommitLog
 package import Raft

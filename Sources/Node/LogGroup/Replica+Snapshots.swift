@@ -1,3 +1,5 @@
+import ClusterProtocol
+import LogState
 package import Raft
 package import CommitLog
 

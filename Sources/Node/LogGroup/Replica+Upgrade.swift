@@ -1,4 +1,6 @@
+import ClusterProtocol
 import CommitLog
+import LogState
 import Raft
 
 /// The leader's progress in raising the group's feature level (`FeatureLevel`).

@@ -1,5 +1,7 @@
+package import ClusterProtocol
 package import CommitLog
-package import Raft
+package import LogState
+import Raft
 import Synchronization
 
 /// Checkpoints of the replicated state on a replica's disk. Any thread may call these methods, even during log writes.

@@ -1,3 +1,5 @@
+package import ClusterProtocol
+package import LogState
 package import Raft
 package import CommitLog
 

@@ -1,5 +1,7 @@
+package import ClusterProtocol
 package import CommitLog
-package import Raft
+import LogState
+import Raft
 
 /// Previews of a log's settings. They call the functions with which a retention run finds the log's start.
 extension ReplicaDisk {

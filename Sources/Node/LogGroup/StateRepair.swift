@@ -1,5 +1,7 @@
+package import ClusterProtocol
 package import CommitLog
-package import Raft
+package import LogState
+import Raft
 
 /// Repairs a log that has no intact checkpoint, with the state of another server. Until then, this server does not know
 /// the members and must not vote.

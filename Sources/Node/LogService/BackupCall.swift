@@ -3,6 +3,7 @@ import CommitLog
 import GRPCWire
 import LogAPI
 import LogGroup
+import LogState
 import NIOCore
 import RPC
 

@@ -3,6 +3,7 @@ import CommitLog
 import GRPCWire
 import LogAPI
 import LogGroup
+import LogState
 import RPC
 
 /// One call of the gRPC method Checksum: computes a CRC-32C over stored records, from a given offset on. Reads 1 MiB at

@@ -1,11 +1,12 @@
+import ClusterProtocol
 import CommitLog
 import GRPCWire
 import GroupRunner
 import LogAPI
 import LogGroup
+import LogState
 import NIOCore
 import RPC
-import Raft
 
 /// One call of the gRPC method ConsumeStream or Consume. ConsumeStream sends records as fast as flow control permits,
 /// then waits for new ones. Consume ends with its first message, for which it waits up to `wait_ms`.

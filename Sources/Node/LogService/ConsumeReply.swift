@@ -2,6 +2,7 @@ import CommitLog
 import GRPCWire
 import LogAPI
 import LogGroup
+import LogState
 import RPC
 
 /// Builds the responses to Consume and ConsumeStream. Stored records already have the encoding of the response's field

@@ -1,11 +1,12 @@
+import ClusterProtocol
 import CommitLog
 import GRPCWire
 import GroupRunner
 import LogAPI
 import LogGroup
+import LogState
 import NIOCore
 import RPC
-import Raft
 
 /// A ConsumeStream call for several logs, whose records it sends in the order of their commits. The scan thread reads the
 /// next ones when at least half of a message is sent, so a consumer that does not read slows down no other.

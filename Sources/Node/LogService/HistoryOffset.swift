@@ -2,6 +2,7 @@ import GRPCWire
 import GroupRunner
 import LogAPI
 import LogGroup
+import LogState
 package import NIOCore
 import Raft
 

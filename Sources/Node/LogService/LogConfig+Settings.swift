@@ -1,8 +1,8 @@
+import ClusterProtocol
 import GRPCWire
 import LogAPI
 import LogGroup
 import Protobuf
-import Raft
 
 extension LogConfig {
   /// Maximum retention size or count, 2^53. Clients that store numbers as doubles, as JavaScript does, lose no digit.

@@ -1,8 +1,10 @@
+import ClusterProtocol
 import CommitLog
 package import GRPCWire
 import GroupRunner
 package import LogAPI
 import LogGroup
+import LogState
 package import NIOCore
 import RPC
 import Raft

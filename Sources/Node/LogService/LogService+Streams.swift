@@ -1,12 +1,13 @@
+import ClusterProtocol
 import CommitLog
 package import GRPCWire
 import GroupRunner
 package import LogAPI
 import LogGroup
+import LogState
 package import NIOCore
 import Protobuf
 import RPC
-import Raft
 import Synchronization
 
 /// A write of the Durable Streams protocol: it creates a log, appends to it, closes it, or several of these at once.

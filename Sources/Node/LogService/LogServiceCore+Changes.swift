@@ -1,8 +1,10 @@
+import ClusterProtocol
 import CommitLog
 import GRPCWire
 import LogAPI
 import LogGroup
 import GroupRunner
+import LogState
 import RPC
 import Raft
 

@@ -1,8 +1,10 @@
+import ClusterProtocol
 import CommitLog
 import GRPCWire
 import GroupRunner
 import LogAPI
 import LogGroup
+import LogState
 import Raft
 
 /// Cursors: positions of consumers, which the cluster stores.

@@ -1,3 +1,4 @@
+package import ClusterProtocol
 package import GRPCWire
 import GroupRunner
 package import LogAPI
@@ -5,7 +6,6 @@ import LogGroup
 import NIOCore
 import Protobuf
 import RPC
-package import Raft
 
 /// Calls that change the log or the cluster. Only the leader can run them.
 extension LogServiceCore {

@@ -1,10 +1,11 @@
+import ClusterProtocol
 import CommitLog
 import GRPCWire
 import GroupRunner
 import LogAPI
 import LogGroup
+import LogState
 import Protobuf
-import Raft
 
 /// Finding, describing and listing logs. In these functions, a `NamedLog` that is nil stands for the default log.
 extension LogServiceCore {

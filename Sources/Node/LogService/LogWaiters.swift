@@ -1,7 +1,7 @@
 import GroupRunner
 import LogGroup
+import LogState
 import NIOCore
-import Raft
 import Synchronization
 
 /// A consumer that waits for new records at the end of a log.

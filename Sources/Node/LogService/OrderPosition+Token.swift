@@ -3,6 +3,7 @@ import GRPCWire
 import GroupRunner
 import LogAPI
 import LogGroup
+import LogState
 
 /// Positions as clients get them: a format number, `LogIdentity.history`, the numbers, and a checksum.
 /// Format 2 adds `part`, and format 3 also `reportedAsOf` and `rights`. After a cluster's first history (`Histories`),

@@ -3,6 +3,7 @@ import GRPCWire
 import GroupRunner
 import LogAPI
 import LogGroup
+import LogState
 import Protobuf
 
 /// Makes the messages for one consumer of several logs. Used on the scan thread, one step at a time.

@@ -1,8 +1,9 @@
+import ClusterProtocol
 import CommitLog
 import GroupRunner
 import LogGroup
+import LogState
 import NIOCore
-import Raft
 
 /// Tells the leader that clients read logs which expire when they are idle. Confined to one event loop.
 final class ReadReports {

@@ -2,6 +2,7 @@ import CommitLog
 import GRPCWire
 import LogAPI
 import LogGroup
+import LogState
 
 /// Validates produce requests before they are appended: an entry cannot be refused once it is in the log.
 struct RequestValidator: Sendable {

@@ -1,3 +1,4 @@
+import ClusterProtocol
 import CommitLog
 import GRPCWire
 import LogAPI
@@ -6,7 +7,6 @@ import Protobuf
 package import NIOCore
 import GroupRunner
 import RPC
-import Raft
 
 /// The log service's state for one event loop: produce requests, the log reader, and consumers that wait for records.
 ///

@@ -1,9 +1,10 @@
+import ClusterProtocol
 package import LogGroup
 import CommitLog
 package import GRPCWire
 import LogAPI
+import LogState
 import RPC
-import Raft
 
 // Maps errors of the log to gRPC statuses.
 

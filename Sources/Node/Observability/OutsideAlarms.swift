@@ -1,5 +1,5 @@
+package import ClusterProtocol
 package import GroupRunner
-package import Raft
 import Synchronization
 
 /// Collects a server's alarms about matters outside the log. Safe to use from any thread.

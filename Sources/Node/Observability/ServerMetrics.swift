@@ -1,7 +1,9 @@
+import ClusterProtocol
 import CommitLog
 import Foundation
 package import GroupRunner
 import LogGroup
+import LogState
 import Metrics
 package import RPC
 import Raft

@@ -1,5 +1,5 @@
+import ClusterProtocol
 package import GroupRunner
-import Raft
 import Synchronization
 
 /// Raises an alarm if the access rules differ between servers. Checks at the start and every 10 s.

@@ -1,7 +1,6 @@
 import ArgumentParser
 import Dispatch
 import Foundation
-import Raft
 import Simulator
 import Synchronization
 

@@ -1,7 +1,7 @@
 import ArgumentParser
+import ClusterProtocol
 import CommitLog
 import Foundation
-import Raft
 import LogGroup
 
 struct AcceptLoss: ParsableCommand {

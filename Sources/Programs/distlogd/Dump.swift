@@ -4,6 +4,7 @@ import CommitLog
 import Foundation
 import JSON
 import LogGroup
+import LogState
 
 struct Dump: ParsableCommand {
   static let configuration = CommandConfiguration(

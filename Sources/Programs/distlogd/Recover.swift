@@ -1,9 +1,10 @@
 import ArgumentParser
 import ClientProgram
+import ClusterProtocol
 import CommitLog
 import Foundation
-import Raft
 import LogGroup
+import Raft
 
 struct Recover: ParsableCommand {
   static let configuration = CommandConfiguration(

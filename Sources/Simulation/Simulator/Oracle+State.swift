@@ -1,3 +1,4 @@
+import ClusterProtocol
 import Raft
 
 /// The expected replicated state and log start after any committed entry.

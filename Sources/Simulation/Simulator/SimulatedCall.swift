@@ -1,3 +1,4 @@
+import LogState
 import Raft
 import LogGroup
 import CommitLog

@@ -1,4 +1,6 @@
+import ClusterProtocol
 import LogGroup
+import LogState
 import Raft
 
 /// What the clients know that race for one cursor.

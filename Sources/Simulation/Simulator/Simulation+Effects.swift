@@ -1,5 +1,6 @@
 import CommitLog
 import LogGroup
+import LogState
 import Raft
 import SimulatedDisk
 

@@ -1,3 +1,4 @@
+import ClusterProtocol
 import LogGroup
 import Raft
 

@@ -1,5 +1,7 @@
+import ClusterProtocol
 import CommitLog
 import LogGroup
+import LogState
 import Raft
 import SimulatedDisk
 

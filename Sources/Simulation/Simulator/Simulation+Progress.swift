@@ -1,3 +1,4 @@
+import ClusterProtocol
 import Raft
 import LogGroup
 import SimulatedDisk

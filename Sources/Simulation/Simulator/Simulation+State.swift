@@ -1,4 +1,6 @@
+import ClusterProtocol
 import CommitLog
+import LogState
 import Raft
 import LogGroup
 import SimulatedDisk

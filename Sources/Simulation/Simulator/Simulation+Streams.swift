@@ -1,6 +1,8 @@
+import ClusterProtocol
 import CommitLog
 import GRPCWire
 import LogGroup
+import LogState
 import Raft
 import SimulatedDisk
 

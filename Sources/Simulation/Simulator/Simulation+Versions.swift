@@ -1,3 +1,5 @@
+import ClusterProtocol
+import LogState
 import Raft
 import LogGroup
 import SimulatedDisk

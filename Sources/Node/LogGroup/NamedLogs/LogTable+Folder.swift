@@ -1,4 +1,6 @@
+import ClusterProtocol
 package import CommitLog
+import LogState
 import Raft
 
 extension LogTable {

@@ -1,4 +1,6 @@
+import ClusterProtocol
 import CommitLog
+import LogState
 import Raft
 
 /// A change that retention proposes for a named log, and the settings from which it follows.

@@ -1,4 +1,6 @@
+import ClusterProtocol
 package import CommitLog
+package import LogState
 import Raft
 
 /// A place in the order of all logs: before the record that a consumer of several logs reads next.

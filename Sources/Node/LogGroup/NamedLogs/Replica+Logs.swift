@@ -1,6 +1,8 @@
+package import ClusterProtocol
 import CommitLog
+import LogState
 import Protobuf
-package import Raft
+import Raft
 
 /// A client's request to create, change or delete a named log.
 package struct LogRequest: Sendable {

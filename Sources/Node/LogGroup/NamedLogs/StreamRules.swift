@@ -1,7 +1,9 @@
+import ClusterProtocol
 import CommitLog
 import GRPCWire
+import LogState
 import Protobuf
-package import Raft
+import Raft
 
 /// Why a `StreamWrite` has no effect. That need not be an error: see `exists` and `repeated`.
 package struct StreamRefusal: Hashable, Sendable {
@@ -96,17 +98,6 @@ extension StreamWrite {
 }
 
 extension StreamState {
-  /// A log remembers so many producers. Another one replaces the one that has been idle for longest.
-  package static let maxProducers = 256
-  private static let maxProducersOfAllLogs = 100_000
-
-  /// How many producers a log may have. When all logs together have too many, it is an equal share, so that the producers of
-  /// a few logs cannot take the room of all others.
-  static func room(ifAllLogsHave producers: Int, logs: Int) -> Int {
-    producers < maxProducersOfAllLogs
-      ? maxProducers : min(maxProducers, max(2, maxProducersOfAllLogs / logs))
-  }
-
   fileprivate func refusal(of request: StreamProducer) -> (StreamRefusal.Kind, UInt64)? {
     guard let last = producers.last(where: { $0.id == request.id }) else {
       return request.sequence == 0 ? nil : (.gap, 0)
@@ -115,16 +106,6 @@ extension StreamState {
     if request.epoch > last.epoch { return request.sequence == 0 ? nil : (.epochStart, 0) }
     if request.sequence <= last.sequence { return (.repeated, last.sequence) }
     return request.sequence - 1 == last.sequence ? nil : (.gap, last.sequence + 1)
-  }
-
-  /// Records a producer's request.
-  mutating func note(_ request: StreamProducer, room: Int) {
-    if let place = producers.lastIndex(where: { $0.id == request.id }) {
-      producers.remove(at: place)
-    } else if producers.count >= room {
-      producers.removeFirst()
-    }
-    producers.append(request)
   }
 }
 

@@ -1,4 +1,5 @@
 import CommitLog
+import LogState
 import Raft
 
 /// The live records in a segment or pack, as counted from their headers. It tells without a read whether enough of them can

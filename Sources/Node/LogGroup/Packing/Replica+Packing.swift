@@ -1,4 +1,6 @@
+import ClusterProtocol
 package import CommitLog
+import LogState
 package import Raft
 
 /// Schedules packing runs, and the requests for what they want from other servers. One of each at a time.

@@ -1,4 +1,5 @@
 import CommitLog
+import LogState
 import Raft
 import Synchronization
 

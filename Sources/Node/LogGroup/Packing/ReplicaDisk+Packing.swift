@@ -1,4 +1,5 @@
 package import CommitLog
+import LogState
 import Raft
 import Synchronization
 

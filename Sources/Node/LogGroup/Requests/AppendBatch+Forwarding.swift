@@ -1,5 +1,7 @@
+package import ClusterProtocol
 import GRPCWire
-package import Raft
+import LogState
+import Raft
 
 /// Requests that a server which does not lead passes on to the leader.
 extension AppendBatch {

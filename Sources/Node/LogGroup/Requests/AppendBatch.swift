@@ -1,6 +1,8 @@
+package import ClusterProtocol
 package import CommitLog
 package import GRPCWire
-package import Raft
+package import LogState
+import Raft
 
 /// Append requests that an event loop has received in one turn, validated and copied once.
 ///

@@ -1,4 +1,5 @@
 package import CommitLog
+package import LogState
 
 /// Why a request to a log failed, or why its outcome is unknown.
 package enum LogFailure: Error, Hashable, Sendable {

@@ -1,4 +1,5 @@
-package import Raft
+package import ClusterProtocol
+import Raft
 
 /// What a server reports about its disk in its replies to heartbeats and to requests for votes.
 package struct SpaceReport: Sendable, Equatable {

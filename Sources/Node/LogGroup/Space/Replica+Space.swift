@@ -1,4 +1,6 @@
+import ClusterProtocol
 import CommitLog
+package import LogState
 package import Raft
 
 /// A state that the leader has committed, and that a follower has no room to reach by entries. The follower frees what is

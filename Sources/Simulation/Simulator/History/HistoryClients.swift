@@ -1,5 +1,7 @@
+import ClusterProtocol
 import CommitLog
 import LogGroup
+import LogState
 import Raft
 
 /// The clients of a `HistorySimulation`. They keep all that they were ever given, and compare each answer with a model.

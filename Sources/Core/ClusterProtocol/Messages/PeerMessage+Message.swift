@@ -1,4 +1,5 @@
 package import Protobuf
+package import Raft
 
 extension PeerMessage {
   /// Why a message from another server is invalid. The message is dropped and its stream closed.

@@ -1,7 +1,7 @@
 import Raft
 import Testing
 
-@testable import LogGroup
+@testable import LogState
 
 @Suite struct SortedTreeTests {
   private struct Pair: Keyed, Equatable {

@@ -1,7 +1,7 @@
 import Raft
 import Testing
 
-@testable import LogGroup
+@testable import LogState
 
 @Suite struct SeenQueueTests {
   @Test(arguments: 1...20 as ClosedRange<UInt64>)

@@ -1,5 +1,5 @@
+package import ClusterProtocol
 import CommitLog
-import Raft
 
 /// When logs and their records were deleted. Part of the replicated state. Consumers of several logs learn from it what
 /// they have missed, also after the entries have left the disk.
@@ -16,7 +16,7 @@ package struct DeletionTable: Sendable {
   /// In the order of their deletion.
   private var logs: [DeletedLog] = []
   /// The highest `index` and `lastIndex` of the logs that have left `logs`.
-  private(set) var forgotten = DeletedLog()
+  package private(set) var forgotten = DeletedLog()
   private var trims = SortedTree<Trim>()
   /// The names in `logs`.
   package private(set) var names: Set<String> = []
@@ -50,12 +50,12 @@ package struct DeletionTable: Sendable {
     return saved
   }
 
-  func logs(deletedAfter index: UInt64) -> ArraySlice<DeletedLog> {
+  package func logs(deletedAfter index: UInt64) -> ArraySlice<DeletedLog> {
     logs.dropFirst(logs.lastIndex { $0.index <= index }.map { $0 + 1 } ?? 0)
   }
 
   /// The ids of the logs whose start has moved after the entry `index`.
-  func logs(trimmedAfter index: UInt64) -> [UInt64] {
+  package func logs(trimmedAfter index: UInt64) -> [UInt64] {
     var ids: [UInt64] = []
     trims.scan { if $0.pointee.index > index { ids.append($0.pointee.key) } }
     return ids

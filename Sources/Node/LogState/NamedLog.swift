@@ -1,6 +1,6 @@
+package import ClusterProtocol
 package import CommitLog
 import Protobuf
-package import Raft
 
 /// The replicated state of one named log.
 package struct NamedLog: Keyed, Equatable {
@@ -38,10 +38,10 @@ package struct NamedLog: Keyed, Equatable {
   /// Without records, only its offset and bytes have a meaning.
   package private(set) var start = NamedLogStart()
   /// Size of all parts that the log has ever had.
-  private(set) var totalBytes: UInt64 = 0
+  package private(set) var totalBytes: UInt64 = 0
   /// Log time of the last part, in nanoseconds since 1970; 0 if there was none.
   package private(set) var lastTime: UInt64 = 0
-  private(set) var maxTimestamp: UInt64 = 0
+  package private(set) var maxTimestamp: UInt64 = 0
 
   init(id: UInt64, name: String, settings: LogSettings, at time: UInt64) {
     facts = Facts(name, time, settings)
@@ -50,12 +50,12 @@ package struct NamedLog: Keyed, Equatable {
   }
 
   /// Counted from 1. A name that is created again gets a new id.
-  package var id: UInt64 { parts.log }
+  @inlinable package var id: UInt64 { parts.log }
   var key: UInt64 { id }
   package var name: String { facts.name }
   /// Log time of the creation, in nanoseconds since 1970.
   package var created: UInt64 { facts.created }
-  package var offsets: Range<UInt64> { start.offset..<parts.endOffset }
+  @inlinable package var offsets: Range<UInt64> { start.offset..<parts.endOffset }
   package var isClosed: Bool { facts.settings.isClosed }
   /// As in `settings`, which are slow to copy.
   package var idleMs: Int64 { facts.settings.idleMs }
@@ -64,7 +64,7 @@ package struct NamedLog: Keyed, Equatable {
   /// Whether the log has limits of its own, or a start to look up.
   package var isLimited: Bool { hasLimits || start.isRough }
 
-  package internal(set) var settings: LogSettings {
+  package var settings: LogSettings {
     get { facts.settings }
     set {
       facts = Facts(name, created, newValue)
@@ -91,7 +91,7 @@ package struct NamedLog: Keyed, Equatable {
   }
 
   /// Adds the log's next part, which is in the entry `index`.
-  mutating func add(_ part: PartHeader, in index: UInt64) {
+  package mutating func add(_ part: PartHeader, in index: UInt64) {
     if offsets.isEmpty { start = NamedLogStart(part.baseOffset, in: part, of: index) }
     parts.add(part, in: index)
     // `bytesBefore` also counts a change that precedes the part in its entry.
@@ -101,7 +101,7 @@ package struct NamedLog: Keyed, Equatable {
   }
 
   /// Moves the start forward, never back.
-  mutating func moveStart(to new: NamedLogStart) {
+  package mutating func moveStart(to new: NamedLogStart) {
     guard (start.offset...parts.endOffset).contains(new.offset) else { return }
     start.offset = new.offset
     start.index = max(start.index, new.index)
@@ -120,7 +120,7 @@ extension LogSettings {
 
 extension NamedLogStart {
   /// The start at `offset`, which is in this part of the entry `index`.
-  init(_ offset: UInt64, in part: PartHeader, of index: UInt64) {
+  package init(_ offset: UInt64, in part: PartHeader, of index: UInt64) {
     self.init()
     self.offset = offset
     self.index = index
@@ -130,7 +130,7 @@ extension NamedLogStart {
   }
 
   /// The start at `offset`, whose part is not known.
-  init(roughly offset: UInt64) {
+  package init(roughly offset: UInt64) {
     self.init()
     self.offset = offset
     isRough = true

@@ -1,5 +1,5 @@
-import CommitLog
-import Raft
+import ClusterProtocol
+package import CommitLog
 
 /// The places at which the log went on after committed entries were given up. Part of the replicated state (rule 49).
 ///
@@ -52,7 +52,7 @@ package struct Histories: Equatable, Sendable {
   // MARK: Beginning a history
 
   /// A term that begins a new history. Its random part comes from the options' source of ids.
-  static func jump(from term: UInt64, _ options: CommitLog.Options) -> UInt64 {
+  package static func jump(from term: UInt64, _ options: CommitLog.Options) -> UInt64 {
     term + minJump + options.newIdentity().clusterID.low % minJump
   }
 
@@ -82,7 +82,7 @@ package struct Histories: Equatable, Sendable {
 
   /// A number that no other entry of any history has: for producer ids and cursor revisions.
   /// - Parameter index: an entry of the current history.
-  func number(of index: UInt64) -> UInt64 { current &+ index &- (list.last?.index ?? 0) }
+  package func number(of index: UInt64) -> UInt64 { current &+ index &- (list.last?.index ?? 0) }
 
   /// The history of an entry.
   package func id(ofEntry index: UInt64) -> UInt64 { list.last { index >= $0.index }?.id ?? 0 }
@@ -95,7 +95,7 @@ package struct Histories: Equatable, Sendable {
 
   /// Whether a consumer has reached `offset` in a batch with records that were given up.
   /// - Parameter held: the history of the batch's end. Its earlier records may be of the histories before that one.
-  func isAbandoned(batch held: UInt64, at offset: UInt64, of log: UInt64) -> Bool {
+  package func isAbandoned(batch held: UInt64, at offset: UInt64, of log: UInt64) -> Bool {
     let isKept = list.contains { $0.id == held }
     return Self.isAbandoned(held, own: id(before: offset, of: log), isReached: !isKept)
   }

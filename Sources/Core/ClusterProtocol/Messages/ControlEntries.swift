@@ -1,4 +1,5 @@
 package import Protobuf
+package import Raft
 
 /// A cluster member, as stored in a membership entry of the log.
 package struct Member: ProtobufMessage, Equatable {

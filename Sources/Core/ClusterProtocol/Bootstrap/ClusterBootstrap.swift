@@ -1,3 +1,5 @@
+package import Raft
+
 /// Decides how a server without a cluster joins an existing one or forms a new one with others. A deterministic state
 /// machine: it uses no clock, disk, network or random source of its own.
 ///

@@ -1,3 +1,4 @@
+package import ClusterProtocol
 package import CommitLog
 import Protobuf
 package import Raft
@@ -5,25 +6,32 @@ package import Raft
 /// The state that every server computes from the log: it follows from all entries up to a certain one.
 package struct ReplicatedState: Sendable {
   package internal(set) var tail: LogTail
-  package internal(set) var producers = ProducerTable()
+  package var producers = ProducerTable()
   package internal(set) var cursors = CursorTable()
-  package internal(set) var logs = LogTable()
+  package var logs = LogTable()
   package internal(set) var histories = Histories()
-  package internal(set) var deletions = DeletionTable()
+  package var deletions = DeletionTable()
   /// Where the default log starts, as set by retention or a request. No log needs the entries up to its `index`.
-  package internal(set) var start = LogStart()
+  package var start = LogStart()
   package internal(set) var settings = LogSettings()
   /// The group's feature level (`FeatureLevel`), which all members support.
   package internal(set) var featureLevel: UInt32 = 0
   /// The group's members, according to the last configuration entry.
-  package internal(set) var members: [Member]
+  package var members: [Member]
 
   /// Whether the entries that the state includes may have live records, which have to be fetched. Has a meaning only in a
   /// state from another server, which sets it with `ReplicaDisk.forOtherServer`.
-  var isPacked = false
+  package var isPacked = false
+
+  package init(tail: LogTail, members: [Member]) {
+    self.tail = tail
+    self.members = members
+  }
 
   /// How a log goes on that this state from another server replaces.
-  var restart: LogRestart { LogRestart(behind: tail, packedStart: isPacked ? start.offset : nil) }
+  package var restart: LogRestart {
+    LogRestart(behind: tail, packedStart: isPacked ? start.offset : nil)
+  }
 
   /// Index and term of the last entry that the state includes.
   package var position: LogPosition {
@@ -32,8 +40,9 @@ package struct ReplicatedState: Sendable {
 
   /// Updates the state with the next entry. `mutant` is a deliberate bug, set only by the simulator.
   /// - Parameter skipsParts: whether the caller brings `logs` and `deletions` up to date by itself.
-  mutating func apply(_ entry: PendingEntry, _ mutant: RaftMutant? = nil, skipsParts: Bool = false)
-  {
+  package mutating func apply(
+    _ entry: PendingEntry, _ mutant: RaftMutant? = nil, skipsParts: Bool = false
+  ) {
     let header = entry.header
     if Histories.isJump(from: tail.lastTerm, to: header.term), mutant != .historyContinues {
       histories.begin(with: header, after: tail, logs)
@@ -103,7 +112,7 @@ package struct ReplicatedState: Sendable {
 
 extension FrameHeader {
   /// The error for an entry kind that only a later version knows; nil for a known kind.
-  var unknownKind: CommitLogError? {
+  package var unknownKind: CommitLogError? {
     guard kind.featureLevel == nil else { return nil }
     return .unsupportedFormat(
       file: "entry \(index) of the log", found: Int(kind.rawValue),
@@ -113,12 +122,18 @@ extension FrameHeader {
 
 /// A log entry that is not applied yet: its header, and its body without records.
 package struct PendingEntry: Sendable {
-  package internal(set) var header: FrameHeader
-  package internal(set) var body: [UInt8] = []
-  package internal(set) var parts: [PartHeader] = []
+  package var header: FrameHeader
+  package var body: [UInt8]
+  package var parts: [PartHeader]
+
+  package init(header: FrameHeader, body: [UInt8] = [], parts: [PartHeader] = []) {
+    self.header = header
+    self.body = body
+    self.parts = parts
+  }
 
   /// The offsets of a log's first records in this entry; nil if there are none. The default log has the id 0.
-  func offsets(of log: UInt64) -> Range<UInt64>? {
+  package func offsets(of log: UInt64) -> Range<UInt64>? {
     guard log != 0 else { return header.recordCount > 0 ? header.offsets : nil }
     return parts.first { $0.log == log }.map { $0.baseOffset..<$0.endOffset }
   }

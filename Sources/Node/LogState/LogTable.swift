@@ -1,5 +1,5 @@
-import CommitLog
-import Raft
+package import ClusterProtocol
+package import CommitLog
 
 /// All logs except the default log. Part of the replicated state. Copies are cheap, also when one of them changes.
 package struct LogTable: Sendable, Equatable {
@@ -71,7 +71,7 @@ package struct LogTable: Sendable, Equatable {
   }
 
   /// The log with the oldest record; nil if none has records.
-  var oldest: NamedLog? {
+  package var oldest: NamedLog? {
     var oldest = (id: UInt64(0), index: UInt64.max)
     settled.scan { log in
       guard !log.pointee.offsets.isEmpty, log.pointee.start.index < oldest.index else { return }
@@ -92,7 +92,7 @@ package struct LogTable: Sendable, Equatable {
   // MARK: Applying entries
 
   /// Applies a change in the entry `index`, which was appended at `time`.
-  mutating func apply(_ change: LogChange, in index: UInt64, at time: UInt64) {
+  package mutating func apply(_ change: LogChange, in index: UInt64, at time: UInt64) {
     if !change.name.isEmpty {
       var log = NamedLog(
         id: change.log, name: change.name, settings: change.settings ?? LogSettings(), at: time)
@@ -117,7 +117,7 @@ package struct LogTable: Sendable, Equatable {
   }
 
   /// Applies a part of the entry `index`.
-  mutating func add(_ part: PartHeader, in index: UInt64) {
+  package mutating func add(_ part: PartHeader, in index: UInt64) {
     if part.log != lastAdded { settle() } else if busy == nil { busy = logs[part.log] }
     lastAdded = part.log
     update(part.log) { $0.add(part, in: index) }
@@ -154,7 +154,7 @@ package struct LogTable: Sendable, Equatable {
   }
 
   /// The change that creates a log.
-  func creation(of name: String, _ settings: LogSettings = LogSettings()) -> LogChange {
+  package func creation(of name: String, _ settings: LogSettings = LogSettings()) -> LogChange {
     var change = LogChange(of: nextID)
     change.name = name
     change.settings = settings

@@ -1,5 +1,5 @@
+import ClusterProtocol
 import Protobuf
-import Raft
 
 /// The latest requests of each idempotent producer. Part of the replicated state. The leader uses this table to reject
 /// invalid or repeated requests before it appends them. An entry in the log is never rejected (rule 24).
@@ -35,7 +35,7 @@ package struct ProducerTable: Equatable, Sendable {
     package var lastIndex: UInt64
 
     /// Records a request in the entry at `index`, which may already hold earlier requests.
-    mutating func append(
+    package mutating func append(
       _ sequence: UInt64, count: UInt64, baseOffset: UInt64, index: UInt64, log: UInt64
     ) {
       lastIndex = index
@@ -49,7 +49,7 @@ package struct ProducerTable: Equatable, Sendable {
     }
 
     /// Number of this producer's remembered entries whose log index is higher than `index`.
-    func entries(after index: UInt64) -> Int {
+    package func entries(after index: UInt64) -> Int {
       appended.reversed().prefix { $0.index > index }.count
     }
 
@@ -67,7 +67,7 @@ package struct ProducerTable: Equatable, Sendable {
   }
 
   /// Stands for the logs of an atomic append.
-  static let severalLogs = UInt64.max
+  package static let severalLogs = UInt64.max
   /// Number of log entries remembered per producer, to recognize repeated requests.
   package static let remembered = 64
   /// Maximum number of producers. Above it, the one that has been idle for longest is removed.
@@ -122,7 +122,7 @@ package struct ProducerTable: Equatable, Sendable {
     Self.validate(stamp, count: count, subject: subject, log: 0, of: producers[stamp.id])
   }
 
-  static func validate(
+  package static func validate(
     _ stamp: ProducerStamp, count: UInt64, subject: String, log: UInt64, of producer: Producer?
   ) -> Verdict {
     guard let producer else { return .refuse(.unknown) }

@@ -1,4 +1,4 @@
-import LogGroup
+import LogState
 import Testing
 
 @Suite struct ProducerTableTests {

@@ -1,4 +1,4 @@
-package import Raft
+package import ClusterProtocol
 
 /// The positions of consumers, by name. Part of the replicated state.
 package struct CursorTable: Equatable, Sendable {
@@ -57,12 +57,12 @@ package struct CursorTable: Equatable, Sendable {
   }
 
   /// The offset of the first record that some cursor has not passed, by the ids of the logs that have cursors.
-  var firstNeeded: [UInt64: UInt64] {
+  package var firstNeeded: [UInt64: UInt64] {
     Dictionary(cursors.values.lazy.map { ($0.log, $0.nextOffset) }, uniquingKeysWith: min)
   }
 
   /// The cursors whose next offset is in the range for their log's id, in no order.
-  func within(_ ranges: [UInt64: Range<UInt64>]) -> [CursorState] {
+  package func within(_ ranges: [UInt64: Range<UInt64>]) -> [CursorState] {
     // This runs for each truncation, so most cursors are ruled out without hashing.
     guard let low = ranges.values.map(\.lowerBound).min(),
       let high = ranges.values.map(\.upperBound).max()
@@ -123,7 +123,7 @@ package struct CursorChange: Sendable {
   ///     and created again.
   ///   - log: the log's id.
   ///   - end: the end of the log.
-  func applied(
+  package func applied(
     to current: CursorState?, revision: UInt64, log: UInt64, end: UInt64, isTableFull: Bool
   ) throws(CursorRefusal) -> CursorState {
     if let expectedRevision, expectedRevision != current?.revision ?? 0 {
@@ -164,34 +164,4 @@ package enum CursorRefusal: Error, Equatable, Sendable {
   /// The consumer has read records that a restore or a recovery has given up.
   case abandoned
   case tooMany(limit: Int)
-}
-
-/// Changes of cursors that are not in the log yet. Those that arrive during a disk write share the entry after it.
-struct CursorQueue {
-  private var changes: [(id: UInt64, change: CursorChange)] = []
-
-  var isEmpty: Bool { changes.isEmpty }
-
-  mutating func add(_ change: CursorChange, _ id: UInt64) { changes.append((id, change)) }
-
-  /// Removes and returns the first change of each cursor. A second one has to see the revision of the first.
-  mutating func takeFirstOfEachName() -> [(id: UInt64, change: CursorChange)] {
-    var names: Set<String> = []
-    var taken: [(id: UInt64, change: CursorChange)] = []
-    var rest: [(id: UInt64, change: CursorChange)] = []
-    for next in changes {
-      if names.insert("\(next.change.log ?? "")/\(next.change.name)").inserted {
-        taken.append(next)
-      } else {
-        rest.append(next)
-      }
-    }
-    changes = rest
-    return taken
-  }
-
-  mutating func takeAll() -> [(id: UInt64, change: CursorChange)] {
-    defer { changes = [] }
-    return changes
-  }
 }
