@@ -53,7 +53,8 @@ def a_deleted_log_is_not_read_at_a_follower_that_is_cut_off(workspace):
 def a_reader_of_an_empty_log_is_told_what_it_has_missed(workspace):
     cluster, node = single(workspace)
     with library(cluster) as client:
-        responses = client._read("earliest", None, b"", "fail")
+        read = distlog.reading.Read(client._client._cluster, "earliest", None, b"", "fail", "")
+        responses = client._iterate(client._client._read(read))
         true(next(responses).heartbeat, "the read has begun")
         node.kill()
         node.start()

@@ -2,6 +2,10 @@
 
 from . import aio
 from .client import Client, Producer
-from .types import Cursor, DistlogError, Record, Server
+from .logs import LogInfo
+from .reading import Batch
+from .status import AccessDecision, Checksum, ClusterStatus, Identity
+from .types import Append, Cursor, DistlogError, Gap, Record, Server, Tail
 
-__all__ = ["Client", "Cursor", "DistlogError", "Producer", "Record", "Server", "aio"]
+__all__ = ["AccessDecision", "Append", "Batch", "Checksum", "Client", "ClusterStatus", "Cursor", "DistlogError", "Gap",
+           "Identity", "LogInfo", "Producer", "Record", "Server", "Tail", "aio"]

@@ -15,13 +15,17 @@ import logging
 import os
 import threading
 import weakref
-from collections.abc import AsyncIterator, Callable, Coroutine, Generator, Iterator
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Generator, Sequence
 from contextlib import ExitStack, closing, suppress
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
-from . import aio, forks
+from . import aio, blocking, forks
 from .futures import OffsetFuture
-from .types import Cursor, OnLost, Record, Server, Start, Stop, message_of
+from .reading import Batch, Read, ReadOptions
+from .types import Cursor, OnLost, Record, Start, Stop
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
 
 _Value = TypeVar("_Value")
 
@@ -29,7 +33,7 @@ _Value = TypeVar("_Value")
 class Client:
     """A client of one cluster; see `aio.Client` for the arguments. Can be shared by any number of threads."""
 
-    def __init__(self, servers: str | list[str] = "", **options: Any) -> None:
+    def __init__(self, servers: str | Sequence[str] = "", **options: Unpack[blocking.ClientOptions]) -> None:
         forks.check_grpc()
         self._process = os.getpid()
         self._loop = asyncio.new_event_loop()
@@ -93,36 +97,33 @@ class Client:
             for producer in list(self._producers):
                 steps.callback(producer.close)
 
-    def produce(self, *records: Record | str | bytes) -> int:
-        """Appends records, all or none, and returns the offset of the first one. They are on disk on a majority then.
-
-        They are written once, even if servers fail meanwhile. If an error has `is_outcome_unknown`, they may be in the log.
-        """
-        return self._run(self._client.produce(*records))
-
-    def producer(self, *, max_records: int = 1000, linger: float = 0.005) -> Producer:
-        """Creates a producer for many records, each of which is in the log exactly once."""
-        producer = self._run(_result_of(lambda: self._client.producer(max_records=max_records, linger=linger)))
-        return Producer(self, producer, 4 * max_records)
+    def producer(self, *, max_records: int = 1000, linger: float = 0.005, log: str | None = None, name: str = "") -> Producer:
+        """Creates a producer for many records, each of which is in the log exactly once; see `aio.Client.producer`."""
+        async def create() -> aio.Producer:
+            return await self._client.producer(max_records=max_records, linger=linger, log=log, name=name).__aenter__()
+        return Producer(self, self._run(create()), 4 * max_records)
 
     def consume(self, start: Start = "earliest", *, cursor: str = "", stop: Stop = None, key: bytes = b"",
-                on_lost: OnLost = "fail", commit_every: float = 1.0) -> Iterator[Record]:
+                on_lost: OnLost = "fail", commit_every: float = 1.0,
+                **options: Unpack[ReadOptions]) -> Generator[Record, None, None]:
         """Reads records in order, then waits for new ones.
 
         With `cursor`, the cluster remembers which records are processed: those for which the loop has asked for the next
         one. The next consumer with that cursor continues there; `start` applies only if the cursor is new. The position is
-        committed every `commit_every` seconds. `stop`: "end", or the offset before which to stop. `on_lost`: "skip" goes on if
-        the next records are already deleted, and logs a warning; a function gets their number instead.
+        committed every `commit_every` seconds. `stop`: "end", or the offset or time before which to stop. `on_lost`: "skip"
+        goes on if the next records are already deleted, and logs a warning; a function gets their number instead.
+        `ReadOptions` has the other arguments, such as `log` and `logs`.
         """
-        keeper = self._run(aio.CursorKeeper.open(self._client, cursor, start, commit_every)) if cursor else None
+        read = Read(self._client._cluster, start, stop, key, on_lost, cursor, **options)
+        keeper = self._run(aio.CursorKeeper.open(self._client, cursor, start, commit_every, read.name)) if cursor else None
         # The cycle collector may end this generator in any thread, and while that holds any lock. Then waiting for the commit
         # could deadlock. It first clears the weak references to what it frees, at least those with a callback.
         marker: set[None] = set()
         reachable = weakref.ref(marker, id)
         try:
-            with closing(self._read(keeper or start, stop, key, on_lost)) as responses:
+            with closing(self._iterate(self._client._read(read, keeper))) as responses:
                 for response in responses:
-                    yield from aio.records_in(response, on_lost, keeper)
+                    yield from aio.records_in(response, read, keeper)
         finally:
             if keeper and (reachable() is None or threading.current_thread() is self._thread):
                 self._start(keeper.close)
@@ -130,39 +131,52 @@ class Client:
                 self._run(keeper.close())
 
     def batches(self, start: Start = "earliest", *, stop: Stop = None, key: bytes = b"",
-                on_lost: OnLost = "fail") -> Iterator[list[Record]]:
-        """Like `consume`, but returns the records in lists, which is faster."""
-        with closing(self._read(start, stop, key, on_lost)) as responses:
+                on_lost: OnLost = "fail", **options: Unpack[ReadOptions]) -> Generator[Batch, None, None]:
+        """Like `consume`, but returns the records in lists, which is faster. With `logs`, one may have only a position."""
+        read = Read(self._client._cluster, start, stop, key, on_lost, "", **options)
+        with closing(self._iterate(self._client._read(read))) as responses:
             for response in responses:
-                if batch := list(aio.records_in(response, on_lost)):
+                if (batch := read.batch(response)) is not None:
                     yield batch
 
-    def _read(self, start: Start | aio.CursorKeeper, stop: Stop, key: bytes, on_lost: OnLost) -> Generator[Any, None, None]:
-        responses = self._client._read(start, stop, key, on_lost)
+    def _iterate(self, responses: AsyncGenerator[_Value, None]) -> Generator[_Value, None, None]:
         try:
             while (response := self._run(_next(responses))) is not None:
                 yield response
         finally:
             self._start(lambda: _close(responses))
 
-    def cursor(self, name: str) -> Cursor | None:
-        """The newest committed state of a cursor; None if there is none."""
-        return self._run(self._client.cursor(name))
-
-    def commit(self, name: str, next_offset: int, **options: Any) -> Cursor:
+    def commit(self, name: str, next_offset: int, **options: Unpack[blocking.CommitOptions]) -> Cursor:
         """Moves a cursor, or creates it; see `aio.Client.commit`."""
         return self._run(self._client.commit(name, next_offset, **options))
 
-    def cursors(self, prefix: str = "") -> list[Cursor]:
-        """The cursors whose names start with `prefix`."""
-        return self._run(self._client.cursors(prefix))
+    produce = blocking.call(aio.Client.produce)
+    produce_all = blocking.call(aio.Client.produce_all)
+    offset = blocking.call(aio.Client.offset)
+    cursor = blocking.call(aio.Client.cursor)
+    cursors = blocking.call(aio.Client.cursors)
+    delete_cursor = blocking.call(aio.Client.delete_cursor)
 
-    def delete_cursor(self, name: str) -> None:
-        self._run(self._client.delete_cursor(name))
+    create_log = blocking.call(aio.Client.create_log)
+    update_log = blocking.call(aio.Client.update_log)
+    truncate_log = blocking.call(aio.Client.truncate_log)
+    close_log = blocking.call(aio.Client.close_log)
+    delete_log = blocking.call(aio.Client.delete_log)
+    describe_log = blocking.call(aio.Client.describe_log)
+    logs = blocking.call(aio.Client.logs)
 
-    def servers(self) -> list[Server]:
-        """The servers of the cluster."""
-        return self._run(self._client.servers())
+    servers = blocking.call(aio.Client.servers)
+    watch_servers = blocking.stream(aio.Client.watch_servers)
+    cluster_status = blocking.call(aio.Client.cluster_status)
+    add_server = blocking.call(aio.Client.add_server)
+    promote_server = blocking.call(aio.Client.promote_server)
+    remove_server = blocking.call(aio.Client.remove_server)
+    transfer_leadership = blocking.call(aio.Client.transfer_leadership)
+    finish_upgrade = blocking.call(aio.Client.finish_upgrade)
+    checksum = blocking.call(aio.Client.checksum)
+    backup = blocking.stream(aio.Client.backup)
+    who_am_i = blocking.call(aio.Client.who_am_i)
+    check_access = blocking.call(aio.Client.check_access)
 
 
 async def _result_of(function: Callable[[], _Value]) -> _Value:
@@ -219,7 +233,7 @@ class Producer:
         """Adds a record. The result has its offset when it is on disk on a majority. Waits while too much is queued."""
         forks.check_owner(self._process)
         future = OffsetFuture(self._process)
-        message = message_of(record)
+        message = self._client._client._message(record)
         with self._changed:
             # A future's callback may send, too. It would wait for its own thread.
             while self._open >= self._max_open and threading.current_thread() is not self._client._thread:

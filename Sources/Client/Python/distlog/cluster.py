@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import contextvars
 import pathlib
 import random
 import time
+from collections.abc import Sequence
 from typing import Any
 
 import grpc
@@ -17,6 +19,8 @@ from .settings import Settings
 from .types import DistlogError
 
 GET_SERVERS = "/log.v1.Log/GetServers"
+SILENCE = 2.0  # seconds without a message after which a read goes to another server, on a fast network
+trace_metadata: contextvars.ContextVar[Sequence[tuple[str, str]]] = contextvars.ContextVar("trace_metadata", default=())
 # After these, the same request may succeed later, or at another server.
 _TEMPORARY = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.ABORTED,
               grpc.StatusCode.CANCELLED, grpc.StatusCode.UNKNOWN, grpc.StatusCode.INTERNAL)
@@ -64,6 +68,7 @@ class Cluster:
         self._leader = ""  # empty: asked for before the next call
         self._last_leader = ""
         self._call_pace, self._question_pace = Pace(_FIRST_ATTEMPT), Pace(_FIRST_QUESTION)
+        self.read_pace = Pace(SILENCE)
         self._next_read = random.randrange(1024)
         self._is_closed = False
 
@@ -72,6 +77,12 @@ class Cluster:
         forks.note_closed()
         while self._channels:
             await self._channels.popitem()[1].close()
+
+    def log(self, name: str | None) -> str:
+        """The log of a call: the one that it names, or else the client's."""
+        if name == "":
+            raise ValueError("the name of the log is empty")
+        return name or self.settings.log or "default"
 
     def _channel(self, server: str) -> grpc.aio.Channel:
         forks.check_grpc()
@@ -103,10 +114,11 @@ class Cluster:
     def start(self, server: str, path: str, request: Any, timeout: float | None = None) -> Any:
         """Starts one call: with a timeout a unary one, otherwise a stream of responses."""
         channel = self._channel(server)
-        if hasattr(request, "log") and path != GET_SERVERS:
-            request.log = self.settings.log
         metadata = [("distlog-cluster", self._id)] if self._id else []
-        if self.settings.token_file:  # read for each call: the token may have been renewed
+        metadata += trace_metadata.get()
+        if self.settings.token:
+            metadata.append(("authorization", f"Bearer {self.settings.token}"))
+        elif self.settings.token_file:  # read for each call: the token may have been renewed
             metadata.append(("authorization", f"Bearer {typed_text.read(pathlib.Path(self.settings.token_file)).strip()}"))
         make = channel.unary_unary if timeout else channel.unary_stream
         call = make(path, request_serializer=type(request).SerializeToString, response_deserializer=method(path)[1].FromString)

@@ -13,46 +13,60 @@ from . import forks
 from .cluster import Cluster
 from .futures import AsyncOffsetFuture
 from .messages import message
-from .types import DistlogError, Record, message_of
+from .types import DistlogError, Record
 
 if TYPE_CHECKING:
     from .aio import Client
 
 _ProduceRequest = message("log.v1.ProduceRequest")
+_ProduceAllRequest = message("log.v1.ProduceAllRequest")
 _MAX_BATCH_BYTES, _MAX_BATCH_RECORDS = 1 << 20, 10_000
 
 
 class Writer:
     """Writes one request at a time, with a producer id and a sequence number, so that it can be repeated."""
 
-    def __init__(self, cluster: Cluster) -> None:
-        self._cluster = cluster
+    def __init__(self, cluster: Cluster, name: str = "") -> None:
+        self._cluster, self._name = cluster, name
         self._identity: Any = None
         self._sequence = 0
 
-    async def write(self, records: list[Any]) -> int:
+    async def write(self, log: str, records: list[Any], expected_offset: int | None = None) -> int:
+        request = _ProduceRequest(log=log, records=records, expected_offset=expected_offset)
+        return int((await self._send("/log.v1.Log/Produce", request, [request])).offset)
+
+    async def write_all(self, appends: list[dict[str, Any]]) -> list[int]:
+        request = _ProduceAllRequest(requests=appends)
+        return [each.offset for each in (await self._send("/log.v1.Log/ProduceAll", request, request.requests)).responses]
+
+    async def _send(self, path: str, request: Any, appends: Any) -> Any:
         while True:
+            if self._identity is None:
+                if self._name:  # a new epoch could displace a later producer of this name
+                    raise DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "PRODUCER_UNKNOWN",
+                                       f'the producer "{self._name}" has lost its id, and another may have replaced it')
+                await self.identify()
             # The id is used again only if the outcome is known. Otherwise new records could be taken for a repetition.
             identity, self._identity = self._identity, None
-            if identity is None:
-                identity, self._sequence = await self._identify(), 0
-            request = _ProduceRequest(records=records, producer_id=identity.producer_id,
-                                      producer_epoch=identity.producer_epoch, sequence=self._sequence)
+            first = appends[0]
+            first.producer_id, first.producer_epoch = identity.producer_id, identity.producer_epoch
+            first.sequence = self._sequence
             try:
-                offset: int = (await self._cluster.call("/log.v1.Log/Produce", request)).offset
+                response = await self._cluster.call(path, request)
             except DistlogError as error:
-                if _is_fault_of_a_record(error) and not error.is_outcome_unknown:
+                is_refused = _is_fault_of_a_record(error) or error.reason.startswith(("OFFSET_MISMATCH", "LOG_"))
+                if is_refused and not error.is_outcome_unknown:
                     self._identity = identity
                 # The servers remember only the latest producers. They say so before they write anything.
                 if error.reason != "PRODUCER_UNKNOWN" or error.is_outcome_unknown:
                     raise
                 continue
-            self._identity, self._sequence = identity, self._sequence + len(records)
-            return offset
+            self._identity, self._sequence = identity, self._sequence + sum(len(each.records) for each in appends)
+            return response
 
-    async def _identify(self) -> Any:
+    async def identify(self) -> None:
         try:
-            return await self._cluster.call("/log.v1.Producers/InitProducer")
+            self._identity, self._sequence = await self._cluster.call("/log.v1.Producers/InitProducer", name=self._name), 0
         except DistlogError as error:
             error.is_outcome_unknown = False  # no record was sent
             raise
@@ -64,10 +78,11 @@ class Producer:
     A record that the servers refuse, for example for its size, fails alone. Any other failure stops the producer.
     """
 
-    def __init__(self, client: Client, max_records: int, linger: float) -> None:
+    def __init__(self, client: Client, max_records: int, linger: float, log: str | None = None, name: str = "") -> None:
         if max_records < 1:
             raise ValueError("`max_records` must be 1 or more")
         self._client, self._max_records, self._linger = client, max_records, linger
+        self._log, self._name, self._awaits_name = client._cluster.log(log), name, bool(name)
         self.on_end: Callable[[int], None] = lambda count: None  # called with the number of records that have an outcome
         self._waiting: list[tuple[Any, Any]] = []  # records without an outcome, each with the future for its offset
         self._settled = 0  # number of records with an outcome
@@ -82,6 +97,7 @@ class Producer:
         client._open.add(self)
 
     async def __aenter__(self) -> Producer:
+        await self._wait(lambda: not self._awaits_name)
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -93,7 +109,7 @@ class Producer:
         await self._wait(lambda: len(self._waiting) < 4 * self._max_records)
         self._check_running()
         future = AsyncOffsetFuture()
-        self._add([(message_of(record), future)])
+        self._add([(self._client._message(record), future)])
         return future
 
     async def flush(self) -> None:
@@ -137,8 +153,12 @@ class Producer:
             await self._ended.wait()
 
     async def _run(self) -> None:
-        writer = Writer(self._client._cluster)
+        writer = Writer(self._client._cluster, self._name)
         try:
+            if self._name:
+                await writer.identify()
+                self._awaits_name = False
+                self._ended.set()
             while self._waiting or not self._is_closed:
                 if self._waiting:
                     await self._write(writer, self._next_batch())
@@ -169,7 +189,7 @@ class Producer:
         """Writes the first waiting records. A batch that is refused is halved, until the record at fault is alone."""
         self._in_flight = len(batch)
         try:
-            first = await writer.write(batch)
+            first = await writer.write(self._log, batch)
         except DistlogError as error:
             if not _is_fault_of_a_record(error) or error.is_outcome_unknown and len(batch) > 1:
                 raise

@@ -34,6 +34,11 @@ class Settings:
         self.credentials = _credentials(ca, setting("CERT"), setting("KEY"))
         self.servers = [_address(text) for text in typed_text.addresses(setting("SERVERS") or "localhost:8400")]
         self.token_file, self.server_name, self.log = setting("TOKEN_FILE"), setting("SERVER_NAME"), setting("LOG")
+        self.token = arguments.get("TOKEN", "").strip()
+        if self.token and arguments.get("TOKEN_FILE"):
+            raise ValueError("give either `token` or `token_file`")
+        if not re.fullmatch(r"[\w.~+/=-]*", self.token, re.ASCII):  # RFC 6750 section 2.1
+            raise ValueError("`token` has characters that no access token has")
         self.timeout = _seconds(setting("TIMEOUT") or "30s")
 
 

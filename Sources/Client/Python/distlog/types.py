@@ -4,18 +4,27 @@ from __future__ import annotations
 
 import datetime
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, field
 from typing import Any, Literal, Union
 
 import grpc
 
 from .messages import message
 
-Start = Union[int, datetime.datetime, Literal["earliest", "latest"]]
-"""Where a read starts: an offset, a time, the oldest record, or only new records ("latest")."""
 
-Stop = Union[int, Literal["end"], None]
-"""Where a read stops: before an offset, at the end that the log has now, or never."""
+@dataclass(frozen=True)
+class Tail:
+    """A start so many records before the end of the log."""
+
+    records: int
+
+
+Start = Union[int, datetime.datetime, Tail, Literal["earliest", "latest"]]
+"""Where a read starts: an offset, a time, the last records, the oldest record, or only new records ("latest")."""
+
+Stop = Union[int, datetime.datetime, Literal["end"], None]
+"""Where a read stops: before an offset or a time, at the end that the log has now, or never."""
 
 OnLost = Union[Literal["fail", "skip"], Callable[[int], None]]
 """What a read does if the next records are already deleted. A function gets their number, and the read skips them."""
@@ -27,13 +36,44 @@ _ErrorInfo = message("google.rpc.ErrorInfo")
 
 @dataclass(slots=True)
 class Record:
-    """A record of a log. `offset` and `timestamp` (nanoseconds since 1970) are set by the server."""
+    """A record of a log. `offset` and `timestamp` (nanoseconds since 1970) are set by the server, `log` by a read."""
 
     value: bytes
     key: bytes = b""
     headers: Sequence[tuple[str, bytes]] = ()
     timestamp: int = 0
     offset: int = -1
+    log: str = field(default="", compare=False)
+
+    def span(self, group: str = "") -> AbstractContextManager[object]:
+        """For `with`: the OpenTelemetry span `process`, which continues the trace of the record's producer."""
+        from . import tracing
+        return tracing.process_span(self, group)
+
+
+@dataclass(frozen=True)
+class Append:
+    """The records for one of the logs of `produce_all`, and the offset that the first one must get."""
+
+    log: str
+    records: Sequence[Record | str | bytes]
+    expected_offset: int | None = None
+
+    def __post_init__(self) -> None:
+        if isinstance(self.records, (Record, str, bytes)):
+            raise TypeError("`records` is a list of records, not one record")
+
+
+@dataclass(frozen=True)
+class Gap:
+    """A read of several logs goes on without `log`; if that is empty, without unknown ones.
+
+    `reason` is LOG_DELETED, ACCESS_CHANGED or OFFSET_TRUNCATED. `has_loss` is false if a deleted log was read to its end.
+    """
+
+    log: str
+    reason: str
+    has_loss: bool
 
 
 @dataclass(frozen=True)
@@ -48,6 +88,8 @@ class Cursor:
     metadata: str
     lost: int
     log_id: int
+    log: str = field(default="", compare=False)
+    updated: int = field(default=0, compare=False)  # nanoseconds since 1970
 
 
 @dataclass(frozen=True)
@@ -102,9 +144,9 @@ def _error(kind: type[DistlogError], *args: object) -> DistlogError:
     return kind.__new__(kind, *args)
 
 
-def record_of(message: Any) -> Record:
+def record_of(message: Any, log: str = "") -> Record:
     return Record(message.value, message.key, [(header.name, header.value) for header in message.headers],
-                  message.timestamp_unix_nano, message.offset)
+                  message.timestamp_unix_nano, message.offset, log)
 
 
 def message_of(record: Record | str | bytes) -> Any:
@@ -120,3 +162,15 @@ def message_of(record: Record | str | bytes) -> Any:
 
 def bytes_of(value: str | bytes) -> bytes:
     return value.encode() if isinstance(value, str) else value
+
+
+def nanoseconds(time: datetime.datetime) -> int:
+    return round(time.timestamp() * 1e6) * 1000
+
+
+def names_of(logs: str | Sequence[str]) -> list[str]:
+    """Names and prefixes of logs, from a list or separated by commas."""
+    names = [name.strip() for name in logs.split(",")] if isinstance(logs, str) else list(logs)
+    if not names or not all(names):  # the servers would read the default log
+        raise ValueError(f"a log's name is missing in {logs!r}")
+    return names

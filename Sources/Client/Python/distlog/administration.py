@@ -1,0 +1,117 @@
+"""Status, membership, backups and access rules of a cluster."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import AsyncGenerator
+from typing import Any
+
+import grpc
+
+from .cluster import GET_SERVERS, Cluster, is_temporary
+from .messages import message
+from .reading import next_message
+from .status import AccessDecision, Checksum, ClusterStatus, Identity, copy_of, status_of
+from .types import DistlogError, Server
+
+
+class AdministrationCalls:
+    """The client's calls of the services `log.v1.Cluster` and `log.v1.Access`."""
+
+    _cluster: Cluster
+
+    async def servers(self) -> list[Server]:
+        """The servers of the cluster."""
+        return _servers(await self._cluster.call(GET_SERVERS, include_learners=True))
+
+    async def watch_servers(self) -> AsyncGenerator[list[Server], None]:
+        """The servers now, and again after each change of members, roles, leader, addresses or reachability."""
+        request, timeout = message("log.v1.WatchServersRequest")(include_learners=True), self._cluster.settings.timeout
+        server, newest, reported, limit = "", (0, 0), None, time.monotonic() + timeout
+        while True:
+            server = await self._cluster.reader(failed=server)
+            call, has_answered = self._cluster.start(server, "/log.v1.Cluster/WatchServers", request), False
+            try:
+                # The stream has no heartbeats, so a silent server may hang: the next one is asked then.
+                while response := await next_message(call, server, timeout / 3):
+                    has_answered = True
+                    if (response.term, response.version) >= newest:
+                        newest = (response.term, response.version)
+                        if _servers(response) != reported:
+                            reported = _servers(response)
+                            yield list(reported)
+            except DistlogError as error:
+                if has_answered:
+                    limit = time.monotonic() + timeout
+                if not is_temporary(error) or time.monotonic() > limit:
+                    raise
+            finally:
+                call.cancel()
+            await asyncio.sleep(0.05)
+
+    async def cluster_status(self) -> ClusterStatus:
+        """The status as the leader sees it, or another server if there is no leader."""
+        return status_of(await self._cluster.call("/log.v1.Cluster/GetStatus"))
+
+    async def add_server(self, id: str, address: str, *, learner: bool = False) -> list[Server]:
+        """Adds a running server. It becomes a voter when it has caught up, unless it is to stay a `learner`."""
+        return _servers(await self._change("AddServer", id=id, rpc_addr=address, role=int(learner)))
+
+    async def promote_server(self, id: str) -> list[Server]:
+        """Makes a learner a voter."""
+        return _servers(await self._change("PromoteServer", id=id))
+
+    async def remove_server(self, id: str, *, force: bool = False) -> list[Server]:
+        """Removes a server; with `force` even if no majority of the remaining voters is up."""
+        return _servers(await self._change("RemoveServer", id=id, force=force))
+
+    async def transfer_leadership(self, to: str = "") -> list[Server]:
+        """Makes another server the leader; by default the most up-to-date voter."""
+        return _servers(await self._change("TransferLeadership", to_id=to))
+
+    async def finish_upgrade(self) -> ClusterStatus:
+        """Raises the cluster's feature level. After that, servers cannot go back to an earlier version."""
+        return status_of(await self._change("FinishUpgrade"))
+
+    async def _change(self, method: str, **fields: Any) -> Any:
+        return await self._cluster.call(f"/log.v1.Cluster/{method}", repeats=False, **fields)
+
+    async def checksum(self, offsets: range, *, log: str | None = None) -> Checksum:
+        """A checksum of one server's records. It may end before `offsets` does: then ask again for the rest."""
+        answer = await self._cluster.call(
+            "/log.v1.Cluster/Checksum", log=self._cluster.log(log), from_offset=offsets.start, to_offset=offsets.stop)
+        return Checksum(answer.crc32c, range(answer.from_offset, answer.to_offset))
+
+    async def backup(self, *, local: bool = False) -> AsyncGenerator[bytes, None]:
+        """A backup of all logs, in pieces, for `distlogd restore`. `local` takes what one server has, also without a leader."""
+        timeout = self._cluster.settings.timeout
+        server, has_begun, limit = "", False, time.monotonic() + timeout
+        while True:
+            server = await self._cluster.reader(failed=server)
+            call = self._cluster.start(server, "/log.v1.Cluster/Backup", message("log.v1.BackupRequest")(local=local))
+            try:
+                while chunk := await next_message(call, server, timeout if has_begun else timeout / 2):
+                    has_begun = True
+                    yield chunk.data
+                return
+            except DistlogError as error:
+                if has_begun or not (is_temporary(error) or error.code == grpc.StatusCode.DATA_LOSS) or time.monotonic() > limit:
+                    raise
+            finally:
+                call.cancel()
+            await asyncio.sleep(0.2)
+
+    async def who_am_i(self) -> Identity:
+        """Who this client is, by its token or certificate."""
+        answer = await self._cluster.call("/log.v1.Access/WhoAmI")
+        return copy_of(Identity, answer, roles=list(answer.roles))
+
+    async def check_access(self, action: str, log: str | None = None, *, subject: str = "") -> AccessDecision:
+        """Whether the access rules allow an action, such as "produce"; by default to this client."""
+        return copy_of(AccessDecision, await self._cluster.call(
+            "/log.v1.Access/CheckAccess", subject=subject, object=self._cluster.log(log), action=action))
+
+
+def _servers(response: Any) -> list[Server]:
+    return [Server(each.id, each.rpc_addr, each.is_leader, each.role == 1, each.reachable) for each in response.servers]

@@ -1,0 +1,141 @@
+"""Creates, describes, changes and deletes logs."""
+
+from __future__ import annotations
+
+import datetime
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, TypedDict
+
+from .cluster import Cluster
+from .types import nanoseconds
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+_ON, _OFF = 1, 2
+_NEVER = 2**64 - 1
+
+
+class LogOptions(TypedDict, total=False):
+    """The settings of a log. None means no limit. Those not given stay; a new log gets them from the servers' configuration."""
+
+    retention_bytes: int | None
+    retention_seconds: float | None
+    retention_records: int | None
+    retain_for_cursors: bool
+    """Keeps records beyond these limits that a cursor or group has not passed, up to `logs.retainForCursorsBytes`."""
+    read_only: bool
+    expires: datetime.datetime | None
+    """When the whole log is deleted."""
+    labels: Mapping[str, str]
+    """An empty value removes the label."""
+
+
+@dataclass(frozen=True)
+class LogInfo:
+    """A log's state and settings. Times are nanoseconds since 1970, and a limit of None is no limit."""
+
+    name: str
+    offsets: range
+    bytes: int
+    segments: int
+    created: int
+    first_timestamp: int
+    last_timestamp: int
+    instance_id: str
+    is_closed: bool
+    is_read_only: bool
+    retains_for_cursors: bool
+    retention_bytes: int | None
+    retention_seconds: float | None
+    retention_records: int | None
+    expires: int | None
+    expires_after_idle_seconds: float | None
+    max_record_bytes: int
+    segment_bytes: int
+    content_type: str
+    labels: dict[str, str]
+
+
+class LogCalls:
+    """The client's calls of the service `log.v1.Logs`."""
+
+    _cluster: Cluster
+
+    async def create_log(self, name: str, *, if_not_exists: bool = False, content_type: str = "",
+                         **options: Unpack[LogOptions]) -> LogInfo:
+        """Creates a log. Fails with LOG_EXISTS unless `if_not_exists`; then an existing log keeps its settings."""
+        return await self._log_call("CreateLog", name, repeats=if_not_exists, if_not_exists=if_not_exists,
+                                    config={"content_type": content_type, **_config(options)})
+
+    async def update_log(self, name: str, **options: Unpack[LogOptions]) -> LogInfo:
+        """Changes the given settings of a log."""
+        return await self._log_call("UpdateLog", name, config=_config(options))
+
+    async def truncate_log(self, name: str, *, before: int) -> LogInfo:
+        """Deletes the records before an offset for good."""
+        return await self._log_call("TruncateLog", name, before_offset=before)
+
+    async def close_log(self, name: str) -> LogInfo:
+        """Closes a log for good: it takes no more records, and reads end at its last one."""
+        return await self._log_call("CloseLog", name)
+
+    async def delete_log(self, name: str) -> None:
+        """Deletes a log with its records and cursors for good."""
+        await self._cluster.call("/log.v1.Logs/DeleteLog", name=_named(name), repeats=False)
+
+    async def describe_log(self, name: str | None = None) -> LogInfo:
+        """Offsets, size and settings of a log; by default of the client's."""
+        return await self._log_call("DescribeLog", self._cluster.log(name), repeats=True)
+
+    async def logs(self, prefix: str = "") -> list[LogInfo]:
+        """The logs whose names start with `prefix` and that this client may describe, by name."""
+        found: list[LogInfo] = []
+        while True:
+            page = await self._cluster.call("/log.v1.Logs/ListLogs", prefix=prefix, after=found[-1].name if found else "")
+            found += map(_info, page.logs)
+            if not page.more:
+                return found
+
+    async def _log_call(self, method: str, name: str, repeats: bool = False, **fields: Any) -> LogInfo:
+        return _info(await self._cluster.call(f"/log.v1.Logs/{method}", name=_named(name), repeats=repeats, **fields))
+
+
+def _named(name: str) -> str:
+    if not name:  # the servers would change the default log
+        raise ValueError("the name of the log is empty")
+    return name
+
+
+def _config(options: Mapping[str, Any]) -> dict[str, Any]:
+    config: dict[str, Any] = {}
+    for name, value in options.items():
+        if name in ("retention_bytes", "retention_records", "retention_seconds"):
+            if value is not None and value <= 0:  # to the servers, 0 means "unchanged"
+                raise ValueError(f"`{name}` is {value}: it must be more than 0, or None for no limit")
+            field, factor = ("retention_ms", 1000) if name == "retention_seconds" else (name, 1)
+            config[field] = -1 if value is None else math.ceil(value * factor)
+        elif name in ("retain_for_cursors", "read_only"):
+            config[name] = _ON if value else _OFF
+        elif name == "expires":
+            config["expires_unix_nano"] = _NEVER if value is None else nanoseconds(value)
+        elif name == "labels":
+            config[name] = dict(value)
+        else:
+            raise TypeError(f"`{name}` is no setting of a log; there are {', '.join(LogOptions.__annotations__)}")
+    return config
+
+
+def _info(info: Any) -> LogInfo:
+    config = info.config
+    return LogInfo(
+        name=info.name, offsets=range(info.start_offset, info.end_offset), bytes=info.bytes, segments=info.segments,
+        created=info.created_unix_nano, first_timestamp=info.first_timestamp_unix_nano,
+        last_timestamp=info.last_timestamp_unix_nano, instance_id=info.instance_id, is_closed=info.closed,
+        is_read_only=config.read_only == _ON, retains_for_cursors=config.retain_for_cursors == _ON,
+        retention_bytes=max(config.retention_bytes, 0) or None, retention_seconds=max(config.retention_ms, 0) / 1000 or None,
+        retention_records=max(config.retention_records, 0) or None, expires=config.expires_unix_nano or None,
+        expires_after_idle_seconds=max(config.expire_idle_ms, 0) / 1000 or None, max_record_bytes=config.max_record_bytes,
+        segment_bytes=config.segment_bytes, content_type=config.content_type, labels=dict(config.labels))

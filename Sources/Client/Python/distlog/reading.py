@@ -1,0 +1,218 @@
+"""Reads of one log or several, which go on at another server without a gap or a repeat."""
+
+from __future__ import annotations
+
+import asyncio
+import datetime
+import logging
+import time
+from collections.abc import AsyncGenerator, Callable, Sequence
+from dataclasses import dataclass
+from typing import Any, TypedDict
+
+import grpc
+
+from .cluster import SILENCE, Cluster, is_temporary
+from .messages import message
+from .types import DistlogError, Gap, OnLost, Record, Start, Stop, Tail, bytes_of, names_of, nanoseconds, record_of
+
+_ConsumeRequest = message("log.v1.ConsumeRequest")
+_log = logging.getLogger("distlog")
+
+
+class ReadOptions(TypedDict, total=False):
+    """More arguments of `consume` and `batches`."""
+
+    log: str | None
+    """The log; by default the client's."""
+    log_id: int
+    """The `Batch.log_id` that belongs to a saved offset. The read fails if that log was deleted, also if its name is in use."""
+    logs: str | Sequence[str] | None
+    """Instead of `log`: names and prefixes such as `orders-*`. Their records come in the order of their commits."""
+    position: bytes
+    """With `logs`: the `Batch.position` after which the read goes on."""
+    on_gap: Callable[[Gap], None] | None
+    """With `logs`: called when the read goes on without records of a log. By default, a warning is logged."""
+    linearizable: bool
+    """Whether the server first asks the leader, so that it has all that was acknowledged before."""
+    max_records: int
+    """For each batch."""
+    max_bytes: int
+    """For each batch; a larger record comes alone."""
+
+
+class Batch(list[Record]):
+    """Records of one log. A later read goes on after them with `next_offset` and `log_id`, or with `position` for `logs`."""
+
+    log: str
+    log_id: int
+    next_offset: int
+    end_offset: int
+    position: bytes
+
+
+@dataclass
+class Read:
+    """The arguments of one read."""
+
+    cluster: Cluster
+    start: Start
+    stop: Stop
+    key: bytes
+    on_lost: OnLost
+    cursor: str
+    log: str | None = None
+    log_id: int = 0
+    logs: str | Sequence[str] | None = None
+    position: bytes = b""
+    on_gap: Callable[[Gap], None] | None = None
+    linearizable: bool = False
+    max_records: int = 1000
+    max_bytes: int = 0
+
+    def __post_init__(self) -> None:
+        if not (self.stop in (None, "end") or isinstance(self.stop, (int, datetime.datetime))):
+            raise ValueError('`stop` must be an offset, a time or "end"')
+        if not (self.on_lost in ("fail", "skip") or callable(self.on_lost)):
+            raise ValueError('`on_lost` must be "fail", "skip" or a function')
+        if self.max_records < 2:
+            raise ValueError("`max_records` must be 2 or more")
+        if self.logs is None:
+            if self.position:
+                raise ValueError("`position` belongs to a read of `logs`")
+        elif self.log is not None or self.log_id or self.cursor or self.key:
+            raise ValueError("`logs` cannot be combined with `log`, `log_id`, `cursor` or `key`")
+        elif isinstance(self.start, (int, Tail)) or self.stop not in (None, "end"):
+            raise ValueError('a read of `logs` starts at "earliest", "latest", a time or `position`, and stops at "end" or never')
+        self.name = self.cluster.log(self.log)
+
+    async def request(self) -> Any:
+        """The first request. For one log it has offsets, since "latest" would mean another record after an outage."""
+        request = _ConsumeRequest(max_records=self.max_records, max_bytes=self.max_bytes, key_filter=bytes_of(self.key),
+                                  heartbeat_ms=500, on_truncated=int(self.on_lost != "fail"), consistency=int(self.linearizable))
+        if self.logs is not None:
+            # A server that lags has another end, and may have deleted logs under these names.
+            request.MergeFrom(_ConsumeRequest(
+                logs=names_of(self.logs), position=self.position, stop="STOP_END" if self.stop else "STOP_NEVER",
+                consistency=int(bool(self.stop) or not self.position), **start_fields(self.start)))
+            return request
+        request.log, request.log_id = self.name, self.log_id
+        if not isinstance(self.start, int):
+            _resume(request, await locate(self.cluster, self.name, self.start, self.log_id))
+        else:
+            request.offset = self.start
+            # The id comes from the leader: another server may still have an earlier log of this name.
+            if self.name != "default" and not self.log_id:
+                request.log_id = (await locate(self.cluster, self.name, "earliest")).log_id
+        if isinstance(self.stop, datetime.datetime):
+            request.MergeFrom(_ConsumeRequest(stop="STOP_TIMESTAMP", stop_timestamp_unix_nano=nanoseconds(self.stop)))
+        elif self.stop is not None:
+            end = (await locate(self.cluster, self.name, "latest")).next_offset if self.stop == "end" else self.stop
+            if self.stop == "end" and request.offset > end:
+                raise DistlogError(grpc.StatusCode.OUT_OF_RANGE, "OFFSET_OUT_OF_RANGE",
+                                   f"the log ends at offset {end}, before {request.offset}")
+            request.MergeFrom(_ConsumeRequest(stop="STOP_OFFSET", stop_offset=end))
+        return request
+
+    def batch(self, response: Any) -> Batch | None:
+        """Reports the losses in a response, and returns its records. None if it has neither records nor a new position."""
+        report_losses(response, self.on_lost, self.on_gap)
+        if not response.records and response.position == self.position:
+            return None
+        log = self.name if self.logs is None else response.log
+        batch = Batch(record_of(record, log) for record in response.records)
+        batch.log, batch.log_id = log, response.log_id
+        batch.next_offset, batch.end_offset = response.next_offset, response.end_offset
+        batch.position = self.position = response.position
+        return batch
+
+
+def report_losses(response: Any, on_lost: OnLost, on_gap: Callable[[Gap], None] | None) -> None:
+    if response.gap and on_gap:
+        on_gap(Gap(response.log, response.gap, response.lost_records > 0))
+    elif response.gap and response.lost_records:
+        _log.warning("the read goes on without records of %s: %s", response.log or "some logs", response.gap)
+    elif response.lost_records and callable(on_lost):
+        on_lost(response.lost_records)
+    elif response.lost_records:
+        _log.warning("skipped records that were already deleted: %d", response.lost_records)
+
+
+def start_fields(start: Start) -> dict[str, Any]:
+    if isinstance(start, int):
+        return {"offset": start}
+    if isinstance(start, Tail):
+        return {"start": "START_TAIL", "offset": start.records}
+    if isinstance(start, datetime.datetime):
+        return {"start": "START_TIMESTAMP", "start_timestamp_unix_nano": nanoseconds(start)}
+    if start not in ("earliest", "latest"):
+        raise ValueError(f'start is {start!r}, not an offset, a time, a Tail, "earliest" or "latest"')
+    return {"start": "START_EARLIEST" if start == "earliest" else "START_NEXT"}
+
+
+async def locate(cluster: Cluster, log: str, start: Start, log_id: int = 0) -> Any:
+    """The leader's response to a read from `start` that takes no records."""
+    # A server that is cut off from the others knows an old end of the log.
+    return await cluster.call("/log.v1.Log/Consume", log=log, log_id=log_id, stop="STOP_OFFSET", max_records=2,
+                              consistency=int(start != "earliest"), **start_fields(start))
+
+
+async def follow(cluster: Cluster, request: Any) -> AsyncGenerator[Any, None]:
+    """The responses of one read, heartbeats included, from as many servers as it takes."""
+    heard, server, silence = time.monotonic(), "", cluster.read_pace.limit
+    while True:
+        server = await cluster.reader(failed=server)
+        call = cluster.start(server, "/log.v1.Log/ConsumeStream", request)
+        try:
+            asked = time.monotonic()
+            while (response := await next_message(call, server, silence)) is not None:
+                if response.records:
+                    cluster.read_pace.took(min(time.monotonic() - asked, silence))
+                if response.records or response.next_offset >= response.end_offset and not request.logs:
+                    silence = cluster.read_pace.limit
+                yield response
+                _resume(request, response)
+                if not (request.logs and request.stop):  # later there may be no leader to ask
+                    request.ClearField("consistency")
+                heard = asked = time.monotonic()
+                if response.stalled:
+                    break
+            else:
+                return
+            continue
+        except DistlogError as error:
+            rest = heard + cluster.settings.timeout - time.monotonic()
+            if error.reason == "STREAM_STALLED":
+                silence = max(min(2 * silence, rest), SILENCE)  # a large record may be on its way
+            # If retention has overtaken the read, the next request skips and counts what is lost.
+            if rest < 0 or not (is_temporary(error) or error.reason == "OFFSET_TRUNCATED" and request.on_truncated):
+                raise
+        finally:
+            call.cancel()
+        await asyncio.sleep(0.05)
+
+
+async def next_message(call: Any, server: str, silence: float) -> Any:
+    """The next message of a stream; None at its end."""
+    # Before Python 3.12, `wait_for` drops a cancellation that arrives together with the result.
+    read = asyncio.ensure_future(call.read())
+    read.add_done_callback(lambda _: read.cancelled() or read.exception())
+    try:
+        await asyncio.wait([read], timeout=silence)
+        if not read.done():
+            raise DistlogError(grpc.StatusCode.DEADLINE_EXCEEDED, "STREAM_STALLED", f"{server} sent nothing")
+        return read.result() or None  # grpc.aio.EOF is false
+    except grpc.aio.AioRpcError as error:
+        raise DistlogError.of(error, server) from None
+    finally:
+        read.cancel()
+
+
+def _resume(request: Any, response: Any) -> None:
+    """Makes a read continue after a response, in the same log, and only if no restore has replaced what it has read."""
+    if request.logs:
+        request.position = response.position
+        return
+    request.log_id = response.log_id
+    if response.next_offset >= request.offset:
+        request.offset, request.history = response.next_offset, response.history

@@ -1,0 +1,117 @@
+"""What servers report about the cluster and the caller. The fields are those of Protos/log.proto, which explains them."""
+
+from __future__ import annotations
+
+import dataclasses
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, TypeVar
+
+if TYPE_CHECKING:
+    from _typeshed import DataclassInstance
+
+_Value = TypeVar("_Value", bound="DataclassInstance")
+
+
+@dataclass(frozen=True)
+class Replica:
+    """One server's copy of the logs."""
+
+    server_id: str
+    version: str
+    feature_level: int
+    start_offset: int
+    end_offset: int
+    applied_index: int
+    logs: int
+    records: int
+    lag_records: int
+    lag_ms: int
+    last_contact_ms: int
+    disk_free_bytes: int
+    disk_used_bytes: int
+    may_be_incomplete: bool
+
+
+@dataclass(frozen=True)
+class PeerProgress:
+    """How far the leader has replicated to a follower."""
+
+    server_id: str
+    match_index: int
+    lag_entries: int
+    last_contact_ms: int
+    state: str
+
+
+@dataclass(frozen=True)
+class Alarm:
+    """A condition that needs an operator. docs/operations.md lists the kinds."""
+
+    server_id: str
+    kind: str
+    message: str
+    since_unix_nano: int
+
+
+@dataclass(frozen=True)
+class ClusterStatus:
+    """The state of one server, and what it knows of the others."""
+
+    server_id: str
+    cluster_id: str
+    version: str
+    raft_state: str
+    leader_id: str
+    term: int
+    last_index: int
+    commit_index: int
+    applied_index: int
+    disk_free_bytes: int
+    disk_used_bytes: int
+    started_unix_nano: int
+    feature_level: int
+    limits: dict[str, int]
+    peers: list[PeerProgress]
+    replicas: list[Replica]
+    alarms: list[Alarm]
+
+
+@dataclass(frozen=True)
+class Checksum:
+    """CRC-32C over the stored form of the records at `offsets`."""
+
+    crc32c: int
+    offsets: range
+
+
+@dataclass(frozen=True)
+class Identity:
+    """Who a client is to the servers."""
+
+    subject: str
+    issuer: str
+    not_after_unix_nano: int
+    roles: list[str]
+
+
+@dataclass(frozen=True)
+class AccessDecision:
+    """True if the action is allowed. `rule` is the one that decides; empty if none applies."""
+
+    allowed: bool
+    rule: str
+
+    def __bool__(self) -> bool:
+        return self.allowed
+
+
+def copy_of(kind: type[_Value], message: Any, **given: Any) -> _Value:
+    """Fills the fields that are not given from those of the same name in a message."""
+    copied = {field.name: getattr(message, field.name) for field in dataclasses.fields(kind) if field.name not in given}
+    return kind(**copied, **given)
+
+
+def status_of(answer: Any) -> ClusterStatus:
+    return copy_of(ClusterStatus, answer, limits=dict(answer.limits), alarms=[copy_of(Alarm, each) for each in answer.alarms],
+                   peers=[copy_of(PeerProgress, each) for each in answer.peers],
+                   replicas=[copy_of(Replica, each) for each in answer.replicas])
