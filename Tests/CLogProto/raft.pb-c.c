@@ -1864,6 +1864,276 @@ void   raft__v1__producer__free_unpacked
   assert(message->base.descriptor == &raft__v1__producer__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raft__v1__group_change__init
+                     (Raft__V1__GroupChange         *message)
+{
+  static const Raft__V1__GroupChange init_value = RAFT__V1__GROUP_CHANGE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__group_change__get_packed_size
+                     (const Raft__V1__GroupChange *message)
+{
+  assert(message->base.descriptor == &raft__v1__group_change__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__group_change__pack
+                     (const Raft__V1__GroupChange *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__group_change__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__group_change__pack_to_buffer
+                     (const Raft__V1__GroupChange *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__group_change__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__GroupChange *
+       raft__v1__group_change__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__GroupChange *)
+     protobuf_c_message_unpack (&raft__v1__group_change__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__group_change__free_unpacked
+                     (Raft__V1__GroupChange *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__group_change__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__group_origin__init
+                     (Raft__V1__GroupOrigin         *message)
+{
+  static const Raft__V1__GroupOrigin init_value = RAFT__V1__GROUP_ORIGIN__INIT;
+  *message = init_value;
+}
+size_t raft__v1__group_origin__get_packed_size
+                     (const Raft__V1__GroupOrigin *message)
+{
+  assert(message->base.descriptor == &raft__v1__group_origin__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__group_origin__pack
+                     (const Raft__V1__GroupOrigin *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__group_origin__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__group_origin__pack_to_buffer
+                     (const Raft__V1__GroupOrigin *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__group_origin__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__GroupOrigin *
+       raft__v1__group_origin__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__GroupOrigin *)
+     protobuf_c_message_unpack (&raft__v1__group_origin__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__group_origin__free_unpacked
+                     (Raft__V1__GroupOrigin *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__group_origin__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__group_settings__init
+                     (Raft__V1__GroupSettings         *message)
+{
+  static const Raft__V1__GroupSettings init_value = RAFT__V1__GROUP_SETTINGS__INIT;
+  *message = init_value;
+}
+size_t raft__v1__group_settings__get_packed_size
+                     (const Raft__V1__GroupSettings *message)
+{
+  assert(message->base.descriptor == &raft__v1__group_settings__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__group_settings__pack
+                     (const Raft__V1__GroupSettings *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__group_settings__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__group_settings__pack_to_buffer
+                     (const Raft__V1__GroupSettings *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__group_settings__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__GroupSettings *
+       raft__v1__group_settings__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__GroupSettings *)
+     protobuf_c_message_unpack (&raft__v1__group_settings__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__group_settings__free_unpacked
+                     (Raft__V1__GroupSettings *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__group_settings__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__group_member_state__init
+                     (Raft__V1__GroupMemberState         *message)
+{
+  static const Raft__V1__GroupMemberState init_value = RAFT__V1__GROUP_MEMBER_STATE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__group_member_state__get_packed_size
+                     (const Raft__V1__GroupMemberState *message)
+{
+  assert(message->base.descriptor == &raft__v1__group_member_state__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__group_member_state__pack
+                     (const Raft__V1__GroupMemberState *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__group_member_state__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__group_member_state__pack_to_buffer
+                     (const Raft__V1__GroupMemberState *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__group_member_state__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__GroupMemberState *
+       raft__v1__group_member_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__GroupMemberState *)
+     protobuf_c_message_unpack (&raft__v1__group_member_state__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__group_member_state__free_unpacked
+                     (Raft__V1__GroupMemberState *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__group_member_state__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__group_slot_state__init
+                     (Raft__V1__GroupSlotState         *message)
+{
+  static const Raft__V1__GroupSlotState init_value = RAFT__V1__GROUP_SLOT_STATE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__group_slot_state__get_packed_size
+                     (const Raft__V1__GroupSlotState *message)
+{
+  assert(message->base.descriptor == &raft__v1__group_slot_state__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__group_slot_state__pack
+                     (const Raft__V1__GroupSlotState *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__group_slot_state__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__group_slot_state__pack_to_buffer
+                     (const Raft__V1__GroupSlotState *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__group_slot_state__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__GroupSlotState *
+       raft__v1__group_slot_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__GroupSlotState *)
+     protobuf_c_message_unpack (&raft__v1__group_slot_state__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__group_slot_state__free_unpacked
+                     (Raft__V1__GroupSlotState *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__group_slot_state__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__suspect_record__init
+                     (Raft__V1__SuspectRecord         *message)
+{
+  static const Raft__V1__SuspectRecord init_value = RAFT__V1__SUSPECT_RECORD__INIT;
+  *message = init_value;
+}
+size_t raft__v1__suspect_record__get_packed_size
+                     (const Raft__V1__SuspectRecord *message)
+{
+  assert(message->base.descriptor == &raft__v1__suspect_record__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__suspect_record__pack
+                     (const Raft__V1__SuspectRecord *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__suspect_record__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__suspect_record__pack_to_buffer
+                     (const Raft__V1__SuspectRecord *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__suspect_record__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__SuspectRecord *
+       raft__v1__suspect_record__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__SuspectRecord *)
+     protobuf_c_message_unpack (&raft__v1__suspect_record__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__suspect_record__free_unpacked
+                     (Raft__V1__SuspectRecord *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__suspect_record__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 #define raft__v1__deliver_response__field_descriptors NULL
 #define raft__v1__deliver_response__field_indices_by_name NULL
 #define raft__v1__deliver_response__number_ranges NULL
@@ -4223,7 +4493,7 @@ const ProtobufCMessageDescriptor raft__v1__members__descriptor =
   (ProtobufCMessageInit) raft__v1__members__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[16] =
+static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[17] =
 {
   {
     "index",
@@ -4417,11 +4687,24 @@ static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[16
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "groups",
+    21,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__Checkpoint, n_groups),
+    offsetof(Raft__V1__Checkpoint, groups),
+    &raft__v1__group_change__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   10,   /* field[10] = cursors */
   14,   /* field[14] = deletions */
   9,   /* field[9] = feature_level */
+  16,   /* field[16] = groups */
   15,   /* field[15] = histories */
   0,   /* field[0] = index */
   13,   /* field[13] = is_packed */
@@ -4441,7 +4724,7 @@ static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[3 + 1] =
   { 1, 0 },
   { 16, 14 },
   { 20, 15 },
-  { 0, 16 }
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
 {
@@ -4451,7 +4734,7 @@ const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
   "Raft__V1__Checkpoint",
   "raft.v1",
   sizeof(Raft__V1__Checkpoint),
-  16,
+  17,
   raft__v1__checkpoint__field_descriptors,
   raft__v1__checkpoint__field_indices_by_name,
   3,  raft__v1__checkpoint__number_ranges,
@@ -4830,7 +5113,7 @@ const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor =
   (ProtobufCMessageInit) raft__v1__log_settings__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_changes__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raft__v1__log_changes__field_descriptors[2] =
 {
   {
     "changes",
@@ -4844,14 +5127,27 @@ static const ProtobufCFieldDescriptor raft__v1__log_changes__field_descriptors[1
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "groups",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__LogChanges, n_groups),
+    offsetof(Raft__V1__LogChanges, groups),
+    &raft__v1__group_change__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_changes__field_indices_by_name[] = {
   0,   /* field[0] = changes */
+  1,   /* field[1] = groups */
 };
 static const ProtobufCIntRange raft__v1__log_changes__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor =
 {
@@ -4861,7 +5157,7 @@ const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor =
   "Raft__V1__LogChanges",
   "raft.v1",
   sizeof(Raft__V1__LogChanges),
-  1,
+  2,
   raft__v1__log_changes__field_descriptors,
   raft__v1__log_changes__field_indices_by_name,
   1,  raft__v1__log_changes__number_ranges,
@@ -5831,6 +6127,728 @@ const ProtobufCMessageDescriptor raft__v1__producer__descriptor =
   raft__v1__producer__field_indices_by_name,
   1,  raft__v1__producer__number_ranges,
   (ProtobufCMessageInit) raft__v1__producer__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__group_change__field_descriptors[14] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupChange, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deletes",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupChange, deletes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "origin",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupChange, origin),
+    &raft__v1__group_origin__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "settings",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupChange, settings),
+    &raft__v1__group_settings__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "generation",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupChange, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "started_as_of",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupChange, started_as_of),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "dead_letters",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupChange, dead_letters),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "skipped",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupChange, skipped),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "updated",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupChange, updated),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "joined",
+    10,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__GroupChange, n_joined),
+    offsetof(Raft__V1__GroupChange, joined),
+    &raft__v1__group_member_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "left",
+    11,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__GroupChange, n_left),
+    offsetof(Raft__V1__GroupChange, left),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "slots",
+    12,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__GroupChange, n_slots),
+    offsetof(Raft__V1__GroupChange, slots),
+    &raft__v1__group_slot_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "positions",
+    13,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__GroupChange, n_positions),
+    offsetof(Raft__V1__GroupChange, positions),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "suspects",
+    14,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__GroupChange, n_suspects),
+    offsetof(Raft__V1__GroupChange, suspects),
+    &raft__v1__suspect_record__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__group_change__field_indices_by_name[] = {
+  6,   /* field[6] = dead_letters */
+  1,   /* field[1] = deletes */
+  4,   /* field[4] = generation */
+  9,   /* field[9] = joined */
+  10,   /* field[10] = left */
+  0,   /* field[0] = name */
+  2,   /* field[2] = origin */
+  12,   /* field[12] = positions */
+  3,   /* field[3] = settings */
+  7,   /* field[7] = skipped */
+  11,   /* field[11] = slots */
+  5,   /* field[5] = started_as_of */
+  13,   /* field[13] = suspects */
+  8,   /* field[8] = updated */
+};
+static const ProtobufCIntRange raft__v1__group_change__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 14 }
+};
+const ProtobufCMessageDescriptor raft__v1__group_change__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.GroupChange",
+  "GroupChange",
+  "Raft__V1__GroupChange",
+  "raft.v1",
+  sizeof(Raft__V1__GroupChange),
+  14,
+  raft__v1__group_change__field_descriptors,
+  raft__v1__group_change__field_indices_by_name,
+  1,  raft__v1__group_change__number_ranges,
+  (ProtobufCMessageInit) raft__v1__group_change__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__group_origin__field_descriptors[6] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupOrigin, id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "subject",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupOrigin, subject),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "logs",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raft__V1__GroupOrigin, n_logs),
+    offsetof(Raft__V1__GroupOrigin, logs),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "log",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupOrigin, log),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "slots",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupOrigin, slots),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "by_log",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupOrigin, by_log),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__group_origin__field_indices_by_name[] = {
+  5,   /* field[5] = by_log */
+  0,   /* field[0] = id */
+  3,   /* field[3] = log */
+  2,   /* field[2] = logs */
+  4,   /* field[4] = slots */
+  1,   /* field[1] = subject */
+};
+static const ProtobufCIntRange raft__v1__group_origin__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raft__v1__group_origin__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.GroupOrigin",
+  "GroupOrigin",
+  "Raft__V1__GroupOrigin",
+  "raft.v1",
+  sizeof(Raft__V1__GroupOrigin),
+  6,
+  raft__v1__group_origin__field_descriptors,
+  raft__v1__group_origin__field_indices_by_name,
+  1,  raft__v1__group_origin__number_ranges,
+  (ProtobufCMessageInit) raft__v1__group_origin__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__group_settings__field_descriptors[5] =
+{
+  {
+    "session_ms",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSettings, session_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "processing_limit_ms",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSettings, processing_limit_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "dead_letter_log",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSettings, dead_letter_log),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "max_attempts",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSettings, max_attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retry_ms",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSettings, retry_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__group_settings__field_indices_by_name[] = {
+  2,   /* field[2] = dead_letter_log */
+  3,   /* field[3] = max_attempts */
+  1,   /* field[1] = processing_limit_ms */
+  4,   /* field[4] = retry_ms */
+  0,   /* field[0] = session_ms */
+};
+static const ProtobufCIntRange raft__v1__group_settings__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raft__v1__group_settings__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.GroupSettings",
+  "GroupSettings",
+  "Raft__V1__GroupSettings",
+  "raft.v1",
+  sizeof(Raft__V1__GroupSettings),
+  5,
+  raft__v1__group_settings__field_descriptors,
+  raft__v1__group_settings__field_indices_by_name,
+  1,  raft__v1__group_settings__number_ranges,
+  (ProtobufCMessageInit) raft__v1__group_settings__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__group_member_state__field_descriptors[5] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupMemberState, id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "name",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupMemberState, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "subject",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupMemberState, subject),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "session_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupMemberState, session_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "max_uncommitted",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupMemberState, max_uncommitted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__group_member_state__field_indices_by_name[] = {
+  0,   /* field[0] = id */
+  4,   /* field[4] = max_uncommitted */
+  1,   /* field[1] = name */
+  3,   /* field[3] = session_ms */
+  2,   /* field[2] = subject */
+};
+static const ProtobufCIntRange raft__v1__group_member_state__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raft__v1__group_member_state__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.GroupMemberState",
+  "GroupMemberState",
+  "Raft__V1__GroupMemberState",
+  "raft.v1",
+  sizeof(Raft__V1__GroupMemberState),
+  5,
+  raft__v1__group_member_state__field_descriptors,
+  raft__v1__group_member_state__field_indices_by_name,
+  1,  raft__v1__group_member_state__number_ranges,
+  (ProtobufCMessageInit) raft__v1__group_member_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__group_slot_state__field_descriptors[10] =
+{
+  {
+    "owner",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, owner),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "epoch",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "position",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "isolated_until",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, isolated_until),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "slot",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, slot),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempts",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "held",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, held),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "must_release",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, must_release),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_paused",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, is_paused),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_attempting",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, is_attempting),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__group_slot_state__field_indices_by_name[] = {
+  5,   /* field[5] = attempts */
+  1,   /* field[1] = epoch */
+  6,   /* field[6] = held */
+  9,   /* field[9] = is_attempting */
+  8,   /* field[8] = is_paused */
+  3,   /* field[3] = isolated_until */
+  7,   /* field[7] = must_release */
+  0,   /* field[0] = owner */
+  2,   /* field[2] = position */
+  4,   /* field[4] = slot */
+};
+static const ProtobufCIntRange raft__v1__group_slot_state__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 10 }
+};
+const ProtobufCMessageDescriptor raft__v1__group_slot_state__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.GroupSlotState",
+  "GroupSlotState",
+  "Raft__V1__GroupSlotState",
+  "raft.v1",
+  sizeof(Raft__V1__GroupSlotState),
+  10,
+  raft__v1__group_slot_state__field_descriptors,
+  raft__v1__group_slot_state__field_indices_by_name,
+  1,  raft__v1__group_slot_state__number_ranges,
+  (ProtobufCMessageInit) raft__v1__group_slot_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__suspect_record__field_descriptors[4] =
+{
+  {
+    "slot",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__SuspectRecord, slot),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "log",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__SuspectRecord, log),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "offset",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__SuspectRecord, offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "error",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__SuspectRecord, error),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__suspect_record__field_indices_by_name[] = {
+  3,   /* field[3] = error */
+  1,   /* field[1] = log */
+  2,   /* field[2] = offset */
+  0,   /* field[0] = slot */
+};
+static const ProtobufCIntRange raft__v1__suspect_record__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raft__v1__suspect_record__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.SuspectRecord",
+  "SuspectRecord",
+  "Raft__V1__SuspectRecord",
+  "raft.v1",
+  sizeof(Raft__V1__SuspectRecord),
+  4,
+  raft__v1__suspect_record__field_descriptors,
+  raft__v1__suspect_record__field_indices_by_name,
+  1,  raft__v1__suspect_record__number_ranges,
+  (ProtobufCMessageInit) raft__v1__suspect_record__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCEnumValue raft__v1__message_kind__enum_values_by_number[14] =

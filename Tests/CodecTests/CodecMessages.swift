@@ -45,6 +45,8 @@ let codecMessages: [any ProtobufMessage.Type] = [
   DeleteLogRequest.self, DeleteLogResponse.self,
   LogChanges.self, LogChange.self, NamedLogStart.self, NamedLogState.self,
   Deletions.self, DeletedLog.self,
+  GroupChange.self, GroupOrigin.self, GroupSettings.self, GroupMemberState.self,
+  GroupSlotState.self, SuspectRecord.self,
   StreamWrite.self, StreamProducer.self, StreamState.self,
   Kinds.self,
 ]

@@ -14,4 +14,5 @@ package enum FeatureLevel {
   package static let deletions: UInt32 = 6
   /// The level from which a mostly live segment becomes a pack as it is.
   package static let segmentPacks: UInt32 = 6
+  package static let groups: UInt32 = 6
 }

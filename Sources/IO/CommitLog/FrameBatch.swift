@@ -170,9 +170,17 @@ package final class FrameBatch {
     end()
   }
 
-  /// Begins the body of the open frame with bytes that are no records. Only parts can follow them.
+  /// Adds bytes that are no records to the open frame, once. Only parts can follow them.
   package func append(control bytes: [UInt8]) {
-    precondition(openBodyBytes == 0, "the frame has a body already")
+    if header.recordCount == 0 {
+      precondition(openBodyBytes == 0, "the frame has a body already")
+    } else {
+      precondition(header.partsLength == 0, "the frame has parts already")
+      precondition(header.producerID == 0, "a producer's frame cannot have late control bytes")
+      header.kind = .parts
+      header.flags |= FrameHeader.lateControlFlag
+      (header.baseSequence, header.partsLength) = (UInt64(bytes.count), UInt32(bytes.count))
+    }
     reserve(bytes.count)
     UnsafeMutableRawBufferPointer(start: memory + used, count: bytes.count).copyBytes(from: bytes)
     used += bytes.count

@@ -20,6 +20,8 @@ package struct FrameKind: RawRepresentable, Sendable, Hashable {
   package static let parts = FrameKind(rawValue: 10)
   /// An entry that creates, changes or deletes named logs.
   package static let logs = FrameKind(rawValue: 11)
+  /// An entry that changes consumer groups. If the change comes with records, the entry has the kind `parts`.
+  package static let groups = FrameKind(rawValue: 12)
 
   package var hasRecords: Bool { self == .data || self == .parts }
 
@@ -29,6 +31,7 @@ package struct FrameKind: RawRepresentable, Sendable, Hashable {
     case .data, .noOperation, .configuration, .logStart, .producers, .settings, .level: 0
     case .cursors: FeatureLevel.cursors
     case .parts, .logs: FeatureLevel.namedLogs
+    case .groups: FeatureLevel.groups
     default: nil
     }
   }
@@ -43,7 +46,7 @@ package struct FrameKind: RawRepresentable, Sendable, Hashable {
 ///       12     4  body CRC-32C
 ///       16     1  format, 1
 ///       17     1  kind
-///       18     2  flags: bit 0 = first frame of a write
+///       18     2  flags: bit 0 = first frame of a write, bit 1 = control bytes follow the default log's records
 ///       20     4  number of records of the default log
 ///       24     8  Raft index, counted from 1 without gaps
 ///       32     8  term; in a standalone log that of the previous entry, at first 1
@@ -52,9 +55,9 @@ package struct FrameKind: RawRepresentable, Sendable, Hashable {
 ///       56     8  log time: time of the append, ns since 1970, never decreasing
 ///       64     8  highest record timestamp of the log up to this frame, ns since 1970
 ///       72     8  producer id, 0 = none
-///       80     8  base sequence: the producer's sequence number of the first record
+///       80     8  base sequence: the producer's sequence number of the first record; with flag bit 1, the control bytes' length
 ///       88     4  producer epoch
-///       92     4  length of the parts, which end the body; 0 unless kind is parts
+///       92     4  length of the parts, which end the body, with those control bytes; 0 unless kind is parts
 ///
 /// The flag "first frame of a write" distinguishes damage from a torn write, which a power failure has interrupted
 /// before it was acknowledged. A write starts only when the previous write is durable. An invalid frame is therefore
@@ -65,6 +68,7 @@ package struct FrameHeader: Sendable, Equatable {
   package static let format: UInt8 = 1
   package static let maxBodyBytes = 16 << 20
   static let startsWriteFlag: UInt16 = 1
+  static let lateControlFlag: UInt16 = 2
 
   package var kind = FrameKind.data
   package var flags: UInt16 = 0
@@ -88,8 +92,14 @@ package struct FrameHeader: Sendable, Equatable {
   package var frameBytes: Int { FrameHeader.size + Int(bodyLength) }
   /// Size of the body without its parts.
   var recordBytes: Int { Int(bodyLength) - Int(partsLength) }
-  /// Size of the start of the body that is no records.
-  package var controlBytes: Int { recordCount == 0 ? recordBytes : 0 }
+  /// Where the first part begins in the body.
+  var partsStart: Int {
+    guard flags & Self.lateControlFlag != 0 else { return recordBytes }
+    return recordBytes + Int(min(baseSequence, UInt64(partsLength)))
+  }
+  /// The bytes of the body that are no records: after those of the default log, and before the parts.
+  package var controlRange: Range<Int> { (recordCount == 0 ? 0 : recordBytes)..<partsStart }
+  package var controlBytes: Int { controlRange.count }
   package var nextOffset: UInt64 { baseOffset &+ UInt64(recordCount) }
   package var offsets: Range<UInt64> { baseOffset..<nextOffset }
   package var startsWrite: Bool { flags & FrameHeader.startsWriteFlag != 0 }

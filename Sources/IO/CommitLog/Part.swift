@@ -120,7 +120,7 @@ extension FrameHeader {
   /// The parts in the body of the frame with this header; nil if they are malformed.
   package func parts(in body: UnsafeRawBufferPointer) -> [PartHeader]? {
     var parts: [PartHeader] = []
-    var start = recordBytes
+    var start = partsStart
     while start < body.count {
       let rest = UnsafeRawBufferPointer(rebasing: body[start...])
       guard let part = PartHeader(checking: rest, at: Self.size + start), part.length <= rest.count

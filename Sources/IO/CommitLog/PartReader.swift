@@ -302,7 +302,7 @@ extension LogEngine {
       let frame = try segment.frame(at: Int(header.index - segment.firstIndex))
       let region = ReadRegion(capacity: 0)
       var parts: [PartHeader] = []
-      var start = frame.position + UInt64(FrameHeader.size + frame.header.recordBytes)
+      var start = frame.position + UInt64(FrameHeader.size + frame.header.partsStart)
       while start < frame.end {
         _ = try region.load(
           segment.store, at: start, need: PartHeader.maxBytes,

@@ -71,7 +71,7 @@ package struct StoredFrames: Sendable {
 
   /// The part of that body that is no records.
   package func control(_ place: Int) -> [UInt8] {
-    let start = starts[place] + FrameHeader.size
+    let start = starts[place] + FrameHeader.size + headers[place].controlRange.lowerBound
     return Array(bytes[start..<start + headers[place].controlBytes])
   }
 

@@ -177,15 +177,8 @@ struct EntryBuilder {
       guard case .duplicate = known else { return requests.map { _ in known } }
       return repeated(requests, targets, stamp)
     }
-    var failures = zip(targets, requests).compactMap {
-      failure(of: $0, expecting: $1.condition?.expectedOffset)?.naming($1.log)
-    }
-    if logs.count + targets.count(where: \.isMissing) > LogTable.limit {
-      failures.append(.log(.tooMany))
-    }
-    if let failure = failures.first { return requests.map { _ in .refused(failure) } }
-    for place in targets.indices where targets[place].isMissing {
-      targets[place] = create(requests[place].log ?? "")
+    if let failure = prepare(&targets, for: requests) {
+      return requests.map { _ in .refused(failure) }
     }
     end()
     begin(Open(isNamed: true, stamp: stamp, log: ProducerTable.severalLogs))
@@ -203,6 +196,24 @@ struct EntryBuilder {
     if let stamp { note(stamp, count, at: 0, log: ProducerTable.severalLogs) }
     end()
     return placements
+  }
+
+  /// Checks requests that are appended together. If none is refused, creates their missing logs.
+  private mutating func prepare(
+    _ targets: inout [Target], for requests: [AppendBatch.AtomicRequest]
+  ) -> LogFailure? {
+    var failures = zip(targets, requests).compactMap {
+      failure(of: $0, expecting: $1.condition?.expectedOffset)?.naming($1.log)
+    }
+    if logs.count + targets.count(where: \.isMissing) > LogTable.limit {
+      failures.append(.log(.tooMany))
+    }
+    if let failure = failures.first { return failure }
+    for place in targets.indices where targets[place].isMissing {
+      let name = requests[place].log ?? ""
+      targets[place] = logs[name].map { Target(log: $0.id) } ?? create(name)
+    }
+    return nil
   }
 
   /// The offsets of an atomic append that is in the log already. They are read from its entry.
@@ -223,6 +234,42 @@ struct EntryBuilder {
     }
     return found.count == requests.count
       ? found : requests.map { _ in .refused(.producer(.tooOld)) }
+  }
+
+  // MARK: Consumer groups
+
+  /// Index of the next entry, or of the open one.
+  var nextIndex: UInt64 { tail.nextIndex }
+
+  /// Id and end offset of a log; nil if it does not exist.
+  func find(_ name: String) -> (id: UInt64, end: UInt64)? {
+    (name == GroupSource.defaultLog ? 0 : logs[name]?.id).map { ($0, nextOffset(of: $0)) }
+  }
+
+  /// Appends changes of groups and the records of these requests as one entry, or returns why it appends neither.
+  mutating func place(
+    _ groups: [GroupChange], with requests: [AppendBatch.AtomicRequest], by subject: String
+  ) -> LogFailure? {
+    var changes = LogChanges()
+    changes.groups = groups
+    guard !requests.isEmpty else {
+      append(changes, as: .groups)
+      return nil
+    }
+    var targets = requests.map { target($0.log, for: subject) }
+    if let failure = prepare(&targets, for: requests) { return failure }
+    end()
+    begin(Open(isNamed: true, stamp: nil, log: 0))
+    for request in requests where request.log == nil { _ = append(request.records, to: 0) }
+    let body = changes.serialized()
+    batch.append(control: body)
+    for (request, target) in zip(requests, targets) where target.log != 0 {
+      _ = append(request.records, to: target.log)
+    }
+    // Only now, so that it counts for the size of no log.
+    control = body
+    end()
+    return nil
   }
 
   // MARK: Validation
@@ -313,11 +360,11 @@ struct EntryBuilder {
   }
 
   /// Appends an entry without records.
-  private mutating func append(_ changes: LogChanges) {
+  private mutating func append(_ changes: LogChanges, as kind: FrameKind = .logs) {
     end()
     let body = changes.serialized()
     tail.commitMark = committed
-    batch.append(.logs, body, behind: tail, term: term, clock: logTime)
+    batch.append(kind, body, behind: tail, term: term, clock: logTime)
     entries.append(PendingEntry(header: batch.last, body: body))
     for change in changes.changes { logs.apply(change, in: tail.nextIndex, at: logTime) }
     tail.nextIndex += 1

@@ -23,6 +23,7 @@ extension ReplicatedState {
     histories = Histories(checkpoint.histories, term: checkpoint.term)
     logs.firstID = histories.current
     deletions = DeletionTable(checkpoint.deletions)
+    groups = GroupTable(checkpoint.groups)
   }
 
   /// The state as a serialized `raft.v1.Checkpoint`.
@@ -42,6 +43,7 @@ extension ReplicatedState {
     checkpoint.isPacked = isPacked
     checkpoint.histories = histories.states
     checkpoint.deletions = deletions.saved
+    checkpoint.groups = groups.states
     var writer = WireWriter(capacity: 1024 + 128 * logs.count)
     checkpoint.write(to: &writer)
     producers.forEachState { Checkpoint.write($0, to: &writer) }

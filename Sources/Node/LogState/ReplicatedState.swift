@@ -11,6 +11,7 @@ package struct ReplicatedState: Sendable {
   package var logs = LogTable()
   package internal(set) var histories = Histories()
   package var deletions = DeletionTable()
+  package var groups = GroupTable()
   /// Where the default log starts, as set by retention or a request. No log needs the entries up to its `index`.
   package var start = LogStart()
   package internal(set) var settings = LogSettings()
@@ -47,6 +48,7 @@ package struct ReplicatedState: Sendable {
     if Histories.isJump(from: tail.lastTerm, to: header.term), mutant != .historyContinues {
       histories.begin(with: header, after: tail, logs)
       logs.firstID = histories.current
+      groups.beginHistory(histories.current)
     }
     tail.nextOffset = header.nextOffset
     tail.nextIndex = header.index + 1
@@ -55,8 +57,8 @@ package struct ReplicatedState: Sendable {
     tail.maxTimestamp = header.maxTimestamp
     switch header.kind {
     case .data, .parts:
+      if !entry.body.isEmpty { applyChanges(in: entry, skipsLogs: skipsParts) }
       if !skipsParts {
-        if !entry.body.isEmpty { changeLogs(by: entry) }
         for part in entry.parts { logs.add(part, in: header.index) }
       }
       guard header.producerID != 0 else { return }
@@ -94,13 +96,17 @@ package struct ReplicatedState: Sendable {
       if let entry = try? CursorsEntry(serialized: entry.body) {
         cursors.apply(entry, at: header.logTime)
       }
-    case .logs: changeLogs(by: entry)
+    case .logs, .groups: applyChanges(in: entry, skipsLogs: false)
     default: break
     }
   }
 
-  private mutating func changeLogs(by entry: PendingEntry) {
-    for change in (try? LogChanges(serialized: entry.body))?.changes ?? [] {
+  private mutating func applyChanges(in entry: PendingEntry, skipsLogs: Bool) {
+    guard let all = try? LogChanges(serialized: entry.body) else { return }
+    for change in all.groups { groups.apply(change) }
+    guard !skipsLogs else { return }
+    if !groups.isEmpty { groups.removeAll(of: Set(all.changes.filter(\.deletes).map(\.log))) }
+    for change in all.changes {
       if featureLevel >= FeatureLevel.deletions {
         deletions.note(change, of: logs, in: entry.header.index)
       }
@@ -116,7 +122,7 @@ extension FrameHeader {
     guard kind.featureLevel == nil else { return nil }
     return .unsupportedFormat(
       file: "entry \(index) of the log", found: Int(kind.rawValue),
-      supported: Int(FrameKind.logs.rawValue))
+      supported: Int(FrameKind.groups.rawValue))
   }
 }
 

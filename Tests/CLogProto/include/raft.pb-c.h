@@ -58,6 +58,12 @@ typedef struct Raft__V1__CursorState Raft__V1__CursorState;
 typedef struct Raft__V1__ProducerState Raft__V1__ProducerState;
 typedef struct Raft__V1__AppendedRequest Raft__V1__AppendedRequest;
 typedef struct Raft__V1__Producer Raft__V1__Producer;
+typedef struct Raft__V1__GroupChange Raft__V1__GroupChange;
+typedef struct Raft__V1__GroupOrigin Raft__V1__GroupOrigin;
+typedef struct Raft__V1__GroupSettings Raft__V1__GroupSettings;
+typedef struct Raft__V1__GroupMemberState Raft__V1__GroupMemberState;
+typedef struct Raft__V1__GroupSlotState Raft__V1__GroupSlotState;
+typedef struct Raft__V1__SuspectRecord Raft__V1__SuspectRecord;
 
 
 /* --- enums --- */
@@ -810,10 +816,15 @@ struct  Raft__V1__Checkpoint
    * from feature level 6 on
    */
   Raft__V1__Deletions *deletions;
+  /*
+   * from feature level 6 on
+   */
+  size_t n_groups;
+  Raft__V1__GroupChange **groups;
 };
 #define RAFT__V1__CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__checkpoint__descriptor) \
-    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL }
+    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL }
 
 
 /*
@@ -935,10 +946,15 @@ struct  Raft__V1__LogChanges
   ProtobufCMessage base;
   size_t n_changes;
   Raft__V1__LogChange **changes;
+  /*
+   * from feature level 6 on; in entries of the kinds groups and parts
+   */
+  size_t n_groups;
+  Raft__V1__GroupChange **groups;
 };
 #define RAFT__V1__LOG_CHANGES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_changes__descriptor) \
-    , 0,NULL }
+    , 0,NULL, 0,NULL }
 
 
 struct  Raft__V1__LogChange
@@ -1195,6 +1211,179 @@ struct  Raft__V1__Producer
 #define RAFT__V1__PRODUCER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__producer__descriptor) \
     , 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+/*
+ * A change of one consumer group. In a checkpoint: the change that creates the group as it is.
+ */
+struct  Raft__V1__GroupChange
+{
+  ProtobufCMessage base;
+  char *name;
+  protobuf_c_boolean deletes;
+  /*
+   * creates the group
+   */
+  Raft__V1__GroupOrigin *origin;
+  /*
+   * replaces all settings
+   */
+  Raft__V1__GroupSettings *settings;
+  /*
+   * this and the next four numbers stay as they are if they are 0
+   */
+  uint64_t generation;
+  uint64_t started_as_of;
+  uint64_t dead_letters;
+  uint64_t skipped;
+  uint64_t updated;
+  size_t n_joined;
+  Raft__V1__GroupMemberState **joined;
+  /*
+   * ids of members
+   */
+  size_t n_left;
+  uint64_t *left;
+  /*
+   * each replaces the slot with its number
+   */
+  size_t n_slots;
+  Raft__V1__GroupSlotState **slots;
+  /*
+   * number and position of each slot of which nothing else changes
+   */
+  size_t n_positions;
+  uint64_t *positions;
+  /*
+   * each replaces that of its slot
+   */
+  size_t n_suspects;
+  Raft__V1__SuspectRecord **suspects;
+};
+#define RAFT__V1__GROUP_CHANGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__group_change__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, NULL, NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL }
+
+
+/*
+ * What is fixed when a group is created.
+ */
+struct  Raft__V1__GroupOrigin
+{
+  ProtobufCMessage base;
+  uint64_t id;
+  /*
+   * the creator
+   */
+  char *subject;
+  /*
+   * names and prefixes, sorted
+   */
+  size_t n_logs;
+  char **logs;
+  /*
+   * if `logs` is one name: the id of that log
+   */
+  uint64_t log;
+  uint32_t slots;
+  protobuf_c_boolean by_log;
+};
+#define RAFT__V1__GROUP_ORIGIN__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__group_origin__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0 }
+
+
+/*
+ * What can be changed of a group; `log.v1.GroupConfig` describes it.
+ */
+struct  Raft__V1__GroupSettings
+{
+  ProtobufCMessage base;
+  uint32_t session_ms;
+  uint32_t processing_limit_ms;
+  char *dead_letter_log;
+  uint32_t max_attempts;
+  uint32_t retry_ms;
+};
+#define RAFT__V1__GROUP_SETTINGS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__group_settings__descriptor) \
+    , 0, 0, (char *)protobuf_c_empty_string, 0, 0 }
+
+
+/*
+ * A worker in a group.
+ */
+struct  Raft__V1__GroupMemberState
+{
+  ProtobufCMessage base;
+  uint64_t id;
+  char *name;
+  char *subject;
+  uint32_t session_ms;
+  /*
+   * the most records of one slot that it handles ahead of its commits
+   */
+  uint32_t max_uncommitted;
+};
+#define RAFT__V1__GROUP_MEMBER_STATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__group_member_state__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+
+
+/*
+ * A share of a group's records, which one member handles in order.
+ */
+struct  Raft__V1__GroupSlotState
+{
+  ProtobufCMessage base;
+  /*
+   * id of a member; 0 for none
+   */
+  uint64_t owner;
+  uint64_t epoch;
+  uint64_t position;
+  /*
+   * isolation ends at this position; 0 if the slot is not isolated
+   */
+  uint64_t isolated_until;
+  uint32_t slot;
+  /*
+   * failed attempts at the record at `position`
+   */
+  uint32_t attempts;
+  /*
+   * how many of the next records lost owners may have held; 0 after progress outside of isolation
+   */
+  uint32_t held;
+  protobuf_c_boolean must_release;
+  protobuf_c_boolean is_paused;
+  /*
+   * whether the owner handles the record at `position`, and no other
+   */
+  protobuf_c_boolean is_attempting;
+};
+#define RAFT__V1__GROUP_SLOT_STATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__group_slot_state__descriptor) \
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
+
+
+/*
+ * The record of a slot that has failed, or is being attempted in isolation.
+ */
+struct  Raft__V1__SuspectRecord
+{
+  ProtobufCMessage base;
+  uint32_t slot;
+  char *log;
+  uint64_t offset;
+  /*
+   * of the last failed attempt
+   */
+  char *error;
+};
+#define RAFT__V1__SUSPECT_RECORD__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__suspect_record__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
 
 
 /* Raft__V1__DeliverResponse methods */
@@ -1982,6 +2171,120 @@ Raft__V1__Producer *
 void   raft__v1__producer__free_unpacked
                      (Raft__V1__Producer *message,
                       ProtobufCAllocator *allocator);
+/* Raft__V1__GroupChange methods */
+void   raft__v1__group_change__init
+                     (Raft__V1__GroupChange         *message);
+size_t raft__v1__group_change__get_packed_size
+                     (const Raft__V1__GroupChange   *message);
+size_t raft__v1__group_change__pack
+                     (const Raft__V1__GroupChange   *message,
+                      uint8_t             *out);
+size_t raft__v1__group_change__pack_to_buffer
+                     (const Raft__V1__GroupChange   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__GroupChange *
+       raft__v1__group_change__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__group_change__free_unpacked
+                     (Raft__V1__GroupChange *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__GroupOrigin methods */
+void   raft__v1__group_origin__init
+                     (Raft__V1__GroupOrigin         *message);
+size_t raft__v1__group_origin__get_packed_size
+                     (const Raft__V1__GroupOrigin   *message);
+size_t raft__v1__group_origin__pack
+                     (const Raft__V1__GroupOrigin   *message,
+                      uint8_t             *out);
+size_t raft__v1__group_origin__pack_to_buffer
+                     (const Raft__V1__GroupOrigin   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__GroupOrigin *
+       raft__v1__group_origin__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__group_origin__free_unpacked
+                     (Raft__V1__GroupOrigin *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__GroupSettings methods */
+void   raft__v1__group_settings__init
+                     (Raft__V1__GroupSettings         *message);
+size_t raft__v1__group_settings__get_packed_size
+                     (const Raft__V1__GroupSettings   *message);
+size_t raft__v1__group_settings__pack
+                     (const Raft__V1__GroupSettings   *message,
+                      uint8_t             *out);
+size_t raft__v1__group_settings__pack_to_buffer
+                     (const Raft__V1__GroupSettings   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__GroupSettings *
+       raft__v1__group_settings__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__group_settings__free_unpacked
+                     (Raft__V1__GroupSettings *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__GroupMemberState methods */
+void   raft__v1__group_member_state__init
+                     (Raft__V1__GroupMemberState         *message);
+size_t raft__v1__group_member_state__get_packed_size
+                     (const Raft__V1__GroupMemberState   *message);
+size_t raft__v1__group_member_state__pack
+                     (const Raft__V1__GroupMemberState   *message,
+                      uint8_t             *out);
+size_t raft__v1__group_member_state__pack_to_buffer
+                     (const Raft__V1__GroupMemberState   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__GroupMemberState *
+       raft__v1__group_member_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__group_member_state__free_unpacked
+                     (Raft__V1__GroupMemberState *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__GroupSlotState methods */
+void   raft__v1__group_slot_state__init
+                     (Raft__V1__GroupSlotState         *message);
+size_t raft__v1__group_slot_state__get_packed_size
+                     (const Raft__V1__GroupSlotState   *message);
+size_t raft__v1__group_slot_state__pack
+                     (const Raft__V1__GroupSlotState   *message,
+                      uint8_t             *out);
+size_t raft__v1__group_slot_state__pack_to_buffer
+                     (const Raft__V1__GroupSlotState   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__GroupSlotState *
+       raft__v1__group_slot_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__group_slot_state__free_unpacked
+                     (Raft__V1__GroupSlotState *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__SuspectRecord methods */
+void   raft__v1__suspect_record__init
+                     (Raft__V1__SuspectRecord         *message);
+size_t raft__v1__suspect_record__get_packed_size
+                     (const Raft__V1__SuspectRecord   *message);
+size_t raft__v1__suspect_record__pack
+                     (const Raft__V1__SuspectRecord   *message,
+                      uint8_t             *out);
+size_t raft__v1__suspect_record__pack_to_buffer
+                     (const Raft__V1__SuspectRecord   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__SuspectRecord *
+       raft__v1__suspect_record__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__suspect_record__free_unpacked
+                     (Raft__V1__SuspectRecord *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raft__V1__DeliverResponse_Closure)
@@ -2112,6 +2415,24 @@ typedef void (*Raft__V1__AppendedRequest_Closure)
                   void *closure_data);
 typedef void (*Raft__V1__Producer_Closure)
                  (const Raft__V1__Producer *message,
+                  void *closure_data);
+typedef void (*Raft__V1__GroupChange_Closure)
+                 (const Raft__V1__GroupChange *message,
+                  void *closure_data);
+typedef void (*Raft__V1__GroupOrigin_Closure)
+                 (const Raft__V1__GroupOrigin *message,
+                  void *closure_data);
+typedef void (*Raft__V1__GroupSettings_Closure)
+                 (const Raft__V1__GroupSettings *message,
+                  void *closure_data);
+typedef void (*Raft__V1__GroupMemberState_Closure)
+                 (const Raft__V1__GroupMemberState *message,
+                  void *closure_data);
+typedef void (*Raft__V1__GroupSlotState_Closure)
+                 (const Raft__V1__GroupSlotState *message,
+                  void *closure_data);
+typedef void (*Raft__V1__SuspectRecord_Closure)
+                 (const Raft__V1__SuspectRecord *message,
                   void *closure_data);
 
 /* --- services --- */
@@ -2248,6 +2569,12 @@ extern const ProtobufCMessageDescriptor raft__v1__cursor_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__producer_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__appended_request__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__producer__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__group_change__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__group_origin__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__group_settings__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__group_member_state__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__group_slot_state__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__suspect_record__descriptor;
 extern const ProtobufCServiceDescriptor raft__v1__raft__descriptor;
 
 PROTOBUF_C__END_DECLS

@@ -20,6 +20,7 @@ package struct Checkpoint: ProtobufMessage {
   package var isPacked = false
   package var histories: [HistoryState] = []
   package var deletions: Deletions?
+  package var groups: [GroupChange] = []
 
   package init() {}
 
@@ -44,6 +45,7 @@ package struct Checkpoint: ProtobufMessage {
     FieldDescription(14, "is_packed", .bool),
     FieldDescription(16, "deletions", .message, of: "raft.v1.Deletions"),
     FieldDescription(20, "histories", .message, of: "raft.v1.History", repeated: true),
+    FieldDescription(21, "groups", .message, of: "raft.v1.GroupChange", repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -65,6 +67,7 @@ package struct Checkpoint: ProtobufMessage {
       case .varint(14): isPacked = try reader.bool()
       case .length(20): try reader.message(appendingTo: &histories)
       case .length(16): try reader.message(into: &deletions)
+      case .length(21): try reader.message(appendingTo: &groups)
       default: try reader.skip(tag)
       }
     }
@@ -87,6 +90,7 @@ package struct Checkpoint: ProtobufMessage {
     writer.bool(14, isPacked)
     writer.message(16, deletions)
     writer.messages(20, histories)
+    writer.messages(21, groups)
   }
 
   /// Field number of `logs`.

@@ -3,6 +3,7 @@ package import Protobuf
 /// Content of a log entry that creates, changes or deletes named logs.
 package struct LogChanges: ProtobufMessage, Equatable {
   package var changes: [LogChange] = []
+  package var groups: [GroupChange] = []
 
   package init() {}
 
@@ -10,13 +11,15 @@ package struct LogChanges: ProtobufMessage, Equatable {
 
   package static let descriptorName = "raft.v1.LogChanges"
   package static let fields = [
-    FieldDescription(1, "changes", .message, of: "raft.v1.LogChange", repeated: true)
+    FieldDescription(1, "changes", .message, of: "raft.v1.LogChange", repeated: true),
+    FieldDescription(2, "groups", .message, of: "raft.v1.GroupChange", repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
     while let tag = try reader.next() {
       switch tag {
       case .length(1): try reader.message(appendingTo: &changes)
+      case .length(2): try reader.message(appendingTo: &groups)
       default: try reader.skip(tag)
       }
     }
@@ -24,6 +27,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
 
   package func write(to writer: inout WireWriter) {
     writer.messages(1, changes)
+    writer.messages(2, groups)
   }
 }
 

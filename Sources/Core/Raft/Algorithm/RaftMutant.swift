@@ -129,4 +129,12 @@ package enum RaftMutant: String, CaseIterable, Sendable {
   case electsWithoutProof
   /// Breaks rule 26: a consumer that starts at a timestamp gets an uncommitted record.
   case startsAtUncommitted
+  /// Breaks rule 50: a former owner of a slot can commit.
+  case groupIgnoresEpoch
+  /// Breaks rule 50: a commit need not start at the slot's position.
+  case groupIgnoresStart
+  /// Breaks rule 50: a repeated commit appends its records again.
+  case groupRepeatAppends
+  /// Breaks rule 50: the slots of a lost member go on at the end of the source.
+  case groupSkipsOnTakeover
 }

@@ -68,7 +68,7 @@ struct SegmentPieces<File: DiskFile> {
         piece.write(UnsafeRawBufferPointer(start), records, to: &bytes)
       }
     }
-    var position = FrameHeader.size + header.recordBytes
+    var position = FrameHeader.size + header.partsStart
     while position < header.frameBytes {
       let (place, left) = (frame.position + UInt64(position), header.frameBytes - position)
       let start = try load(min(left, PartHeader.maxBytes), at: place)

@@ -44,7 +44,7 @@ extension LogTable {
     } _: { header, body in
       var entry = PendingEntry(header: header)
       if header.kind == .parts { entry.parts = header.parts(in: body) ?? [] }
-      if header.controlBytes > 0 { entry.body = Array(body[..<header.controlBytes]) }
+      if header.controlBytes > 0 { entry.body = Array(body[header.controlRange]) }
       state.apply(entry)
       return true
     } skipped: {

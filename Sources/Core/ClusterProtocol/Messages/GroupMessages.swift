@@ -1,0 +1,324 @@
+package import Protobuf
+
+/// A change of one consumer group. In a checkpoint: the change that creates the group as it is.
+package struct GroupChange: ProtobufMessage, Equatable {
+  package var name = ""
+  package var deletes = false
+  /// Creates the group.
+  package var origin: GroupOrigin?
+  /// Replaces all settings.
+  package var settings: GroupSettings?
+  /// This and the next four numbers stay as they are if they are 0.
+  package var generation: UInt64 = 0
+  package var startedAsOf: UInt64 = 0
+  package var deadLetters: UInt64 = 0
+  package var skipped: UInt64 = 0
+  package var updated: UInt64 = 0
+  package var joined: [GroupMemberState] = []
+  /// Ids of members.
+  package var left: [UInt64] = []
+  /// Each replaces the slot with its number.
+  package var slots: [GroupSlotState] = []
+  /// Number and position of each slot of which nothing else changes.
+  package var positions: [UInt64] = []
+  /// Each replaces that of its slot.
+  package var suspects: [SuspectRecord] = []
+
+  package init() {}
+
+  package static let descriptorName = "raft.v1.GroupChange"
+  package static let fields = [
+    FieldDescription(1, "name", .string),
+    FieldDescription(2, "deletes", .bool),
+    FieldDescription(3, "origin", .message, of: "raft.v1.GroupOrigin"),
+    FieldDescription(4, "settings", .message, of: "raft.v1.GroupSettings"),
+    FieldDescription(5, "generation", .uint64),
+    FieldDescription(6, "started_as_of", .uint64),
+    FieldDescription(7, "dead_letters", .uint64),
+    FieldDescription(8, "skipped", .uint64),
+    FieldDescription(9, "updated", .fixed64),
+    FieldDescription(10, "joined", .message, of: "raft.v1.GroupMemberState", repeated: true),
+    FieldDescription(11, "left", .uint64, repeated: true),
+    FieldDescription(12, "slots", .message, of: "raft.v1.GroupSlotState", repeated: true),
+    FieldDescription(13, "positions", .uint64, repeated: true),
+    FieldDescription(14, "suspects", .message, of: "raft.v1.SuspectRecord", repeated: true),
+  ]
+
+  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
+    while let tag = try reader.next() {
+      switch tag {
+      case .length(1): name = try reader.string(field: 1)
+      case .varint(2): deletes = try reader.bool()
+      case .length(3): try reader.message(into: &origin)
+      case .length(4): try reader.message(into: &settings)
+      case .varint(5): generation = try reader.varint()
+      case .varint(6): startedAsOf = try reader.varint()
+      case .varint(7): deadLetters = try reader.varint()
+      case .varint(8): skipped = try reader.varint()
+      case .fixed64(9): updated = try reader.fixed64()
+      case .length(10): try reader.message(appendingTo: &joined)
+      case .varint(11): left.append(try reader.varint())
+      case .length(11):
+        try reader.packed { number throws(ProtobufError) in left.append(try number.varint()) }
+      case .length(12): try reader.message(appendingTo: &slots)
+      case .varint(13): positions.append(try reader.varint())
+      case .length(13):
+        try reader.packed { number throws(ProtobufError) in positions.append(try number.varint()) }
+      case .length(14): try reader.message(appendingTo: &suspects)
+      default: try reader.skip(tag)
+      }
+    }
+  }
+
+  package func write(to writer: inout WireWriter) {
+    writer.string(1, name)
+    writer.bool(2, deletes)
+    writer.message(3, origin)
+    writer.message(4, settings)
+    writer.varint(5, generation)
+    writer.varint(6, startedAsOf)
+    writer.varint(7, deadLetters)
+    writer.varint(8, skipped)
+    writer.fixed64(9, updated)
+    writer.messages(10, joined)
+    writer.packed(11, left) { $0.rawVarint($1) }
+    writer.messages(12, slots)
+    writer.packed(13, positions) { $0.rawVarint($1) }
+    writer.messages(14, suspects)
+  }
+}
+
+/// What is fixed when a group is created.
+package struct GroupOrigin: ProtobufMessage, Equatable {
+  package var id: UInt64 = 0
+  /// The creator.
+  package var subject = ""
+  /// Names and prefixes, sorted.
+  package var logs: [String] = []
+  /// If `logs` is one name: the id of that log.
+  package var log: UInt64 = 0
+  package var slots: UInt32 = 0
+  package var byLog = false
+
+  package init() {}
+
+  package static let descriptorName = "raft.v1.GroupOrigin"
+  package static let fields = [
+    FieldDescription(1, "id", .uint64),
+    FieldDescription(2, "subject", .string),
+    FieldDescription(3, "logs", .string, repeated: true),
+    FieldDescription(4, "log", .uint64),
+    FieldDescription(5, "slots", .uint32),
+    FieldDescription(6, "by_log", .bool),
+  ]
+
+  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
+    while let tag = try reader.next() {
+      switch tag {
+      case .varint(1): id = try reader.varint()
+      case .length(2): subject = try reader.string(field: 2)
+      case .length(3): logs.append(try reader.string(field: 3))
+      case .varint(4): log = try reader.varint()
+      case .varint(5): slots = try reader.uint32()
+      case .varint(6): byLog = try reader.bool()
+      default: try reader.skip(tag)
+      }
+    }
+  }
+
+  package func write(to writer: inout WireWriter) {
+    writer.varint(1, id)
+    writer.string(2, subject)
+    for name in logs { writer.string(3, name, always: true) }
+    writer.varint(4, log)
+    writer.varint(5, slots)
+    writer.bool(6, byLog)
+  }
+}
+
+/// What can be changed of a group; `log.v1.GroupConfig` describes it.
+package struct GroupSettings: ProtobufMessage, Equatable {
+  package var sessionMs: UInt32 = 0
+  package var processingLimitMs: UInt32 = 0
+  package var deadLetterLog = ""
+  package var maxAttempts: UInt32 = 0
+  package var retryMs: UInt32 = 0
+
+  package init() {}
+
+  package static let descriptorName = "raft.v1.GroupSettings"
+  package static let fields = [
+    FieldDescription(1, "session_ms", .uint32),
+    FieldDescription(2, "processing_limit_ms", .uint32),
+    FieldDescription(3, "dead_letter_log", .string),
+    FieldDescription(4, "max_attempts", .uint32),
+    FieldDescription(5, "retry_ms", .uint32),
+  ]
+
+  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
+    while let tag = try reader.next() {
+      switch tag {
+      case .varint(1): sessionMs = try reader.uint32()
+      case .varint(2): processingLimitMs = try reader.uint32()
+      case .length(3): deadLetterLog = try reader.string(field: 3)
+      case .varint(4): maxAttempts = try reader.uint32()
+      case .varint(5): retryMs = try reader.uint32()
+      default: try reader.skip(tag)
+      }
+    }
+  }
+
+  package func write(to writer: inout WireWriter) {
+    writer.varint(1, sessionMs)
+    writer.varint(2, processingLimitMs)
+    writer.string(3, deadLetterLog)
+    writer.varint(4, maxAttempts)
+    writer.varint(5, retryMs)
+  }
+}
+
+/// A worker in a group.
+package struct GroupMemberState: ProtobufMessage, Equatable {
+  package var id: UInt64 = 0
+  package var name = ""
+  package var subject = ""
+  package var sessionMs: UInt32 = 0
+  /// The most records of one slot that it handles ahead of its commits.
+  package var maxUncommitted: UInt32 = 0
+
+  package init() {}
+
+  package static let descriptorName = "raft.v1.GroupMemberState"
+  package static let fields = [
+    FieldDescription(1, "id", .uint64),
+    FieldDescription(2, "name", .string),
+    FieldDescription(3, "subject", .string),
+    FieldDescription(4, "session_ms", .uint32),
+    FieldDescription(5, "max_uncommitted", .uint32),
+  ]
+
+  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
+    while let tag = try reader.next() {
+      switch tag {
+      case .varint(1): id = try reader.varint()
+      case .length(2): name = try reader.string(field: 2)
+      case .length(3): subject = try reader.string(field: 3)
+      case .varint(4): sessionMs = try reader.uint32()
+      case .varint(5): maxUncommitted = try reader.uint32()
+      default: try reader.skip(tag)
+      }
+    }
+  }
+
+  package func write(to writer: inout WireWriter) {
+    writer.varint(1, id)
+    writer.string(2, name)
+    writer.string(3, subject)
+    writer.varint(4, sessionMs)
+    writer.varint(5, maxUncommitted)
+  }
+}
+
+/// A share of a group's records, which one member handles in order.
+package struct GroupSlotState: ProtobufMessage, Equatable {
+  /// Id of a member; 0 for none.
+  package var owner: UInt64 = 0
+  package var epoch: UInt64 = 0
+  package var position: UInt64 = 0
+  /// Isolation ends at this position; 0 if the slot is not isolated.
+  package var isolatedUntil: UInt64 = 0
+  package var slot: UInt32 = 0
+  /// Failed attempts at the record at `position`.
+  package var attempts: UInt32 = 0
+  /// How many of the next records lost owners may have held; 0 after progress outside of isolation.
+  package var held: UInt32 = 0
+  package var mustRelease = false
+  package var isPaused = false
+  /// Whether the owner handles the record at `position`, and no other.
+  package var isAttempting = false
+
+  package init() {}
+
+  package static let descriptorName = "raft.v1.GroupSlotState"
+  package static let fields = [
+    FieldDescription(1, "owner", .uint64),
+    FieldDescription(2, "epoch", .uint64),
+    FieldDescription(3, "position", .uint64),
+    FieldDescription(4, "isolated_until", .uint64),
+    FieldDescription(5, "slot", .uint32),
+    FieldDescription(6, "attempts", .uint32),
+    FieldDescription(7, "held", .uint32),
+    FieldDescription(8, "must_release", .bool),
+    FieldDescription(9, "is_paused", .bool),
+    FieldDescription(10, "is_attempting", .bool),
+  ]
+
+  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
+    while let tag = try reader.next() {
+      switch tag {
+      case .varint(1): owner = try reader.varint()
+      case .varint(2): epoch = try reader.varint()
+      case .varint(3): position = try reader.varint()
+      case .varint(4): isolatedUntil = try reader.varint()
+      case .varint(5): slot = try reader.uint32()
+      case .varint(6): attempts = try reader.uint32()
+      case .varint(7): held = try reader.uint32()
+      case .varint(8): mustRelease = try reader.bool()
+      case .varint(9): isPaused = try reader.bool()
+      case .varint(10): isAttempting = try reader.bool()
+      default: try reader.skip(tag)
+      }
+    }
+  }
+
+  package func write(to writer: inout WireWriter) {
+    writer.varint(1, owner)
+    writer.varint(2, epoch)
+    writer.varint(3, position)
+    writer.varint(4, isolatedUntil)
+    writer.varint(5, slot)
+    writer.varint(6, attempts)
+    writer.varint(7, held)
+    writer.bool(8, mustRelease)
+    writer.bool(9, isPaused)
+    writer.bool(10, isAttempting)
+  }
+}
+
+/// The record of a slot that has failed, or is being attempted in isolation.
+package struct SuspectRecord: ProtobufMessage, Equatable {
+  package var slot: UInt32 = 0
+  package var log = ""
+  package var offset: UInt64 = 0
+  /// Of the last failed attempt.
+  package var error = ""
+
+  package init() {}
+
+  package static let descriptorName = "raft.v1.SuspectRecord"
+  package static let fields = [
+    FieldDescription(1, "slot", .uint32),
+    FieldDescription(2, "log", .string),
+    FieldDescription(3, "offset", .uint64),
+    FieldDescription(4, "error", .string),
+  ]
+
+  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
+    while let tag = try reader.next() {
+      switch tag {
+      case .varint(1): slot = try reader.uint32()
+      case .length(2): log = try reader.string(field: 2)
+      case .varint(3): offset = try reader.varint()
+      case .length(4): error = try reader.string(field: 4)
+      default: try reader.skip(tag)
+      }
+    }
+  }
+
+  package func write(to writer: inout WireWriter) {
+    writer.varint(1, slot)
+    writer.string(2, log)
+    writer.varint(3, offset)
+    writer.string(4, error)
+  }
+}

@@ -1,0 +1,79 @@
+package import ClusterProtocol
+import CommitLog
+
+/// The logs that a consumer group reads, and how their records fall into slots. Shared by all copies of the group's state.
+package final class GroupSource: Sendable, Equatable {
+  package let origin: GroupOrigin
+  package let names: Set<String>
+  /// Without their stars.
+  package let prefixes: [String]
+  /// The id of the log, if the source is one log. Then positions are offsets; otherwise see `GroupPosition`.
+  package let log: UInt64?
+  package let slotCount: UInt32
+  private let isByLog: Bool
+
+  package static let defaultLog = "default"
+
+  package init(_ origin: GroupOrigin) {
+    self.origin = origin
+    names = Set(origin.logs.filter { !$0.hasSuffix("*") })
+    prefixes = origin.logs.filter { $0.hasSuffix("*") }.map { String($0.dropLast()) }
+    log = names.count == 1 && prefixes.isEmpty ? origin.log : nil
+    slotCount = min(max(1, origin.slots), ConsumerGroup.maxSlots)
+    isByLog = origin.byLog
+  }
+
+  package static func == (left: GroupSource, right: GroupSource) -> Bool {
+    left.origin == right.origin
+  }
+
+  package var patterns: [String] { origin.logs }
+
+  package func contains(_ name: String) -> Bool {
+    prefixes.contains { name.hasPrefix($0) } || names.contains(name)
+  }
+
+  /// The named logs of the source that exist, each once.
+  package func logs(in table: LogTable) -> [NamedLog] {
+    if let log { return table[id: log].map { [$0] } ?? [] }
+    var found = names.sorted().compactMap { table[$0] }
+    var seen = Set(found.map(\.id))
+    for prefix in prefixes {
+      table.forEach(prefix) { log in
+        if seen.insert(log.id).inserted { found.append(log) }
+        return true
+      }
+    }
+    return found
+  }
+
+  /// The slot of those records of a log whose keys and offsets do not count.
+  package func slot(ofLog name: String) -> UInt32 {
+    CRC32C.checksum(Array(name.utf8)) % slotCount
+  }
+
+  /// The slot of a record.
+  /// - Parameter logSlot: `slot(ofLog:)` of the record's log.
+  @inline(__always)
+  package func slot(key: UnsafeRawBufferPointer, offset: UInt64, logSlot: UInt32) -> UInt32 {
+    if isByLog { return logSlot }
+    if !key.isEmpty { return CRC32C.checksum(key) % slotCount }
+    return log == nil ? logSlot : UInt32(offset % UInt64(slotCount))
+  }
+}
+
+/// Positions in a source of several logs: the index of an entry, and how many of its records, of all logs, come before.
+package enum GroupPosition {
+  /// An entry has at most 256 KiB of records and then one more request, which has at most 250,000.
+  private static let recordBits: UInt64 = 19
+
+  package static func of(index: UInt64, record: UInt32 = 0) -> UInt64 {
+    index << recordBits | UInt64(record)
+  }
+
+  package static func index(_ position: UInt64) -> UInt64 { position >> recordBits }
+
+  package static func record(_ position: UInt64) -> UInt32 {
+    UInt32(position & (1 << recordBits - 1))
+  }
+}
