@@ -11,4 +11,5 @@ cd "$(dirname "$0")/.."
 for program; do
   swift build -c release --explicit-target-dependency-import-check error --static-swift-stdlib \
     -Xswiftc -enforce-exclusivity=unchecked --product "$program"
+  [ "$program" != distlogd ] || scripts/check-no-mutants.sh .build/release/distlogd
 done

@@ -27,7 +27,7 @@ quietly() { "$@" 2> >(grep -v 'Cannot export local symbol' >&2); }
 
 # Optimised: without it the accesses of UnsafeRawPointer are calls into the standard library, which is not instrumented.
 quietly swift build -c release --build-tests --sanitize "$kind" --scratch-path "$scratch" \
-  -Xswiftc -enable-testing
+  -Xswiftc -enable-testing -Xswiftc -DDISTLOG_MUTANTS
 rm -rf "$reports"
 mkdir -p "$reports"
 quietly swiftc -O -g -sanitize="$kind" Tests/Sanitizers/control.swift -o "$scratch/control"
@@ -78,7 +78,7 @@ export DISTLOG_BIN_DIR=$PWD/$scratch/release
 # A small machine has one event loop by default, and then nothing is handed from one to another.
 export DISTLOG_NODE_EVENT_LOOPS=4
 run tests swift test -c release --skip-build --scratch-path "$scratch" --sanitize "$kind" \
-  -Xswiftc -enable-testing --disable-xctest --no-parallel --filter "^($suites)\\."
+  -Xswiftc -enable-testing -Xswiftc -DDISTLOG_MUTANTS --disable-xctest --no-parallel --filter "^($suites)\\."
 run kill "$python" Tests/ProcessTests/kill_rounds.py --rounds 3
 run rough "$python" Tests/ProcessTests/rough_peers.py
 run drain "$python" Tests/ProcessTests/stopping.py

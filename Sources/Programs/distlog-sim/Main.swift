@@ -53,24 +53,28 @@ import Simulator
     if let profile, Profile(rawValue: profile) == nil {
       throw ValidationError("there is no profile \(profile); --help lists them")
     }
-    if let mutant, RaftMutant(rawValue: mutant) == nil {
+    if RaftMutant.allCases.isEmpty, mutant != nil || mutants || listMutants {
+      throw ValidationError(
+        "this build has no mutants; build with `make sim`, or with -Xswiftc -DDISTLOG_MUTANTS")
+    }
+    if let mutant, MutantName(rawValue: mutant) == nil {
       throw ValidationError("there is no mutant \(mutant); --list-mutants lists them")
     }
   }
 
   func run() throws {
     if listMutants {
-      for mutant in RaftMutant.allCases { printLine(mutant.rawValue) }
+      for mutant in MutantName.allCases { printLine(mutant.rawValue) }
     } else if isChild {
       try runAsChild()
     } else if let plan {
       try replay(plan)
     } else if mutants {
-      try testMutants(RaftMutant.allCases.filter { seconds >= 60 || $0.profile != nil })
+      try testMutants(MutantName.allCases.filter { seconds >= 60 || $0.profile != nil })
     } else if traceFrom != nil {
       // Runs in this process and not in a child, so that the trace is printed while the run goes on.
       printLine("\(Case(options(seed)).run(tracing: options(seed)))")
-    } else if let mutant = mutant.flatMap(RaftMutant.init) {
+    } else if let mutant = mutant.flatMap(MutantName.init) {
       try testMutants([mutant])
     } else if `repeat` > 1 {
       try compare()

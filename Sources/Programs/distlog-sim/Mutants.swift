@@ -5,7 +5,7 @@ import Synchronization
 
 extension DistlogSim {
   /// Runs each mutant (a deliberate bug) until a run detects it, and prints a table of the results.
-  func testMutants(_ mutants: [RaftMutant]) throws {
+  func testMutants(_ mutants: [MutantName]) throws {
     printLine(row("mutant", "runs", "seed", "detected by"))
     let detections = Mutex<[RunReport]>([])
     try inParallel(mutants.count) { number in
@@ -29,7 +29,7 @@ extension DistlogSim {
   }
 
   /// The same command for one mutant, with the profile that detects it soonest.
-  private func with(_ mutant: RaftMutant) -> DistlogSim {
+  private func with(_ mutant: MutantName) -> DistlogSim {
     var command = self
     command.mutant = mutant.rawValue
     command.profile = profile ?? mutant.profile?.rawValue
@@ -37,7 +37,7 @@ extension DistlogSim {
   }
 
   /// Runs one seed after another until one detects the mutant, and returns that run; nil if none does.
-  private func detect(_ mutant: RaftMutant) throws -> RunReport? {
+  private func detect(_ mutant: MutantName) throws -> RunReport? {
     let child = try ChildRun(
       with(mutant).arguments + ["--seed", "\(seed)", "--seeds", "\(seeds)"])
     for case .ended(let report) in child.reports where report.breach != nil { return report }

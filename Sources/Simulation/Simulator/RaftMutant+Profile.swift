@@ -1,6 +1,12 @@
 package import Raft
 
-extension RaftMutant {
+#if !DEBUG && !DISTLOG_MUTANTS
+  extension NoMutant {
+    var concernsPacks: Bool { false }
+  }
+#endif
+
+extension MutantName {
   var concernsPacks: Bool {
     [
       .packsByUncommitted, .packsBeyondApplied, .fetchedCountsAsCurrent, .snapshotBeforeFetch,
