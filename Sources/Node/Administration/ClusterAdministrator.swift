@@ -193,7 +193,7 @@ package struct ClusterAdministrator: ClusterOperations {
         "\(entry.name) has not joined this cluster: start it with --join and an empty data folder",
         reason: "CLUSTER_MISMATCH", metadata: [("expected", about.clusterID)])
     }
-    // `Replica.members(after:)` adds no server that is too old, or has the id or name of a member. An old status errs on
+    // `MembershipChange.applied` adds no server that is too old, or has the id or name of a member. An old status errs on
     // the safe side: the level only rises, and an only member keeps its id and name.
     let status = runner.status
     let mayGrow =

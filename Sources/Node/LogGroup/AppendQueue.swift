@@ -16,8 +16,6 @@ struct AppendQueue {
     var began = Instant.zero
     /// When the first request arrived.
     var since: Instant
-    /// Number of requests in the message to the leader, if they were passed on.
-    var forwarded = 0
 
     /// The most disk space that the entries take: each request may get a frame of its own.
     var bytes: UInt64 { UInt64(max(0, cost + 96 * requests)) }
@@ -30,25 +28,18 @@ struct AppendQueue {
 
   private var queued: [Write] = []
   private var written: [Write] = []
-  /// Requests that the leader has got from this server, by the number of the message.
-  private var forwarded: [(number: UInt64, write: Write)] = []
-  private var lastNumber: UInt64 = 0
-  /// Time before which no requests are passed on, because the last ones came back.
-  private(set) var forwardsFrom = Instant.zero
-  /// When the leader last answered requests of this server.
-  private(set) var lastAnswer = Instant.zero
-  /// How often the last requests have come back.
-  private var returns = 0
   private var timing = GroupTiming()
-  /// Approximate memory of all accepted requests that are not answered yet, in bytes.
+  /// Approximate memory of the requests, in bytes.
   private(set) var held = 0
   /// Whether the server is stopping and accepts no further requests.
-  var isClosed = false
+  private(set) var isClosed = false
 
-  var isEmpty: Bool { queued.isEmpty && written.isEmpty && forwarded.isEmpty }
+  var isEmpty: Bool { queued.isEmpty && written.isEmpty }
   private var queuedRequests: Int { queued.reduce(0) { $0 + $1.requests } }
 
   // MARK: Arrival
+
+  mutating func close() { isClosed = true }
 
   /// - Parameter maxBytes: only a single batch makes a larger write.
   mutating func add(_ batch: AppendBatch, maxBytes: UInt64, at now: Instant) {
@@ -68,8 +59,8 @@ struct AppendQueue {
   }
 
   /// Lets a rejected batch wait until all earlier requests are answered. Returns false if no request is waiting.
-  mutating func addRefused(_ batch: AppendBatch, at now: Instant) -> Bool {
-    if queued.isEmpty, !forwarded.isEmpty { queued.append(Write(since: now)) }
+  mutating func addRefused(_ batch: AppendBatch, hasForwarded: Bool, at now: Instant) -> Bool {
+    if queued.isEmpty, hasForwarded { queued.append(Write(since: now)) }
     if !queued.isEmpty {
       queued[queued.count - 1].batches.append(batch)
     } else if !written.isEmpty {
@@ -110,53 +101,18 @@ struct AppendQueue {
   /// When the requests that were queued first arrived; nil if none are queued.
   var oldest: Instant? { queued.first?.since }
 
-  /// Whether the next requests have to be answered after others to which the leader has not answered yet.
-  var mustWaitForLeader: Bool {
-    !forwarded.isEmpty && queued.first?.batches.contains(where: \.isOrdered) == true
-  }
+  /// Whether the next requests have to be answered after all earlier ones.
+  var isNextOrdered: Bool { queued.first?.batches.contains(where: \.isOrdered) == true }
 
-  /// Keeps requests that were passed on. Returns the number under which the leader's answer is expected.
-  mutating func addForwarded(_ write: Write) -> UInt64 {
-    lastNumber += 1
-    forwarded.append((lastNumber, write))
-    return lastNumber
-  }
-
-  /// Removes and returns the requests of a message to the leader, to which there is an answer now.
-  mutating func takeForwarded(_ number: UInt64) -> Write? {
-    guard let place = forwarded.firstIndex(where: { $0.number == number }) else { return nil }
-    let write = forwarded.remove(at: place).write
-    held -= write.cost
-    return write
-  }
-
-  mutating func takeForwarded() -> [Write] {
-    let taken = forwarded.map(\.write)
-    forwarded = []
-    release(taken)
-    return taken
+  mutating func takeForLeader() -> Write {
+    held -= queued[0].cost
+    return queued.removeFirst()
   }
 
   /// Queues requests again, before all others, that were passed on but not written.
-  mutating func putBack(_ write: Write, until time: Instant) {
+  mutating func putBack(_ write: Write) {
     held += write.cost
     queued.insert(write, at: 0)
-    forwardsFrom = time
-  }
-
-  /// Notes that the leader has handled requests.
-  mutating func answered(at now: Instant) {
-    lastAnswer = now
-    returns = 0
-  }
-
-  /// How long to wait before requests that have come back are passed on again, in nanoseconds. Longer each time, because
-  /// each attempt copies them.
-  var nextPause: UInt64 {
-    mutating get {
-      returns = min(returns + 1, 5)
-      return 5_000_000 << UInt64(returns)
-    }
   }
 
   /// Removes and returns the queued requests that came from other servers.

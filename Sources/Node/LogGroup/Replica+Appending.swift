@@ -9,14 +9,15 @@ extension Replica {
   /// Queues append requests or rejects them. The effect `answer` returns their offsets or failures.
   package func append(_ batch: AppendBatch, at now: Instant) -> [ReplicaEffect] {
     self.now = max(self.now, now)
+    let held = appends.held + forwarder.held
     if appends.isClosed {
       refuse(batch, .draining)
     } else if batch.isFromOtherServer, !core.canPropose {
       refuse(batch, .noLeader)
-    } else if appends.held > 0, appends.held + batch.cost > settings.maxUncommittedBytes {
+    } else if held > 0, held + batch.cost > settings.maxUncommittedBytes {
       refuse(batch, .overloaded(limit: settings.maxUncommittedBytes))
     } else {
-      appends.add(batch, maxBytes: window / 2, at: self.now)
+      appends.add(batch, maxBytes: space.window / 2, at: self.now)
     }
     return takeEffects()
   }
@@ -24,15 +25,16 @@ extension Replica {
   /// Rejects requests that were not written. The answer waits until earlier requests of the same calls are answered.
   func refuse(_ batch: AppendBatch, _ failure: LogFailure) {
     batch.refuse(failure)
-    guard !batch.isOrdered || !appends.addRefused(batch, at: now) else { return }
+    guard !batch.isOrdered || !appends.addRefused(batch, hasForwarded: !forwarder.isEmpty, at: now)
+    else { return }
     effects.append(.answer(batch, term: 0))
   }
 
   /// Accepts no further requests. Requests that were accepted are still written and answered.
-  package func close() { appends.isClosed = true }
+  package func close() { appends.close() }
 
   /// Whether any append request is still unanswered.
-  package var hasAppends: Bool { !appends.isEmpty }
+  package var hasAppends: Bool { !appends.isEmpty || !forwarder.isEmpty }
 
   /// Writes, passes on or rejects the queued requests, if it is time.
   func handleQueued() {
@@ -50,11 +52,13 @@ extension Replica {
 
   /// Time at which `handleQueued` has something to do.
   var appendsDue: Instant {
-    guard let oldest = appends.oldest, !appends.mustWaitForLeader else { return .never }
+    guard let oldest = appends.oldest, forwarder.isEmpty || !appends.isNextOrdered else {
+      return .never
+    }
     return switch appendPath(since: oldest) {
     // Requests that arrive during a write share the one after it.
     case .log: diskQueue.isBusy || nextWriteWaits ? .never : appends.nextWrite(at: now)
-    case .leader: appends.forwardsFrom
+    case .leader: forwarder.pauseEnd
     case .wait(let end): end
     case .refusal: now
     }
@@ -95,7 +99,7 @@ extension Replica {
 
   /// The entry with this index; nil if it was removed or cannot be read.
   private func entry(_ index: UInt64) -> PendingEntry? {
-    guard index <= committedIndex else { return pending.first { $0.header.index == index } }
+    guard index <= committedIndex else { return states.pending.first { $0.header.index == index } }
     var found: PendingEntry?
     if index >= engine.firstIndex {
       try? engine.entries(from: index, through: index) { found = $0 }

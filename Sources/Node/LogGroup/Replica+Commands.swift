@@ -1,43 +1,8 @@
-package import ClusterProtocol
-package import LogState
+import ClusterProtocol
+import LogState
 package import Raft
 import CommitLog
 import Protobuf
-
-/// A request of a client or operator to the group, other than an append or a read.
-package enum Command: Sendable {
-  /// Create a producer id. A named producer that exists gets its next epoch.
-  case initProducer(subject: String, name: String)
-  /// Move the log's start forward. No effect if the log already starts there or later.
-  case moveStart(LogStart)
-  /// Change the default log's settings. A value of 0 leaves that setting unchanged.
-  case changeRetention(LogSettings)
-  case changeCursor(CursorChange)
-  case changeLog(LogRequest)
-  case changeMembers(MembershipChange)
-  /// Raise the feature level to the highest that all members support, without the usual delay.
-  case finishUpgrade
-  /// Remove the segments before the log's start from this server's disk. Answered when none of them is left.
-  case removeBeforeStart
-
-  /// Whether a full disk refuses the command. The others can lead to free space.
-  var needsRoom: Bool {
-    switch self {
-    case .initProducer: true
-    case .changeCursor(let change): change.nextOffset != nil
-    case .changeLog(let request): if case .create = request.action { true } else { false }
-    default: false
-    }
-  }
-}
-
-/// A command that is answered when the entry `index` is committed. Not nested in `Replica`: the runtime instantiates
-/// types nested in a generic type for each specialization.
-struct Waiter {
-  var id: UInt64
-  var index: UInt64
-  var outcome: CommandOutcome
-}
 
 extension Replica {
   /// Executes a command or rejects it. The effect `resolved` reports the outcome.
@@ -46,8 +11,7 @@ extension Replica {
       do throws(CommandRefusal) {
         guard let outcome = try begin(command, id) else { return }
         // Even a command without effect waits: the earlier entry that made it unnecessary may still be uncommitted.
-        waiters.append(Waiter(id: id, index: latest.tail.nextIndex - 1, outcome: outcome))
-        resolveWaiters(...committedIndex) { $0.outcome }
+        answerWhenCommitted([(id, outcome)])
       } catch {
         effects.append(.resolved(id: id, .refused(error)))
       }
@@ -60,8 +24,7 @@ extension Replica {
   private func begin(_ command: Command, _ id: UInt64) throws(CommandRefusal) -> CommandOutcome? {
     switch command {
     case .removeBeforeStart:
-      retention.wait(id)
-      retention.due = now
+      retention.wait(id, at: now)
       return nil
     case .changeMembers(let change):
       guard core.role == .leader else { throw .raft(.notLeader(core.leader)) }
@@ -109,7 +72,7 @@ extension Replica {
     case .changeLog(let request):
       guard supports(.logs), !request.setsIdleTime || latest.featureLevel >= FeatureLevel.streams
       else { throw .featureLevel }
-      logQueue.append((id, request))
+      logQueue.add(request, id)
       return nil
     case .finishUpgrade:
       let level = commonLevel
@@ -127,13 +90,44 @@ extension Replica {
     kind.featureLevel.map { $0 <= latest.featureLevel } ?? false
   }
 
-  /// Answers the commands that wait for the commit of these entries.
-  func resolveWaiters(
-    _ entries: some RangeExpression<UInt64>, _ outcome: (Waiter) -> CommandOutcome
-  ) {
-    for waiter in waiters where entries.contains(waiter.index) {
-      effects.append(.resolved(id: waiter.id, outcome(waiter)))
+  /// Reports these outcomes when all entries that are now in the log are committed.
+  func answerWhenCommitted(_ outcomes: [(id: UInt64, outcome: CommandOutcome)]) {
+    for (id, outcome) in outcomes { waiters.add(id, outcome, index: latest.tail.nextIndex - 1) }
+    effects += waiters.committed(through: committedIndex)
+  }
+
+  // MARK: Queued commands
+
+  /// Whether the disk is free for an entry of queued commands. Refuses those of `takeAll` if this server cannot append.
+  func mayWriteQueue(orRefuse takeAll: () -> [UInt64]) -> Bool {
+    do throws(CommandRefusal) {
+      try requireWritable()
+      return !diskQueue.isBusy
+    } catch {
+      for id in takeAll() { effects.append(.resolved(id: id, .refused(error))) }
+      return false
     }
-    waiters.removeAll { entries.contains($0.index) }
+  }
+
+  func writeLogChanges() {
+    guard !logQueue.isEmpty, mayWriteQueue(orRefuse: { logQueue.takeAll() }) else { return }
+    let (entry, outcomes) = logQueue.takeEntry(after: latest, clock: time(at: now) ?? 0)
+    // Even refusals get an entry. Its commit proves that they rest on the current state, and not on a deposed leader's.
+    propose(.logs, entry)
+    answerWhenCommitted(outcomes)
+  }
+
+  func writeCursors() {
+    guard !cursorQueue.isEmpty, mayWriteQueue(orRefuse: { cursorQueue.takeAll() }) else { return }
+    let (entry, outcomes) = cursorQueue.takeEntry(
+      after: latest,
+      table: core.mutant == .cursorsJudgedByApplied ? applied.cursors : latest.cursors)
+    if !entry.cursors.isEmpty { propose(.cursors, entry) }
+    // A refusal waits, too: the earlier change on which it rests may still be uncommitted.
+    answerWhenCommitted(
+      outcomes.map { id, outcome in
+        guard case .cursor(let cursor) = outcome else { return (id, outcome) }
+        return (id, .cursor(latest.cursors[cursor.name, of: cursor.log] ?? cursor))
+      })
   }
 }

@@ -3,39 +3,13 @@ import LogState
 package import Raft
 package import CommitLog
 
-/// A snapshot (a serialized checkpoint) that is being sent to a follower, or the part of one received so far.
-package struct StateSnapshot: CustomStringConvertible {
-  var session: UInt64
-  /// The last entry that the snapshot includes.
-  var position: LogPosition
-  var bytes: [UInt8] = []
-
-  package var description: String { "snapshot up to \(position), \(bytes.count) bytes" }
-}
-
-/// Sends a snapshot to followers that need entries which were removed from the log (rule 21).
+/// Routes the events about snapshots (rule 21) to `SnapshotSender` and `SnapshotReceiver`.
 extension Replica {
   // MARK: The leader
 
-  /// Sends the snapshot chunk that starts at byte `start`. Reads the snapshot from disk first if necessary.
   func sendSnapshot(to node: NodeID, _ session: UInt64, from start: UInt64) {
-    outgoingSnapshots = outgoingSnapshots.filter {
-      core.isSendingSnapshot(to: $0.key, session: $0.value.session)
-    }
-    guard let snapshot = outgoingSnapshots[node], snapshot.session == session else {
-      // A snapshot that is already being read for this follower also serves its new replication session (rule 14).
-      guard awaitedSnapshots.insert(node).inserted else { return }
-      effects.append(.snapshotNeeded(node))
-      return effects.append(.readSnapshot(for: node, session: session))
-    }
-    guard start < UInt64(snapshot.bytes.count) else { return }
-    let first = Int(start)
-    let end = min(snapshot.bytes.count, first + settings.appendBytes)
-    let chunk = SnapshotChunk(
-      term: core.hard.term, session: session, position: snapshot.position, start: start,
-      isLast: end == snapshot.bytes.count)
-    effects.append(
-      .send(Packet(.snapshot(chunk), frames: Array(snapshot.bytes[first..<end])), to: node))
+    snapshotSender.keep { core.isSendingSnapshot(to: $0, session: $1) }
+    effects += snapshotSender.send(to: node, session: session, from: start, term: core.hard.term)
   }
 
   /// Handles the result of the effect `readSnapshot`.
@@ -44,54 +18,44 @@ extension Replica {
   ) -> [ReplicaEffect] {
     within(now) {
       switch result {
-      case .success(let snapshot): send(snapshot, to: node)
+      case .success(let snapshot):
+        let session = core.snapshotSession(of: node)
+        snapshotSender.read(snapshot, for: node, session: session)
+        if let session { sendSnapshot(to: node, session, from: 0) }
       case .failure(let error):
-        awaitedSnapshots.removeAll()
+        snapshotSender.readFailed()
         effects.append(.damaged(error))
       }
     }
   }
 
-  private func send(_ snapshot: StateSnapshot, to node: NodeID) {
-    awaitedSnapshots.remove(node)
-    guard let session = core.snapshotSession(of: node) else { return }
-    var snapshot = snapshot
-    snapshot.session = session
-    outgoingSnapshots[node] = snapshot
-    sendSnapshot(to: node, session, from: 0)
-  }
-
   // MARK: The follower
 
-  func take(_ chunk: SnapshotChunk) {
-    if chunk.start == 0 {
-      incomingSnapshot = StateSnapshot(session: chunk.session, position: chunk.position)
+  func perform(_ step: SnapshotReceiver.Step) {
+    switch step {
+    case .ignore: break
+    case .acknowledge(let session, let received):
+      perform(core.handle(.snapshotChunkStored(session: session, received: received), at: now))
+    case .install(let snapshot):
+      perform(core.handle(.installing, at: now))
+      diskQueue.add(.install(snapshot))
     }
-    guard incomingSnapshot?.session == chunk.session, incomingSnapshot?.position == chunk.position,
-      incomingSnapshot?.bytes.count == Int(chunk.start),
-      receivedChunk.count <= Checkpoint.maxBytes - Int(chunk.start)
-    else { return }
-    incomingSnapshot?.bytes += receivedChunk
-    guard chunk.isLast else {
-      let received = chunk.start + UInt64(receivedChunk.count)
-      return perform(
-        core.handle(.snapshotChunkStored(session: chunk.session, received: received), at: now))
-    }
-    guard let snapshot = incomingSnapshot.take() else { return }
-    install(snapshot)
   }
 
-  func install(_ snapshot: StateSnapshot) {
-    perform(core.handle(.installing, at: now))
-    diskQueue.jobs.append(.install(snapshot))
+  /// Installs a postponed snapshot if its packs are here.
+  func continueSnapshot() {
+    guard let position = snapshotReceiver.postponedPosition, core.needsSnapshot(position) else {
+      return
+    }
+    let mayInstall = disk.hasPacks(through: position.index) && core.mayInstallSnapshot
+    perform(snapshotReceiver.resume(mayInstall: mayInstall))
+    if !mayInstall { packing.retry(after: now) }
   }
 
   func installed(_ state: ReplicatedState) {
-    pending.removeAll()
-    packing.snapshot = nil
+    snapshotReceiver.dropPostponed()
     packSoon()
-    applied = state
-    latest = state
+    states.replace(with: state)
     let position = state.position
     let membership = MembersEntry(state.members).membership
     let entry = StoredMembership(index: position.index, membership: membership)

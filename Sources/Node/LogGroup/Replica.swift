@@ -6,121 +6,57 @@ package import CommitLog
 /// One server's part in a Raft group: the Raft core and its log on disk. Synchronous and deterministic: the same
 /// events at the same times give the same effects, so that the simulator can run this code, too.
 ///
-/// Each Raft log entry is one frame, written once. The state that follows from the entries (offsets, named logs, producers,
-/// members) is kept twice: `applied` as of the last applied entry, and `latest` as of the log's end, against which the
-/// leader validates requests. A truncation rebuilds `latest` from `applied` and the remaining entries (rules 24, 25).
+/// Each Raft log entry is one frame, written once. All other state belongs to parts. A part knows neither the replica nor
+/// another part's state: the replica passes it an event with the facts that it needs, and carries out what it returns.
 package final class Replica<D: Disk> {
-  package struct Settings: Sendable {
-    package var raft = RaftSettings()
-    package var log = CommitLog.Options()
-    /// Maximum payload of an AppendEntries message or snapshot chunk, in bytes. A larger entry is sent alone.
-    package var appendBytes = 1 << 20
-    /// How long disk jobs may take, in nanoseconds. After that, the disk counts as stalled, and a leader steps down.
-    package var slowDisk: UInt64 = 2_000_000_000
-    /// Append requests with this many bytes of records are passed on to the leader in one message.
-    package var forwardBytes = 4 << 20
-    /// Interval between write attempts on a full disk, in nanoseconds.
-    package var fullDiskRetry: UInt64 = 200_000_000
-    /// Maximum memory for append requests that are not answered yet, in bytes. Requests above this limit are rejected.
-    package var maxUncommittedBytes = 256 << 20
-    /// Interval between retention runs, in nanoseconds. 0: only when the log's start has moved, or on request.
-    package var retentionInterval: UInt64 = 1_000_000_000
-    /// Highest feature level that this server supports. Only tests change it.
-    package var featureLevel = FeatureLevel.current
-    /// How long all members must have supported a higher feature level before the group adopts it, in nanoseconds.
-    /// Until then, members can be downgraded to the previous version.
-    package var upgradeDelay: UInt64 = 600_000_000_000
-    /// Learners that have joined by themselves become voters until there are this many.
-    package var maxVoters = 5
-    /// How long such a learner must have been caught up before, in nanoseconds.
-    package var promotionDelay: UInt64 = 30_000_000_000
-    /// Whether retention keeps records that a cursor has not passed yet, unless the log's own settings say otherwise.
-    package var retainsForCursors = false
-    /// How much is kept for that reason alone, in bytes.
-    package var maxBytesForCursors: UInt64 = 1 << 30
-    /// How long a majority must have been full before such records are deleted, in nanoseconds; nil: they never are.
-    package var holdsEndAfter: UInt64? = 60_000_000_000
-    package var freeSpace = FreeSpace()
-    /// Whether old segments are packed when most of their records are dead.
-    package var packs = true
-    /// Whether a client, given by its subject, creates a log by appending to it; nil: none does.
-    package var mayCreate: (@Sendable (_ subject: String, _ log: String) -> Bool)?
-    /// The wall clock that this server reports to the other voters, in nanoseconds since 1970; nil: `log.clock`. A
-    /// server that has been the only voter since its start uses `log.clock` instead, which does not jump ahead with
-    /// the wall clock.
-    package var wallClock: (@Sendable () -> UInt64)?
-
-    package init() {}
-  }
+  package typealias Settings = ReplicaSettings
 
   package let id: NodeID
   package let settings: Settings
-  /// The group's members until a configuration entry in the log replaces them.
-  let initialMembers: [Member]
   /// The acknowledged records that this server may have lost before this start. Relevant only while `core.isInDoubt`.
   package let loss: TailLoss?
   package let disk: ReplicaDisk<D>
   package internal(set) var core: RaftCore
 
-  /// The state as of the last applied entry.
-  package internal(set) var applied: ReplicatedState
-  /// The state as of the log's end, including uncommitted entries.
-  package internal(set) var latest: ReplicatedState
-  /// The entries after the last applied one: headers, and for entries without client records also bodies.
-  var pending: [PendingEntry] = []
-
-  // Clients' requests that are not answered yet: appends, other commands, and linearizable reads.
-  var appends = AppendQueue()
-  var waiters: [Waiter] = []
-  var reads: [ConfirmedRead] = []
-  var cursorQueue = CursorQueue()
-  var logQueue: [(id: UInt64, request: LogRequest)] = []
-
-  var diskQueue = DiskQueue()
-  package internal(set) var budget = SpaceBudget()
-  var clusterSpace = ClusterSpace()
-  var ahead = StateAhead()
-  /// Until then, this leader does not try again to hand over because its disk is full.
-  var nextHandOver = Instant.zero
-  let retentionDefaults: UInt32
-  /// On the leader: the names of the members with other defaults for retention.
-  package internal(set) var otherDefaults: [String] = []
-  /// When this server lost its leader, or last asked other servers for one; nil while a leader is known.
-  var leaderlessSince: Instant?
-  /// The leader's commit index, and since when a later entry has been waiting for a majority; nil: no entry is waiting.
-  var commitWait: (index: UInt64, since: Instant)?
-  package internal(set) var leaderAbsence: LeaderAbsence?
-  var retention: RetentionSchedule
-  var packing = PackingSchedule()
-  /// Called for each entry when it is added to the log, and again when it is applied.
+  /// Called for each entry when it is added to the log, and again when it is applied. It must not read `applied` or `latest`.
   package var onEntry: ((_ entry: PendingEntry, _ isApplied: Bool) -> Void)?
 
-  /// On the leader: since when each learner has been caught up.
-  var caughtUpSince: [NodeID: Instant] = [:]
-  var processes: [NodeID: ProcessWatch] = [:]
-  var clusterTime: ClusterTime
-  var upgrade = Upgrade()
-  /// Whether this server was the only voter as of the last membership change.
-  private var wasOnlyVoter = false
+  var states: ReplicaStates
+  var diskQueue: DiskQueue
+  var clock: ReplicaClock
+
+  // Clients' requests that are not answered yet.
+  var appends = AppendQueue()
+  var forwarder: Forwarder
+  var cursorQueue = CursorQueue()
+  var logQueue = LogQueue()
+  var waiters = CommandWaiters()
+  var reads: ReadQueue
+
+  // Replication.
+  var sender: EntrySender
+  var commitWatch = CommitWatch()
+  var snapshotSender: SnapshotSender
+  var snapshotReceiver = SnapshotReceiver()
+
+  // Disk space.
+  var space: SpaceControl
+  var ahead = StateAhead()
+  var retention: RetentionSchedule
+  var packing: PackingSchedule
+  var fetcher: PackFetcher
+
+  // The other members.
+  var followers = FollowerHealth()
+  var promotion: Promotion
+  var upgrade: Upgrade
+  var processes = ProcessWatch()
+  var leaderSearch: LeaderSearch
 
   /// Time of the latest event.
   var now: Instant
-  // Used only while an event is being handled.
+  /// The effects of the event that is being handled.
   var effects: [ReplicaEffect] = []
-  var toPump: [NodeID] = []
-  var diskReads = 0
-  var incoming = StoredFrames()
-  var outgoing: FrameBatch? { didSet { outgoingCopies.removeAll(keepingCapacity: true) } }
-  /// Entries of `outgoing` that one follower was sent. The others usually get the same.
-  var outgoingCopies: [ClosedRange<UInt64>: [UInt8]] = [:]
-  var receivedChunk: [UInt8] = []
-
-  /// Snapshots that are being sent, by follower.
-  var outgoingSnapshots: [NodeID: StateSnapshot] = [:]
-  /// Followers whose snapshot is still being read from disk.
-  var awaitedSnapshots: Set<NodeID> = []
-  /// The received part of the leader's snapshot.
-  var incomingSnapshot: StateSnapshot?
 
   /// Opens the data folder at `path`.
   ///
@@ -161,17 +97,11 @@ package final class Replica<D: Disk> {
     opened.start.doubtTerm = loss?.term ?? .max
     self.id = id
     self.settings = settings
-    retentionDefaults = settings.retentionDefaults
-    // A voter's clock counts for three heartbeat intervals after its last reply (rule 44).
-    clusterTime = ClusterTime(lifetime: 3 * settings.raft.heartbeatInterval)
-    self.initialMembers = initialMembers
     self.disk = ReplicaDisk(
       engine, hardState, initialMembers: initialMembers, checkpointed: opened.checkpointed,
       settings: settings, mutant: mutant)
-    applied = opened.applied
-    latest = opened.applied
-    pending = opened.pending
-    for entry in pending { latest.apply(entry) }
+    states = ReplicaStates(applied: opened.applied, pending: opened.pending)
+    let latest = states.latest
     guard latest.featureLevel <= settings.featureLevel else {
       throw .laterVersion(what: path, level: latest.featureLevel)
     }
@@ -185,21 +115,35 @@ package final class Replica<D: Disk> {
     retention = RetentionSchedule(
       every: settings.retentionInterval, from: now, lastIndex: latest.position.index)
     self.now = now
-    wasOnlyVoter = isOnlyVoter
-    packing.hasFaults = engine.packs.contains { !$0.isSound }
+    diskQueue = DiskQueue(settings)
+    clock = ReplicaClock(of: id, voters: core.membership.voters, settings, mutant: mutant)
+    forwarder = Forwarder(settings, mutant: mutant)
+    reads = ReadQueue(limit: settings.raft.pendingReads)
+    sender = EntrySender(maxBytes: settings.appendBytes)
+    snapshotSender = SnapshotSender(chunkBytes: settings.appendBytes)
+    space = SpaceControl(settings, mutant: mutant)
+    packing = PackingSchedule(hasFaults: engine.packs.contains { !$0.isSound })
+    fetcher = PackFetcher(of: id)
+    promotion = Promotion(settings)
+    upgrade = Upgrade(of: id, settings)
+    leaderSearch = LeaderSearch(of: id, electionTimeout: settings.raft.electionTimeout.upperBound)
     checkMissingRecords()
     packSoon()
   }
 
   package var engine: LogEngine<D> { disk.engine }
+  /// The state as of the last applied entry.
+  package var applied: ReplicatedState { _read { yield states.applied } }
+  /// The state as of the log's end, including uncommitted entries.
+  package var latest: ReplicatedState { _read { yield states.latest } }
   /// The offset after the last applied record. Records below it are committed and on this server's disk.
   package var committedEnd: UInt64 { applied.tail.nextOffset }
   /// `tick`, and then `endTurn`, must be called by this time.
   package var deadline: Instant {
     min(
-      min(core.deadline, appendsDue, diskDeadline, reads.first?.deadline ?? .never),
+      min(core.deadline, appendsDue, diskQueue.deadline, reads.deadline),
       min(
-        leaderQueryDue, packing.due,
+        leaderSearch.due, packing.due,
         cursorQueue.isEmpty && logQueue.isEmpty || diskQueue.isBusy ? retention.due : now))
   }
   /// The error of the last write that found the disk full; nil once a write has succeeded.
@@ -208,6 +152,14 @@ package final class Replica<D: Disk> {
   package var diskFailure: CommitLogError? { diskQueue.failure }
   package var isDiskStalled: Bool { diskQueue.isStalled }
   package var isDiskBusy: Bool { diskQueue.isBusy }
+
+  /// This machine's clock in nanoseconds since 1970.
+  package var wallClock: UInt64 { settings.wallClock?() ?? settings.log.clock() }
+
+  /// The cluster time in nanoseconds since 1970; nil while it is unknown.
+  package func time(at now: Instant) -> UInt64? {
+    clock.time(at: now, voters: core.membership.voters)
+  }
 
   /// The leader, as known to this server or reported by another one.
   var knownLeader: Member? {
@@ -225,8 +177,7 @@ package final class Replica<D: Disk> {
   /// Passes an event to the Raft core, and returns the effects that the caller must carry out.
   package func handle(_ event: Event, at now: Instant) -> [ReplicaEffect] {
     within(now) {
-      // Forgets the other server's feature level, because that server may be downgraded before it reconnects.
-      if case .disconnected(let node) = event { upgrade.levels[node] = nil }
+      if case .disconnected(let node) = event { upgrade.disconnected(node) }
       perform(core.handle(event, at: now))
     }
   }
@@ -240,8 +191,8 @@ package final class Replica<D: Disk> {
         promoteLearners()
         finishUpgrade()
       }
-      checkDisk()
-      failExpiredReads()
+      if diskQueue.tick(at: self.now) { perform(core.handle(.diskStalled(true), at: self.now)) }
+      for id in reads.takeExpired(at: self.now) { effects.append(.read(id: id, end: nil)) }
     }
   }
 
@@ -257,7 +208,9 @@ package final class Replica<D: Disk> {
       pump()
       startDisk()
       answerCommitted()
-      checkCommits()
+      commitWatch.note(
+        commit: core.commit, lastIndex: core.log.lastIndex, isLeader: core.role == .leader,
+        at: self.now)
       checkLeader()
       startRetention()
       startPacking()
@@ -271,6 +224,8 @@ package final class Replica<D: Disk> {
     return takeEffects()
   }
 
+  func emit(_ effect: ReplicaEffect?) { if let effect { effects.append(effect) } }
+
   func takeEffects() -> [ReplicaEffect] {
     var done: [ReplicaEffect] = []
     swap(&done, &effects)
@@ -281,67 +236,43 @@ package final class Replica<D: Disk> {
     for action in actions { perform(action) }
   }
 
-  private func perform(_ action: Action) {
+  func perform(_ action: Action) {
     switch action {
     case .send(let message, let node):
       let level = message.isHeartbeatResponse ? settings.featureLevel : 0
       let packet = Packet(
-        message, clock: clock(for: message), featureLevel: level,
+        message, clock: clock.stamp(for: message, voters: core.membership.voters, at: now),
+        featureLevel: level,
         isIncomplete: message.isHeartbeatResponse && mayBeIncomplete,
         space: message.hasSpaceReport ? spaceReport : nil)
       effects.append(.send(packet, to: node))
-    case .saveHardState(let state): diskQueue.jobs.append(.save(state))
+    case .saveHardState(let state): diskQueue.add(.save(state))
     case .truncate(let index): truncate(from: index)
-    case .write(let first, _, let ticket): write(from: first, ticket)
+    case .write, .storeSnapshotChunk: preconditionFailure("\(action) without a received message")
     case .writeNoOperation(let index, let term, let ticket):
       writeNoOperation(index: index, term: term, ticket)
-    case .replicate(let node): if !toPump.contains(node) { toPump.append(node) }
+    case .replicate(let node): sender.schedule(node)
     case .sendSnapshot(let node, let session, let start):
       sendSnapshot(to: node, session, from: start)
-    case .storeSnapshotChunk(let chunk): take(chunk)
     case .commit(let index): apply(through: index)
     case .roleChanged:
-      upgrade = Upgrade()
-      packing.incomplete = []
-      otherDefaults = []
-      clusterSpace.restartExhaustion()
-      caughtUpSince = [:]
+      upgrade.roleChanged()
+      followers.roleChanged()
+      space.roleChanged()
+      promotion.roleChanged()
       if core.role != .leader {
-        // The outcome of uncommitted commands is unknown: the next leader may or may not have their entries (rule 23).
-        resolveWaiters(0...) { .unknown(term: core.hard.term, index: $0.index) }
+        effects += waiters.lostLeadership(term: core.hard.term)
         failWrittenAppends()
       }
       failForwarded()
       effects.append(.roleChanged)
     case .membershipChanged(let membership):
-      continueTime(wasOnlyVoter)
-      wasOnlyVoter = isOnlyVoter
+      clock.votersChanged(to: core.membership.voters, at: now)
       effects.append(.membershipChanged(membership))
     case .readReady(let id, let index): readReady(id, index)
     case .readFailed(let id): effects.append(.read(id: id, end: nil))
-    case .logConfirmed: diskQueue.jobs.append(.confirmTail)
+    case .logConfirmed: diskQueue.add(.confirmTail)
     case .refused(let refusal, let node): effects.append(.refused(refusal, from: node))
-    }
-  }
-
-  /// Handles the result of one disk job. Results arrive in the order of their jobs. Only saves of term and vote may
-  /// overtake other jobs, if the disk is full.
-  func done(_ result: DiskResult) {
-    switch result {
-    case .saved: perform(core.handle(.hardStateSaved, at: now))
-    case .truncated, .confirmed, .raised, .full: break
-    case .installed(let state): installed(state)
-    case .notInstalled: perform(core.handle(.snapshotFailed, at: now))
-    case .needsPacks(let snapshot):
-      perform(core.handle(.snapshotFailed, at: now))
-      postpone(snapshot)
-    case .written(let ticket, _):
-      perform(core.handle(.written(ticket: ticket), at: now))
-      // The written entries can now be read from disk, for followers that need them.
-      for follower in core.followers where !toPump.contains(follower.node) {
-        toPump.append(follower.node)
-      }
-    case .failed: perform(core.handle(.diskFailed, at: now))
     }
   }
 }

@@ -234,29 +234,6 @@ extension ReplicaDisk {
   }
 }
 
-extension Replica {
-  /// Appends the changes that retention has found, except for logs whose settings have changed or that were used since.
-  func propose(_ trims: [LogTrim]) {
-    let changes = trims.filter { trim in
-      guard let log = latest.logs[id: trim.change.log] else { return false }
-      return log.settings == trim.settings && trim.lastUse ?? log.lastUse.index == log.lastUse.index
-    }
-    if !changes.isEmpty { propose(.logs, LogChanges(changes.map(\.change))) }
-  }
-
-  /// Appends an entry that moves the default log's start, unless it would change nothing. Entries that a named log needs
-  /// stay, as judged by committed starts only.
-  func proposeStart(_ start: LogStart) {
-    var start = start
-    if core.mutant != .removesWhatOtherLogsNeed {
-      start.index = min(start.index, applied.logs.lastUnneeded)
-    }
-    if start.isBeyond(latest.start) || core.mutant == .logStartMovesBack {
-      propose(.logStart, start)
-    }
-  }
-}
-
 extension NamedLog {
   func hasExpired(at now: UInt64?) -> Bool {
     settings.expires > 0 && settings.expires <= now ?? 0

@@ -1,0 +1,40 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+
+/// Changes of named logs that are not in the log yet. Those that arrive during a disk write share the entry after it.
+struct LogQueue {
+  private var requests: [(id: UInt64, request: LogRequest)] = []
+
+  var isEmpty: Bool { requests.isEmpty }
+
+  mutating func add(_ request: LogRequest, _ id: UInt64) { requests.append((id, request)) }
+
+  /// Removes all requests, and returns their ids.
+  mutating func takeAll() -> [UInt64] {
+    defer { requests = [] }
+    return requests.map(\.id)
+  }
+
+  /// Removes all requests, and returns the entry for them. Each is validated against the result of those before it.
+  mutating func takeEntry(after latest: ReplicatedState, clock: UInt64) -> (
+    entry: LogChanges, outcomes: [(id: UInt64, outcome: CommandOutcome)]
+  ) {
+    defer { requests = [] }
+    var logs = latest.logs
+    let time = max(clock, latest.tail.lastLogTime)
+    var entry = LogChanges()
+    var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
+    for (id, request) in requests {
+      do throws(LogRefusal) {
+        let change = try request.change(of: logs)
+        logs.apply(change, in: latest.tail.nextIndex, at: time)
+        entry.changes.append(change)
+        outcomes.append((id, logs[id: change.log].map { .log($0) } ?? .done))
+      } catch {
+        outcomes.append((id, .refused(.log(error))))
+      }
+    }
+    return (entry, outcomes)
+  }
+}

@@ -1,0 +1,56 @@
+import CommitLog
+import Raft
+
+/// Requests the packed records that a packing run wants from other servers (rule 48). One request at a time.
+struct PackFetcher {
+  private let id: NodeID
+  private var isFetching = false
+  private var fetched: Pieces?
+  /// Whether the current run has got an answer to store.
+  private var isStoring = false
+  /// Number of requests that have failed; selects the server to ask.
+  private var failures = 0
+  /// Number of those since the last that has succeeded.
+  private var failuresInARow = 0
+
+  init(of id: NodeID) { self.id = id }
+
+  /// Whether the last request has failed.
+  var isStalled: Bool { failuresInARow > 0 }
+
+  func hasAskedAllInVain(members: Int) -> Bool { failuresInARow >= max(1, members - 1) }
+
+  /// The answer that the run which begins now has to store.
+  mutating func takeForRun() -> Pieces? {
+    isStoring = fetched != nil
+    return fetched.take()
+  }
+
+  /// The request that follows a run, if any.
+  mutating func request(after result: PackingResult, members: [NodeID], leader: NodeID?)
+    -> ReplicaEffect?
+  {
+    if result.failure == .invalidPieces { (failures, failuresInARow) = (failures + 1, 1) }
+    guard let wanted = result.wanted else {
+      failuresInARow = 0
+      return nil
+    }
+    // After a failure, the next request waits for the next run.
+    guard result.failure == nil || !isStoring, !isFetching, fetched == nil else { return nil }
+    // The leader may be unknown to this server's log, which is old. Followers are asked first: they have more time.
+    var others = members.filter { $0 != id && $0 != leader }
+    if let leader, leader != id { others.append(leader) }
+    guard !others.isEmpty else {
+      failuresInARow = 1
+      return nil
+    }
+    isFetching = true
+    return .fetch(wanted, from: others[failures % others.count])
+  }
+
+  mutating func answered(_ pieces: Pieces?) {
+    (isFetching, fetched) = (false, pieces)
+    failuresInARow = pieces == nil ? failuresInARow + 1 : 0
+    if pieces == nil { failures += 1 }
+  }
+}

@@ -1,0 +1,92 @@
+import CommitLog
+import Raft
+
+/// Schedules packing runs, one at a time, and keeps what they have found out about this server's disk.
+struct PackingSchedule {
+  /// Pause after a failed request, or a failed run, in nanoseconds.
+  static let retryDelay: UInt64 = 200_000_000
+
+  /// When the next run is due, if none is running.
+  private var next = Instant.never
+  /// The end of the pause after the last run.
+  private var pauseEnd = Instant.zero
+  /// When the current run began; nil if none is running.
+  private var began: Instant?
+  /// The failure of the last run.
+  private(set) var failure: CommitLogError?
+  /// As in the result of the last run.
+  private(set) var lost: LostRecords?
+  /// As in the result of the last run.
+  private(set) var lackingBytes: UInt64?
+  /// Whether the last run has found nothing to free on a full disk.
+  private(set) var isExhausted = false
+  /// The last entry of a damaged segment that the other servers have packed.
+  private(set) var damaged: UInt64 = 0
+  /// Whether a pack is missing or damaged.
+  private var hasFaults: Bool
+  /// As in `ReplicaDisk.lacksRecords`. The server counts as down, but raises no alarm.
+  private(set) var mayLackRecords = false
+
+  init(hasFaults: Bool) { self.hasFaults = hasFaults }
+
+  var due: Instant { began == nil ? next : .never }
+  var awaitsSpace: Bool { failure?.isRetryable == true }
+
+  /// Whether a pack, or a segment of a log that starts at `firstIndex`, has to be fetched.
+  func needsRepair(firstIndex: UInt64) -> Bool { hasFaults || damaged >= firstIndex }
+
+  // MARK: Requests for a run
+
+  mutating func runNow(_ now: Instant) { next = now }
+
+  mutating func runAfterPause(at now: Instant) { next = min(next, max(now, pauseEnd)) }
+
+  mutating func retry(after now: Instant) { next = min(next, now + Self.retryDelay) }
+
+  mutating func fetchEnded(hasPieces: Bool, at now: Instant) {
+    next = min(next, now + (hasPieces ? 0 : Self.retryDelay))
+  }
+
+  mutating func replaceSegment(endingAt index: UInt64, at now: Instant) {
+    (damaged, next) = (max(damaged, index), now)
+  }
+
+  mutating func cancel() { next = .never }
+
+  // MARK: A run
+
+  mutating func begin(at now: Instant) { (began, next) = (now, .never) }
+
+  /// Records how the run has ended, and returns the effect that reports a failure. The caller handles a poisoned log.
+  mutating func note(failure new: CommitLogError?) -> ReplicaEffect? {
+    defer { failure = new }
+    switch new {
+    case nil, .incomplete, .poisoned: return nil
+    case let error? where error.damagedSegment != nil: return .damaged(error)
+    case let error?: return error == failure ? nil : .packingFailed(error)
+    }
+  }
+
+  /// Ends a run without using its result.
+  mutating func abandon() { began = nil }
+
+  /// Ends a run, and schedules the next one. Packing takes at most half of the time, unless it `isUrgent`.
+  mutating func end(_ result: PackingResult, isUrgent: Bool, firstIndex: UInt64, at now: Instant) {
+    let took = now.since(began.take() ?? now)
+    lost = result.lost
+    lackingBytes = result.goesOn ? nil : result.lackingBytes
+    isExhausted = !result.goesOn && result.failure == nil
+    pauseEnd = now + (isUrgent ? 0 : took)
+    if result.goesOn { next = min(next, pauseEnd) }
+    if result.failure != nil, result.wanted != nil || damaged >= firstIndex { retry(after: now) }
+  }
+
+  /// Takes the entries of the first pack that is missing or damaged. Reports when such faults begin and end.
+  mutating func note(firstFault: ClosedRange<UInt64>?) -> ReplicaEffect? {
+    guard hasFaults != (firstFault != nil) else { return nil }
+    hasFaults.toggle()
+    return .packFaults(firstFault)
+  }
+
+  mutating func note(mayLackRecords: Bool) { self.mayLackRecords = mayLackRecords }
+}

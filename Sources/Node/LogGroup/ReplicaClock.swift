@@ -1,0 +1,61 @@
+import CommitLog
+import Raft
+
+/// A replica's time of day, which stamps entries and determines when records expire (rule 44): the `ClusterTime`, or the
+/// log's clock on a server that has been the only voter since its start. Times are nanoseconds since 1970.
+struct ReplicaClock {
+  private let id: NodeID
+  private let logClock: @Sendable () -> UInt64
+  private let machineClock: @Sendable () -> UInt64
+  private let mutant: RaftMutant?
+  private var cluster: ClusterTime
+  /// Whether this server was the only voter as of the last membership change.
+  private var wasOnlyVoter: Bool
+
+  init(of id: NodeID, voters: [NodeID], _ settings: ReplicaSettings, mutant: RaftMutant? = nil) {
+    self.id = id
+    self.mutant = mutant
+    logClock = settings.log.clock
+    machineClock = settings.wallClock ?? settings.log.clock
+    // A voter's clock counts for three heartbeat intervals after its last reply.
+    cluster = ClusterTime(lifetime: 3 * settings.raft.heartbeatInterval)
+    wasOnlyVoter = voters == [id]
+  }
+
+  /// Nil while the time is unknown.
+  func time(at now: Instant, voters: [NodeID]) -> UInt64? {
+    if mutant == .stampsByOwnClock { return machineClock() }
+    return cluster.time(at: now) ?? (isOnly(among: voters) ? logClock() : nil)
+  }
+
+  /// If this server was the only voter, the cluster time continues from the log's clock.
+  mutating func votersChanged(to voters: [NodeID], at now: Instant) {
+    defer { wasOnlyVoter = isOnly(among: voters) }
+    guard wasOnlyVoter, !isOnly(among: voters), cluster.distance == nil else { return }
+    cluster.follow(logClock(), at: now)
+  }
+
+  /// The value of `Packet.clock`.
+  func stamp(for message: Message, voters: [NodeID], at now: Instant) -> UInt64 {
+    switch message {
+    case .voteResponse, .heartbeatResponse: machineClock()
+    case .heartbeat: time(at: now, voters: voters) ?? 0
+    default: 0
+    }
+  }
+
+  /// Records the clock that a server sent with its reply, and this server's own clock.
+  mutating func note(_ clock: UInt64, of node: NodeID, voters: [NodeID], at now: Instant) {
+    // The only voter records no clocks. Otherwise, the cluster time would jump ahead whenever its wall clock does.
+    guard clock > 0, voters.count > 1 else { return }
+    cluster.note(machineClock(), of: id, voters: voters, at: now)
+    if voters.contains(node) { cluster.note(clock, of: node, voters: voters, at: now) }
+  }
+
+  /// Adopts the time in the leader's heartbeat, if it has one.
+  mutating func follow(_ time: UInt64, at now: Instant) {
+    if time > 0 { cluster.follow(time, at: now) }
+  }
+
+  private func isOnly(among voters: [NodeID]) -> Bool { voters.count == 1 && voters[0] == id }
+}

@@ -1,0 +1,63 @@
+import ClusterProtocol
+package import CommitLog
+package import Raft
+
+/// The configuration of a `Replica`.
+package struct ReplicaSettings: Sendable {
+  package var raft = RaftSettings()
+  package var log = CommitLog.Options()
+  /// Maximum payload of an AppendEntries message or snapshot chunk, in bytes. A larger entry is sent alone.
+  package var appendBytes = 1 << 20
+  /// How long disk jobs may take, in nanoseconds. After that, the disk counts as stalled, and a leader steps down.
+  package var slowDisk: UInt64 = 2_000_000_000
+  /// Append requests with this many bytes of records are passed on to the leader in one message.
+  package var forwardBytes = 4 << 20
+  /// Interval between write attempts on a full disk, in nanoseconds.
+  package var fullDiskRetry: UInt64 = 200_000_000
+  /// Maximum memory for append requests that are not answered yet, in bytes. Requests above this limit are rejected.
+  package var maxUncommittedBytes = 256 << 20
+  /// Interval between retention runs, in nanoseconds. 0: only when the log's start has moved, or on request.
+  package var retentionInterval: UInt64 = 1_000_000_000
+  /// Highest feature level that this server supports. Only tests change it.
+  package var featureLevel = FeatureLevel.current
+  /// How long all members must have supported a higher feature level before the group adopts it, in nanoseconds.
+  /// Until then, members can be downgraded to the previous version.
+  package var upgradeDelay: UInt64 = 600_000_000_000
+  /// Learners that have joined by themselves become voters until there are this many.
+  package var maxVoters = 5
+  /// How long such a learner must have been caught up before, in nanoseconds.
+  package var promotionDelay: UInt64 = 30_000_000_000
+  /// Whether retention keeps records that a cursor has not passed yet, unless the log's own settings say otherwise.
+  package var retainsForCursors = false
+  /// How much is kept for that reason alone, in bytes.
+  package var maxBytesForCursors: UInt64 = 1 << 30
+  /// How long a majority must have been full before such records are deleted, in nanoseconds; nil: they never are.
+  package var holdsEndAfter: UInt64? = 60_000_000_000
+  package var freeSpace = FreeSpace()
+  /// Whether old segments are packed when most of their records are dead.
+  package var packs = true
+  /// Whether a client, given by its subject, creates a log by appending to it; nil: none does.
+  package var mayCreate: (@Sendable (_ subject: String, _ log: String) -> Bool)?
+  /// The wall clock that this server reports to the other voters, in nanoseconds since 1970; nil: `log.clock`. A
+  /// server that has been the only voter since its start uses `log.clock` instead, which does not jump ahead with
+  /// the wall clock.
+  package var wallClock: (@Sendable () -> UInt64)?
+
+  package init() {}
+
+  /// How long requests wait for a leader, in nanoseconds. Less than 5 s by default, after which a change of the access
+  /// rules must apply to all requests.
+  var longestElection: UInt64 { 8 * raft.electionTimeout.upperBound }
+
+  /// As in `SpaceReport`. The leader's defaults apply to all servers.
+  var retentionDefaults: UInt32 {
+    var numbers = LittleEndianWriter()
+    for number in [
+      log.retention.bytes, log.retention.age, retainsForCursors ? 1 : 0, maxBytesForCursors,
+      holdsEndAfter ?? 0,
+    ] {
+      numbers.add(number)
+    }
+    return CRC32C.checksum(numbers.bytes)
+  }
+}

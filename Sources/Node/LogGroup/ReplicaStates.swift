@@ -1,0 +1,116 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+import Protobuf
+import Raft
+
+/// The replicated state, kept twice: as of the last applied entry, and as of the log's end, against which the leader validates
+/// requests.
+///
+/// Invariant: `latest` is `applied` after the entries of `pending` (rules 24, 25).
+struct ReplicaStates {
+  private(set) var applied: ReplicatedState
+  private(set) var latest: ReplicatedState
+  /// The entries after the last applied one: headers, and for entries without client records also bodies.
+  private(set) var pending: [PendingEntry]
+
+  init(applied: ReplicatedState, pending: [PendingEntry] = []) {
+    self.applied = applied
+    self.pending = pending
+    latest = applied
+    for entry in pending { latest.apply(entry) }
+  }
+
+  mutating func append(_ entry: PendingEntry, _ mutant: RaftMutant? = nil) {
+    latest.apply(entry, mutant)
+    pending.append(entry)
+    if mutant == .logStartBeforeCommit { applied.start = latest.start }
+  }
+
+  mutating func truncate(from index: UInt64, _ mutant: RaftMutant? = nil) {
+    pending.removeAll { $0.header.index >= index }
+    if mutant != .offsetsOutliveTruncation { latest = applied }
+    for entry in pending { latest.apply(entry, mutant) }
+  }
+
+  mutating func replace(with snapshot: ReplicatedState) { self = ReplicaStates(applied: snapshot) }
+
+  /// Applies committed entries, and adds the effects that report what they have changed.
+  mutating func apply(
+    through index: UInt64, _ effects: inout [ReplicaEffect], _ mutant: RaftMutant? = nil,
+    onEntry: ((PendingEntry, _ isApplied: Bool) -> Void)? = nil
+  ) -> (movesStart: Bool, changesLogs: Bool) {
+    var found = (movesStart: false, changesLogs: false)
+    var count = 0
+    var changed: [UInt64] = []
+    let defaultStart = applied.start.offset
+    var oldStarts: [UInt64: UInt64] = [:]
+    // Then the named logs end up as they are in `latest`, and their parts need not be applied twice.
+    let catchesUp =
+      index + 1 >= latest.tail.nextIndex && !pending.contains { $0.header.kind == .logs }
+      && applied.histories.current == latest.histories.current
+    while count < pending.count, pending[count].header.index <= index {
+      noteChangedLogs(by: pending[count], in: &changed, oldStarts: &oldStarts, &effects)
+      applied.apply(pending[count], mutant, skipsParts: catchesUp)
+      onEntry?(pending[count], true)
+      if pending[count].header.kind == .logStart { found.movesStart = true }
+      if pending[count].header.kind == .logs { found.changesLogs = true }
+      count += 1
+    }
+    pending.removeFirst(count)
+    // Equal tables share their memory.
+    if catchesUp {
+      applied.logs = latest.logs
+      applied.deletions = latest.deletions
+    } else if pending.isEmpty {
+      latest.logs = applied.logs
+    }
+    effects.append(.committed(index: index, end: applied.tail.nextOffset))
+    if !changed.isEmpty { effects.append(.logsChanged(changed)) }
+    if applied.start.offset > defaultStart { oldStarts[0] = defaultStart }
+    if !oldStarts.isEmpty { reportCursorLoss(since: oldStarts, &effects) }
+    return found
+  }
+
+  /// Reports cursors that the starts of logs have just passed. One that was behind already is not reported again.
+  /// - Parameter oldStarts: by the id of the log.
+  private func reportCursorLoss(since oldStarts: [UInt64: UInt64], _ effects: inout [ReplicaEffect])
+  {
+    var deleted: [UInt64: Range<UInt64>] = [:]
+    for (id, old) in oldStarts {
+      let start = id == 0 ? applied.start.offset : applied.logs[id: id]?.offsets.lowerBound
+      if let start, start > old { deleted[id] = old..<start }
+    }
+    let passed = applied.cursors.within(deleted)
+    guard let first = passed.min(by: { ($0.log, $0.name) < ($1.log, $1.name) }),
+      let start = deleted[first.log]?.upperBound
+    else { return }
+    let loss = CursorLoss(
+      log: first.log == 0 ? nil : applied.logs[id: first.log]?.name, cursor: first.name,
+      records: start - first.nextOffset, cursors: passed.count)
+    effects.append(.cursorLoss(loss))
+  }
+
+  /// Adds the ids of the named logs that an entry changes. Reports those that it deletes, so call this before it is applied.
+  /// - Parameter oldStarts: gets the start of each log that the entry truncates, unless it has an earlier one.
+  private func noteChangedLogs(
+    by entry: PendingEntry, in ids: inout [UInt64], oldStarts: inout [UInt64: UInt64],
+    _ effects: inout [ReplicaEffect]
+  ) {
+    for part in entry.parts where part.log != ids.last { ids.append(part.log) }
+    guard entry.header.kind == .logs else { return }
+    let changes = (try? LogChanges(serialized: entry.body))?.changes ?? []
+    for change in changes where change.deletes {
+      guard let log = applied.logs[id: change.log] else { continue }
+      effects.append(
+        .logDeleted(
+          log.name, offsets: log.offsets,
+          hasExpired: log.hasExpired(at: entry.header.logTime)
+            || log.isIdle(at: entry.header.logTime)))
+    }
+    for change in changes where change.start != nil && oldStarts[change.log] == nil {
+      oldStarts[change.log] = applied.logs[id: change.log]?.offsets.lowerBound
+    }
+    ids += changes.map(\.log)
+  }
+}

@@ -1,0 +1,54 @@
+import CommitLog
+import Raft
+
+/// Decides which follower is sent entries next, and takes them from the batch that is about to be written, or from disk.
+struct EntrySender {
+  /// Maximum AppendEntries messages that are read from disk for one follower at a time; its replies trigger the next
+  /// ones. Reading more would delay heartbeats, and followers would start an election.
+  private static let maxDiskReads = 2
+
+  private let maxBytes: Int
+  private var waiting: [NodeID] = []
+  private var diskReads = 0
+  private var batch: FrameBatch?
+  /// Entries of `batch` that one follower was sent. The others usually get the same.
+  private var copies: [ClosedRange<UInt64>: [UInt8]] = [:]
+
+  init(maxBytes: Int) { self.maxBytes = maxBytes }
+
+  /// Whether the current follower may get another message.
+  var mayContinue: Bool { diskReads < Self.maxDiskReads }
+
+  mutating func schedule(_ node: NodeID) { if !waiting.contains(node) { waiting.append(node) } }
+
+  mutating func nextFollower() -> NodeID? {
+    guard let node = waiting.popLast() else { return nil }
+    diskReads = 0
+    return node
+  }
+
+  /// Sets the entries that are about to be written; nil before the disk thread gets them.
+  mutating func offer(_ batch: FrameBatch?) {
+    self.batch = batch
+    copies.removeAll(keepingCapacity: true)
+  }
+
+  /// The frames for one message, from the first of `indexes` on; nil if they cannot be sent yet.
+  mutating func frames(
+    _ indexes: ClosedRange<UInt64>, durable: UInt64, _ engine: LogEngine<some Disk>
+  ) throws(CommitLogError) -> (bytes: [UInt8], last: UInt64)? {
+    let first = indexes.lowerBound
+    if let batch, let offered = batch.firstIndex, first >= offered {
+      let last = batch.lastIndex(from: first, maxBytes: maxBytes)
+      let bytes = copies[first...last] ?? batch.copy(from: first, through: last)
+      copies[first...last] = bytes
+      return (bytes, last)
+    }
+    let end = min(indexes.upperBound, durable)
+    // Entries that are not durable yet cannot be read. They are sent after the write.
+    guard first <= end else { return nil }
+    diskReads += 1
+    let found = try engine.frames(from: first, through: end, maxBytes: maxBytes)
+    return found.headers.last.map { (found.bytes, $0.index) }
+  }
+}

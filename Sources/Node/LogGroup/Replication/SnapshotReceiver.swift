@@ -1,0 +1,45 @@
+import ClusterProtocol
+import Raft
+
+/// Assembles the leader's snapshot from its chunks, and keeps it until it can be installed.
+struct SnapshotReceiver {
+  enum Step {
+    case ignore
+    /// Report to the leader that it need not send these bytes again.
+    case acknowledge(session: UInt64, received: UInt64)
+    case install(StateSnapshot)
+  }
+
+  private var partial: StateSnapshot?
+  private var postponed: StateSnapshot?
+
+  /// The last entry of the snapshot that waits for packed records; nil if none does.
+  var postponedPosition: LogPosition? { postponed?.position }
+
+  mutating func receive(_ chunk: SnapshotChunk, _ bytes: [UInt8]) -> Step {
+    if chunk.start == 0 {
+      partial = StateSnapshot(session: chunk.session, position: chunk.position)
+    }
+    guard partial?.session == chunk.session, partial?.position == chunk.position,
+      partial?.bytes.count == Int(clamping: chunk.start),
+      bytes.count <= Checkpoint.maxBytes - Int(chunk.start)
+    else { return .ignore }
+    partial?.bytes += bytes
+    if chunk.isLast, let snapshot = partial.take() { return .install(snapshot) }
+    return .acknowledge(session: chunk.session, received: chunk.start + UInt64(bytes.count))
+  }
+
+  /// Keeps a snapshot until the live records of the entries that it replaces are here.
+  mutating func postpone(_ snapshot: StateSnapshot) { postponed = snapshot }
+
+  mutating func dropPostponed() { postponed = nil }
+
+  mutating func resume(mayInstall: Bool) -> Step {
+    guard let snapshot = postponed else { return .ignore }
+    guard mayInstall else {
+      return .acknowledge(session: snapshot.session, received: UInt64(snapshot.bytes.count))
+    }
+    postponed = nil
+    return .install(snapshot)
+  }
+}

@@ -1,0 +1,92 @@
+package import ClusterProtocol
+package import CommitLog
+package import LogState
+import Raft
+
+/// The input of a retention run, which removes one segment at most: the replica's state when the run starts.
+package struct RetentionRun: Sendable {
+  /// Where the log starts, according to the committed entries.
+  package var start: LogStart
+  package var applied: UInt64
+  package var retention: Retention
+  /// What the leader keeps although `retention` would remove it.
+  package var hold: RetentionHold?
+  /// Whether this server is the leader and can append entries.
+  package var mayPropose: Bool
+  /// As in `SpaceControl.bytesToRelease`.
+  var bytesToRelease: UInt64
+  /// The cluster time in nanoseconds since 1970; nil if unknown: then no record expires by its age.
+  package var now: UInt64?
+  /// The default log's end.
+  var end: UInt64
+  var settings: LogSettings
+  package var logs: LogTable
+  /// The first record that a cursor has not passed, by the id of the log.
+  var firstNeeded: [UInt64: UInt64]
+  /// As in `ReplicaSettings`.
+  var retainsForCursors: Bool
+  var maxBytesForCursors: UInt64
+  var basis: RetentionBasis
+  var ages: EntryAges
+  /// The applied state when the previous run began; nil without named logs.
+  var earlier: ReplicatedState?
+  /// Whether clients have had time to report their reads to this leader. They cannot during an outage, or on a full disk.
+  var mayExpireIdleLogs: Bool
+  /// Whether old segments are packed, and the last attempt has not failed other than for lack of space.
+  var packs: Bool
+  /// As in `PackingSchedule`.
+  var mayLackRecords: Bool
+  var began: Instant
+  /// This machine's clock, which sets the modification times of files.
+  var wallClock: UInt64
+
+  /// The first record of a named log that is kept for a cursor; nil if none is.
+  func firstNeeded(of log: NamedLog) -> UInt64? {
+    log.settings.retainsForCursors(orElse: retainsForCursors) ? firstNeeded[log.id] : nil
+  }
+}
+
+extension LogSettings {
+  func retainsForCursors(orElse configured: Bool) -> Bool {
+    retainForCursors == 0 ? configured : retainForCursors > 0
+  }
+}
+
+/// What protected records when a retention run began.
+package struct RetentionBasis: Sendable {
+  /// Of the default log.
+  let settings: LogSettings
+  /// As in `CursorTable`.
+  let firstNeeded: [UInt64: UInt64]
+
+  /// What is left of a run's findings in the `latest` state. While it ran, clients may have protected or used a log.
+  func confirm(
+    _ start: LogStart?, _ trims: [LogTrim], in latest: ReplicatedState, retainsForCursors: Bool
+  ) -> (start: LogStart?, changes: [LogChange]) {
+    let needed = latest.cursors.firstNeeded
+    // A run that has passed a cursor did so because it may hold no more. That applies to newer positions, too.
+    func isNewlyHeld(_ log: UInt64, _ settings: LogSettings, before start: UInt64?) -> Bool {
+      guard let start, settings.retainsForCursors(orElse: retainsForCursors) else { return false }
+      return needed[log] ?? .max < start && start <= firstNeeded[log] ?? .max
+    }
+    let movesStart =
+      start?.isBeyond(latest.start) == true && latest.settings == settings
+      && !isNewlyHeld(0, settings, before: start?.offset)
+    let valid = trims.filter { trim in
+      guard let log = latest.logs[id: trim.change.log], log.settings == trim.settings else {
+        return false
+      }
+      return trim.lastUse ?? log.lastUse.index == log.lastUse.index
+        && !isNewlyHeld(log.id, log.settings, before: trim.change.start?.offset)
+    }
+    return (movesStart ? start : nil, valid.map(\.change))
+  }
+}
+
+package enum RetentionResult: Sendable {
+  case nothing
+  /// The oldest segment was removed. `through` is the index of its last entry.
+  case removed(RetentionStep, through: UInt64)
+  /// The leader should append entries that make this the default log's start, and that change named logs.
+  case moveStarts(LogStart?, [LogTrim], RetentionBasis)
+}

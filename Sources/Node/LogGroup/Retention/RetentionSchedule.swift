@@ -1,0 +1,91 @@
+import CommitLog
+import LogState
+import Raft
+
+/// Schedules retention runs. Only one runs at a time.
+struct RetentionSchedule {
+  /// How long clients get to report their reads to a leader that takes writes again, in nanoseconds.
+  private static let reportTime: UInt64 = 5_000_000_000
+
+  private let interval: UInt64
+  /// When the next retention run is due.
+  private var next: Instant
+  private var isRunning = false
+  private(set) var ages: EntryAges
+  /// The applied state when the last run began, if there are named logs.
+  private(set) var lastState: ReplicatedState?
+  /// Since when this server leads and takes writes; nil if it does not.
+  private var writableSince: (term: UInt64, time: Instant)?
+  /// The failure of the last retention run; nil if it succeeded.
+  private var failure: CommitLogError?
+  /// Ids of commands that wait for the removal of old segments: `now` for the current run, `next` for the next one.
+  private var waiting: (now: [UInt64], next: [UInt64]) = ([], [])
+
+  init(every interval: UInt64, from now: Instant, lastIndex: UInt64) {
+    self.interval = interval
+    ages = EntryAges(lastAtStart: lastIndex)
+    next = interval == 0 ? .never : now + interval
+  }
+
+  var due: Instant { isRunning ? .never : next }
+
+  func mayExpireIdleLogs(at now: Instant) -> Bool {
+    writableSince.map { now.since($0.time) >= Self.reportTime } ?? false
+  }
+
+  mutating func runNow(_ now: Instant) { next = now }
+
+  /// Resolves the command `id` when a run that begins from now on has nothing left to remove.
+  mutating func wait(_ id: UInt64, at now: Instant) {
+    waiting.next.append(id)
+    next = now
+  }
+
+  /// - Parameter writableTerm: nil unless this server leads and takes writes.
+  mutating func begin(_ applied: ReplicatedState, writableTerm: UInt64?, at now: Instant) {
+    (isRunning, next) = (true, .never)
+    waiting = (waiting.now + waiting.next, [])
+    if writableSince?.term != writableTerm { writableSince = writableTerm.map { ($0, now) } }
+    if applied.logs.wasUsed { ages.note(applied: applied.position.index, at: now) }
+  }
+
+  /// Keeps the state of the current run for the next one.
+  mutating func remember(_ applied: ReplicatedState) {
+    if applied.logs.wasUsed { lastState = applied }
+  }
+
+  /// Ends a run and schedules the next one. Returns its report, and the answers to the commands that have waited.
+  mutating func end(_ result: Result<RetentionResult, CommitLogError>, at now: Instant)
+    -> [ReplicaEffect]
+  {
+    isRunning = false
+    if case .success = result { failure = nil }
+    switch result {
+    case .success(.removed(let step, _)):
+      // A run removes only one segment, so that other work is not delayed.
+      next = now
+      return [.removed(step)]
+    // After `incomplete`, retention goes on when the missing packs are here.
+    case .success, .failure(.incomplete): return finish(.done, at: now)
+    case .failure(.poisoned(let why)): return finish(.refused(.disk(.poisoned(why: why))), at: now)
+    case .failure(let error) where error.damagedSegment != nil:
+      // This effect starts a repair of the damaged entries. Retention continues with a later run.
+      return [.damaged(error)] + finish(.done, at: now)
+    case .failure(let error):
+      defer { failure = error }
+      // A full disk does not count as a failure of retention.
+      guard error != failure, !error.isRetryable else {
+        return finish(.refused(.disk(error)), at: now)
+      }
+      // If this error made the log refuse all writes, the next run reports that, so run again at once.
+      next = now
+      return [.retentionFailed(error)]
+    }
+  }
+
+  private mutating func finish(_ outcome: CommandOutcome, at now: Instant) -> [ReplicaEffect] {
+    if interval > 0 { next = min(next, now + interval) }
+    defer { waiting.now = [] }
+    return waiting.now.map { .resolved(id: $0, outcome) }
+  }
+}

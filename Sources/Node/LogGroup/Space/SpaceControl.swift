@@ -1,0 +1,150 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+import Raft
+
+/// Decisions about disk space (rule 39): what the leader admits and sends, and who leads.
+struct SpaceControl {
+  enum HandOver: Equatable {
+    /// The others cannot get the entries that wait for this disk, so none of them can catch up.
+    case stepDown
+    case transfer(to: NodeID)
+  }
+
+  private(set) var budget = SpaceBudget()
+  /// On the leader: the names of the members with other defaults for retention.
+  private(set) var otherDefaults: [String] = []
+  private var cluster = ClusterSpace()
+  /// Until then, this leader does not try again to hand over because its disk is full.
+  private var nextHandOver = Instant.zero
+  private let defaults: UInt32
+  /// The longest election timeout, in nanoseconds.
+  private let timeout: UInt64
+  private let holdsEndAfter: UInt64?
+  private let segmentBytes: UInt64
+  private let mutant: RaftMutant?
+
+  init(_ settings: ReplicaSettings, mutant: RaftMutant? = nil) {
+    defaults = settings.retentionDefaults
+    timeout = settings.raft.electionTimeout.upperBound
+    holdsEndAfter = settings.holdsEndAfter
+    segmentBytes = UInt64(settings.log.segmentBytes)
+    self.mutant = mutant
+  }
+
+  // MARK: This server's disk
+
+  mutating func measured(_ measurement: SpaceMeasurement?) { budget.measured(measurement) }
+
+  /// Returns whether to measure again.
+  mutating func add(_ entry: PendingEntry) -> Bool { budget.add(UInt64(entry.header.frameBytes)) }
+
+  mutating func withdraw(_ entry: PendingEntry) { budget.withdraw(UInt64(entry.header.frameBytes)) }
+
+  /// Returns whether to measure again.
+  mutating func note(reserveUses: Int) -> Bool { budget.note(reserveUses: reserveUses) }
+
+  func report(isBlocked: Bool, isExhausted: Bool) -> SpaceReport {
+    SpaceReport(
+      room: isBlocked ? .nothing : budget.room, window: budget.window, isExhausted: isExhausted,
+      defaults: defaults, isBlocked: isBlocked)
+  }
+
+  // MARK: The other servers
+
+  /// - Parameter uncommitted: bytes of entries that the report may not include yet.
+  mutating func heard(
+    _ report: SpaceReport?, from node: NodeID, uncommitted: UInt64, at now: Instant
+  ) {
+    let ofOldVersion = SpaceReport(
+      room: .unlimited, window: .max, isExhausted: false, defaults: defaults)
+    cluster.heard(
+      report ?? ofOldVersion, from: node,
+      appended: budget.appended - min(budget.appended, uncommitted), at: now)
+  }
+
+  mutating func update(_ membership: Membership, isExhausted: Bool, at now: Instant) {
+    cluster.update(membership, isExhausted: isExhausted, timeout: timeout, at: now)
+  }
+
+  mutating func compareDefaults(after report: SpaceReport?, of members: [Member]) {
+    guard report?.defaults ?? defaults != defaults || !otherDefaults.isEmpty else { return }
+    otherDefaults = members.filter { cluster.hasOtherDefaults(than: defaults, $0.id) }.map(\.name)
+  }
+
+  mutating func roleChanged() {
+    otherDefaults = []
+    cluster.restartExhaustion()
+  }
+
+  mutating func sent(_ bytes: Int, to node: NodeID) { cluster.sent(bytes, to: node) }
+
+  /// Whether a follower is sent entries. A full one is, if an entry that may use its reserve has waited long for a commit.
+  func maySend(to node: NodeID, pending: [PendingEntry], waited: UInt64) -> Bool {
+    cluster.maySend(
+      to: node,
+      isCommitSlow: waited > timeout
+        && pending.contains { ![.data, .parts, .cursors, .producers].contains($0.header.kind) })
+  }
+
+  // MARK: Admission
+
+  /// The most bytes of records that may wait for their commit.
+  var window: UInt64 { min(budget.window, cluster.window) }
+
+  func admits(records bytes: UInt64, own: Room) -> Bool { admits(own) { $0.takes(records: bytes) } }
+
+  /// Whether there is room for a command that frees nothing.
+  func admitsCommand(own: Room, _ core: RaftCore) -> Bool {
+    admits(own) { $0.commands > 0 }
+      && (!core.hasCommittedInTerm
+        || !needsLaggingVoter({ core.hasCommitted($0) }, { $0.commands > 0 }))
+  }
+
+  /// Whether a write has to wait: for the commit of earlier ones, or until a majority with room has caught up.
+  func delays(records bytes: UInt64, uncommitted: UInt64, isCurrent: (NodeID) -> Bool) -> Bool {
+    uncommitted > 0 && uncommitted + bytes > window
+      || needsLaggingVoter(isCurrent) { $0.takes(records: bytes) }
+  }
+
+  /// Whether `fits` is true for this leader's disk, and for those of a majority.
+  private func admits(_ own: Room, _ fits: (Room) -> Bool) -> Bool {
+    fits(own)
+      && (cluster.hasMajority(appended: budget.appended, where: fits) || mutant == .admitsByOwnDisk)
+  }
+
+  private func needsLaggingVoter(_ isCurrent: (NodeID) -> Bool, _ fits: (Room) -> Bool) -> Bool {
+    mutant != .admitsByOwnDisk
+      && cluster.needsLaggingVoter(appended: budget.appended, isCurrent: isCurrent, where: fits)
+  }
+
+  // MARK: A full disk
+
+  /// How this full leader lets another server lead; nil unless a majority has room without it.
+  mutating func handOver(
+    nextBytes: UInt64, isBlocked: Bool, at now: Instant, hasCaughtUp: (NodeID) -> Bool
+  ) -> HandOver? {
+    guard now >= nextHandOver else { return nil }
+    if isBlocked, cluster.othersCanDelete { return .stepDown }
+    // With less, the successor would be full at once, too.
+    let least = max(nextBytes, budget.last?.plan.allowance ?? 0)
+    let able = cluster.successors(withRoomFor: least, appended: budget.appended)
+    guard let successor = able.first(where: hasCaughtUp) else { return nil }
+    // A transfer that fails must leave time for deletions.
+    nextHandOver = now + 3 * timeout
+    return .transfer(to: successor)
+  }
+
+  /// How many bytes retention should free although cursors hold them; 0 while they are kept.
+  func bytesToRelease(at now: Instant) -> UInt64 {
+    guard let delay = holdsEndAfter, let since = cluster.exhaustedSince,
+      now.since(since) >= delay
+    else { return 0 }
+    return budget.last.map { $0.plan.resume - $0.plan.full } ?? segmentBytes
+  }
+
+  /// Cleaning gets time to free what this run deletes, before more holds end.
+  mutating func retentionBegan(at now: Instant) {
+    if bytesToRelease(at: now) > 0 { cluster.restartExhaustion() }
+  }
+}
