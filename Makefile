@@ -17,7 +17,7 @@ SWIFT_SOURCES := Package.swift Sources Tests Examples
 SIMULATED_DISKS := (Backup|Damage|Fault|Inspection|Model|PowerCut|RandomRead|SegmentRepair|TimeLookUp|TornWrite)Tests
 ONLY_COMPUTE := ^((BootstrapTests|RaftCoreTests|LogGroupTests|SimulationTests)\.|CommitLogTests\.$(SIMULATED_DISKS)/)
 
-.PHONY: help deps deps-run deps-test build release run up down test test-go check fix ci simulations certs protos docs bench bench-logs old dist install \
+.PHONY: help deps deps-run deps-test build release run up down test test-go check fix ci simulations certs protos docs bench bench-stalls bench-logs old dist install \
 	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Seeds whose runs of 60 s once found a bug. Those of shorter runs are in SimulationTests.
@@ -129,6 +129,9 @@ sim: deps-run ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated seco
 bench: deps-test release certs ## measure three servers; PEERS=<folder>: other systems, too; AGAINST=<commit, version or folder>: is this build slower?
 	scripts/release.sh distlog-bench
 	@$(if $(AGAINST),scripts/compare.sh '$(AGAINST)',scripts/bench.sh $(if $(PEERS),'$(PEERS)'))
+
+bench-stalls: deps-test release certs ## hold stalls and latencies under floods and faults to their targets; needs an idle machine
+	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python -B Tests/Python/run.py --bench
 
 bench-logs: release certs ## measure three servers with 100,000 named logs
 	scripts/release.sh distlog-bench

@@ -25,8 +25,8 @@ DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PUSH_PROMISE, PING, GOAWAY, WINDO
 END_STREAM, END_HEADERS, PADDED, WITH_PRIORITY = 1, 4, 8, 32
 MIB = 1 << 20
 
-STRICT, LONG = "--strict" in sys.argv, "--long" in sys.argv
-FRESH_CALL_WITHIN = 0.1 if STRICT else 5 * checks.PATIENCE  # seconds
+STRICT, LONG = checks.STRICT, "--long" in sys.argv
+FRESH_CALL_WITHIN = 0.1  # seconds, in a benchmark
 PRODUCE, PRODUCE_STREAM = "/log.v1.Log/Produce", "/log.v1.Log/ProduceStream"
 CONSUME, CONSUME_STREAM = "/log.v1.Log/Consume", "/log.v1.Log/ConsumeStream"
 GET_SERVERS = "/log.v1.Log/GetServers"
@@ -39,7 +39,7 @@ def u32(value):
 class Peer:
     """A TLS connection on which any bytes can be sent. Keeps what the server answers."""
 
-    def __init__(self, target, preface=True, settings=b"", context=None, timeout=10):
+    def __init__(self, target, preface=True, settings=b"", context=None, timeout=checks.HANG):
         plain = socket.create_connection((target.server.host, target.server.port), timeout=timeout)
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.socket = (context or target.context).wrap_socket(plain, server_hostname="localhost")
@@ -96,13 +96,13 @@ class Peer:
         while not self.closed and time.monotonic() < end:
             self._read(end - time.monotonic())
 
-    def until(self, holds, seconds=10):
+    def until(self, holds, seconds=checks.HANG):
         end = time.monotonic() + seconds
         while not holds() and not self.closed and time.monotonic() < end:
             self._read(end - time.monotonic())
         return holds()
 
-    def settle(self, seconds=10):
+    def settle(self, seconds=checks.HANG):
         """Waits until the server has processed everything that was sent, or has closed the connection."""
         for _ in range(2):  # a reset may follow the first answer
             self.markers += 1
@@ -149,7 +149,7 @@ class Peer:
         except (OSError, ssl.SSLError):
             octets = b""
         finally:
-            self.socket.settimeout(10)
+            self.socket.settimeout(checks.HANG)
         if not octets:
             self.closed = True
             return
@@ -191,7 +191,7 @@ class Target:
         return Connection(self.server.address, self.root, context=self.context, **options)
 
     def fresh_call(self):
-        """Makes a valid call on a new connection. Fails if it is not answered in time."""
+        """Makes a valid call on a new connection."""
         for attempt in range(3 if STRICT else 1):
             begun = time.monotonic()
             with self.connect() as connection:
@@ -201,7 +201,7 @@ class Target:
             if took <= FRESH_CALL_WITHIN:
                 break
         self.slowest_fresh_call = max(self.slowest_fresh_call, took)
-        checks.true(took <= FRESH_CALL_WITHIN, f"a fresh call took {took * 1000:.0f} ms")
+        checks.in_time(took, FRESH_CALL_WITHIN, "a fresh call")
 
     def check_recovered(self, resident_before, grown_at_most=32 * MIB):
         """Checks the server after an attack: it answers calls, is idle, and has released memory and descriptors."""

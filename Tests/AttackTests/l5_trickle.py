@@ -3,6 +3,8 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: l5_trickle.py [--strict] [--long] [NAME...]
 """
 
+# bench:
+
 import struct
 import sys
 import time
@@ -14,7 +16,7 @@ from attack import (CONSUME, CONSUME_STREAM, DATA, END_STREAM, HEADERS, PRODUCE,
 from checks import equal, true
 from stubs import log_pb2
 
-DROPPED_WITHIN = 14 * checks.PATIENCE  # seconds: the timeout of 10, the interval of one second at which it is checked, and slow machines
+DROPPED_WITHIN = 14  # seconds, in a benchmark: the timeout of 10 is checked once a second
 STREAMS, BACKLOG = (500, 64) if attack.LONG else (100, 8)
 check = checks.Checks()
 
@@ -36,7 +38,7 @@ def connections_with_slow_prefaces_or_header_blocks_are_dropped(target):
         trickles[peer] = whole[12:]
     begun, sent, dropped = time.monotonic(), 0, {}
     everyone = silent + list(trickles)
-    while len(dropped) < len(everyone) and time.monotonic() - begun < DROPPED_WITHIN + 4:
+    while len(dropped) < len(everyone) and time.monotonic() - begun < checks.HANG:
         for peer in everyone:
             if peer not in dropped:
                 if peer in trickles:
@@ -50,7 +52,7 @@ def connections_with_slow_prefaces_or_header_blocks_are_dropped(target):
     left = {name: sum(1 for peer in group if peer not in dropped)
             for name, group in (("silent", silent), ("preface", prefaces), ("header block", blocks))}
     equal(left, {"silent": 0, "preface": 0, "header block": 0}, "still open")
-    true(max(dropped.values()) <= DROPPED_WITHIN, f"the last was dropped after {max(dropped.values()):.1f} s")
+    checks.in_time(max(dropped.values()), DROPPED_WITHIN, "dropping the last")
     attack.figure(f"dropped after {min(dropped.values()):.1f} to {max(dropped.values()):.1f} s")
     target.check_recovered(before)
 
@@ -67,7 +69,7 @@ def slow_request_bodies_use_little_memory_and_end_at_their_deadline(target):
             target.fresh_call()
             time.sleep(0.3)
         held = target.server.resident_bytes() - before
-        true(peer.until(lambda: len(peer.answers) == 200, 15), f"{len(peer.answers)} of 200 answered")
+        true(peer.until(lambda: len(peer.answers) == 200), f"{len(peer.answers)} of 200 answered")
         equal({found["grpc-status"] for found in peer.answers.values()}, {"4"}, "statuses")
     attack.figure(f"200 calls with a length of 4 MiB and no body hold {held >> 10} KiB")
     true(held < 200 * (64 << 10), f"{held >> 10} KiB")

@@ -55,7 +55,7 @@ def log_after_attack(target, form):
         peer.settle()
     with server_port(server) as plain:
         plain.sendall(b"GET /\x1b[31m HTTP/1.1\r\nX: \x1b\r\n\r\n")
-        plain.settimeout(5)
+        plain.settimeout(checks.HANG)
         try:
             plain.recv(1000)
         except OSError:
@@ -67,7 +67,7 @@ def log_after_attack(target, form):
 
 def server_port(server):
     import socket
-    return socket.create_connection((server.host, server.port), timeout=5)
+    return socket.create_connection((server.host, server.port), timeout=checks.HANG)
 
 
 @check

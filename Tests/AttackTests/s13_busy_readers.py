@@ -3,6 +3,8 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s13_busy_readers.py [--strict] [--long] [NAME...]
 """
 
+# bench:
+
 import multiprocessing
 import statistics
 import struct
@@ -12,7 +14,7 @@ import time
 import attack
 import checks
 from attack import CONSUME, CONSUME_STREAM, DATA, END_STREAM, PRODUCE, WINDOW_UPDATE, frame, u32
-from checks import equal, true
+from checks import equal
 from stubs import log_pb2
 
 READERS, PRODUCED = 20, 500 if attack.LONG else 200
@@ -89,10 +91,13 @@ def busy_readers_do_not_delay_writes(target):
             before, begun = readers.total(), time.monotonic()
             median, slowest = produce_times(target)
             rate = (readers.total() - before) / (time.monotonic() - begun)
+            # The readers never pause, so the writes have had turns between theirs.
+            after = [octets.value for octets in readers.octets]
+            checks.within(30, lambda: all(now.value > then for now, then in zip(readers.octets, after)), "every reader goes on")
         attack.figure(f"{path}: produce takes {median:.1f} ms, {slowest:.0f} at most, beside {READERS} readers of "
                       f"{rate / (1 << 20):.0f} MiB/s; {alone:.1f} alone")
-        true(rate > 1 << 20, f"readers read {rate:.0f} bytes a second")
-        true(median < attack.FRESH_CALL_WITHIN * 1000, f"produce takes {median:.0f} ms")
+        checks.in_time((1 << 20) / max(rate, 1), 1, "reading a MiB")
+        checks.in_time(median / 1000, attack.FRESH_CALL_WITHIN, "the median write")
 
 
 if __name__ == "__main__":

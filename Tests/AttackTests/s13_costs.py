@@ -4,6 +4,8 @@ input, and other clients are served meanwhile.
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s13_costs.py [--strict] [NAME...]
 """
 
+# bench:
+
 import sys
 import time
 
@@ -154,7 +156,7 @@ def other_clients_are_served_while_large_requests_are_parsed(target):
             writer.reply(stream)
             writer.close()
     attack.figure(", ".join(f"{kind} {took * 1000:.0f} ms" for kind, took in slowest.items()))
-    true(max(slowest.values()) <= attack.FRESH_CALL_WITHIN, f"another client's call took {slowest}")
+    checks.in_time(max(slowest.values()), attack.FRESH_CALL_WITHIN, "another client's call")
     target.fresh_call()
 
 

@@ -173,11 +173,11 @@ def open_streams_and_unread_responses_share_the_memory_limit(target):
                 start = frame(DATA, 0, stream, body[:-100]) if len(body) > 100 else b""
                 peer.send(peer.open(stream, path) + start + frame(DATA, end, stream, body[-100:]))
             peer.settle()
-        time.sleep(1.5)  # the server measures its memory once a second
+        time.sleep(1.5)  # lets the memory grow; the server measures it once a second
+        # The C library keeps some of the freed memory.
+        checks.within(5, lambda: server.resident_bytes() - before < LIMIT * 5 // 4, f"{name} keep to the limit")
         held = server.resident_bytes() - before
         attack.figure(f"{250 * connections} streams of {name} hold {held >> 20} MiB")
-        # The C library keeps some of the freed memory.
-        true(held < LIMIT * 5 // 4, f"{name} hold {held >> 20} MiB")
         other.fresh_call()
         for peer in peers:
             peer.socket.close()

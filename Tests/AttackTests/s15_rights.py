@@ -117,7 +117,7 @@ def a_client_revoked_during_its_handshake_is_refused(target):
         before = log_of(connection)
         for path, revoke in ((PRODUCE, False), (PRODUCE, True), (PRODUCE_STREAM, True), (INIT, True), (CONSUME, True), (GET_SERVERS, True)):
             leaf, revoked = site.client()
-            with socket.create_connection((site.server.host, site.server.port), timeout=10) as plain:
+            with socket.create_connection((site.server.host, site.server.port), timeout=checks.HANG) as plain:
                 incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
                 session = rawgrpc.tls_context(revoked).wrap_bio(incoming, outgoing, server_hostname="localhost")
                 while not is_handshake_complete(session):

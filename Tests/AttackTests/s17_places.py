@@ -4,7 +4,10 @@ client can use up all connections.
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s17_places.py [--strict] [NAME...]
 """
 
+# bench:
+
 import select
+import pathlib
 import socket
 import ssl
 import sys
@@ -47,7 +50,7 @@ class Crowd:
         self.thread.start()
 
     def connect(self):
-        one = socket.create_connection(self.address, timeout=10)
+        one = socket.create_connection(self.address, timeout=checks.HANG)
         one.sendall(self.opening)
         self.opened += 1
         return one
@@ -65,9 +68,13 @@ class Crowd:
 
     def stop(self):
         self.stopping.set()
-        self.thread.join(10)
+        self.thread.join(checks.HANG)
         for one in self.sockets:
             one.close()
+
+
+def sockets_of(server):
+    return sum(path.is_socket() for path in pathlib.Path(f"/proc/{server.pid}/fd").iterdir())
 
 
 def response_time(server, target, subject):
@@ -92,7 +99,7 @@ def unfinished_handshakes_do_not_lock_out_clients(target):
         finally:
             crowd.stop()
         equal(waits.count(None), 0, f"clients shut out beside {CROWD} that sent {len(opening)} bytes")
-        true(max(waits) < (1 if attack.STRICT else 5), f"a client waited {max(waits):.1f} s")
+        checks.in_time(max(waits), 1, "a client's first call")
         attack.figure(f"{crowd.opened} connections that sent {len(opening)} bytes; a client waited {max(waits) * 1000:.0f} ms at most")
     equal(server.terminate(), 0, "exit code")
 
@@ -118,6 +125,7 @@ def one_client_cannot_lock_out_others(target):
     """`nobody` uses all connections, at first without calls, then with calls that never end."""
     server = target.workspace.server("--limits-connections", "20", data="taken").start()
     context = attack.rawgrpc.tls_context(target.workspace.certificate("nobody"))
+    listeners = sockets_of(server)
     for watches in (False, True):
         crowd = [attack.Connection(server.address, None, context=context) for _ in range(20)]
         for one in crowd:
@@ -130,7 +138,7 @@ def one_client_cannot_lock_out_others(target):
         equal(kept.reply(kept.start(GET_SERVERS, b"")).status, 0, "status of a client that came later")
         for one in [kept, *crowd]:
             one.close()
-        time.sleep(0.5)
+        checks.within(5, lambda: sockets_of(server) <= listeners, "the server has closed the connections")
     equal(server.terminate(), 0, "exit code")
 
 

@@ -3,6 +3,8 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s18_bursts.py [--strict] [NAME...]
 """
 
+# bench:
+
 import pathlib
 import ssl
 import sys
@@ -21,7 +23,8 @@ INIT_PRODUCER = "/log.v1.Producers/InitProducer"
 COMMIT, LIST_CURSORS = "/log.v1.Cursors/CommitCursor", "/log.v1.Cursors/ListCursors"
 AT_ONCE = 250  # streams of a connection
 CONNECTIONS = 130 if attack.STRICT else 40
-SLOWEST = 0.5 if attack.STRICT else 5.0  # seconds that another client may wait, while all cores are busy for seconds
+SLOWEST = 0.5  # seconds that another client may wait in a benchmark
+MOST_WORK = 5.0  # CPU seconds that the leader may spend before that client has its turn
 check = checks.Checks()
 
 
@@ -53,7 +56,8 @@ def check_others_during(target, burst, at_follower=False):
     """Runs `burst` against the leader of three servers, or a follower. It prepares the calls, and returns a function that
     triggers them. Meanwhile another client makes calls to the leader all the time."""
     if not hasattr(target, "cluster"):
-        target.cluster = clusters.Cluster(target.workspace, flags=[] if attack.STRICT else clusters.CALM).start()
+        target.cluster = clusters.Cluster(target.workspace)
+        target.cluster.start() if attack.STRICT else target.cluster.start_without_timeouts()
     cluster = target.cluster
     leader = cluster.leader()
     term = clusters.servers_of(leader).term
@@ -64,12 +68,13 @@ def check_others_during(target, burst, at_follower=False):
         if trigger:
             trigger()
         slowest = 0
-        while time.monotonic() < end:
-            begun = time.monotonic()
+        while not slowest or time.monotonic() < end:
+            begun, used = time.monotonic(), leader.cpu_seconds()
             equal(other.reply(other.start(GET_SERVERS, b""), 60).status, 0, "status")
             slowest = max(slowest, time.monotonic() - begun)
+            true(leader.cpu_seconds() - used < MOST_WORK, "the burst was served before another client had its turn")
     attack.figure(f"{CONNECTIONS * AT_ONCE} calls at once: another client waited {slowest * 1000:.0f} ms at most")
-    true(slowest < SLOWEST, f"another client waited {slowest:.1f} s")
+    checks.in_time(slowest, SLOWEST, "another client's call")
     found = cluster.leader()
     equal((found.id, clusters.servers_of(found).term), (leader.id, term), "leader and term")
     for peer in victim.kept:

@@ -200,10 +200,8 @@ def a_stream_ends_with_its_token_and_with_the_key_of_its_token(target):
     # The server accepts a token for 30 s after its end, as clocks differ.
     expiring = [stream(token(exp=int(time.time()) - 27), method) for method in (consume, watch)]
     lasting, revoked = stream(token()), [stream(token(algorithm="RS256"), method) for method in (consume, watch)]
-    began = time.monotonic()
     for call in expiring:
         equal(stubs.failure(lambda: list(call)).code, grpc.StatusCode.UNAUTHENTICATED, "status of the expired token")
-    true(time.monotonic() - began < 10 * checks.PATIENCE, f"{time.monotonic() - began:.1f} s")
     server.keys.write_text(key_set(("ES256", "EdDSA")))
     for call in revoked:
         equal(stubs.failure(lambda: list(call)).code, grpc.StatusCode.UNAUTHENTICATED, "status of the removed key's token")

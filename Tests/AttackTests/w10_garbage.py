@@ -58,7 +58,7 @@ def random_bytes_instead_of_tls_do_not_crash_the_server(target):
     for number in range(RAW):
         octets = damaged(rng, valid) if number % 3 else rng.randbytes(rng.randint(0, 600))
         try:
-            with socket.create_connection((target.server.host, target.server.port), timeout=10) as plain:
+            with socket.create_connection((target.server.host, target.server.port), timeout=checks.HANG) as plain:
                 plain.sendall(octets)
                 # RST instead of FIN, so that the port can be used again at once.
                 plain.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))

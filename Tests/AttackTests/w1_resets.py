@@ -3,6 +3,8 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: w1_resets.py [--strict] [--long] [NAME...]
 """
 
+# bench:
+
 import sys
 import threading
 import time

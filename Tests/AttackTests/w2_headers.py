@@ -3,6 +3,8 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: w2_headers.py [--strict] [NAME...]
 """
 
+# bench:
+
 import sys
 
 import attack

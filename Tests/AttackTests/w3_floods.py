@@ -3,6 +3,8 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: w3_floods.py [--strict] [NAME...]
 """
 
+# bench:
+
 import _ssl
 import ctypes
 import struct

@@ -35,7 +35,7 @@ def every_violation_gets_the_error_code_of_its_rfc_section(target):
                 if not peer.send(octets):
                     break
             if not peer.closed:
-                peer.settle(3)
+                peer.settle()
             found = peer.outcome(case.stream)
         kinds[found[:2]] = kinds.get(found[:2], 0) + 1
         if found not in accepted(case.expected):

@@ -25,7 +25,7 @@ def check_statuses(target, cases, path):
             peer.send(peer.open(stream, path) + b"".join(
                 frame(DATA, 0, stream, octets[at:at + 16384]) for at in range(0, len(octets), 16384))
                 + frame(DATA, END_STREAM, stream, b""))
-            peer.until(lambda: "grpc-status" in peer.answers.get(stream, {}), 10)
+            peer.until(lambda: "grpc-status" in peer.answers.get(stream, {}))
             found = peer.answers.get(stream, {}).get("grpc-status")
             if found not in expected.split("|"):
                 wrong.append(f"{name}: {found}, not {expected}")
@@ -102,7 +102,7 @@ def a_message_may_be_split_into_frames_of_any_size(target):
             pieces = [GOOD[at:at + size] for at in range(0, len(GOOD), size)]
             octets = peer.open(stream, PRODUCE) + b"".join(frame(DATA, 0, stream, piece) for piece in pieces)
             peer.send(octets + frame(DATA, END_STREAM, stream, b""))
-            peer.until(lambda: "grpc-status" in peer.answers.get(stream, {}), 10)
+            peer.until(lambda: "grpc-status" in peer.answers.get(stream, {}))
             equal(peer.answers.get(stream, {}).get("grpc-status"), "0", f"status with pieces of {size}")
             cuts += len(pieces)
     attack.figure(f"{cuts} pieces")

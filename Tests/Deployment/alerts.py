@@ -153,7 +153,7 @@ def no_alert_is_left_out(_, prometheus):
 def main():
     checks.give_up_after(900)
     with servers.Workspace() as workspace:
-        cluster = clusters.Cluster(workspace, flags=[*clusters.CALM, "--storage-segment-bytes", "1MiB"])
+        cluster = clusters.Cluster(workspace, flags=[*clusters.CALM, "--raft-slow-disk-timeout", "2s", "--storage-segment-bytes", "1MiB"])
         prometheus = Prometheus(cluster)
         try:
             return check.run(cluster.start(), prometheus)

@@ -84,7 +84,7 @@ extension RealServerTests {
       options.start = .offset(1)
       let session = reader.session(options)
       try await session.begin()
-      let limit = ContinuousClock.now + .seconds(10)
+      let limit = ContinuousClock.now + .seconds(60)
       while session.start != .offset(7), .now < limit {
         try await Task.sleep(for: .milliseconds(5))
       }

@@ -7,19 +7,24 @@ import Testing
   private static let corpus = URL(filePath: #filePath).deletingLastPathComponent()
     .appending(path: "Corpus")
 
+  private func processorSeconds() -> Double {
+    var time = timespec()
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time)
+    return Double(time.tv_sec) + Double(time.tv_nsec) / 1e9
+  }
+
   @Test(arguments: FuzzTarget.allCases)
   func `no input of the corpus crashes, hangs or violates a property`(target: FuzzTarget) throws {
     let folder = Self.corpus.appending(path: target.rawValue)
     let files = try FileManager.default.contentsOfDirectory(atPath: folder.path).sorted()
     #expect(files.count > 3, "the corpus of \(target.rawValue) is missing")
-    let clock = ContinuousClock()
     for file in files {
       let input = try Data(contentsOf: folder.appending(path: file))
-      let started = clock.now
+      let started = processorSeconds()
       #expect(throws: Never.self, "\(target.rawValue)/\(file)") {
         try input.withUnsafeBytes { try target.run($0) }
       }
-      #expect(clock.now - started < .seconds(5), "\(target.rawValue)/\(file)")
+      #expect(processorSeconds() - started < 5, "\(target.rawValue)/\(file)")
     }
   }
 

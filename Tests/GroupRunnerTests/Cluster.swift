@@ -240,7 +240,7 @@ struct NeverHappened: Error, CustomStringConvertible {
 ///
 /// - Parameter what: the error's text if `body` never returns a value.
 func eventually<Value>(_ what: String, _ body: () throws -> Value?) async throws -> Value {
-  let end = NIODeadline.now() + .seconds(20)
+  let end = NIODeadline.now() + .seconds(60)
   while NIODeadline.now() < end {
     if let value = try body() { return value }
     try await Task.sleep(for: .milliseconds(10))

@@ -32,7 +32,7 @@ import Testing
       on: MultiThreadedEventLoopGroup.singleton.next())
     do {
       _ = try await channel.unary(
-        RaftMethod.deliver.path, message, metadata: metadata, timeout: .seconds(10))
+        RaftMethod.deliver.path, message, metadata: metadata, timeout: .seconds(60))
     } catch RPCError.status(let status) {
       await channel.close()
       return status

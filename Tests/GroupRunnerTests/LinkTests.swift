@@ -18,11 +18,15 @@ import Testing
     var refusals: [String] {
       told.filter { $0.contains("a server with a new data folder must be removed") }
     }
+    // The first connections count as open until their rejections arrive.
+    for _ in 0..<6_000 where refusals.isEmpty || leader.status.reachable.contains(other.id) {
+      try await Task.sleep(for: .milliseconds(10))
+      for case .linkLost(other.id, let reason) in leader.notices() { told.append(reason) }
+    }
     var wasReachable = 0
     for round in 0..<300 {
       try await Task.sleep(for: .milliseconds(10))
       for case .linkLost(other.id, let reason) in leader.notices() { told.append(reason) }
-      // The first connections count as open until their rejections arrive.
       if round > 100, leader.status.reachable.contains(other.id) { wasReachable += 1 }
     }
     // One for the connection for heartbeats, and one for that for entries.

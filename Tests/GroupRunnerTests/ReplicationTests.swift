@@ -140,7 +140,7 @@ import Testing
     let leader = try await cluster.leader()
     let follower = try #require(cluster.nodes.first { $0.id != leader.id })
     _ = await leader.runner?.append([record("one")])
-    await leader.runner?.transferLeadership(to: follower.id, within: .seconds(5), by: nil)
+    await leader.runner?.transferLeadership(to: follower.id, within: .seconds(60), by: nil)
     let next = try await eventually("the follower has not become the leader") {
       follower.status.role == .leader ? follower : nil
     }

@@ -53,7 +53,7 @@ import Testing
     var watch = try Watch(node, streamWindow: 16)
     let before = try await watch.next()
     for _ in 0..<100 where node.status.term < before.term + 4 {
-      try await cluster.leader().runner?.transferLeadership(within: .seconds(5), by: nil)
+      try await cluster.leader().runner?.transferLeadership(within: .seconds(60), by: nil)
     }
     let term = node.status.term
     #expect(term >= before.term + 4)

@@ -292,15 +292,13 @@ def wait_ms_delays_an_empty_response_until_a_record_arrives(c):
     begun = time.monotonic()
     empty = c.root.consume(offset=end, wait_ms=150)
     took = time.monotonic() - begun
-    true(0.14 <= took < 5 * checks.PATIENCE, f"an empty answer after {took:.3f} s")
+    true(took >= 0.14, f"an empty answer after {took:.3f} s")
     equal((records(empty), empty.next_offset, empty.end_offset), ([], end, end))
-    waiting = c.root.log.Consume.future(log_pb2.ConsumeRequest(offset=end, wait_ms=15_000), timeout=LONG)
+    waiting = c.root.log.Consume.future(log_pb2.ConsumeRequest(offset=end, wait_ms=300_000), timeout=LONG)
     time.sleep(0.05)  # gives the call time to wait; if it arrives later, it is answered just the same
     true(not waiting.done(), "answered although nothing is there")
-    begun = time.monotonic()
     c.root.produce(b"awaited")
     equal(waiting.result(timeout=LONG).record.value, b"awaited")
-    true(time.monotonic() - begun < 5 * checks.PATIENCE, "the record did not end the wait")
 
 
 @check

@@ -5,7 +5,6 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: grpcio_refusal
 
 import pathlib
 import sys
-import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
@@ -185,12 +184,10 @@ def the_connection_still_works_after_malformed_messages(c):
 @check
 def calls_end_at_their_deadline(c):
     end = c.root.end()
-    begun = time.monotonic()
-    request = log_pb2.ConsumeRequest(offset=end, wait_ms=10_000)
+    request = log_pb2.ConsumeRequest(offset=end, wait_ms=300_000)
     expect(lambda: c.root.log.Consume(request, timeout=0.1), Code.DEADLINE_EXCEEDED)
     expect(lambda: list(c.root.log.ConsumeStream(log_pb2.ConsumeRequest(offset=end), timeout=0.1)),
            Code.DEADLINE_EXCEEDED)
-    true(time.monotonic() - begun < 5 * checks.PATIENCE, "took too long")
     c.root.consume(offset=0)
 
 

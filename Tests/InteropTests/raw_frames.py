@@ -117,7 +117,7 @@ def tls_records_may_arrive_byte_by_byte(c):
     # The TLS records themselves arrive byte by byte, handshake included.
     incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
     tls = rawgrpc.tls_context(c.root).wrap_bio(incoming, outgoing, server_hostname="localhost")
-    with socket.create_connection((c.server.host, c.server.port), timeout=10) as plain:
+    with socket.create_connection((c.server.host, c.server.port), timeout=checks.HANG) as plain:
         plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
 
         def flush():
@@ -258,7 +258,7 @@ def streams_over_the_limit_are_refused_and_the_others_served(c):
     with c.connect() as connection:
         request = log_pb2.ConsumeRequest(offset=end, wait_ms=3_000).SerializeToString()
         streams = [connection.start(CONSUME, request) for _ in range(300)]
-        replies = [connection.reply(stream, timeout=15) for stream in streams]
+        replies = [connection.reply(stream, timeout=checks.HANG) for stream in streams]
     served = sum(1 for reply in replies if reply.status == 0)
     refused = sum(1 for reply in replies if reply.reset == 7 or reply.status == 8)
     equal(served + refused, 300, "served and refused (REFUSED_STREAM or RESOURCE_EXHAUSTED)")

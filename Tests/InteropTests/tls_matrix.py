@@ -3,6 +3,8 @@
 A refused client gets an alert, but no byte of HTTP/2, and one line of the server's log names the reason.
 """
 
+# bench:
+
 import pathlib
 import socket
 import ssl
@@ -26,7 +28,7 @@ from authority import Authority, Leaf, name, now, replace
 from checks import equal, true, within
 from stubs import log_pb2, log_pb2_grpc
 
-LONG = 10
+LONG = checks.HANG
 DAY = authority.DAY
 CLIENT = (ExtendedKeyUsageOID.CLIENT_AUTH,)
 check = checks.Checks()
@@ -264,7 +266,7 @@ def unfinished_handshakes_are_dropped_and_do_not_block_others(site):
     took = time.monotonic() - begun
     stop.set()
     thread.join()
-    true(took < 15 * checks.PATIENCE, f"the last was dropped after {took:.1f} s")
+    checks.in_time(took, 15, "dropping the last")
     site.calls_work()
     print(f"100 handshakes that never ended were dropped within {took:.1f} s; a new connection and call took at most "
           f"{slowest * 1000:.0f} ms beside them")
@@ -276,7 +278,7 @@ def a_flood_of_handshakes_does_not_block_others(site):
     def flood():
         for _ in range(250):
             try:
-                with socket.create_connection(("127.0.0.1", site.server.port), timeout=5) as plain:
+                with socket.create_connection(("127.0.0.1", site.server.port), timeout=checks.HANG) as plain:
                     plain.sendall(bytes.fromhex("1603010005010000"))
             except OSError:
                 pass

@@ -69,7 +69,7 @@ final class ClientRun: @unchecked Sendable {  // used by one test at a time
 
   /// Waits until standard error contains this text, for at most ten seconds.
   func says(_ text: String) async throws -> Bool {
-    let end = ContinuousClock.now + .seconds(10)
+    let end = ContinuousClock.now + .seconds(60)
     while !errorOutput.contains(text) {
       guard ContinuousClock.now < end else { return false }
       try await Task.sleep(for: .milliseconds(5))
@@ -100,7 +100,7 @@ final class ClientRun: @unchecked Sendable {  // used by one test at a time
   /// Waits until the client ends. Returns its exit code and the rest of its output.
   func ended() async throws -> (status: Int32, rest: String) {
     return try await blocking { [self] in
-      let limit = DispatchTime.now() + 20
+      let limit = DispatchTime.now() + 60
       let timer = DispatchSource.makeTimerSource()
       timer.setEventHandler { [self] in kill(process.processIdentifier, SIGKILL) }
       timer.schedule(deadline: limit)

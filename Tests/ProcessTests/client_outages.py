@@ -127,9 +127,9 @@ def clients_survive_another_program_on_the_port_of_their_server(cluster):
         thread = threading.Thread(target=serve, daemon=True)
         thread.start()
         for _ in range(3):
-            true(answered.acquire(timeout=15), "clients come")
+            true(answered.acquire(timeout=checks.HANG), "clients come")
         listener.shutdown(socket.SHUT_RDWR)
-        thread.join(15)
+        thread.join(checks.HANG)
     cluster.start()
     cluster.leader()
     check_both_continue(producer, follower, "503")

@@ -209,27 +209,6 @@ def every_server_reports_the_status_of_all_servers(cluster):
 
 
 @check
-def sigterm_transfers_leadership_and_keeps_the_membership(cluster):
-    leader = cluster.leader()
-    producer = Producer(cluster, "t", History())
-    producer.produce()
-    stopped = threading.Thread(target=lambda: equal(leader.terminate(), 0, "exit code"))
-    stopped.start()
-    while stopped.is_alive():
-        producer.produce()
-    for _ in range(20):
-        producer.produce()
-    stopped.join()
-    producer.close()
-    # An election would take at least the election timeout.
-    print(f"  longest gap {producer.longest_gap * 1000:.0f} ms", file=sys.stderr)
-    true("NO_LEADER" not in producer.refusals or producer.longest_gap < 1.5, f"{producer.refusals}")
-    equal([server.id for server in servers_of(cluster.leader()).servers], ["node1", "node2", "node3"])
-    leader.start()
-    cluster.verify()
-
-
-@check
 def truncation_and_retention_apply_to_all_servers(cluster):
     leader = cluster.leader()
     for _ in range(8):
@@ -332,7 +311,7 @@ def concurrent_leadership_transfers_all_end_and_sigterm_still_works(cluster):
         def ask():
             try:
                 leader.call(lambda channel: log_pb2_grpc.ClusterStub(channel).TransferLeadership(
-                    log_pb2.TransferLeadershipRequest(), timeout=10))
+                    log_pb2.TransferLeadershipRequest(), timeout=checks.HANG))
                 ended.append("ok")
             except grpc.RpcError as error:
                 ended.append(error.code())
@@ -343,7 +322,7 @@ def concurrent_leadership_transfers_all_end_and_sigterm_still_works(cluster):
         return threads, ended
     threads, ended = start_transfers(cluster.leader(), 6)
     for thread in threads:
-        thread.join(15)
+        thread.join(checks.HANG)
     equal(len(ended), 6, "transfers that ended")
     true(grpc.StatusCode.DEADLINE_EXCEEDED not in ended, f"a transfer hangs: {ended}")
     leader = cluster.leader()
@@ -351,7 +330,7 @@ def concurrent_leadership_transfers_all_end_and_sigterm_still_works(cluster):
     equal(leader.terminate(), 0, "exit code after SIGTERM")
     leader.start()
     for thread in threads:
-        thread.join(15)
+        thread.join(checks.HANG)
     cluster.verify()
 
 

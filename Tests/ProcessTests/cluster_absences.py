@@ -28,12 +28,12 @@ check = checks.Checks()
 class Reader:
     """A `distlog-client` that reads the log while servers come and go."""
 
-    def __init__(self, cluster, *words, first):
+    def __init__(self, cluster, *words, first, timeout="1h"):
         """- first: the servers whose addresses it gets, in this order."""
         root = cluster.root
         self.process = subprocess.Popen(
             [servers.program("distlog-client"), "--servers", ",".join(node.address for node in first), "--ca", root.ca,
-             "--cert", root.certificate, "--key", root.key, "--timeout", "3s", *words],
+             "--cert", root.certificate, "--key", root.key, "--timeout", timeout, *words],
             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         self.lines = []
         self.thread = threading.Thread(target=self._read, daemon=True)
@@ -207,7 +207,7 @@ def a_reader_continues_at_another_server_when_its_server_hangs(cluster):
         end = end_of(hangs)
         # One reader never ends, the other one ends after the next two records.
         reads = {2: ("tail", "--from", "tail:2"), 1: ("consume", "--from", "tail:1", "--to", str(end + 2))}
-        readers = {seen: Reader(cluster, *words, "--format", "%o", first=[hangs, *others]) for seen, words in reads.items()}
+        readers = {seen: Reader(cluster, *words, "--format", "%o", first=[hangs, *others], timeout="3s") for seen, words in reads.items()}
         for seen, reader in readers.items():
             reader.has([str(offset) for offset in range(end - seen, end)], "before")
         hangs.freeze()

@@ -9,6 +9,7 @@ After its restart, all servers have the same records.
 
 # test: --kind sync --calls 1-3 => cluster_disk_errors
 # test: --kind write --calls 1-3 => cluster_disk_errors
+# bench: --kind sync --calls 1-3 => cluster_disk_errors
 
 import argparse
 import errno
@@ -28,7 +29,7 @@ import servers
 from history import judge
 
 KINDS = {"sync": faults.SYNC, "write": faults.WRITE}
-NEW_LEADER_WITHIN = 1.0 * checks.PATIENCE  # seconds
+NEW_LEADER_WITHIN = 1.0  # seconds, in a benchmark
 
 
 def make_leader(cluster, node):
@@ -38,7 +39,7 @@ def make_leader(cluster, node):
     stub = clusters.log_pb2_grpc.ClusterStub
     request = clusters.log_pb2.TransferLeadershipRequest(to_id=node.id)
     try:
-        cluster.leader().call(lambda channel: stub(channel).TransferLeadership(request, timeout=10))
+        cluster.leader().call(lambda channel: stub(channel).TransferLeadership(request, timeout=checks.HANG))
     except grpc.RpcError:
         return False
     return cluster.leader() is node
@@ -81,7 +82,7 @@ def main():
         checks.true(cluster.verify()["same"], "all servers have the same records")
         for node in cluster.nodes:
             checks.equal(judge(load.history, clusters.read_all(node)), [], f"faults of {node.id}")
-        checks.true(max(took) <= NEW_LEADER_WITHIN, f"another leader only after {max(took):.2f} s")
+        checks.in_time(max(took), NEW_LEADER_WITHIN, "the change of leader")
         print(f"{options.kind} fails at calls {options.calls}: {len(load.history.acknowledged)} acknowledged, 0 lost, "
               f"another leader after {max(took):.2f} s at most")
         print("ok cluster_disk_errors")

@@ -49,7 +49,7 @@ def alarms(node):
     """The server's alarm messages by kind; empty while it does not answer."""
     try:
         answer = node.call(lambda channel: log_pb2_grpc.ClusterStub(channel).GetStatus(
-            log_pb2.GetStatusRequest(), timeout=10))
+            log_pb2.GetStatusRequest(), timeout=checks.HANG))
     except grpc.RpcError:
         return {}
     return {alarm.kind: alarm.message for alarm in answer.alarms}
@@ -62,7 +62,7 @@ def a_leader_and_a_follower_with_a_torn_write_accept_writes(workspace):
     tear(follower)
     follower.start()
     true("torn write" in follower.log(), "the follower's log was cut")
-    producer.produce(20, within=15)
+    producer.produce(20)
     equal(cluster.leader(), leader, "leader")
     third.start()
     cluster.verify()

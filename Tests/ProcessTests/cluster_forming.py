@@ -91,7 +91,7 @@ def a_joining_server_does_not_delay_the_bootstrap(workspace):
     equal(sorted(server.id for server in servers_of(cluster.leader(among=early + [late])).servers
                  if server.role == log_pb2.SERVER_ROLE_VOTER), ["node1", "node2", "node4"])
     for node in cluster.nodes:
-        equal(node.terminate(within=5), 0, "exit code")
+        equal(node.terminate(), 0, "exit code")
 
 
 @check
@@ -107,7 +107,7 @@ def servers_with_the_same_name_do_not_form_a_cluster(workspace):
         within(10, node.log, f"{node.id} has started")
         true("ready" not in node.log(), f"{node.id} is ready")
         # They can still be stopped.
-        equal(node.terminate(within=5), 0, "exit code")
+        equal(node.terminate(), 0, "exit code")
 
 
 @check
@@ -121,7 +121,7 @@ def servers_that_refuse_each_other_log_the_reason(workspace):
     within(10, lambda: why in first.log().replace("\\", ""), "the log names the reason")
     for node in cluster.nodes:
         within(10, node.log, f"{node.id} has started")
-        equal(node.terminate(within=5), 0, "exit code")
+        equal(node.terminate(), 0, "exit code")
 
 
 @check
@@ -131,7 +131,7 @@ def clients_get_not_ready_before_the_bootstrap(workspace):
     first.begin()
     within(10, lambda: "found 1 of 3 servers" in first.log(), "it waits")
     stubs.expect(lambda: servers_of(first), grpc.StatusCode.UNAVAILABLE, "NOT_READY")
-    equal(first.terminate(within=5), 0, "exit code")
+    equal(first.terminate(), 0, "exit code")
 
 
 def check_clusters_stay_separate(cluster, last, lost, id):

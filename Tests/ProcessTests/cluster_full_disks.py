@@ -11,6 +11,7 @@ stopped. Needs a user namespace; prints NOT TRIED without one.
 """
 
 # test: => cluster_full_disks
+# bench: => cluster_full_disks
 
 import argparse
 import contextlib
@@ -37,7 +38,7 @@ from smalldisks import FullDisk
 from stubs import log_pb2, log_pb2_grpc
 
 MIB = 1 << 20
-RESUMED_WITHIN = 5.0 * checks.PATIENCE
+RESUMED_WITHIN = 5.0  # seconds, in a benchmark
 
 
 class Load:
@@ -72,7 +73,7 @@ class Load:
 def serves_reads(node):
     def first(channel):
         request = log_pb2.ConsumeRequest(start=log_pb2.START_EARLIEST)
-        return log_pb2_grpc.LogStub(channel).Consume(request, timeout=10).record.offset
+        return log_pb2_grpc.LogStub(channel).Consume(request, timeout=checks.HANG).record.offset
     return node.call(first) == 0
 
 
@@ -81,7 +82,7 @@ def refuses_writes(node):
     # With free space, the record would also be refused, because of its expected offset.
     record = log_pb2.ProduceRequest(record=log_pb2.Record(value=bytes(1000)), expected_offset=1 << 60)
     try:
-        node.call(lambda channel: log_pb2_grpc.LogStub(channel).Produce(record, timeout=10))
+        node.call(lambda channel: log_pb2_grpc.LogStub(channel).Produce(record, timeout=checks.HANG))
         return False
     except grpc.RpcError as error:
         failure = stubs.Failure(error)
@@ -123,7 +124,7 @@ def one_fill(cluster, disks, load, whom, chance):
     freed = time.monotonic()
     within(30, lambda: load.count() > before, "records are accepted again")
     took = time.monotonic() - freed
-    true(took < RESUMED_WITHIN, f"it took {took:.1f} s")
+    checks.in_time(took, RESUMED_WITHIN, "resuming")
     for node in cluster.nodes:
         true(node.is_up(), f"{node.id} is up")
     return took
@@ -163,8 +164,9 @@ def check_limits_of_named_logs(workspace):
     client = Client(server)
     client.create("bulk")
     client.create("kept", retention_bytes=-1)
-    client.create("short", retention_bytes=-1, expires_unix_nano=time.time_ns() + 5 * 10**9)
+    client.create("short", retention_bytes=-1)
     client.produce("short", b"not for long")
+    checks.stretching(lambda factor: client.update("short", expires_unix_nano=time.time_ns() + factor * 5 * 10**9))()
     for number in range(100):
         client.produce("bulk", bytes(100_000))
         if number == 50:

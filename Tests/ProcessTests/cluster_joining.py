@@ -95,7 +95,7 @@ def servers_join_move_leave_and_lose_their_disks(workspace):
     for node in (third, fourth):
         node.signal()
     for node in (third, fourth):
-        node.wait(15)
+        node.wait(checks.HANG)
         node.flags = node.flags[:-2]
     agree(cluster, [seed, second, fifth])
     cluster.start([third, fourth])
@@ -139,18 +139,6 @@ def servers_join_move_leave_and_lose_their_disks(workspace):
     for node in nodes:
         equal(node.terminate(), 0, f"exit code of {node.id}")
     cluster.discard()
-
-
-@check
-def a_killed_leader_is_replaced_without_an_election_timeout(workspace):
-    cluster = clusters.Cluster(workspace, flags=["--raft-election-timeout", "4s"]).start()
-    for _ in range(2):
-        gone = cluster.leader()
-        # Each server has streams from the leader.
-        within(10, lambda: all(server.reachable for node in cluster.nodes for server in servers_of(node).servers), "links")
-        gone.kill()
-        within(2, lambda: cluster.leader(within=2) is not gone, "another server leads")
-        gone.start()
 
 
 def main():

@@ -9,6 +9,8 @@ Prints `ok steady` or `ok replace`, and the measurements.
 
 # test: --calm steady --minutes 0.3 --cold-gib 0.2 => steady
 # test: --calm replace --records 80000 => replace
+# bench: steady --minutes 1 --cold-gib 0.5 => steady
+# bench: replace --records 200000 => replace
 
 import argparse
 import contextlib
@@ -150,9 +152,9 @@ def drop_from_page_cache(folder):
 
 def steady(options):
     kept = int(options.cold_gib * GIB)
-    flags = ["--logs-retention-bytes", str(kept + kept // 5), *options.flags]
+    flags = ["--logs-retention-bytes", str(kept + kept // 5)]
     with servers.Workspace() as workspace, printing_logs(clusters.Cluster(workspace, flags=flags)) as cluster:
-        cluster.start()
+        cluster.start_without_timeouts() if options.calm else cluster.start()
         leader = cluster.leader()
         cuts = Cuts(cluster) if options.cuts else None
         watch, streams = Watch(cluster, leader), [Stream(cluster, f"{number}" + "x" * 127) for number in range(2)]
@@ -204,8 +206,8 @@ def steady(options):
 
 
 def replace(options):
-    with servers.Workspace() as workspace, printing_logs(clusters.Cluster(workspace, flags=options.flags)) as cluster:
-        cluster.start()
+    with servers.Workspace() as workspace, printing_logs(clusters.Cluster(workspace)) as cluster:
+        cluster.start_without_timeouts() if options.calm else cluster.start()
         numbers = subprocess.Popen(["seq", str(options.records)], stdout=subprocess.PIPE)
         filling = client(cluster, "produce", stdin=numbers.stdout, stderr=subprocess.PIPE)
         numbers.stdout.close()
@@ -236,6 +238,7 @@ def replace(options):
             within(120, lambda: roles().get(added.id) == log_pb2.SERVER_ROLE_VOTER, "the added server is a voter")
             print(f"  {options.records} records: the added server had a vote after {time.monotonic() - begun:.1f} s")
             old.kill()
+            old.flags = []  # it is to campaign when it returns
             cluster.client("cluster", "remove", "--yes", old.id)
             within(20, lambda: old.id not in roles(), "the old one is removed")
             left = [node for node in cluster.nodes if node is not old]
@@ -274,8 +277,7 @@ def replace(options):
 
 def main():
     options = argparse.ArgumentParser()
-    options.add_argument("--calm", dest="flags", action="store_const", const=clusters.CALM, default=[],
-                         help="use a longer election timeout")
+    options.add_argument("--calm", action="store_true", help="no election timeout, so that a stall of the machine causes no election")
     kinds = options.add_subparsers(dest="kind", required=True)
     kind = kinds.add_parser("steady")
     kind.add_argument("--minutes", type=float, default=10)

@@ -16,6 +16,7 @@ Needs network namespaces; prints NOT TRIED without them.
 """
 
 # test: => all_rounds
+# bench: => all_rounds
 
 import argparse
 import pathlib
@@ -39,7 +40,7 @@ from history import judge
 from stubs import log_pb2, log_pb2_grpc
 
 KINDS = ("leader", "follower", "all", "mute", "deaf", "one-way", "bridge")
-RESUMED_WITHIN = 5.0 * checks.PATIENCE
+RESUMED_WITHIN = 5.0  # seconds, in a benchmark
 
 
 class Reader(threading.Thread):
@@ -131,6 +132,7 @@ def seconds_to_acknowledgement(load, what):
         later = load.history.requests[sent:]
         return any(values[0] in load.history.acknowledged for values in later)
     within(RESUMED_WITHIN, holds, f"a record is acknowledged {what}")
+    checks.in_time(time.monotonic() - begun, RESUMED_WITHIN, f"a write {what}")
     return time.monotonic() - begun
 
 

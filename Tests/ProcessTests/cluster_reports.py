@@ -73,7 +73,7 @@ def verify_fails_while_a_server_that_lacks_records_catches_up(workspace):
     for node in cluster.nodes:
         node.kill()
         # Without a leader, no server catches up.
-        node.flags = [*FLAGS[:2], "--raft-election-timeout", "30s"]
+        node.flags = [*FLAGS[:2], "--raft-election-timeout", "1h"]
     cluster.start()
     within(20, lambda: cluster.client("cluster", "status", code=10).count(b"does not answer") == 0, "all servers answer")
     cluster.client("cluster", "verify", "--timeout", "2s", servers_at=leader.address, code=10, says=f"{full.id} is catching up")

@@ -4,6 +4,7 @@
 """
 
 # test: --kills 5
+# bench: --kills 5
 
 import argparse
 import itertools
@@ -87,8 +88,8 @@ class Consumer:
 
     def kill(self):
         self.process.kill()
-        self.process.wait(10)
-        self.reader.join(10)
+        self.process.wait(checks.HANG)
+        self.reader.join(checks.HANG)
 
     def failure(self):
         """What the process has reported, if it has ended."""
@@ -160,7 +161,7 @@ def kill_consumers(cluster, options, language, command):
         position = json.loads(within(30, lambda: shown(cluster, language), "a server shows the cursor")).get("nextOffset", 0)
         true(moved <= position <= before[-1] + 1, f"the cursor moved from {moved} to {position}, read up to {before[-1]}")
         moved = position
-    true(fastest < 10 * EVERY, f"even the fastest second commit of a {language} consumer took {fastest:.1f} s")
+    checks.in_time(fastest, 10 * EVERY, f"the fastest second commit of a {language} consumer")
     print(f"  {language}: {options.kills} kills, {leaders} of the leader, {moved} records, {repeated} repeated", flush=True)
 
 
@@ -305,18 +306,22 @@ def consumers_leave_a_server_that_is_cut_off(workspace, options):
 
 @check
 def consumers_leave_a_server_whose_disk_hangs(workspace, options):
-    cluster = clusters.Cluster(workspace, flags=clusters.CALM)
+    cluster = clusters.Cluster(workspace, flags=[*clusters.CALM, "--raft-slow-disk-timeout", "2s"])
     disks = {node: faults.Faults(workspace, node) for node in cluster.nodes}
     cluster.start().client("produce", "before")
     cluster.verify()
     leader = cluster.leader()
     slow = next(node for node in cluster.nodes if node is not leader)
-    disks[slow]["delay"] = 100 * 10 ** 9
+    disks[slow]["delay"] = 3600 * 10 ** 9
     with stubs.channel(slow.address, cluster.root) as channel:
         log = log_pb2_grpc.LogStub(channel)
         log.Produce(log_pb2.ProduceRequest(record=log_pb2.Record(value=b"after")), timeout=30)
         # It does not wait the 5 s for the record that this server has acknowledged.
-        equal(log.Consume(log_pb2.ConsumeRequest(offset=0), timeout=4).record.value, b"before", "value")
+        # A server that did would miss this deadline each time.
+        def read():
+            call = log.Consume.future(log_pb2.ConsumeRequest(offset=0), timeout=4)
+            return call.code().name != "DEADLINE_EXCEEDED" and call.result()
+        equal(within(10, read, "the older record is served").record.value, b"before", "value")
     equal(cluster.client("consume", "--to", "2", servers_at=slow.address), b"before\nafter\n", "records")
 
 

@@ -3,6 +3,8 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: descriptors.py [NAME...]
 """
 
+# bench:
+
 import pathlib
 import resource
 import socket
@@ -102,7 +104,7 @@ def closed_by_peer(connection):
 
 def answers(server, workspace):
     try:
-        with Connection(server.address, workspace.certificate("root"), timeout=2) as connection:
+        with Connection(server.address, workspace.certificate("root")) as connection:
             request = log_pb2.ProduceRequest(record=log_pb2.Record(value=b"fresh")).SerializeToString()
             return connection.reply(connection.start("/log.v1.Log/Produce", request)).status == 0
     except OSError:
@@ -125,7 +127,7 @@ def accepting_backs_off_without_free_descriptors(workspace):
         begun = time.monotonic()
         for _ in range(50):
             produce(log)
-        true(time.monotonic() - begun < 5 * checks.PATIENCE, "calls on an open connection are slow")
+        checks.in_time(time.monotonic() - begun, 5, "50 calls on an open connection")
         resource.prlimit(server.pid, resource.RLIMIT_NOFILE, before)
         within(10, lambda: server.open_descriptors() >= now + 20, "the waiting connections are accepted")
         true(answers(server, workspace), "a new connection is served")

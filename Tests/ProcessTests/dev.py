@@ -222,7 +222,7 @@ def init_creates_a_valid_configuration(work):
     true(with_examples.endswith("ok\n") and "127.0.0.1:8081" in with_examples, with_examples)
     true("exists already" in run("init", file.parent, code=74), "it replaces nothing")
     context = f"source '{file.parent}/context.sh'; echo $DISTLOG_SERVERS; cat \"$DISTLOG_CA\" \"$DISTLOG_CERT\" \"$DISTLOG_KEY\""
-    told = subprocess.run(["bash", "-c", context], capture_output=True, text=True, timeout=10)
+    told = subprocess.run(["bash", "-c", context], capture_output=True, text=True, timeout=checks.HANG)
     true(told.stdout.startswith("127.0.0.1:8400\n-----BEGIN CERTIFICATE"), told.stdout + told.stderr)
     equal((told.returncode, told.stdout.count("PRIVATE KEY")), (0, 2), "files for a client")
 

@@ -18,6 +18,7 @@ sometimes with a power cut, and the next start must have all acknowledged record
 # test: --seed ${DISTLOG_FAULT_SEED:-1} --kind write --file /meta --calls 1 => disk_errors
 # test: --seed ${DISTLOG_FAULT_SEED:-1} --kind names --calls 1-5 => disk_errors
 # test: --seed ${DISTLOG_FAULT_SEED:-1} --kind unlink --calls 1,2 => disk_errors
+# bench: --kind sync --calls 1,2,40 => disk_errors
 
 import argparse
 import collections
@@ -43,7 +44,7 @@ from kill_rounds import Producer, Reader
 from stubs import health_pb2, health_pb2_grpc, log_pb2, log_pb2_grpc
 
 LONG = 30
-FENCED_WITHIN = 1.0 * checks.PATIENCE  # seconds after the fault
+FENCED_WITHIN = 1.0  # seconds after the fault, in a benchmark
 ROUNDS_A_FOLDER = 20  # then a new folder, because each check reads the whole log
 KINDS = {
     "write": faults.WRITE, "sync": faults.SYNC, "names": faults.RENAME | faults.UNLINK | faults.TRUNCATE,
@@ -133,7 +134,7 @@ class Folder:
     def end(self, by_signal, variant, rng):
         """Ends the server, and removes what the disk has not kept."""
         if by_signal:
-            equal(self.server.terminate(within=10), 74, "exit code after a failed write")
+            equal(self.server.terminate(), 74, "exit code after a failed write")
         else:
             self.server.kill()
         self.faults.disarm()
@@ -172,7 +173,7 @@ def rounds(workspace, options, figures):
         folder.start()
         try:
             file, what, took = folder.fault(KINDS[options.kind], call, options.lasting, number % 2 == 1, options.file)
-            true(took <= FENCED_WITHIN, f"{took:.2f} s until writes were refused")
+            checks.in_time(took, FENCED_WITHIN, "refusing writes")
         except Exception as error:
             print(folder.server.log()[-3000:], file=sys.stderr)
             raise AssertionError(f"call {call} ({folder.faults.call} {folder.faults.path}): {error}") from error

@@ -34,7 +34,6 @@ class Setup:
         self.files("nobody", self.ca.leaf("nobody"))
         self.files("expired", self.ca.leaf(
             "root", lasts=-authority.DAY, begins=datetime.timedelta(days=-9)))
-        self.files("old-node", self.ca.leaf("node1", lasts=datetime.timedelta(seconds=3)))
         self.workspace = workspace
         self.server = self.serve("good")
 
@@ -50,14 +49,14 @@ class Setup:
             "--tls-cert", str(self.folder / f"{node}.pem"), "--tls-key", str(self.folder / f"{node}-key.pem"),
             "--tls-ca", str(self.folder / "ca.pem"), *flags, data=data).start()
 
-    def run(self, address=None, ca="ca", cert="root", key=None, extra=()):
+    def run(self, address=None, ca="ca", cert="root", key=None, extra=(), timeout="60s"):
         command = [
-            servers.program("distlog-client"), "--ca", self.folder / f"{ca}.pem", "--timeout", "3s", *extra,
+            servers.program("distlog-client"), "--ca", self.folder / f"{ca}.pem", "--timeout", timeout, *extra,
             "-o", "json"]
         if cert:
             command += ["--cert", self.folder / f"{cert}.pem", "--key", self.folder / f"{key or cert}-key.pem"]
         command += ["doctor", address or f"localhost:{self.server.port}"]
-        done = subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=30)
+        done = subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=120)
         report = json.loads(done.stdout)
         failed = [step for step in report["steps"] if step["state"] == "FAIL"]
         equal(report["healthy"], not failed, "healthy")
@@ -106,7 +105,7 @@ def a_plain_http_server_listens(setup):
                 except OSError:
                     return
                 with connection:
-                    connection.settimeout(2)
+                    connection.settimeout(checks.HANG)
                     try:
                         connection.recv(4096)
                         connection.sendall(b"HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\n\r\n")
@@ -122,7 +121,7 @@ def a_plain_http_server_listens(setup):
 def the_port_is_open_but_does_not_answer(setup):
     with socket.create_server(("127.0.0.1", 0)) as mute:
         setup.expect_failure("TLS, HTTP/2 and gRPC", ["did not answer within"], 69,
-                     address=f"localhost:{mute.getsockname()[1]}")
+                     address=f"localhost:{mute.getsockname()[1]}", timeout="3s")
 
 
 @check
@@ -161,8 +160,10 @@ def the_ca_file_is_missing(setup):
 
 
 @check
-def the_servers_certificate_has_expired(setup):
-    server = setup.serve("old", node="old-node")
+@checks.stretching
+def the_servers_certificate_has_expired(setup, factor):
+    setup.files("old-node", setup.ca.leaf("node1", lasts=datetime.timedelta(seconds=3 * factor)))
+    server = setup.serve(f"old{factor}", node="old-node")
     checks.within(10, lambda: setup.run(address=f"localhost:{server.port}")[0] == 76, "it expires")
     setup.expect_failure("TLS, HTTP/2 and gRPC", ["has expired on"], 76, address=f"localhost:{server.port}")
     equal(server.terminate(), 0)

@@ -9,6 +9,7 @@ call. The next start, without faults, has everything that was acknowledged.
 """
 
 # test: --seed ${DISTLOG_FAULT_SEED:-1} => errors_at_ends
+# bench: => errors_at_ends
 
 import argparse
 import collections
@@ -109,7 +110,7 @@ def stop(folder, call, rng):
     load(folder, 50)
     log_start = len(folder.server.log())
     folder.faults.arm(ALL, call)
-    code = folder.server.terminate(within=10)
+    code = folder.server.terminate()
     join_producers(folder)
     outcome = "never came"
     if folder.faults["faults"]:
@@ -127,7 +128,7 @@ def idle(workspace, options):
     folder = Folder(workspace, options, "idle")
     folder.start()
     load(folder, 6000)
-    equal(folder.server.terminate(within=10), 0, "exit code")  # not killed, because recovery also removes files
+    equal(folder.server.terminate(), 0, "exit code")  # not killed, because recovery also removes files
     join_producers(folder)
     folder.disk.begin()
     folder.server.flags += ["--logs-retention-bytes", "1MiB"]
@@ -137,8 +138,8 @@ def idle(workspace, options):
     within(LONG, lambda: folder.faults["fault_time"], "retention removes a file")
     with stubs.channel(folder.server.address, folder.credentials) as channel:
         took = folder.fenced(channel)
-        true(took <= FENCED_WITHIN, f"{took:.2f} s until health was NOT_SERVING")
-    check_error_report(folder, folder.server.terminate(within=10), folder.server.log()[log_start:])
+        checks.in_time(took, FENCED_WITHIN, "reporting NOT_SERVING")
+    check_error_report(folder, folder.server.terminate(), folder.server.log()[log_start:])
     folder.faults.disarm()
     folder.disk.begin()
     folder.finish()

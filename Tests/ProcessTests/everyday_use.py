@@ -55,7 +55,7 @@ class CLI:
         if child == 0:
             program = servers.program("distlog-client")
             os.execve(program, [program, *words], self.environment)
-        shown, end = b"", time.monotonic() + 20
+        shown, end = b"", time.monotonic() + checks.HANG
         try:
             while time.monotonic() < end:
                 if select.select([terminal], [], [], 0.1)[0]:
@@ -95,7 +95,7 @@ def reading_from_latest_next_or_end_returns_only_new_records(cli):
     for word in ("latest", "next", "end"):
         equal(cli.out("consume", "--from", word, "--to", "end"), "", word)
         reader = subprocess.Popen(
-            [servers.program("distlog-client"), "consume", "--from", word, "-n", "1", "--timeout", "3s"],
+            [servers.program("distlog-client"), "consume", "--from", word, "-n", "1", "--timeout", "60s"],
             env=cli.environment, stdout=subprocess.PIPE)
         try:
             # Writes records until the reader has determined its start.
@@ -315,20 +315,21 @@ def short_token(workspace, seconds):
 
 
 @check
-def a_consumer_waits_for_a_new_access_token(cli):
+@checks.stretching
+def a_consumer_waits_for_a_new_access_token(cli, factor):
     workspace = cli.workspace
     rules, token = workspace.path / "tokens.csv", workspace.path / "token"
     rules.write_text("p, token:alice, *, produce\np, token:alice, *, consume\n")
     server = workspace.server(
         "--tls-client-auth", "optional", "--auth-jwt-jwks", str(workspace.certificates / "tokens.jwks"),
-        "--auth-jwt-issuer", "distlog-dev", "--auth-jwt-audience", "distlog", "--acl-policy", str(rules), data="tokens")
+        "--auth-jwt-issuer", "distlog-dev", "--auth-jwt-audience", "distlog", "--acl-policy", str(rules), data=f"tokens{factor}")
     server.start()
     alice = {"DISTLOG_SERVERS": f"localhost:{server.port}", "DISTLOG_TOKEN_FILE": str(token)}
     token.write_text(short_token(workspace, 600))
     cli.run("produce", "one", **alice)
-    token.write_text(short_token(workspace, 10))
+    token.write_text(short_token(workspace, 10 * factor))
     reader = subprocess.Popen(
-        [servers.program("distlog-client"), "consume", "--follow", "--timeout", "20s"], env=cli.environment | alice,
+        [servers.program("distlog-client"), "consume", "--follow", "--timeout", "1h"], env=cli.environment | alice,
         stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     try:
         equal(reader.stdout.readline(), b"one\n")
@@ -340,8 +341,8 @@ def a_consumer_waits_for_a_new_access_token(cli):
     finally:
         reader.kill()
         reader.communicate()
-    token.write_text(short_token(workspace, 5))
-    said = cli.run("consume", "--follow", "--timeout", "3s", code=77, **alice).stderr.decode()
+    token.write_text(short_token(workspace, 5 * factor))
+    said = cli.run("consume", "--follow", "--timeout", f"{3 * factor}s", code=77, **alice).stderr.decode()
     true("did not answer" not in said and "no server" not in said, said)
     equal(server.terminate(), 0)
 

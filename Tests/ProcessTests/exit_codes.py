@@ -31,10 +31,10 @@ class Scripted(log_pb2_grpc.LogServicer):
         context.abort(self.code, "as the script says")
 
 
-def client(workspace, port, *arguments):
+def client(workspace, port, *arguments, timeout=60):
     root = workspace.certificate("root")
     return [servers.program("distlog-client"), "--servers", f"localhost:{port}", "--ca", root.ca, "--cert",
-            root.certificate, "--key", root.key, "--timeout", "3s", *arguments]
+            root.certificate, "--key", root.key, "--timeout", f"{timeout}s", *arguments]
 
 
 def preloading(workspace, name):
@@ -44,7 +44,8 @@ def preloading(workspace, name):
 
 
 @check
-def each_grpc_status_has_its_exit_code(workspace):
+@checks.stretching
+def each_grpc_status_has_its_exit_code(workspace, factor):
     node = workspace.certificate("node1")
     pair = (pathlib.Path(node.key).read_bytes(), pathlib.Path(node.certificate).read_bytes())
     server = grpc.server(futures.ThreadPoolExecutor(2))
@@ -58,7 +59,7 @@ def each_grpc_status_has_its_exit_code(workspace):
             (Code.DEADLINE_EXCEEDED, 75), (Code.UNAUTHENTICATED, 77), (Code.PERMISSION_DENIED, 77),
             (Code.UNIMPLEMENTED, 76), (Code.OUT_OF_RANGE, 11), (Code.DATA_LOSS, 1)):
         script.code = status
-        done = subprocess.run(client(workspace, port, "servers"), capture_output=True, text=True, timeout=30)
+        done = subprocess.run(client(workspace, port, "servers", timeout=3 * factor), capture_output=True, text=True, timeout=30 * factor)
         equal(done.returncode, code, f"exit code for {status.name} ({done.stderr})")
         true("as the script says" in done.stderr, done.stderr)
     server.stop(0)
@@ -108,7 +109,7 @@ def a_second_signal_ends_a_server_before_its_drain_timeout(workspace):
         server.signal()
         within(10, lambda: "draining" in server.log(), "it drains")
         server.signal()
-        code = server.wait(15)
+        code = server.wait(checks.HANG)
         true(code in (0, 130), f"exit code {code}")
 
 

@@ -15,6 +15,7 @@ none, the script prints NOT TRIED and passes.
 # test: --disk tmpfs --seed ${DISTLOG_FAULT_SEED:-1} => full_disk
 # test: --disk ext4 --seed ${DISTLOG_FAULT_SEED:-1} => full_disk
 # test: --disk ext3 --seed ${DISTLOG_FAULT_SEED:-1} => full_disk
+# bench: --disk tmpfs => full_disk
 
 import argparse
 import collections
@@ -43,7 +44,7 @@ MIB = 1 << 20
 LONG = 30
 DISK_MIB = 64
 FILLS_A_DISK = 4
-RESUMED_WITHIN = 5.0 * checks.PATIENCE
+RESUMED_WITHIN = 5.0  # seconds, in a benchmark
 Code = grpc.StatusCode
 
 
@@ -136,7 +137,7 @@ class SmallDisk:
                 self.produce(log, 10)
                 return time.monotonic() - begun
             except grpc.RpcError as error:
-                true(time.monotonic() - begun < RESUMED_WITHIN, f"still refused: {error.details()}")
+                true(time.monotonic() - begun < checks.HANG, f"still refused: {error.details()}")
                 time.sleep(0.02)
 
 
@@ -161,7 +162,7 @@ def check_retention_frees_space(disk):
                 disk.produce(log, 10)
                 break
             except grpc.RpcError as error:
-                true(time.monotonic() - begun < RESUMED_WITHIN, f"retention made no space: {error.details()}")
+                true(time.monotonic() - begun < checks.HANG, f"retention made no space: {error.details()}")
                 time.sleep(0.05)
         # Retention removes one segment at a time. At most one more than the limit stays.
         within(LONG, lambda: datafolder.bytes_on_disk(disk.server.data) <= 4 * MIB, "the log has shrunk")
@@ -183,7 +184,7 @@ def fill(disk, number, rng):
         if number % 3 == 2:
             return full, disk.free_space(log)
     if number % 3 == 0:
-        equal(disk.server.terminate(within=10), 0, "exit code with a full disk")
+        equal(disk.server.terminate(), 0, "exit code with a full disk")
     else:
         disk.server.kill()
     disk.fill_up(leaving=0)
@@ -208,13 +209,14 @@ def run(workspace, options):
         except BaseException:
             print(disk.server.log()[-3000:], file=sys.stderr)
             raise
+        checks.in_time(took, RESUMED_WITHIN, "resuming")
         files[full] += 1
         slowest = max(slowest, took)
         if number % FILLS_A_DISK == FILLS_A_DISK - 1 or number == options.fills - 1:
             found = judge(disk.history, disk.reader.read(disk.server, 0))
             true(not found, "; ".join(found))
             removed += check_retention_frees_space(disk)
-            equal(disk.server.terminate(within=10), 0, "exit code")
+            equal(disk.server.terminate(), 0, "exit code")
             acknowledged += len(disk.history.acknowledged)
             refused += disk.refused
             disk.disk.unmount()

@@ -39,7 +39,7 @@ def cluster(workspace, *flags):
 
 def page(node, path):
     try:
-        answer = web.ask(node.health, path=path, timeout=5)
+        answer = web.ask(node.health, path=path, timeout=checks.HANG)
         return answer.status, answer.body.decode()
     except OSError:
         return None, ""
@@ -53,7 +53,7 @@ def state(node):
 
 def over_grpc(node, *names):
     return [node.call(lambda channel: health_pb2_grpc.HealthStub(channel).Check(
-        health_pb2.HealthCheckRequest(service=name), timeout=10)).status for name in names]
+        health_pb2.HealthCheckRequest(service=name), timeout=checks.HANG)).status for name in names]
 
 
 def why(node):
@@ -107,7 +107,7 @@ def a_restarted_server_is_not_ready_before_it_has_caught_up(workspace):
 
 @check
 def a_server_that_stops_is_no_longer_ready(workspace):
-    made = cluster(workspace, "--shutdown-drain", "20s").start()
+    made = cluster(workspace, "--shutdown-drain", "1h").start()
     node = made.leader()
     with rawgrpc.Connection(node.address, made.root, timeout=30) as connection:
         # A call whose request has not arrived keeps the server from ending at once.

@@ -63,7 +63,7 @@ def main():
         for row in ROWS:
             print(f"{row[0]}: {run_under_load(folder, arguments.records, row)}, seed {arguments.seed}")
         folder.start()
-        equal(folder.server.terminate(within=10), 0, "exit code")
+        equal(folder.server.terminate(), 0, "exit code")
         print(f"{folder.acknowledged()} records acknowledged, 0 lost")
     print("ok interrupted_calls")
     return 0

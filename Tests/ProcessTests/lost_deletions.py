@@ -19,7 +19,7 @@ from logclient import Client, request
 from packing import FLAGS, MIB, alarms, await_packing, distlogd, files
 
 check = checks.Checks()
-NO_ELECTION = [*FLAGS[:2], "--raft-election-timeout", "30s"]
+NO_ELECTION = [*FLAGS[:2], "--raft-election-timeout", "1h"]
 OFFSETS = {"short": (10, 15), "default": (10, 15), "empty": (10, 10), "whole": (0, 10)}
 
 

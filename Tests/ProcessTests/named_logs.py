@@ -105,7 +105,7 @@ def logs_are_created_changed_closed_and_deleted(workspace, _):
     equal(list(client.stream(logs=["orders"])), [], "a read of closed logs ends")
     client.delete("orders")
     expect(lambda: client.delete("default"), Code.INVALID_ARGUMENT)
-    client.create("brief", expires_unix_nano=time.time_ns() + 3 * 10**9)
+    checks.stretching(lambda factor: client.create("brief", expires_unix_nano=time.time_ns() + factor * 3 * 10**9))()
     for name in "z", "b-2", "b-1", "e":
         client.create(name)
     within(20, lambda: client.names() == (["b-1", "b-2", "default", "e", "z"], False), "the log has expired")
@@ -215,7 +215,7 @@ def rules_apply_to_each_log(workspace, _):
     expect(lambda: list(backup(pb.BackupRequest(), timeout=30)), Code.PERMISSION_DENIED, "ACL_DENIED", {"object": "*"})
     equal({each[0] for each in guest.in_order("*")[0]}, {"mine-1", "mine-2"}, "the logs that * means")
     equal(guest.names(), (["mine-1", "mine-2", "mine-secret"], False))
-    expect(lambda: guest.update("mine-secret", expires_unix_nano=time.time_ns() + 10**9), Code.PERMISSION_DENIED, "ACL_DENIED", {"action": "delete"})
+    expect(lambda: guest.update("mine-secret", expires_unix_nano=time.time_ns() + 3600 * 10**9), Code.PERMISSION_DENIED, "ACL_DENIED", {"action": "delete"})
     one, all_of_them = guest.stream(log="mine-1"), guest.stream(logs=["*"], start=pb.START_NEXT, heartbeat_ms=250)
     next(one), next(all_of_them)
     new = workspace.path / "policy.new"

@@ -34,7 +34,7 @@ def main():
             found = index.stat()
             true(found.st_size > 1 << 20, f"{index.name} has {found.st_size} bytes")
             true(found.st_blocks * 512 >= found.st_size, f"{index.name} takes {found.st_blocks * 512} bytes on the disk")
-        equal(server.terminate(within=10), 0, "exit code")
+        equal(server.terminate(), 0, "exit code")
     print("ok no_fallocate")
     return 0
 

@@ -19,7 +19,7 @@ import stubs
 from checks import equal, true
 from stubs import log_pb2, log_pb2_grpc
 
-LONG = 20
+LONG = checks.HANG
 check = checks.Checks()
 
 

@@ -25,15 +25,16 @@ from stubs import log_pb2, log_pb2_grpc
 check = checks.Checks()
 
 
-def client_command(cluster, *words, at=None):
+def client_command(cluster, *words, at=None, timeout="4s"):
     return [servers.program("distlog-client"), "--servers", at or cluster.addresses(), "--ca", cluster.root.ca, "--cert",
-            cluster.root.certificate, "--tls-key", cluster.root.key, "--timeout", "4s", *words]
+            cluster.root.certificate, "--tls-key", cluster.root.key, "--timeout", timeout, *words]
 
 
 def output_of(cluster, *words, code=0, at=None):
     """The whole output of distlog-client. `code` is the expected exit code, or several possible ones."""
+    timeout = "4s" if code in (10, (69, 75)) else "50s"  # only reports of an outage wait for it
     done = subprocess.run(
-        client_command(cluster, *words, at=at), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60)
+        client_command(cluster, *words, at=at, timeout=timeout), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60)
     text = done.stdout + done.stderr
     true(done.returncode in (code if isinstance(code, tuple) else (code,)),
          f"exit code {done.returncode} of {' '.join(words)} ({text[-700:]})")
@@ -169,7 +170,7 @@ def doctor_reports_that_writes_have_stopped(cluster):
             within(30, lambda: "there is a leader again" in text(), "and when it is over")
         finally:
             tail.terminate()
-            tail.wait(10)
+            tail.wait(checks.HANG)
     wait_until_healthy(cluster)
 
 

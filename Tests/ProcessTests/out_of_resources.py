@@ -5,13 +5,14 @@
 The library in Tests/Faults returns EMFILE for open, ENOMEM for mmap or ENOSPC for fallocate, at call number k below the
 data folder and, without --once, at all later ones. Either the server does not start, with exit code 74 and a message
 that names the file. Or it starts: then writes that need the resource are refused with the reason, reads work, and
-writes succeed within five seconds after the resource is available again, without a restart. The server must not crash
+writes succeed after the resource is available again, without a restart. The server must not crash
 without a message, or lose a record.
 """
 
 # test: --what open --seed ${DISTLOG_FAULT_SEED:-1} => out_of_resources
 # test: --what mmap --seed ${DISTLOG_FAULT_SEED:-1} => out_of_resources
 # test: --what fallocate --seed ${DISTLOG_FAULT_SEED:-1} => out_of_resources
+# bench: --what open => out_of_resources
 
 import argparse
 import collections
@@ -36,8 +37,8 @@ from kill_rounds import Producer, Reader
 from stubs import health_pb2, health_pb2_grpc, log_pb2, log_pb2_grpc
 
 LONG = 30
-LOAD_FOR = 1.5 * checks.PATIENCE  # seconds in which call k should occur; rounds without it are counted
-RESUMED_WITHIN = 5.0 * checks.PATIENCE
+LOAD = 20_000  # records within which call k should occur; rounds without it are counted
+RESUMED_WITHIN = 5.0  # seconds, in a benchmark
 ROUNDS_A_FOLDER = 10
 Code = grpc.StatusCode
 WHAT = {
@@ -90,12 +91,12 @@ def refused_start(folder, what):
 
 
 def load(folder, rng):
-    """Writes until the call has failed, or for LOAD_FOR seconds. Returns whether it has failed."""
+    """Writes until the call has failed, or for LOAD records. Returns whether it has failed."""
     for producer in folder.producers:
         producer.start(folder.server, folder.credentials)
-    end = time.monotonic() + LOAD_FOR
-    while not folder.faults["faults"] and time.monotonic() < end and folder.server.process.poll() is None:
-        time.sleep(0.002)
+    end = len(folder.history.acknowledged) + LOAD
+    checks.within(60, lambda: folder.faults["faults"] or len(folder.history.acknowledged) >= end
+                  or folder.server.process.poll() is not None, "the call fails, or the records are written")
     came = folder.faults["faults"] > 0
     time.sleep(rng.uniform(0, 0.05))  # a random time for further refusals, not a wait for an event
     return came
@@ -103,7 +104,7 @@ def load(folder, rng):
 
 def serves(folder, reason, lasting, came):
     """Without the resource, writes are refused with the reason, and reads work. Afterwards writes
-    succeed within five seconds."""
+    succeed."""
     with stubs.channel(folder.server.address, folder.credentials) as channel:
         log = log_pb2_grpc.LogStub(channel)
         refused = 0
@@ -130,8 +131,8 @@ def serves(folder, reason, lasting, came):
                 folder.produce(log)
                 break
             except grpc.RpcError as error:
-                if time.monotonic() - begun > RESUMED_WITHIN:
-                    raise AssertionError(f"still refused {RESUMED_WITHIN} s later: {error.details()}") from error
+                if time.monotonic() - begun > checks.HANG:
+                    raise AssertionError(f"still refused: {error.details()}") from error
                 time.sleep(0.05)
         return refused, time.monotonic() - begun
 
@@ -150,6 +151,7 @@ def one_round(folder, call, options, rng, figures):
         true(folder.server.process.poll() is None, f"the server died with {folder.server.process.poll()}")
         figures["never came"] += not came
         refused, took = serves(folder, reason, not options.once, came)
+        checks.in_time(took, RESUMED_WITHIN, "resuming")
         figures["refused"] += refused
         figures["came under load"] += came
         figures["slowest resumption, ms"] = max(figures["slowest resumption, ms"], int(took * 1000))
@@ -161,7 +163,7 @@ def one_round(folder, call, options, rng, figures):
 
 def stop_load(folder):
     """Ends the server with SIGTERM. Every producer gets a final status."""
-    equal(folder.server.terminate(within=10), 0, "exit code")
+    equal(folder.server.terminate(), 0, "exit code")
     for producer in folder.producers:
         producer.thread.join(LONG)
         true(not producer.thread.is_alive(), f"{producer.name} has no final status")
@@ -190,7 +192,7 @@ def main():
                 folder.judged()
                 with stubs.channel(folder.server.address, folder.credentials) as channel:
                     folder.produce(log_pb2_grpc.LogStub(channel))
-                equal(folder.server.terminate(within=10), 0, "exit code")
+                equal(folder.server.terminate(), 0, "exit code")
             except Exception as error:
                 print(folder.server.log()[-3000:], file=sys.stderr)
                 raise AssertionError(f"{options.what} {call} ({folder.faults.path}): {error}") from error

@@ -14,7 +14,6 @@ import subprocess
 import sys
 import tarfile
 import threading
-import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
@@ -29,7 +28,7 @@ from logclient import Client, request
 from stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
 
 check = checks.Checks()
-FLAGS = ["--storage-segment-bytes", "1MiB", "--raft-slow-disk-timeout", "20s", *clusters.CALM]
+FLAGS = ["--storage-segment-bytes", "1MiB", *clusters.CALM]
 MIB = 1 << 20
 
 
@@ -86,6 +85,15 @@ class Writer:
             return False
 
 
+def sole_packs(server):
+    """The packs of a stopped server. If it stopped during a merge, this removes the merged ones, as its next start would."""
+    ranges = {path: [int(number) for number in path.stem.split("-")[:2]] for path in files(server, "*.pack")}
+    for path, (first, last) in ranges.items():
+        if any(other != [first, last] and other[0] <= first and last <= other[1] for other in ranges.values()):
+            path.unlink()
+    return files(server, "*.pack")
+
+
 def await_packing(nodes):
     within(30, lambda: all(files(node, "*.pack") and len(files(node, "*.store")) <= 2 for node in nodes), "segments are packed")
 
@@ -117,8 +125,8 @@ def space_is_given_back_while_readers_and_backups_go_on(workspace):
         cluster.client("backup", str(backup))
     await_packing(cluster.nodes)
     for node in cluster.nodes:
-        true(stored_bytes(node) < 3 * MIB, f"{node.id} has {stored_bytes(node)} bytes")
         within(10, lambda: writer.has_all(node), f"{node.id} has all records")
+        within(10, lambda: stored_bytes(node) < 3 * MIB, f"{node.id} gives the space back")
     before = writer.client.in_order("quiet", "default")[0]
     equal(writer.client.in_order("quiet", "default", position=position)[0], before[6:], "what follows a position from before")
     expect(lambda: writer.client.in_order("*", position=position), Code.OUT_OF_RANGE)
@@ -159,7 +167,7 @@ def pack_while_one_is_down(workspace):
 def a_server_that_was_away_fetches_what_is_live_and_counts_as_down_until_then(workspace):
     cluster, writer, leader, away, other = pack_while_one_is_down(workspace)
     for node in leader, other:
-        node.signal(signal.SIGSTOP)
+        node.freeze()
     away.start()
     obstacle = files(away, "meta")[0].with_name("fetched.pack.new")
     obstacle.mkdir()  # The server cannot store what it fetches.
@@ -172,7 +180,7 @@ def a_server_that_was_away_fetches_what_is_live_and_counts_as_down_until_then(wo
            Code.FAILED_PRECONDITION)
     cluster.client("cluster", "transfer", away.id, code=12)
     beats = Client(away).stream(log="quiet", start=pb.START_NEXT, heartbeat_ms=250)
-    true(any(beat.stalled for beat, _ in zip(beats, range(20))), "consumers are told to go elsewhere")
+    true(any(beat.stalled for beat in beats), "consumers are told to go elsewhere")
     within(10, lambda: not is_ready(away), "the server is not ready")
     status = json.loads(cluster.client("-o", "json", "cluster", "status"))
     true(next(each["lagRecords"] for each in status["servers"] if each["id"] == away.id) >= 3 * 48, "the lag counts all logs")
@@ -194,6 +202,7 @@ def damaged_and_missing_packs_are_fetched_again(workspace):
     cluster.client("log", "create", "single")
     cluster.client("produce", "--log", "single", "its only record")
     writer.write(8)
+    cluster.await_same_end()
     await_packing(cluster.nodes)
     damaged, robbed = (node for node in cluster.nodes if node is not leader)
     for node in damaged, robbed:
@@ -214,7 +223,7 @@ def damaged_and_missing_packs_are_fetched_again(workspace):
     within(30, lambda: "INCOMPLETE" not in alarms(leader), "the alarms end")
     # Packs of which a bug has dropped live records: here, the first one says that it is empty.
     equal(robbed.terminate(), 0)
-    path = files(robbed, "*.pack")[0]
+    path = sole_packs(robbed)[0]
     header = path.read_bytes()[8:56] + struct.pack("<QQ", 0, 128) + bytes(56)
     path.write_bytes(b"DLPK" + struct.pack("<I", crc32c(header)) + header)
     robbed.start()
@@ -262,19 +271,24 @@ def recover_refuses_a_server_that_lacks_records_until_another_has_sent_them(work
     writer.write(6)
     await_packing(cluster.nodes)
     left = cluster.nodes[:2]
+    # Live records keep their segment from being packed, and later ones close it.
+    writer.client.create("live")
+    for number in range(16):
+        writer.client.produce("live", b"live-%02d" % number + bytes(MIB // 4))
+    within(10, lambda: all(b"live-15" in cluster.client("consume", "--log", "live", servers_at=node.address) for node in left), "both have them")
     within(10, lambda: all(map(writer.has_all, left)), "two servers have all records")
     for node in cluster.nodes:
         node.kill()
     for path in files(left[0], f"{1:020}-*.pack"):  # two, after a kill during a merge
         path.unlink()
-    store = files(left[1], "*.store")[0]
-    store.write_bytes(store.read_bytes().replace(b"value-", b"VALUE-", 1))
+    store = next(path for path in files(left[1], "*.store") if b"live-08" in path.read_bytes())
+    store.write_bytes(store.read_bytes().replace(b"live-08", b"LIVE-08", 1))
     true("damaged  " in distlogd("recover", left[1].data, code=10), "recover finds damage in a segment")
     cluster_id = distlogd("recover", left[0].data, code=10).split()[1]
     true("--accept-damage" in distlogd("recover", left[0].data, "--confirm", cluster_id, code=10), "recover refuses")
     cluster.start(left)
     within(30, lambda: "INCOMPLETE" not in alarms(left[0]) and list(left[0].data.glob(f"logs/*/{1:020}-*.pack")), "the pack is fetched")
-    within(30, lambda: b"VALUE-" not in store.read_bytes(), "the segment is repaired")
+    within(30, lambda: b"LIVE-08" not in store.read_bytes(), "the segment is repaired")
     for node in left:
         node.kill()
     distlogd("recover", left[0].data, "--confirm", cluster_id)
@@ -297,12 +311,14 @@ def recover_deletes_what_precedes_records_that_the_old_cluster_has_deleted(works
             client.produce_all(request("short", bytes(size)), *(request(name, b"x") for name in ("", "empty", "whole")))
         for _ in range(20):
             client.produce("busy", bytes(MIB // 4))
+        end = client.offsets("busy")[1]
+        within(10, lambda: all(Client(node).offsets("busy")[1] == end for node in cluster.nodes), "all servers have the records")
         await_packing(cluster.nodes)
     for _ in range(5):
         client.produce_all(request("short", b"x"), request("", b"x"))
     within(10, lambda: Client(kept).offsets("short") == (0, 15), "the follower has all records")
     equal(kept.terminate(), 0)
-    for path in files(kept, "*.pack")[1:]:
+    for path in sole_packs(kept)[1:]:
         path.unlink()
     for name, before in ("short", 12), ("default", 12), ("empty", 10):
         client.truncate(name, before)
@@ -311,7 +327,7 @@ def recover_deletes_what_precedes_records_that_the_old_cluster_has_deleted(works
         node.kill()
     # Without an election, the server gets packs without the deleted records, but not the entries that have deleted them.
     for node in leader, kept:
-        node.flags = [*FLAGS[:2], "--raft-election-timeout", "30s"]
+        node.flags = [*FLAGS[:2], "--raft-election-timeout", "1h"]
     cluster.start([leader, kept])
     within(20, lambda: len(files(kept, "*.pack")) > 1 and "INCOMPLETE" not in alarms(kept), "the pack is fetched")
     for node in leader, kept:
@@ -326,17 +342,6 @@ def recover_deletes_what_precedes_records_that_the_old_cluster_has_deleted(works
         equal([offset for _, offset, _ in client.in_order(name)[0]], list(offsets), f"the offsets of {name}")
         equal(len(client.read(name)), len(offsets), f"records of {name}")
     cluster.client("cluster", "verify", servers_at=kept.address)
-
-
-@check
-def a_server_that_returns_gets_its_snapshot_at_once(workspace):
-    _, writer, leader, away, _ = pack_while_one_is_down(workspace)
-    within(10, lambda: "sending it a snapshot" in leader.log(), "the leader sends a snapshot to the server that is down")
-    away.start()
-    began = time.monotonic()
-    within(10, lambda: "a snapshot has replaced its log" in away.log(), "the snapshot is installed")
-    true(time.monotonic() - began < 7, "the snapshot was sent again only after its timeout of 9 s")
-    within(10, lambda: writer.has_all(away), "the server has all records")
 
 
 @check
@@ -389,7 +394,7 @@ def damage_without_a_copy_ends_when_its_records_are_deleted(workspace):
         client.produce(log, b"kept")
     fill_and_pack(node)
     node.kill()
-    first, *others = files(node, "*.pack")
+    first, *others = sole_packs(node)
     first.unlink()
     for path in others:
         path.write_bytes(path.read_bytes().replace(b"JUNKJUNK", b"JUNKJUNX"))

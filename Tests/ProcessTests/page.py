@@ -2,8 +2,10 @@
 
     page.py [name of a check...]
 
-DISTLOG_SCREENSHOTS=docs writes the pictures of the README. The times are printed; DISTLOG_PATIENCE=1 holds them to their targets.
+DISTLOG_SCREENSHOTS=docs writes the pictures of the README. The times are printed; `make bench-stalls` holds them to their targets.
 """
+
+# bench:
 
 import json
 import os
@@ -102,8 +104,9 @@ def until(page, selector, pattern, seconds=10):
     """Waits for a text. Returns how long that took."""
     began = time.monotonic()
     while not re.search(pattern, text := page.inner_text(selector)):
-        true(time.monotonic() - began < seconds * checks.PATIENCE, f"{selector} has {text[:300]!r}, not {pattern!r}, after {seconds} s")
+        true(time.monotonic() - began < checks.HANG, f"{selector} has {text[:300]!r}, not {pattern!r}")
         page.wait_for_timeout(10)
+    checks.in_time(time.monotonic() - began, seconds, f"showing {pattern!r}")
     return time.monotonic() - began
 
 

@@ -3,6 +3,8 @@
     reload.py [--rotations 3] [--reload 200ms] [check...]
 """
 
+# bench:
+
 import argparse
 import pathlib
 import signal
@@ -24,7 +26,7 @@ from authority import Authority, replace
 from checks import equal, true, within
 from stubs import log_pb2, log_pb2_grpc
 
-LONG = 20
+LONG = checks.HANG
 ROTATIONS = 3
 RELOAD = "200ms"
 check = checks.Checks()
@@ -195,10 +197,10 @@ def a_revoked_client_is_disconnected_and_others_are_not(workspace):
             site.put(crl=site.ca.revocations(leaf.serial))
             error = stubs.failure(lambda: next(stream))
             took = time.monotonic() - begun
-            true(took < 10 * checks.PATIENCE, f"cut off after {took:.1f} s")
+            checks.in_time(took, 10, "cutting it off")
             equal(error.code, grpc.StatusCode.UNAVAILABLE, "the stream's end")
             stubs.expect(
-                lambda: log.GetServers(log_pb2.GetServersRequest(), timeout=3),
+                lambda: log.GetServers(log_pb2.GetServersRequest(), timeout=LONG),
                 grpc.StatusCode.UNAVAILABLE)
         stays.GetServers(log_pb2.GetServersRequest(), timeout=LONG)
     within(5, lambda: site.logs("was revoked") >= 2, "the log names the reason")
@@ -219,7 +221,7 @@ def no_client_is_accepted_without_a_current_revocation_list(workspace):
             site.put(crl=lists(site))
             within(10, lambda: site.logs(words), f"the log says: {words}")
             stubs.expect(
-                lambda: log.GetServers(log_pb2.GetServersRequest(), timeout=3), grpc.StatusCode.UNAVAILABLE)
+                lambda: log.GetServers(log_pb2.GetServersRequest(), timeout=LONG), grpc.StatusCode.UNAVAILABLE)
             site.put(crl=site.ca.revocations())
             within(10, lambda: works(log), "a good list lets clients in again")
         equal(site.server.terminate(), 0)
@@ -227,7 +229,7 @@ def no_client_is_accepted_without_a_current_revocation_list(workspace):
 
 def works(log):
     try:
-        log.GetServers(log_pb2.GetServersRequest(), timeout=1)
+        log.GetServers(log_pb2.GetServersRequest(), timeout=LONG)
         return True
     except grpc.RpcError:
         return False
@@ -248,16 +250,17 @@ def removing_a_ca_disconnects_its_clients(workspace):
 
 
 @check
-def a_client_is_disconnected_when_its_certificate_expires(workspace):
-    site = Site(workspace, "expiring", crl=False)
-    leaf = site.ca.leaf("root", lasts=__import__("datetime").timedelta(seconds=6))
+@checks.stretching
+def a_client_is_disconnected_when_its_certificate_expires(workspace, factor):
+    site = Site(workspace, f"expiring{factor}", crl=False)
+    leaf = site.ca.leaf("root", lasts=__import__("datetime").timedelta(seconds=6 * factor))
     folder = site.folder / "short"
     folder.mkdir()
     replace(folder / "root.pem", leaf.pem)
     replace(folder / "root-key.pem", leaf.key_pem)
     replace(folder / "ca.pem", site.ca.pem)
     with stubs.channel(site.server.address, servers.Credentials(folder, "root")) as channel:
-        stream = log_pb2_grpc.LogStub(channel).ConsumeStream(log_pb2.ConsumeRequest(offset=0), timeout=LONG)
+        stream = log_pb2_grpc.LogStub(channel).ConsumeStream(log_pb2.ConsumeRequest(offset=0), timeout=LONG + 6 * factor)
         equal(stubs.failure(lambda: next(stream)).code, grpc.StatusCode.UNAVAILABLE, "the stream's end")
     within(5, lambda: site.logs("the certificate expired while the client was connected"), "the log names the reason")
     equal(site.server.terminate(), 0)
@@ -283,7 +286,7 @@ def changed_access_rules_apply_to_open_streams(workspace):
         site.put(rules="p, root, *, describe\n")
         for call in (stream, produced):
             stubs.expect(lambda: next(call), grpc.StatusCode.PERMISSION_DENIED, "ACL_DENIED")
-        true(time.monotonic() - begun < 5 * checks.PATIENCE, "within 5 s")
+        checks.in_time(time.monotonic() - begun, 5, "ending the calls")
         producing.set()
         stubs.expect(lambda: log.Consume(log_pb2.ConsumeRequest(), timeout=LONG),
                      grpc.StatusCode.PERMISSION_DENIED, "ACL_DENIED")
@@ -348,7 +351,7 @@ def plain_http_clients_get_a_readable_error(workspace):
             true(b"gRPC over HTTP/2 and TLS" in answer, f"{answer}")
     with grpc.insecure_channel(site.server.address) as channel:
         error = stubs.failure(
-            lambda: log_pb2_grpc.LogStub(channel).GetServers(log_pb2.GetServersRequest(), timeout=3))
+            lambda: log_pb2_grpc.LogStub(channel).GetServers(log_pb2.GetServersRequest(), timeout=LONG))
         equal(error.code, grpc.StatusCode.UNAVAILABLE)
         true("gRPC over HTTP/2 and TLS" in error.message, error.message)
     within(5, lambda: site.logs("it speaks plain HTTP/1, not TLS") >= 2, "the log names HTTP/1")

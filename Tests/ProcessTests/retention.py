@@ -17,7 +17,7 @@ from ext4 import MOUNT, namespace, namespace_possible
 from stubs import expect, log_pb2, log_pb2_grpc
 
 MIB = 1 << 20
-LONG = 20
+LONG = checks.HANG
 check = checks.Checks()
 
 

@@ -3,6 +3,8 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: rough_peers.py [NAME...]
 """
 
+# bench:
+
 import pathlib
 import random
 import signal
@@ -39,16 +41,16 @@ class Context:
         return Connection(self.server.address, self.root, **options)
 
     def plain(self):
-        return socket.create_connection((self.server.host, self.server.port), timeout=10)
+        return socket.create_connection((self.server.host, self.server.port), timeout=checks.HANG)
 
     def answers(self, seconds=5):
-        """Makes a call on a new connection, which must be answered in time."""
+        """Makes a call on a new connection. `seconds` is its target in a benchmark."""
         begun = time.monotonic()
         with self.connect() as connection:
             request = produce_request(b"fresh")
             equal(connection.reply(connection.start(PRODUCE, request)).status, 0, "status")
         took = time.monotonic() - begun
-        true(took < seconds * checks.PATIENCE, f"a fresh call took {took:.2f} s")
+        checks.in_time(took, seconds, "a fresh call")
 
 
 def produce_request(value, size=0):
@@ -94,7 +96,7 @@ def an_invalid_http2_preface_closes_the_connection(c):
     plain = c.plain()
     with rawgrpc.tls_context(c.root).wrap_socket(plain, server_hostname="localhost") as tls:
         tls.sendall(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
-        tls.settimeout(10)
+        tls.settimeout(checks.HANG)
         try:
             while tls.recv(65536):
                 pass
@@ -178,6 +180,7 @@ def a_stalled_produce_stream_does_not_stall_its_connection(c):
         sent = 0
         while True:
             room = lambda: min(connection.send_windows[0], connection.send_windows[stalled])
+            true(connection.until(lambda: connection.send_windows[0] >= len(body)), "the connection's window")
             if not connection.until(lambda: room() >= len(body), 1):
                 break
             connection.data(stalled, body)
@@ -188,12 +191,12 @@ def a_stalled_produce_stream_does_not_stall_its_connection(c):
         for number in range(200):
             stream, head = connection.headers(PRODUCE)
             octets = rawgrpc.message(produce_request(b"beside", 1000))
-            true(connection.until(lambda: connection.send_windows[0] >= len(octets), 5), "the connection's window")
+            true(connection.until(lambda: connection.send_windows[0] >= len(octets)), "the connection's window")
             connection.write(head)
             connection.data(stream, octets, end=True)
             connection.update_window(stream, 65535)
             connection.update_window(0, 65535)
-            equal(connection.reply(stream, 10).status, 0, f"status of call {number}")
+            equal(connection.reply(stream).status, 0, f"status of call {number}")
         print(f"  {sent} requests until stalled; 200 calls beside in {time.monotonic() - begun:.2f} s", file=sys.stderr)
         # Once its responses are read, the stalled stream continues, too.
         connection.gives_back = True
@@ -234,12 +237,12 @@ def a_stalled_consumer_gets_an_error_with_its_next_offset(c):
         late.gives_back = True
         late.update_window(0, 1 << 20)
         late.update_window(streams[0], 1 << 20)
-        late.reply(streams[0], 10)
+        late.reply(streams[0])
         equal(reply.status, 10, f"status ({reply.header('grpc-message')})")
         true(b"CONSUMER_STALLED" in details(reply), "no reason CONSUMER_STALLED")
         got = sum(len(log_pb2.ConsumeResponse.FromString(octets).records) for octets in reply.messages)
         true(f"offset {got}" in reply.header("grpc-message"), f"{got} records came; {reply.header('grpc-message')}")
-        deaf.reply(streams[1], 10)
+        deaf.reply(streams[1])
         equal((deaf_reply.reset, deaf_reply.status), (8, None), "code of RST_STREAM (CANCEL), and status")
     equal(server.terminate(), 0, "exit code")
 

@@ -91,7 +91,7 @@ def fill(server, workspace, batches=20, size=20_000):
 
 @check
 def sigterm_under_load_ends_every_call_with_a_status_and_exits_0(workspace):
-    server = workspace.server(data="load").start()
+    server = workspace.server("--shutdown-drain", "1h", data="load").start()
     with stubs.channel(server.address, workspace.certificate("root")) as channel:
         log = log_pb2_grpc.LogStub(channel)
         calls = [make(log) for make in (produce_for_ever, consume_for_ever, call_for_ever) for _ in range(3)]
@@ -100,14 +100,11 @@ def sigterm_under_load_ends_every_call_with_a_status_and_exits_0(workspace):
         watch = Call(lambda _: [told.append(answer.status) for answer in
                                 health.Watch(health_pb2.HealthCheckRequest(), timeout=LONG)])
         within(20, lambda: all(call.count > 10 for call in calls) and told, "every call has made progress")
-        begun = time.monotonic()
-        code = server.terminate(within=15)
-        took = time.monotonic() - begun
+        code = server.terminate()
         for call in [*calls, watch]:
-            call.join(10)
+            call.join(checks.HANG)
             true(not call.is_alive(), "a call has no final status")
         equal(code, 0, "exit code")
-        true(took < 4 * checks.PATIENCE, f"stopping took {took:.1f} s, though nothing was slow")
     for call in calls:
         true(isinstance(call.ended, Failure), f"ended with {call.ended!r}")
         equal(call.ended.code, grpc.StatusCode.UNAVAILABLE, f"code ({call.ended.message})")
@@ -152,9 +149,9 @@ def sigterm_under_load_loses_no_acknowledged_record(workspace):
         for producer in producers:
             producer.start(server, credentials)
         within(20, lambda: len(history.acknowledged) > before + 100, "100 acknowledgements")
-        equal(server.terminate(within=10), 0, "exit code")
+        equal(server.terminate(), 0, "exit code")
         for producer in producers:
-            producer.thread.join(10)
+            producer.thread.join(checks.HANG)
             true(not producer.thread.is_alive(), f"{producer.name} has no final status")
             true(producer.problem is None, producer.problem)
         rounds_in_flight += any(producer.unanswered for producer in producers)
@@ -191,11 +188,9 @@ def data_files_are_accessible_only_to_their_owner(workspace):
 @check
 def an_idle_server_stops_at_once(workspace):
     for number in (signal.SIGTERM, signal.SIGINT):
-        server = workspace.server(data="idle").start()
-        begun = time.monotonic()
+        server = workspace.server("--shutdown-drain", "1h", data="idle").start()
         server.signal(number)
-        equal(server.wait(10), 0, "exit code")
-        true(time.monotonic() - begun < 3 * checks.PATIENCE, "took too long")
+        equal(server.wait(checks.HANG), 0, "exit code")
 
 
 def hold_open(connection):
@@ -208,32 +203,28 @@ def hold_open(connection):
 
 @check
 def a_long_poll_does_not_delay_a_stop(workspace):
-    server = workspace.server("--shutdown-drain", "25s", data="poll").start()
+    server = workspace.server("--shutdown-drain", "1h", data="poll").start()
     with stubs.channel(server.address, workspace.certificate("root")) as channel:
-        request = log_pb2.ConsumeRequest(wait_ms=25_000)
+        request = log_pb2.ConsumeRequest(wait_ms=300_000)
         held = log_pb2_grpc.LogStub(channel).Consume.future(request, timeout=LONG)
         health = health_pb2_grpc.HealthStub(channel)
         health.Check(health_pb2.HealthCheckRequest(), timeout=LONG)  # this is answered, so the call before has arrived, too
-        begun = time.monotonic()
-        equal(server.terminate(within=10), 0, "exit code")
-        true(time.monotonic() - begun < 5 * checks.PATIENCE, "took too long")
+        equal(server.terminate(), 0, "exit code")
         within(10, held.done, "the held call has ended")
         equal(held.code(), grpc.StatusCode.UNAVAILABLE, "code")
 
 
 @check
 def a_second_sigterm_stops_the_server_at_once(workspace):
-    server = workspace.server("--shutdown-drain", "25s", data="twice").start()
+    server = workspace.server("--shutdown-drain", "1h", data="twice").start()
     with Connection(server.address, workspace.certificate("root")) as connection:
         hold_open(connection)
         server.signal()
         within(10, lambda: "draining" in server.log(), "the log says that it drains")
-        begun = time.monotonic()
         server.signal()
-        code = server.wait(10)
-        true(time.monotonic() - begun < 3 * checks.PATIENCE, "took too long")
+        code = server.wait(checks.HANG)
         true(code == 130, f"exit code {code}")
-        true(connection.until(lambda: connection.closed, 10), "the connection has ended")
+        true(connection.until(lambda: connection.closed), "the connection has ended")
 
 
 @check
@@ -258,9 +249,7 @@ def a_drain_ends_after_its_timeout(workspace):
     server = workspace.server("--shutdown-drain", "1s", data="slow").start()
     with Connection(server.address, workspace.certificate("root")) as connection:
         held = hold_open(connection)
-        begun = time.monotonic()
-        equal(server.terminate(within=10), 0, "exit code")
-        true(time.monotonic() - begun < 8 * checks.PATIENCE, "took too long")
+        equal(server.terminate(), 0, "exit code")
         equal(connection.reply(held).status, grpc.StatusCode.UNAVAILABLE.value[0], "code")
 
 

@@ -3,6 +3,8 @@
     traces.py [name of a check...]
 """
 
+# bench:
+
 import collections
 import contextlib
 import pathlib
@@ -277,7 +279,9 @@ def a_flood_of_traces_and_a_collector_that_hangs_cost_only_spans(workspace):
         within(30, flood, "the queue is full")
         true(time.monotonic() - begun > 4, "a caller cannot fill the queue faster than its limit allows")
         true(value(samples(server), "distlog_trace_rate_limited_total", work="request") > 0, "traces above the limit are counted")
-        equal(server.terminate(within=5 * checks.PATIENCE), 0, "exit code")
+        begun = time.monotonic()
+        equal(server.terminate(), 0, "exit code")
+        checks.in_time(time.monotonic() - begun, 5, "stopping")
 
 
 @check
@@ -297,7 +301,7 @@ def calls_that_are_begun_slowly_and_completed_at_once_are_limited_too(workspace)
                 streams[connection] = [connection.open("/log.v1.Log/Produce", ("traceparent", new_trace()[1])) for _ in range(100)]
                 connection.settle()
                 time.sleep(1)  # stays below the limit of the rate
-            disk["delay"] = 60_000_000_000
+            disk["delay"] = 3600 * 10**9
             body = rawgrpc.message(log_pb2.ProduceRequest(record=record()).SerializeToString())
             for connection, own in streams.items():
                 connection.write(b"".join(rawgrpc.frame(0, 1, stream, body) for stream in own))

@@ -3,6 +3,7 @@
 discovery.py compares these names with those that the script declares. So a script that stops early fails.
 """
 
+import functools
 import os
 import sys
 import threading
@@ -12,6 +13,10 @@ import traceback
 # How much longer than on an idle machine anything may take. These tests find what hangs, not what is slow: in CI, others
 # write to the same disk at the same time, and a single sync can take seconds.
 PATIENCE = float(os.environ.get("DISTLOG_PATIENCE", 4))
+# Seconds after which a wait counts as hanging. A timeout that must not be the cause of an event is set far above this.
+HANG = 15 * PATIENCE
+# Whether this run is a benchmark (`make bench-stalls`), in which durations have targets.
+STRICT = "--strict" in sys.argv or bool(os.environ.get("DISTLOG_STRICT"))
 
 
 class Checks:
@@ -73,9 +78,29 @@ def true(holds, what):
         raise AssertionError(what)
 
 
+def in_time(took, target, what):
+    """Holds a duration to its target in a benchmark. In a test, only the event counts."""
+    true(not STRICT or took <= target, f"{what} took {took:.3f} s, the target is {target} s")
+
+
+def stretching(function):
+    """For a check that has to act before a lifetime ends, and then waits for that end. It gets a factor for its lifetimes as
+    its last argument. A machine that was too slow is given longer ones; a defect fails with all of them."""
+    @functools.wraps(function)
+    def stretched(*arguments):
+        for factor in 1, 4:
+            try:
+                return function(*arguments, factor)
+            except Exception as error:
+                print(f"{function.__name__} is repeated with longer lifetimes: {first_line(error)}", flush=True)
+        return function(*arguments, 16)
+    return stretched
+
+
 def within(seconds, holds, what):
-    """Waits until `holds()` returns a true value. Returns this value. Busy machines get `PATIENCE` times as long."""
-    end = time.monotonic() + seconds * PATIENCE
+    """Waits until `holds()` returns a true value, and returns it. `seconds` is ample on an idle machine; only a hang fails."""
+    seconds = max(seconds * PATIENCE, HANG)
+    end = time.monotonic() + seconds
     while True:
         value = holds()
         if value:
@@ -86,7 +111,9 @@ def within(seconds, holds, what):
 
 
 def give_up_after(seconds):
-    """Ends this process after `seconds`, so that no test waits forever."""
+    """Ends this process after `PATIENCE` times `seconds`, so that no test waits forever."""
+    seconds *= PATIENCE
+
     def end():
         print(f"FAIL gave up after {seconds} s", flush=True)
         for thread, frame in sys._current_frames().items():

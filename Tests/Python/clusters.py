@@ -1,5 +1,6 @@
 """Starts, watches and ends clusters of real `distlogd` processes on loopback."""
 
+import contextlib
 import datetime
 import ipaddress
 import json
@@ -21,11 +22,12 @@ import servers
 import stubs
 from stubs import log_pb2, log_pb2_grpc
 
-LONG = 30  # seconds
+LONG = checks.HANG  # seconds
 
 # For checks that do not test failover. On a busy machine, a process may get no CPU time for longer than the default election
 # timeout of 400 ms. Then the leader loses its leadership, as it should.
-CALM = ["--raft-election-timeout", "1500ms"]
+CALM = ["--raft-election-timeout", "1500ms", "--raft-slow-disk-timeout", "1h"]
+NO_TIMEOUTS = ["--raft-election-timeout", "1h", "--raft-slow-disk-timeout", "1h"]
 
 
 _reservations = []
@@ -154,6 +156,28 @@ class Cluster:
             node.await_ready()
         return self
 
+    def start_without_timeouts(self):
+        """Starts servers whose timers never cause an election or a resend. The first election needs a timer, so one server
+        has one until it has handed over."""
+        self.flags += NO_TIMEOUTS
+        first = self.nodes[0]
+        for node in self.nodes:
+            node.flags = node.flags + NO_TIMEOUTS
+        flags, first.flags = first.flags, first.flags + CALM
+        self.start()
+
+        def has_handed_over():
+            with contextlib.suppress(grpc.RpcError):
+                first.call(lambda channel: log_pb2_grpc.ClusterStub(channel).TransferLeadership(
+                    log_pb2.TransferLeadershipRequest(to_id=self.nodes[1].id), timeout=LONG))
+            return self.leader() is not first
+        checks.within(30, has_handed_over, "another server leads")
+        first.terminate()
+        first.flags = flags
+        first.start()
+        self.client("cluster", "health", "--wait", "--lag", "0", "--timeout", "50s")
+        return self
+
     def print_logs(self):
         """Prints the last lines of each server's log, to explain a failed check."""
         for node in self.nodes:
@@ -180,7 +204,7 @@ class Cluster:
             told = {}
             for node in among or self.up():
                 try:
-                    told[node.id] = servers_of(node)
+                    told[node.id] = servers_of(node, timeout=5)  # it may be frozen
                 except grpc.RpcError:
                     continue
             names = [answer.leader_id for answer in told.values()]
@@ -198,7 +222,7 @@ class Cluster:
         found = subprocess.run(
             [servers.program("distlog-client"), "--servers", servers_at or self.addresses(), "--ca", self.root.ca,
              "--cert", self.root.certificate, "--key", self.root.key, *words],
-            input=text, capture_output=True, timeout=timeout)
+            input=text, capture_output=True, timeout=timeout * checks.PATIENCE)
         checks.equal(found.returncode, code, f"exit code of {' '.join(words)} ({found.stderr.decode()[-300:]})")
         checks.true(says.encode() in found.stderr, f"{' '.join(words)} does not say {says!r}, but {found.stderr.decode()[-300:]!r}")
         return found.stdout
@@ -236,9 +260,9 @@ def check_removed_server_is_harmless(removed, others, go_on):
     checks.equal([state(node).term for node in others], [term] * len(others), "terms of the other servers")
 
 
-def servers_of(node):
+def servers_of(node, timeout=LONG):
     return node.call(lambda channel: log_pb2_grpc.LogStub(channel).GetServers(
-        log_pb2.GetServersRequest(include_learners=True), timeout=5))
+        log_pb2.GetServersRequest(include_learners=True), timeout=timeout))
 
 
 def first_offset(node):
@@ -315,7 +339,7 @@ class Producer:
         place = addresses.index(self.target) + 1 if self.target in addresses else 0
         return addresses[place % len(addresses)]
 
-    def produce(self, count=1, size=10, within=20):
+    def produce(self, count=1, size=10, within=checks.HANG):
         """Sends one request. Returns the response."""
         if self.identity is None:
             self.identity = self._retry(lambda: self._stub(log_pb2_grpc.ProducersStub).InitProducer(

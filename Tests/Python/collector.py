@@ -50,7 +50,7 @@ class Collector(trace_service_pb2_grpc.TraceServiceServicer):
 
     def __exit__(self, *_):
         self.open.set()
-        self._server.stop(0).wait(10)
+        self._server.stop(0).wait(checks.HANG)
 
     def Export(self, request, context):
         self.requests += 1

@@ -8,7 +8,7 @@ import servers
 import stubs
 from stubs import health_pb2_grpc, log_pb2, log_pb2_grpc
 
-LONG = 20  # seconds; no call here may take longer
+LONG = checks.HANG  # seconds; no call here may take longer
 
 
 class Client:

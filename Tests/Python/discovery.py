@@ -5,6 +5,7 @@ under `@check`. Comments at the start of a line change that:
 
     # test: --disk ext4                           one run for each such line, with these arguments
     # test: --rounds ${ROUNDS:-4} => all_rounds   the run has to print these names too, separated by commas
+    # bench: --rounds 20                          the same for `make bench-stalls`, where durations have targets
     # no test: `make test-upgrade` runs it        the script is not run
 """
 
@@ -44,19 +45,19 @@ class Run:
         return found + ([f"exit code {code}"] if code else [])
 
 
-def runs_of(script):
+def runs_of(script, kind):
     text = script.read_text()
     declared = re.findall(r"^@check\n(?:@.*\n)*def (\w+)", text, re.M)
     if re.search(r"^# no test: ", text, re.M) or not (declared or "__main__" in text):
         return []
     runs = []
-    for line in re.findall(r"^# test:(.*)", text, re.M) or [""]:
+    for line in re.findall(rf"^# {kind}:(.*)", text, re.M) or ([""] if kind == "test" else []):
         line = re.sub(r"\$\{(\w+):-([^}]*)\}", lambda found: os.environ.get(found[1]) or found[2], line)
         arguments, _, names = line.partition("=>")
         runs.append(Run(script, shlex.split(arguments), declared + [name.strip() for name in names.split(",") if name]))
     return runs
 
 
-def all_runs(tests=TESTS):
+def all_runs(tests=TESTS, kind="test"):
     scripts = [script for folder, pattern in FOLDERS.items() for script in sorted((tests / folder).glob(pattern))]
-    return [run for script in scripts for run in runs_of(script)]
+    return [run for script in scripts for run in runs_of(script, kind)]

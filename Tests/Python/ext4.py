@@ -26,7 +26,7 @@ def inside_own_mounts(as_root=True):
     prefix = ["unshare", "--mount", "--propagation", "private"]
     if os.geteuid() != 0:
         prefix.append("--map-root-user")
-    if subprocess.run([*prefix, "true"], capture_output=True, timeout=10).returncode:
+    if subprocess.run([*prefix, "true"], capture_output=True, timeout=60).returncode:
         return False
     os.environ[_MARK] = "1"
     os.execvp("unshare", [*prefix, sys.executable, *sys.argv])
@@ -83,7 +83,7 @@ def namespace():
 def namespace_possible(folder):
     try:
         command = [*namespace(), "sh", "-c", MOUNT, str(folder), "true"]
-        return subprocess.run(command, capture_output=True, timeout=10).returncode == 0
+        return subprocess.run(command, capture_output=True, timeout=60).returncode == 0
     except (OSError, subprocess.TimeoutExpired):
         return False
 

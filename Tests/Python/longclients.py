@@ -103,8 +103,8 @@ class Client:
     def kill(self):
         """Ends the process. When this returns, all its output has been read."""
         self.process.kill()
-        self.process.wait(10)
-        self.reader.join(10)
+        self.process.wait(60)
+        self.reader.join(60)
 
 
 def _end(descriptor, resets):
@@ -181,7 +181,7 @@ class Producer(Client):
         except subprocess.TimeoutExpired:
             self.kill()
             return f"{self.name} did not finish within {within} s: {self.log()[-400:]}"
-        self.reader.join(10)
+        self.reader.join(60)
         if code != 0:
             return f"{self.name} finished with {code}: {self.log()[-400:]}"
         if len(self.offsets) != self.written:

@@ -32,7 +32,7 @@ def inside_own_network():
         prefix.append("--map-root-user")
     trial = ("mount -t tmpfs tmpfs /run && ip link add cut type bridge && ip netns add trial && ip link add v0 type veth peer "
              "name v1 netns trial && ip netns exec trial true")
-    if subprocess.run([*prefix, "sh", "-c", trial], capture_output=True, timeout=10).returncode:
+    if subprocess.run([*prefix, "sh", "-c", trial], capture_output=True, timeout=60).returncode:
         return False
     os.environ[_MARK] = "1"
     os.execvp("unshare", [*prefix, sys.executable, *sys.argv])

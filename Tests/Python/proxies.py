@@ -11,7 +11,7 @@ class Proxies:
         self._open, self._silent = set(), set()
         self._loop = asyncio.new_event_loop()
         threading.Thread(target=self._loop.run_forever, daemon=True).start()
-        ports = [asyncio.run_coroutine_threadsafe(self._listen(*target), self._loop).result(10) for target in targets]
+        ports = [asyncio.run_coroutine_threadsafe(self._listen(*target), self._loop).result(60) for target in targets]
         self.addresses = [f"127.0.0.1:{port}" for port in ports]
         self.refused = 0  # connections that were closed because their server was down
 

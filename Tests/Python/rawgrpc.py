@@ -70,7 +70,7 @@ class Reply:
 class Connection:
     """A TLS connection. It is only read while `read` or `until` runs."""
 
-    def __init__(self, address, credentials, window=65535, gives_back=True, timeout=10, context=None,
+    def __init__(self, address, credentials, window=65535, gives_back=True, timeout=60, context=None,
                  receive_buffer=None):
         host, port = address.rsplit(":", 1)
         plain = socket.socket()

@@ -70,8 +70,12 @@ def main():
     parser.add_argument("--lanes", type=int, default=4)
     parser.add_argument("--first", metavar="COMMAND", help="a command with which one lane begins")
     parser.add_argument("--list", action="store_true", help="print the runs and exit")
+    parser.add_argument("--bench", action="store_true", help="run the `# bench:` lines, one at a time")
     options = parser.parse_args()
-    runs = [run for run in discovery.all_runs() if re.search(options.pattern, str(run))]
+    if options.bench:
+        options.lanes, os.environ["DISTLOG_STRICT"] = 1, "1"
+    found = discovery.all_runs(kind="bench" if options.bench else "test")
+    runs = [run for run in found if re.search(options.pattern, str(run))]
     if not runs:
         parser.error(f"no test matches {options.pattern!r}")
     if options.list:

@@ -11,9 +11,11 @@ import subprocess
 import tempfile
 import time
 
+import checks
+
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 READY = re.compile(r"^ready .*\brpc=(\S+):(\d+)")
-READY_WITHIN = 30  # seconds
+READY_WITHIN = checks.HANG  # seconds
 
 
 def program(name):
@@ -94,6 +96,8 @@ class Server:
             program("distlogd"), "serve", "--id", "node1", "--data", str(self.data),
             "--listen", f"{self.host}:0", "--expect", "1", "--tls-cert", node.certificate,
             "--tls-key", node.key, "--tls-ca", node.ca, "--acl-policy", str(policy)]
+        # A stop that waits for this timeout hangs.
+        command += ["--shutdown-drain", "1h"]
         # If a script is killed, its servers end, too.
         guard = shutil.which("setpriv")
         return ([guard, "--pdeathsig", "KILL"] if guard else []) + self.wrapper + command + self.flags
@@ -130,12 +134,12 @@ class Server:
             return
         if self.process.poll() is None:
             self.process.kill()
-        self._gone(10)
+        self._gone(checks.HANG)
 
     def freeze(self):
         """Sends SIGSTOP, and waits until all threads are stopped or blocked in a system call."""
         self.signal(signal.SIGSTOP)
-        end = time.monotonic() + 5
+        end = time.monotonic() + checks.HANG
         while time.monotonic() < end:
             states = [self._state(task) for task in pathlib.Path(f"/proc/{self.pid}/task").iterdir()]
             if all(state in "TD" for state in states) and "T" in states:
@@ -149,12 +153,12 @@ class Server:
     def signal(self, number=signal.SIGTERM):
         os.kill(self.process.pid, number)
 
-    def terminate(self, within=15):
+    def terminate(self, within=checks.HANG):
         """Sends SIGTERM. Returns the exit code."""
         self.signal()
         return self.wait(within)
 
-    def wait(self, within):
+    def wait(self, within=checks.HANG):
         try:
             return self._gone(within)
         except subprocess.TimeoutExpired:

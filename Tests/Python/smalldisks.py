@@ -16,7 +16,7 @@ from logclient import Client
 from stubs import log_pb2, log_pb2_grpc
 
 MIB = 1 << 20
-LONG = 20  # seconds
+LONG = checks.HANG  # seconds
 
 
 class FullDisk:

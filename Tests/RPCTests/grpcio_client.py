@@ -29,7 +29,7 @@ def failure(call, *arguments, **options):
     raise AssertionError("the call succeeded")
 
 
-assert unary(b"hello", timeout=10) == b"hello"
+assert unary(b"hello", timeout=60) == b"hello"
 assert unary(b"") == b""
 large = bytes(range(256)) * 12_000
 assert unary(large) == large

@@ -136,7 +136,7 @@ package final class ServerProcess: @unchecked Sendable {  // used by one test at
   }
 
   /// Sends SIGTERM, and returns the exit code.
-  package func terminate(withinSeconds limit: Double = 20) throws -> Int32 {
+  package func terminate(withinSeconds limit: Double = 60) throws -> Int32 {
     guard let process else { throw Failure(description: "distlogd is not running") }
     let ended = DispatchSemaphore(value: 0)
     process.terminationHandler = { _ in ended.signal() }
@@ -159,7 +159,7 @@ package final class ServerProcess: @unchecked Sendable {  // used by one test at
   /// Waits for a line in the log that contains all of these words, and returns it. Ignores the
   /// first `start` bytes. Returns nil after `limit` seconds.
   package func logLine(
-    containing words: [String], after start: Int = 0, withinSeconds limit: Double = 5
+    containing words: [String], after start: Int = 0, withinSeconds limit: Double = 60
   ) async throws -> String? {
     let end = ContinuousClock.now + .seconds(limit)
     while true {

@@ -1,0 +1,81 @@
+"""What a cluster does at once. Its timeouts are an hour, so a check hangs if a server waits for one."""
+
+import concurrent.futures
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
+
+import checks
+import clusters
+import servers
+from checks import equal, within
+from clusters import servers_of
+from history import History
+from logclient import Client
+from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+
+check = checks.Checks()
+
+
+def started(workspace, *flags):
+    cluster = clusters.Cluster(workspace, flags=flags).start_without_timeouts()
+    leader = cluster.leader()
+    within(10, lambda: all(server.reachable for node in cluster.nodes for server in servers_of(node).servers), "links")
+    return cluster, leader, [node for node in cluster.nodes if node is not leader]
+
+
+@check
+def sigterm_transfers_leadership_and_keeps_the_membership(workspace):
+    cluster, leader, _ = started(workspace)
+    producer = clusters.Producer(cluster, "t", History())
+    producer.produce()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        stopped = pool.submit(leader.terminate)
+        while not stopped.done():
+            producer.produce()
+    equal(stopped.result(), 0, "exit code")
+    for _ in range(20):
+        producer.produce()
+    producer.close()
+    equal([server.id for server in servers_of(cluster.leader()).servers], ["node1", "node2", "node3"])
+    leader.start()
+    cluster.verify()
+
+
+@check
+def a_killed_leader_is_replaced_without_an_election_timeout(workspace):
+    _, leader, others = started(workspace)
+    stubs = [rpc.ClusterStub(Client(node).channel) for node in others]
+    term = servers_of(leader).term
+    leader.kill()
+
+    def has_voted():
+        found = [stub.GetStatus(pb.GetStatusRequest(), timeout=checks.HANG) for stub in stubs]
+        # On a slow machine both may campaign at once. Only a timeout resolves a split vote.
+        return sorted(each.raft_state for each in found if each.term > term) in (["follower", "leader"], ["candidate"] * 2)
+    within(10, has_voted, "the others hold an election")
+
+
+@check
+def a_server_that_returns_gets_its_snapshot_at_once(workspace):
+    _, leader, (away, _) = started(workspace, "--storage-segment-bytes", "1MiB")
+    client = Client(leader)
+    oldest = min(leader.data.rglob("*.store"))
+    away.freeze()
+
+    def is_removed():
+        client.truncate("default", client.produce("", bytes(500_000), b"last").last_offset)
+        return not oldest.exists()
+    within(10, is_removed, "the leader removes entries that the server lacks")
+    client.produce("", b"after the removal")
+    away.kill()
+    within(10, lambda: "sending it a snapshot" in leader.log(), "the leader sends a snapshot to the server that is down")
+    away.start()
+    within(10, lambda: "a snapshot has replaced its log" in away.log(), "the snapshot is installed")
+    within(10, lambda: clusters.first_offset(away) == client.offsets("default")[0], "the server has the record")
+
+
+if __name__ == "__main__":
+    checks.give_up_after(120)
+    sys.exit(check.run_apart(servers.Workspace, only=sys.argv[1:]))
