@@ -15,7 +15,7 @@ export BUILD_FLAGS :=
 SWIFT_SOURCES := Package.swift Sources Tests Examples
 # Tests of values and of simulated disks only compute. All others have servers, files, threads or time limits, and run in lanes.
 SIMULATED_DISKS := (Backup|Damage|Fault|Inspection|Model|PowerCut|RandomRead|SegmentRepair|TimeLookUp|TornWrite)Tests
-ONLY_COMPUTE := ^((BootstrapTests|RaftCoreTests|LogGroupTests|SimulationTests)\.|CommitLogTests\.$(SIMULATED_DISKS)/)
+ONLY_COMPUTE := ^((BootstrapTests|RaftCoreTests|LogStateTests|LogGroupTests|SimulationTests)\.|CommitLogTests\.$(SIMULATED_DISKS)/)
 
 .PHONY: help deps deps-run deps-test build release run up down test test-go check fix ci simulations certs protos docs bench bench-stalls bench-logs old dist install \
 	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean
@@ -29,7 +29,7 @@ FAILED_SHORT_SEEDS := 900016 900150 900325 900372 1001852 1003093 1003255 100326
 FAILED_SPACE_SEEDS := 5100042 5200125 5200196 5200207
 
 # Where the simulator is built.
-SIM_BUILD := .build
+SIM_BUILD := .build/simulations
 # FAST=1 is for campaigns: the same runs, much faster. CI keeps the checks for overlapping accesses.
 # With -enable-cmo-everything, the compiler emits some functions twice.
 # Do not add -assume-single-threaded: the process that starts the runs has several threads.
@@ -83,7 +83,8 @@ check: deps-test ## format, layers, protos, documents, linters; then builds, and
 	swift build $(IMPORTS) $(BUILD_FLAGS)
 	@DISTLOG_BIN_DIR="$$(swift build --show-bin-path)" .tools/venv/bin/python -B Tests/Interfaces/interfaces.py
 
-fix: ## format the Swift sources in place
+fix: ## format the Swift sources, and list their imports in Package.swift
+	scripts/imports.py --fix
 	swift format --in-place --recursive $(SWIFT_SOURCES)
 
 # The simulator only computes. It is built, in a folder of its own, and runs in the time that all other steps leave.
@@ -122,7 +123,7 @@ docs: deps-run ## make the documentation of the two libraries; any warning is an
 	@scripts/docs.sh
 
 sim: deps-run ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated seconds each or LENGTH; MUTANTS=1 breaks each rule in turn; FAST=1
-	swift build -c release --scratch-path $(SIM_BUILD) $(IMPORTS) $(BUILD_FLAGS) $(SIM_FLAGS) --product distlog-sim
+	swift build -c release --scratch-path $(SIM_BUILD) $(IMPORTS) $(BUILD_FLAGS) $(SIM_FLAGS) -Xswiftc -DDISTLOG_MUTANTS --product distlog-sim
 	@"$$(swift build -c release --scratch-path $(SIM_BUILD) --show-bin-path)/distlog-sim" --seed $${SEED:-1} --seeds $${SEEDS:-100} \
 	  $${LENGTH:+--seconds $$LENGTH} $${PROFILE:+--profile $$PROFILE} $${NODES:+--nodes $$NODES} $${MUTANTS:+--mutants}
 
