@@ -42,8 +42,9 @@ let io: [Target] = [
   layer("IO", "TLS", uses: "COpenSSL", "COpenSSLStart"),
   layer("IO", "AccessTokens", uses: "Protobuf", "GRPCWire", "SavedText", "JSON", "COpenSSL"),
   layer("IO", "HTTP2", uses: "CNghttp2"),
+  layer("IO", "Serving", uses: "Protobuf", "GRPCWire", "Metrics", products: nio),
   layer(
-    "IO", "RPC", uses: "Protobuf", "GRPCWire", "Metrics", "CPlatform", "CZlib", "TLS", "HTTP2",
+    "IO", "RPC", uses: "Serving", "Protobuf", "GRPCWire", "Metrics", "CPlatform", "CZlib", "TLS", "HTTP2",
     products: nio + logging),
   layer(
     "IO", "HTTP1", uses: "TLS", "RPC",
@@ -60,19 +61,16 @@ let client: [Target] = [
 ]
 
 let node: [Target] = [
-  layer("Node", "LogState", uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog"),
-  layer(
-    "Node", "LogGroup",
-    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "LogState"),
+  layer("Node", "LogGroup", uses: "Protobuf", "GRPCWire", "Raft", "CommitLog"),
+  layer("Node", "GroupAccess", uses: "Raft", "LogAPI", "CommitLog", "Serving", "LogGroup", products: nio),
   layer(
     "Node", "GroupRunner",
-    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "TLS", "RPC", "LogState",
-    "LogGroup",
+    uses: "GroupAccess", "Protobuf", "GRPCWire", "Raft", "CommitLog", "TLS", "RPC", "LogGroup",
     products: nio),
   layer(
-    "Node", "LogService",
-    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "RPC",
-    "LogState", "LogGroup", "GroupRunner",
+    "Node", "LogOperations", uses: "GroupAccess", products: nio),
+  layer(
+    "Node", "GRPCFrontend", uses: "RPC", "LogOperations",
     products: nio),
   layer(
     "Node", "Settings",
@@ -89,8 +87,7 @@ let node: [Target] = [
     products: nio + logging),
   layer(
     "Node", "HTTPFrontend",
-    uses: "Protobuf", "GRPCWire", "JSON", "LogAPI", "HTTP1", "LogService", "AccessGate",
-    "Observability",
+    uses: "GRPCWire", "JSON", "LogAPI", "HTTP1", "LogOperations", "AccessGate", "Observability",
     products: nio + logging,
     embedding: "Page/page.html", "Page/page.css", "Page/page.js", "Page/records.js"),
   layer(
@@ -99,8 +96,7 @@ let node: [Target] = [
     products: nio + logging),
   layer(
     "Node", "Administration",
-    uses: "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "RPC", "LogGroup", "GroupRunner",
-    "LogService",
+    uses: "GRPCWire", "Raft", "LogAPI", "RPC", "LogGroup", "GroupRunner", "LogOperations",
     products: nio),
   layer(
     "Node", "Joining",
@@ -109,9 +105,8 @@ let node: [Target] = [
     products: logging),
   layer(
     "Node", "Agent",
-    uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "TLS", "RPC", "GroupRunner",
-    "LogService", "Settings", "AccessGate", "Observability", "HTTPFrontend", "Ports",
-    "Administration", "Joining",
+    uses: "CommitLog", "GroupRunner", "GRPCFrontend", "Settings", "AccessGate", "Observability",
+    "HTTPFrontend", "Ports", "Administration", "Joining",
     products: nio + logging),
 ]
 
@@ -166,9 +161,8 @@ let tests: [Target] = [
     "SimulatedDisk", "TestSupport"),
   test(
     "GroupRunnerTests",
-    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS", "RPC",
-    "LogState", "LogGroup", "GroupRunner", "LogService", "Administration", "TestSupport",
-    products: nio),
+    uses: "Protobuf", "GRPCWire", "Raft", "LogAPI", "CommitLog", "TLS", "RPC",
+    "LogGroup", "GroupRunner", "GRPCFrontend", "Administration", "TestSupport", products: nio),
   test(
     "SimulationTests",
     uses: "Raft", "CommitLog", "SimulatedDisk", "Simulator"),
@@ -192,9 +186,8 @@ let tests: [Target] = [
     "RPCTests", uses: "Protobuf", "GRPCWire", "TLS", "HTTP2", "RPC", "TestSupport",
     products: nio + logging + [.product(name: "NIOEmbedded", package: "swift-nio")]),
   test(
-    "LogServiceTests",
-    uses: "Protobuf", "GRPCWire", "LogAPI", "CommitLog", "LogState", "LogGroup", "LogService",
-    "TestSupport"),
+    "LogOperationsTests", uses: "GroupRunner", "LogOperations", "Administration", "TestSupport", products: nio),
+  test("GRPCFrontendTests", uses: "GroupRunner", "GRPCFrontend"),
   test("AccessGateTests", uses: "AccessControl", "LogAPI", "AccessGate"),
   test("SettingsTests", uses: "GroupRunner", "Settings"),
   test(

@@ -10,11 +10,11 @@ kind=${1:?thread or address}
 case $kind in
   thread)
     scratch=.build-tsan
-    suites='GroupRunnerTests|LogServiceTests|RPCTests|HTTP2Tests|DistlogClientTests|CommitLogTests|ObservabilityTests'
+    suites='GroupRunnerTests|LogOperationsTests|GRPCFrontendTests|RPCTests|HTTP2Tests|DistlogClientTests|CommitLogTests|ObservabilityTests'
     ;;
   address)
     scratch=.build-asan
-    suites='CommitLogTests|HTTP2Tests|TLSTests|AccessTokensTests|RPCTests|CodecTests|ProtobufTests|GRPCWireTests|LogServiceTests|FuzzTests'
+    suites='CommitLogTests|HTTP2Tests|TLSTests|AccessTokensTests|RPCTests|CodecTests|ProtobufTests|GRPCWireTests|LogOperationsTests|GRPCFrontendTests|FuzzTests'
     ;;
   *) echo "usage: $0 thread|address" >&2; exit 2 ;;
 esac

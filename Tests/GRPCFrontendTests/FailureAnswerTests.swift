@@ -5,7 +5,7 @@ import LogState
 import Protobuf
 import Testing
 
-@testable import LogService
+@testable import GRPCFrontend
 
 struct FailureAnswerTests {
   @Test func `requests with the same failure share one encoded response`() throws {

@@ -1,6 +1,6 @@
 import CommitLog
 import LogGroup
-@testable import LogService
+@testable import LogOperations
 import NIOCore
 import NIOPosix
 import GroupRunner

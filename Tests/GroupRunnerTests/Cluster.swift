@@ -1,13 +1,16 @@
 import Administration
 import ClusterProtocol
 import CommitLog
+import GRPCFrontend
+import GroupAccess
 import GroupRunner
 import LogGroup
-import LogService
+import LogOperations
 import NIOCore
 import NIOPosix
 import RPC
 import Raft
+import Serving
 import Synchronization
 import TLS
 import TestSupport
@@ -143,7 +146,7 @@ final class Node {
     self.service = service
     let slot = LogServiceSlot()
     slot.fill(service)
-    let methods = slot.methods { [tester] _ in
+    let methods = GRPCService.methods(of: slot) { [tester] _ in
       { call in
         call.connection.authorization = tester
         return nil

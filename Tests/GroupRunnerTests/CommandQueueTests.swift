@@ -1,11 +1,13 @@
 import CommitLog
 import Dispatch
 import GRPCWire
+import GroupAccess
 import LogAPI
 import LogGroup
-import LogService
+import LogOperations
 import NIOCore
 import RPC
+import Serving
 import Synchronization
 import Testing
 

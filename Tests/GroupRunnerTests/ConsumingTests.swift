@@ -2,7 +2,7 @@ import CommitLog
 import Dispatch
 import GroupRunner
 import LogAPI
-import LogService
+import LogOperations
 import NIOCore
 import Protobuf
 import RPC

@@ -1,5 +1,6 @@
 import CommitLog
 import Dispatch
+import GroupAccess
 import LogGroup
 import GroupRunner
 import TestSupport

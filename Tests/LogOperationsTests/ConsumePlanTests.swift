@@ -2,7 +2,7 @@ import GRPCWire
 import LogAPI
 import Testing
 
-@testable import LogService
+@testable import LogOperations
 
 @Suite struct ConsumePlanTests {
   private let available: Range<UInt64> = 10..<20

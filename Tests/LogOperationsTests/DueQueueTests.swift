@@ -1,6 +1,6 @@
 import Testing
 
-@testable import LogService
+@testable import LogOperations
 
 @Suite struct DueQueueTests {
   private final class Item {}

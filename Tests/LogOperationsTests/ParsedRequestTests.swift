@@ -1,7 +1,7 @@
 import LogAPI
 import Testing
 
-@testable import LogService
+@testable import LogOperations
 
 struct ParsedRequestTests {
   private let reader = ProduceRequestReader(.init(records: 10_000, headers: 64))

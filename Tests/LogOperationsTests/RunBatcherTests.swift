@@ -2,7 +2,7 @@ import CommitLog
 import TestSupport
 import Testing
 
-@testable import LogService
+@testable import LogOperations
 
 @Suite struct RunBatcherTests {
   /// Appends each value as a frame of its own. Returns the batches that a consumer with `limits`

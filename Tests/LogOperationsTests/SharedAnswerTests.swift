@@ -1,7 +1,7 @@
 import Synchronization
 import Testing
 
-@testable import LogService
+@testable import LogOperations
 
 @Suite(.timeLimit(.minutes(1))) struct SharedAnswerTests {
   /// Computes the answers 1, 2 and so on. Each waits for a call of `letOneGo`.

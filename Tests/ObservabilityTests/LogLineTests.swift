@@ -1,4 +1,4 @@
-import ClusterProtocol
+import GroupAccess
 import GroupRunner
 import Logging
 import Raft

@@ -1,5 +1,6 @@
 import GRPCWire
 import Protobuf
+import Serving
 
 /// An index of a FileDescriptorSet: files by name, and symbols by full name (google/protobuf/descriptor.proto).
 struct DescriptorCatalogue: Sendable {

@@ -1,4 +1,5 @@
 package import NIOCore
+import Serving
 
 /// Shares an event loop fairly between a server's connections. The loop must poll its sockets often, even if some
 /// connections are busy: otherwise small responses and Raft heartbeats would be late. So these things have to wait for

@@ -1,6 +1,7 @@
 import GRPCWire
 import Logging
 import NIOCore
+import Serving
 
 /// Counts and logs calls when they end.
 extension ServerLoop {

@@ -1,5 +1,5 @@
 package import GRPCWire
-import Protobuf
+package import Protobuf
 
 /// A timed operation in a trace. It is exported when it ends. Used by one thread at a time.
 ///
@@ -53,7 +53,7 @@ package final class Span {
 
   /// Sets the attributes `prefix.address` and `prefix.port`.
   package func setAddress(_ prefix: String, _ address: String) {
-    let host = ServerConnectionInfo.host(in: address)
+    let host = String(address[..<(address.lastIndex(of: ":") ?? address.endIndex)])
     set("\(prefix).address", host.filter { $0 != "[" && $0 != "]" })
     if let port = Int(address.dropFirst(host.count + 1)) { set("\(prefix).port", port) }
   }
@@ -85,7 +85,7 @@ package final class Span {
 
 extension WireWriter {
   /// Writes an opentelemetry.proto.common.v1.KeyValue with a text.
-  mutating func attribute(_ field: UInt32, _ key: String, _ text: String) {
+  package mutating func attribute(_ field: UInt32, _ key: String, _ text: String) {
     nested(field) { attribute in
       attribute.string(1, key)
       attribute.nested(2) { $0.string(1, text, always: true) }

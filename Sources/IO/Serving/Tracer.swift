@@ -19,10 +19,10 @@ package final class Tracer: Sendable {
   private static let chunkBytes = 512 << 10
 
   /// Spans for one request to the collector.
-  struct Chunk {
+  package struct Chunk {
     /// The encoded field `spans` of opentelemetry.proto.trace.v1.ScopeSpans.
-    var bytes: [UInt8] = []
-    var count = 0
+    package var bytes: [UInt8] = []
+    package var count = 0
   }
 
   private struct Queue {
@@ -122,7 +122,7 @@ package final class Tracer: Sendable {
 
   /// Follows the wall clock if that was set. Changes below a millisecond are ignored, because reading the clocks takes
   /// time, too, and would shift the spans of a trace against each other.
-  func readClocks() {
+  package func readClocks() {
     var time = timespec()
     clock_gettime(CLOCK_REALTIME, &time)
     let offset = UInt64(clamping: time.tv_sec) &* 1_000_000_000 &+ UInt64(time.tv_nsec) &- Self.now
@@ -148,17 +148,17 @@ package final class Tracer: Sendable {
     }
   }
 
-  var queuedChunks: Int { queue.withLock { $0.chunks.count } }
+  package var queuedChunks: Int { queue.withLock { $0.chunks.count } }
 
   /// Removes the oldest spans from the queue. Pass them to `putBack` or `done` afterwards.
-  func takeChunk() -> Chunk? {
+  package func takeChunk() -> Chunk? {
     queue.withLock { $0.chunks.isEmpty ? nil : $0.chunks.removeFirst() }
   }
 
-  func putBack(_ chunk: Chunk) { queue.withLock { $0.chunks.insert(chunk, at: 0) } }
+  package func putBack(_ chunk: Chunk) { queue.withLock { $0.chunks.insert(chunk, at: 0) } }
 
   /// - Parameter rejected: how many of the spans the collector has not accepted.
-  func done(_ chunk: Chunk, rejected: Int) {
+  package func done(_ chunk: Chunk, rejected: Int) {
     queue.withLock { queue in
       queue.bytes -= chunk.bytes.count
       queue.exported += chunk.count - rejected

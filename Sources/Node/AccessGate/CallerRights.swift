@@ -4,6 +4,7 @@ import Glibc
 import LogAPI
 import Protobuf
 import RPC
+import Serving
 
 /// A caller of gRPC methods with its cached rights, so that the rules are not evaluated for every call. Used on one
 /// event loop.

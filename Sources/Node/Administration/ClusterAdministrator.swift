@@ -1,9 +1,9 @@
-package import ClusterProtocol
-package import GRPCWire
+import GRPCWire
+import GroupAccess
 package import GroupRunner
 package import LogAPI
 import LogGroup
-package import LogService
+package import LogOperations
 import NIOCore
 import RPC
 import Raft
@@ -164,7 +164,7 @@ package struct ClusterAdministrator: ClusterOperations {
   // MARK: - Membership
 
   /// Adds the server at `request.rpcAddr`, at first as a learner, which has no vote. Returns nil on success.
-  package func add(_ request: AddServerRequest, _ rights: CallRights) async -> Status? {
+  package func add(_ request: AddServerRequest, _ rights: CallRights) async -> OperationError? {
     if let refusal = leaderRefusal() { return refusal }
     let found: Introduction
     switch await introduction(at: request.rpcAddr) {
@@ -186,9 +186,9 @@ package struct ClusterAdministrator: ClusterOperations {
 
   private func add(
     _ entry: Member, _ introduction: Introduction, _ rights: CallRights?
-  ) async -> Status? {
+  ) async -> OperationError? {
     guard introduction.isFormed, introduction.initialCluster?.clusterID == about.clusterID else {
-      return Status(
+      return OperationError(
         .failedPrecondition,
         "\(entry.name) has not joined this cluster: start it with --join and an empty data folder",
         reason: "CLUSTER_MISMATCH", metadata: [("expected", about.clusterID)])
@@ -202,7 +202,7 @@ package struct ClusterAdministrator: ClusterOperations {
     do {
       if mayGrow { try ClusterFolder(dataFolder).prepareForOtherMembers() }
     } catch {
-      return Status(
+      return OperationError(
         .unavailable, "\(entry.name) was not added: \(error)", reason: "STORAGE_FAILED")
     }
     let add = MembershipChange.add(entry, featureLevel: introduction.featureLevel)
@@ -210,10 +210,10 @@ package struct ClusterAdministrator: ClusterOperations {
   }
 
   /// Calls the server at an address: only that proves that the cluster can reach it there, and who it is.
-  private func introduction(at address: String) async -> Result<Introduction, Status> {
-    func unreachable(_ why: String) -> Result<Introduction, Status> {
+  private func introduction(at address: String) async -> Result<Introduction, OperationError> {
+    func unreachable(_ why: String) -> Result<Introduction, OperationError> {
       .failure(
-        Status(
+        OperationError(
           .failedPrecondition, "the server at \(address) \(why)", reason: "SERVER_UNREACHABLE",
           metadata: [("addr", address)]))
     }
@@ -225,7 +225,7 @@ package struct ClusterAdministrator: ClusterOperations {
       return found.map { .success($0) } ?? unreachable("does not identify itself")
     } catch .status(let status) where status.code == .permissionDenied {
       return .failure(
-        Status(
+        OperationError(
           .failedPrecondition,
           "the server at \(address) does not accept the certificate of \(about.nodeID): its setting tls.peerNames "
             + "must match the certificate names of all servers (\(status.message))",
@@ -236,7 +236,7 @@ package struct ClusterAdministrator: ClusterOperations {
   }
 
   /// Carries out a server's request about its own membership. Returns nil on success.
-  package func change(_ request: JoinRequest) async -> Status? {
+  package func change(_ request: JoinRequest) async -> OperationError? {
     if let refusal = leaderRefusal() { return refusal }
     guard let server = request.server else { return .invalid("server", "missing") }
     let found: Introduction
@@ -245,7 +245,7 @@ package struct ClusterAdministrator: ClusterOperations {
     case .failure(let refusal): return refusal
     }
     guard found.sender?.id == server.id else {
-      return Status(
+      return OperationError(
         .failedPrecondition, "another server than \(server.name) answers at \(server.address)",
         reason: "SERVER_UNREACHABLE", metadata: [("addr", server.address)])
     }
@@ -256,7 +256,7 @@ package struct ClusterAdministrator: ClusterOperations {
       return await remove(member.name, isForced: false, nil)
     }
     guard member != nil || request.isNew else {
-      return Status(
+      return OperationError(
         .notFound,
         "\(server.name) was removed from the cluster: add it again with `cluster add \(server.name) \(server.address)`",
         reason: "SERVER_NOT_FOUND", metadata: [("id", server.name)])
@@ -264,27 +264,27 @@ package struct ClusterAdministrator: ClusterOperations {
     var entry = Member(server.id, name: server.name, address: server.address, isLearner: true)
     entry.mayVote = true
     let refusal = await add(entry, found, nil)
-    return refusal?.errorInfo()?.reason == "SERVER_EXISTS" && member != nil ? nil : refusal
+    return refusal?.reason == "SERVER_EXISTS" && member != nil ? nil : refusal
   }
 
-  package func promote(_ request: PromoteServerRequest, _ rights: CallRights) async -> Status? {
+  package func promote(_ request: PromoteServerRequest, _ rights: CallRights) async -> OperationError? {
     if let refusal = leaderRefusal() { return refusal }
     let promote = MembershipChange.promote(name: request.id)
     let outcome = await runner.request(.changeMembers(promote), by: rights)
     guard case .refused(.membership(.isAlready)) = outcome else {
       return refusal(outcome, request.id)
     }
-    return Status(
+    return OperationError(
       .alreadyExists, "\(request.id) is a voter already", reason: "SERVER_EXISTS",
       metadata: [("id", request.id)])
   }
 
-  package func remove(_ request: RemoveServerRequest, _ rights: CallRights) async -> Status? {
+  package func remove(_ request: RemoveServerRequest, _ rights: CallRights) async -> OperationError? {
     if let refusal = leaderRefusal() { return refusal }
     return await remove(request.id, isForced: request.force, rights)
   }
 
-  private func remove(_ id: String, isForced: Bool, _ rights: CallRights?) async -> Status? {
+  private func remove(_ id: String, isForced: Bool, _ rights: CallRights?) async -> OperationError? {
     var responding: Set<NodeID>?
     let voters = runner.status.members.filter { !$0.isLearner }
     if !isForced, voters.contains(where: { $0.hasName(id) }) {
@@ -298,14 +298,14 @@ package struct ClusterAdministrator: ClusterOperations {
     guard case .refused(.membership(.leads)) = outcome else { return refusal(outcome, id) }
     // The leader removes itself only if no other server takes over. Otherwise the client must ask the new leader.
     if let refusal = await runner.transferLeadership(within: .seconds(2), by: rights) {
-      return Status(.caller(refusal))
+      return OperationError(.caller(refusal))
     }
     if let refusal = leaderRefusal() { return refusal }
     let last = await runner.request(.changeMembers(remove(evenLeader: true)), by: rights)
     return refusal(last, id)
   }
 
-  package func transfer(_ request: TransferLeadershipRequest, _ rights: CallRights) async -> Status?
+  package func transfer(_ request: TransferLeadershipRequest, _ rights: CallRights) async -> OperationError?
   {
     guard LogName.isValid(LogName.meant(by: request.log)) else { return .noSuchLog(request.log) }
     if let refusal = leaderRefusal() { return refusal }
@@ -320,14 +320,14 @@ package struct ClusterAdministrator: ClusterOperations {
       }
       if member.id == runner.id { return nil }
       guard runner.status.reachable.contains(member.id) else {
-        return Status(
+        return OperationError(
           .failedPrecondition, "\(request.toID) is down: choose another server",
           reason: "SERVER_UNREACHABLE", metadata: [("id", request.toID)])
       }
       if await runner.report(of: member)?.alarms.contains(where: { $0.kind == "INCOMPLETE" })
         == true
       {
-        return Status(
+        return OperationError(
           .failedPrecondition,
           "\(request.toID) still fetches old records: wait for `cluster health`, or choose another server",
           reason: "TRANSFER_FAILED", metadata: [("id", request.toID)])
@@ -335,30 +335,30 @@ package struct ClusterAdministrator: ClusterOperations {
       target = member.id
     }
     if let refusal = await runner.transferLeadership(to: target, within: .seconds(2), by: rights) {
-      return Status(.caller(refusal))
+      return OperationError(.caller(refusal))
     }
     guard runner.status.role == .leader else { return nil }
     guard members.count(where: { !$0.isLearner }) > 1 else {
-      return Status(
+      return OperationError(
         .failedPrecondition, "there is no other voter: add servers first", reason: "TRANSFER_FAILED"
       )
     }
-    return Status(
+    return OperationError(
       .unavailable, "leadership was not transferred: no other voter took over in time",
       reason: "TRANSFER_FAILED", retryAfter: .seconds(1))
   }
 
-  private func leaderRefusal() -> Status? {
-    runner.status.role == .leader ? nil : Status(runner.changeRefusal)
+  private func leaderRefusal() -> OperationError? {
+    runner.status.role == .leader ? nil : OperationError(runner.changeRefusal)
   }
 
   private func address(of id: String) -> String {
     runner.status.members.first { $0.hasName(id) }?.address ?? "an unknown address"
   }
 
-  private func notFound(_ id: String) -> Status {
+  private func notFound(_ id: String) -> OperationError {
     guard id.utf8.count <= 64 else { return .invalid("id", "a server id has 1 to 64 characters") }
-    return Status(
+    return OperationError(
       .notFound, "\"\(id)\" is not a member: `servers` lists the members",
       reason: "SERVER_NOT_FOUND", metadata: [("id", id)])
   }
@@ -366,7 +366,7 @@ package struct ClusterAdministrator: ClusterOperations {
   // MARK: - Feature level
 
   /// Completes an upgrade: turns on all new functions that every member supports, by raising the feature level.
-  package func finishUpgrade(_ rights: CallRights) async -> Status? {
+  package func finishUpgrade(_ rights: CallRights) async -> OperationError? {
     if let refusal = leaderRefusal() { return refusal }
     // Waits for new heartbeat responses. They contain the highest feature level that each member supports, which
     // changes when a server is upgraded.
@@ -381,11 +381,11 @@ package struct ClusterAdministrator: ClusterOperations {
       !known.contains { $0.serverID == name }
     }
     guard !behind.isEmpty else {
-      return Status(
+      return OperationError(
         .unavailable, "not all servers have caught up with the log: try again",
         reason: "FEATURE_LEVEL", retryAfter: .seconds(1))
     }
-    return Status(
+    return OperationError(
       .failedPrecondition,
       "\(behind.joined(separator: ", ")) must be up and have the new version, or be removed from the cluster",
       reason: "FEATURE_LEVEL",
@@ -396,60 +396,60 @@ package struct ClusterAdministrator: ClusterOperations {
 
   /// Returns the status for the outcome of a membership change or upgrade; nil if it succeeded.
   /// - Parameter id: the server that was to be changed.
-  private func refusal(_ outcome: CommandOutcome, _ id: String) -> Status? {
+  private func refusal(_ outcome: CommandOutcome, _ id: String) -> OperationError? {
     switch outcome {
     case .done, .producer, .cursor, .log: return nil
     case .unknown(let term, let index):
-      return Status(
+      return OperationError(
         .aborted,
         "this server lost its leadership before the change was committed: the change may or may not take effect",
         reason: "CHANGE_OUTCOME_UNKNOWN", metadata: [("term", "\(term)"), ("index", "\(index)")])
     case .refused(.membership(let why)): return refusal(why, id)
     case .refused(.raft(.notLeader)), .refused(.diskFull), .refused(.disk), .refused(.caller):
-      return runner.failure(of: outcome).map { Status($0) }
+      return runner.failure(of: outcome).map { OperationError($0) }
     case .refused(.raft(.changeInProgress)), .refused(.raft(.notReady)),
       .refused(.raft(.transferring)):
-      return Status(
+      return OperationError(
         .unavailable, "another change is in progress: try again", reason: "CHANGE_IN_PROGRESS",
         retryAfter: .milliseconds(500))
     case .refused(let why):
-      return Status(.failedPrecondition, "the change is refused: \(why)", reason: "CHANGE_REFUSED")
+      return OperationError(.failedPrecondition, "the change is refused: \(why)", reason: "CHANGE_REFUSED")
     }
   }
 
-  private func refusal(_ why: MembershipRefusal, _ id: String) -> Status {
+  private func refusal(_ why: MembershipRefusal, _ id: String) -> OperationError {
     switch why {
     case .notMember: notFound(id)
     case .isAlready:
-      Status(
+      OperationError(
         .alreadyExists, "\(id) is already a member", reason: "SERVER_EXISTS",
         metadata: [("id", id)])
     case .nameTaken:
-      Status(
+      OperationError(
         .alreadyExists,
         "\(id) is a member with another data folder, at \(address(of: id)): remove that member if its disk is lost, or give "
           + "this server another node.id",
         reason: "SERVER_EXISTS", metadata: [("id", id)])
     case .notCaughtUp:
-      Status(
+      OperationError(
         .failedPrecondition,
         "\(id) has not caught up yet: `cluster status` shows its progress",
         reason: "NOT_CAUGHT_UP", metadata: [("id", id)], retryAfter: .seconds(1))
     case .tooOld(let level):
-      Status(
+      OperationError(
         .failedPrecondition,
         "the version of \(id) is too old for this cluster, which has feature level \(level): upgrade the server, then add it again",
         reason: "FEATURE_LEVEL", metadata: [("need", "\(level)")])
     case .lastVoter:
-      Status(
+      OperationError(
         .failedPrecondition, "\(id) is the last voter, which cannot be removed",
         reason: "QUORUM_AT_RISK")
     case .leads:
-      Status(
+      OperationError(
         .failedPrecondition, "\(id) is the leader: transfer the leadership first",
         reason: "CHANGE_REFUSED")
     case .majorityAtRisk(let up, let voters, let down):
-      Status(
+      OperationError(
         .failedPrecondition,
         "without \(id), \(up) of \(voters) voters would be up, which is no majority",
         reason: "QUORUM_AT_RISK",

@@ -3,10 +3,13 @@ import Administration
 import ClusterProtocol
 import CommitLog
 import Foundation
+import GRPCFrontend
+import GRPCWire
+import GroupAccess
 import GroupRunner
 import HTTPFrontend
 import Joining
-import LogService
+import LogOperations
 package import Logging
 import NIOCore
 import NIOPosix
@@ -159,8 +162,8 @@ package final class Agent: Sendable {
   /// Opens the ports for clients and other servers. Returns the advertised address.
   private func listen(_ certificates: Certificates, segments: Int) async throws -> PeerAddress {
     let methods =
-      slot.methods(refusal: gate.refusal) + gate.methods + endpoint.methods + readiness.methods
-      + (configuration.reflection ? try LogService.reflection() : [])
+      GRPCService.methods(of: slot, refusal: gate.refusal) + gate.methods + endpoint.methods + readiness.methods
+      + (configuration.reflection ? try GRPCService.reflection() : [])
     try await ports.openForClients(certificates, methods, segments: segments, frontend.forClients)
     return ports.advertised
   }
@@ -187,7 +190,8 @@ package final class Agent: Sendable {
     endpoint.introduce(by: runner.answer)
     endpoint.offer(
       RaftEndpoint.Services(
-        run: { [gate] in await core.run($0, permits: gate.permits) }, join: administrator.change))
+        run: { [gate] in await GRPCService.run($0, on: core, permits: gate.permits) },
+ join: { await administrator.change($0).map { Status($0) } }))
     endpoint.attach(runner)
     runner.start(
       onCommit: service.committed, onLogsChange: service.logsChanged,

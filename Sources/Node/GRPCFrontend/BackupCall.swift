@@ -1,9 +1,9 @@
-import GroupRunner
+import GroupAccess
 import CommitLog
 import GRPCWire
 import LogAPI
 import LogGroup
-import LogState
+import LogOperations
 import NIOCore
 import RPC
 
@@ -29,11 +29,11 @@ final class BackupCall: ServerCallHandler, OpenCall {
   private var required: [String] = []
   private var backpressure = Backpressure()
 
-  init(_ service: LogServiceCore, _ loop: ServiceLoop, _ call: ServerCall) {
-    self.service = service
-    self.loop = loop
+  init(_ loop: GRPCLoop, _ call: ServerCall) {
+    service = loop.core
+    self.loop = loop.operations
     self.call = call
-    loop.opened(self)
+    self.loop.opened(self)
   }
 
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
@@ -54,7 +54,7 @@ final class BackupCall: ServerCallHandler, OpenCall {
     if let refusal = namedLogsRefusal ?? missingLog ?? call.reserveMemory(Self.blockBytes) {
       return finish(refusal)
     }
-    read = service.coldReads.run(for: call) { [runner = service.runner] _ in
+    read = service.coldReads.run(for: call.subject, on: call.eventLoop) { [runner = service.runner] _ in
       Result { () throws(CommitLogError) in try runner.backupStream(salvages: salvages) }
     } then: { [weak self] result in
       self?.begin(result)
@@ -64,7 +64,7 @@ final class BackupCall: ServerCallHandler, OpenCall {
   private var missingLog: Status? {
     let logs = service.runner.logs.named
     return required.first { !LogName.isDefault($0) && logs[$0] == nil }
-      .map { .noSuchLog($0, field: "logs") }
+      .map { Status(.noSuchLog($0, field: "logs")) }
   }
 
   private var namedLogsRefusal: Status? {
@@ -80,7 +80,7 @@ final class BackupCall: ServerCallHandler, OpenCall {
       if let refusal = namedLogsRefusal { return finish(refusal) }
       self.stream = stream
       pump()
-    case .failure(let error): finish(service.status(of: error))
+    case .failure(let error): finish(Status(service.failure(of: error)))
     }
   }
 
@@ -103,13 +103,13 @@ final class BackupCall: ServerCallHandler, OpenCall {
   }
 
   private func readNext(_ stream: BackupStream) {
-    read = service.coldReads.run(for: call) { _ in
+    read = service.coldReads.run(for: call.subject, on: call.eventLoop) { _ in
       Result { () throws(CommitLogError) in try stream.next() }
     } then: { [weak self] result in
       guard let self, !self.isOver else { return }
       self.read = nil
       switch result {
-      case .failure(let error): self.finish(self.service.status(of: error))
+      case .failure(let error): self.finish(Status(self.service.failure(of: error)))
       case .success(nil): self.finish(.ok)
       case .success(let block?):
         self.block = block[...]

@@ -1,41 +1,53 @@
-import GRPCWire
-import GroupRunner
-import LogAPI
-import LogGroup
-package import NIOCore
+package import GRPCWire
+package import LogAPI
+package import LogOperations
+import NIOCore
 import Protobuf
 package import RPC
+package import Raft
+import Synchronization
 
 /// The gRPC services of the package log.v1, except `Access`. Passes each call to a handler.
-package final class LogService: Sendable {
-  let core: LogServiceCore
-  /// The service's state, one object for each event loop that serves connections.
-  package let loops: [ServiceLoop]
+package final class GRPCService: Sendable {
+  private let core: LogServiceCore
+  private let loops: [GRPCLoop]
 
-  /// - Parameter eventLoops: the event loops that serve connections.
-  package init(_ core: LogServiceCore, on eventLoops: [any EventLoop]) {
-    self.core = core
-    loops = eventLoops.map { ServiceLoop($0, core) }
+  private init(_ service: LogService) {
+    core = service.core
+    loops = service.loops.map(GRPCLoop.init)
   }
 
-  /// Wakes the consumers that wait for new records. Any thread.
-  package func committed() {
-    for loop in loops { loop.logWaiters.committed() }
+  /// Makes the gRPC service at the first call after the log service has begun to exist.
+  private final class Slot: Sendable {
+    private let operations: LogServiceSlot
+    private let made = AtomicLazyReference<GRPCService>()
+
+    init(_ operations: LogServiceSlot) { self.operations = operations }
+
+    var service: GRPCService? {
+      made.load() ?? (try? made.storeIfNil(GRPCService(operations.current.get())))
+    }
   }
 
-  /// Wakes the consumers that wait for records of the named logs with these ids; nil: of any. Any thread.
-  package func logsChanged(_ logs: [UInt64]?) {
-    for loop in loops { loop.logWaiters.changed(logs) }
-  }
-
-  /// Sends the new list of servers to the clients that watch it. Any thread.
-  package func serversChanged() {
-    for loop in loops { loop.eventLoop.execute { loop.serversChanged() } }
-  }
-
-  /// Ends the open streams. Requests that were accepted before still get their responses. Any thread.
-  package func drain() {
-    for loop in loops { loop.eventLoop.execute { loop.drain() } }
+  /// The methods to register with the RPC server.
+  /// - Parameter refusal: returns the access check for calls to a method; see `RPCMethod.refusal`.
+  package static func methods(
+    of operations: LogServiceSlot, refusal: (LogMethod) -> @Sendable (ServerCall) -> Status?
+  ) -> [RPCMethod] {
+    let slot = Slot(operations)
+    return LogMethod.allCases.filter { !$0.isAboutAccess }.map { method in
+      let refusal = refusal(method)
+      return RPCMethod(
+        path: method.path, shape: method.shape,
+        maxMessageBytes: [.produce, .produceStream, .produceAll].contains(method) ? nil : 64 << 10,
+        refusal: { refusal($0).map(method.refusing) }
+      ) { call in
+        guard let service = slot.service else {
+          return RejectedCall(method.refusing(Status(OperationError.notReady)), call)
+        }
+        return service.start(method, call)
+      }
+    }
   }
 
   /// The methods that describe the API to clients such as grpcurl.
@@ -49,35 +61,38 @@ package final class LogService: Sendable {
     if let tracer = core.tracer, method.action != nil {
       call.beginSpan(tracer, server: core.about.advertisedAddress)
     }
-    if let refusal = core.clusterRefusal(call) ?? (method.readsLog ? core.memberRefusal : nil) {
+    if let refusal = clusterRefusal(call) { return RejectedCall(method.refusing(refusal), call) }
+    if method.readsLog, let refusal = core.memberRefusal.map({ Status($0) }) {
       return RejectedCall(method.refusing(refusal), call)
     }
     let loop = loop(of: call)
-    if loop.isDraining, method.shape != .unary {
+    if method.shape != .unary, loop.operations.isDraining {
       return RejectedCall(method.refusing(.stopping), call)
     }
     switch method {
     case .produce: return ProduceCall(loop, call)
     case .produceAll: return ProduceAllCall(loop, call)
-    case .produceStream: return ProduceStreamCall(core, loop, call)
-    case .consume, .consumeStream: return ConsumeCall(core, loop, call)
-    case .getServers: return UnaryCall(core.servers)
-    case .watchServers: return WatchServersCall(core, loop, call)
+    case .produceStream: return ProduceStreamCall(loop, call)
+    case .consume, .consumeStream: return ConsumeCall<ConsumeRequest>(loop, call)
+    case .getServers: return UnaryCall { [core] in core.servers($0).mapError { Status($0) } }
+    case .watchServers: return WatchServersCall(loop, call)
     case .describeLog: return read(loop, of: \.name, core.describeLog)
     case .listLogs:
       return read(loop, of: { _ in nil }) {
-        [core, permits = call.permittedObjects] (request: ListLogsRequest) throws(Status) in
+        [core, permits = call.permittedObjects] (request: ListLogsRequest) throws(OperationError) in
         try core.listLogs(request, permits: permits)
       }
     case .findOffset: return read(loop, of: \.log, core.findOffset)
-    case .backup: return BackupCall(core, loop, call)
+    case .backup: return BackupCall(loop, call)
     case .whoAmI, .checkAccess: preconditionFailure("\(method.path) is served by access control")
     case .checksum: return ChecksumCall(core)
     case .getStatus:
-      return AsyncCall { [core] request in await core.clusterStatus(request) }
-    case .getCursor: return AsyncCall { [core] in await core.getCursor($0) }.checkingLog(of: method)
-    case .listCursors:
-      return AsyncCall { [core] in await core.listCursors($0) }.checkingLog(of: method)
+      return AsyncCall { [core] request in await core.clusterStatus(request).mapError { Status($0) } }
+    case .getCursor:
+      return AsyncCall { [core] request in
+        await result { () throws(OperationError) in try await core.cursors.get(request) }
+      }.checkingLog(of: method)
+    case .listCursors: return listCursors(call)
     case .initProducer, .updateLog, .truncateLog, .commitCursor, .deleteCursor, .createLog,
       .closeLog, .deleteLog, .addServer,
       .promoteServer, .removeServer,
@@ -89,76 +104,88 @@ package final class LogService: Sendable {
   /// Handles a call that changes the log or the cluster. If its deadline passes or the server stops before the change
   /// is completed, its status says that the outcome is unknown.
   private func change(_ method: LogMethod, _ call: ServerCall) -> any ServerCallHandler {
-    let subject = call.subject
     let check = call.authorization?.laterCheck(of: method.path)
     let mayDelete =
-      method == .updateLog ? call.authorization?.laterCheck(of: LogMethod.deleteLog.path) : nil
-    let mayForward = call.mayForward
+      method == .updateLog ? call.authorization?.laterCheck(of: LogMethod.deleteLog.path) : check
+    let requester = Requester(call.subject, mayForward: call.mayForward) { asked, log in
+      (asked == method ? check : mayDelete)?(log) ?? true
+    }
     return AsyncCall(
       UnknownOutcomeStatuses(
         atDeadline: .outcomeUnknownAtDeadline, whenStopping: .outcomeUnknownWhenStopping),
       serialized: { [core] request in
-        // A log that expires is deleted.
-        if let mayDelete, let update = try? UpdateLogRequest(serialized: request),
-          let config = update.config,
-          (1..<UInt64.max).contains(config.expiresUnixNano) || config.expireIdleMs > 0,
-          !LogName.isDefault(update.name), LogName.isValid(update.name), !mayDelete(update.name)
-        {
-          return .failure(.aclDenied(subject: subject, action: "delete", object: update.name))
+        await result { () throws(OperationError) in
+          try await core.commands.run(method, request, by: requester)
         }
-        let rights = CallRights(subject, method, request) { check?($0) ?? true }
-        return mayForward
-          ? await core.changeAnywhere(method, request, by: rights)
-          : await core.change(method, request, by: rights)
       }
     ).checkingLog(of: method)
+  }
+
+  private func listCursors(_ call: ServerCall) -> any ServerCallHandler {
+    let handler = AsyncCall { [core, permits = call.permittedObjects] request in
+      await result { () throws(OperationError) in
+        try await core.cursors.list(request, permits: permits)
+      }
+    }
+    handler.object = { request in
+      (try? ListCursorsRequest(reading: request))?.logPrefix == nil
+        ? LogMethod.listCursors.log(in: request) : nil
+    }
+    return handler
+  }
+
+  /// Runs a call that another server has forwarded for its client.
+  /// - Parameter permits: whether the access rules allow a client the method for a log; nil: for any one.
+  package static func run(
+    _ call: ForwardedCall, on core: LogServiceCore,
+    permits: @escaping @Sendable (_ subject: String, LogMethod, _ log: String?) -> Bool
+  ) async -> Result<[UInt8], Status> {
+    await result { () throws(OperationError) in try await core.commands.run(call, permits: permits) }
   }
 
   /// Handles a call on the reader thread, because it may have to wait for the disk.
   /// - Parameter log: returns the log that a request is about, if it is about one.
   private func read<Request: ProtobufMessage, Response: ProtobufMessage>(
-    _ loop: ServiceLoop, of log: @escaping (Request) -> String?,
-    _ body: @escaping @Sendable (Request) throws(Status) -> Response
+    _ loop: GRPCLoop, of log: @escaping (Request) -> String?,
+    _ body: @escaping @Sendable (Request) throws(OperationError) -> Response
   ) -> any ServerCallHandler {
     UnaryCall(later: {
-      [core] (request: Request, call, done: @escaping (Result<Response, Status>) -> Void) in
+      (request: Request, call, done: @escaping (Result<Response, Status>) -> Void) in
       let name = log(request).map(LogName.meant)
       if let name, let refusal = call.refusal(on: [name]) {
         done(.failure(refusal))
         return nil
       }
-      var job: ReaderThread.Job?
-      var isOver = false
-      func begin(_ refusal: Status? = nil) {
-        guard !isOver else { return }
-        if let refusal { return done(.failure(refusal)) }
-        job = core.coldReads.run(
-          for: call, { _ in Result { () throws(Status) in try body(request) } }, then: done)
-      }
-      if let name, core.mayBeNew(name) { loop.catchUp(begin) } else { begin() }
-      return {
-        isOver = true
-        job?.cancel()
+      return loop.operations.query(name, for: call.subject) { () throws(OperationError) in
+        try body(request)
+      } then: {
+        done($0.mapError { Status($0) })
       }
     })
   }
 
   /// The log service's state for the call's event loop. The connection stores it, to save later look-ups.
-  private func loop(of call: ServerCall) -> ServiceLoop {
-    if let attachment = call.connection.attachment, let loop = attachment as? ServiceLoop {
-      return loop
+  private func loop(of call: ServerCall) -> GRPCLoop {
+    if let attachment = call.connection.attachment, type(of: attachment) == GRPCLoop.self {
+      return unsafeDowncast(attachment, to: GRPCLoop.self)
     }
-    let loop = loop(on: call.eventLoop)
+    guard let loop = loops.first(where: { $0.operations.eventLoop === call.eventLoop }) else {
+      preconditionFailure("a connection runs on an event loop without a GRPCLoop")
+    }
     call.connection.attachment = loop
     return loop
   }
 
-  func loop(on eventLoop: any EventLoop) -> ServiceLoop {
-    guard let loop = loops.first(where: { $0.eventLoop === eventLoop }) else {
-      preconditionFailure("a connection runs on an event loop without a ServiceLoop")
-    }
-    return loop
+  /// The status that refuses a call for another cluster, whose server had this address before; nil for all other calls.
+  private func clusterRefusal(_ call: ServerCall) -> Status? {
+    guard !call.metadata.isEmpty, let expected = call.metadata["distlog-cluster"],
+      expected != core.about.clusterID
+    else { return nil }
+    return Status(
+      .unavailable, "\(core.about.nodeID) belongs to another cluster, \(core.about.clusterID)",
+      reason: "CLUSTER_MISMATCH")
   }
+
 }
 
 extension AsyncCall {

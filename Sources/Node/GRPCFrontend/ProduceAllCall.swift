@@ -1,6 +1,7 @@
 import GRPCWire
 import LogAPI
 import LogGroup
+import LogOperations
 import Protobuf
 import RPC
 
@@ -12,7 +13,7 @@ final class ProduceAllCall: AppendCaller, ServerCallHandler {
   let subject: String
   var cut: LogFailure?
   var hasUnanswered: Bool { false }
-  private let loop: ServiceLoop
+  private let loop: GRPCLoop
   private var call: ServerCall?
   private let mayForward: Bool
   /// Number of requests that were passed to the log.
@@ -21,7 +22,7 @@ final class ProduceAllCall: AppendCaller, ServerCallHandler {
   private var isIdempotent = false
   private var response = ProduceAllResponse()
 
-  init(_ loop: ServiceLoop, _ call: ServerCall) {
+  init(_ loop: GRPCLoop, _ call: ServerCall) {
     self.loop = loop
     self.call = call
     subject = call.subject
@@ -30,7 +31,7 @@ final class ProduceAllCall: AppendCaller, ServerCallHandler {
 
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
     if let requests = quickRequests(in: message) { return append(.success(requests), on: call) }
-    let (copy, validator) = ([UInt8](message), loop.validator)
+    let (copy, validator) = ([UInt8](message), loop.core.validator)
     call.continueInBackground(holding: copy.count) {
       copy.withUnsafeBytes { Self.prepare($0, validator) }
     } then: { result in
@@ -55,28 +56,28 @@ final class ProduceAllCall: AppendCaller, ServerCallHandler {
 
   private static func prepare(
     _ message: UnsafeRawBufferPointer, _ validator: RequestValidator
-  ) -> Result<[PreparedRequest], Status> {
-    Result { () throws(Status) in
+  ) -> Result<[PreparedRequest], OperationError> {
+    Result { () throws(OperationError) in
       let all = try requests(in: message).map { PreparedRequest(copying: $0, validator) }
       for request in all { request.prepare() }
       return all
     }
   }
 
-  private func append(_ parsed: Result<[ParsedRequest], Status>, on call: ServerCall) {
-    do throws(Status) {
+  private func append(_ parsed: Result<[ParsedRequest], OperationError>, on call: ServerCall) {
+    do throws(OperationError) {
       let requests = try parsed.get()
-      isIdempotent = try loop.append(all: requests, for: self, on: call, mayForward: mayForward)
+      isIdempotent = try loop.appender.append(all: requests, for: self, rights: call.appendRights, mayForward: mayForward, span: call.span)
       submitted = requests.count
     } catch {
-      finish(.failure(error))
+      finish(.failure(Status(error)))
     }
   }
 
   /// The encoded requests in a `ProduceAllRequest`.
   private static func requests(
     in message: UnsafeRawBufferPointer
-  ) throws(Status) -> [UnsafeRawBufferPointer] {
+  ) throws(OperationError) -> [UnsafeRawBufferPointer] {
     guard message.count <= maxBytes else {
       throw .invalid("requests", "\(message.count) bytes, the limit is \(maxBytes)")
     }

@@ -1,6 +1,7 @@
 import GRPCWire
 import LogAPI
 import LogGroup
+import LogOperations
 import Protobuf
 import RPC
 
@@ -9,14 +10,14 @@ final class ProduceCall: AppendCaller, ServerCallHandler {
   let subject: String
   var cut: LogFailure?
   var hasUnanswered: Bool { false }
-  private let loop: ServiceLoop
+  private let loop: GRPCLoop
   private var call: ServerCall?
   /// Whether the records were passed to the log. If the call ends after that without a response, the client cannot know
   /// whether they were written.
   private var isSubmitted = false
   private let mayForward: Bool
 
-  init(_ loop: ServiceLoop, _ call: ServerCall) {
+  init(_ loop: GRPCLoop, _ call: ServerCall) {
     self.loop = loop
     self.call = call
     subject = call.subject
@@ -27,16 +28,16 @@ final class ProduceCall: AppendCaller, ServerCallHandler {
     if let request = ParsedRequest.quick(message, loop.requests) {
       return append(request, on: call)
     }
-    call.prepare(message, loop.validator) { self.append($0, on: call) }
+    call.prepare(message, loop.core.validator) { self.append($0, on: call) }
   }
 
   @inline(__always)
   private func append(_ request: ParsedRequest, on call: ServerCall) {
-    if let refusal = loop.append(
-      request, for: self, on: call, isStream: false, mayForward: mayForward, span: call.span)
+    if let refusal = loop.appender.append(
+      request, for: self, rights: call.appendRights, isStream: false, mayForward: mayForward, span: call.span)
     {
       self.call = nil
-      call.finish(refusal)
+      call.finish(error: refusal)
     } else {
       isSubmitted = true
     }

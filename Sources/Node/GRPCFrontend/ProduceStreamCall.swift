@@ -1,6 +1,7 @@
 import GRPCWire
 import LogAPI
 import LogGroup
+import LogOperations
 import NIOCore
 import RPC
 
@@ -27,8 +28,7 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
   private let userAgent: String?
   /// A stream may last for days, so each of its requests is sampled by itself, unless the client samples.
   private let mayBeginTraces: Bool
-  private let service: LogServiceCore
-  private let loop: ServiceLoop
+  private let loop: GRPCLoop
   private var call: ServerCall?
   private var accepted: UInt64 = 0
   private var answered: UInt64 = 0
@@ -52,8 +52,7 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
   /// Maximum bytes of responses that the client has not read. Above it, the client may not send new requests.
   private static let maxUnreadBytes = 256 << 10
 
-  init(_ service: LogServiceCore, _ loop: ServiceLoop, _ call: ServerCall) {
-    self.service = service
+  init(_ loop: GRPCLoop, _ call: ServerCall) {
     self.loop = loop
     self.call = call
     subject = call.subject
@@ -61,7 +60,7 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
     userAgent = call.metadata["user-agent"].flatMap { $0.utf8.count <= 64 ? $0 : nil }
     mayBeginTraces = call.metadata["traceparent"] == nil
     call.managesFlowControl = true
-    loop.opened(self)
+    loop.operations.opened(self)
   }
 
   var hasUnanswered: Bool { accepted > answered }
@@ -71,18 +70,18 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
     if let request = ParsedRequest.quick(message, loop.requests) {
       return append(request, on: call)
     }
-    call.prepare(message, loop.validator) { [self] in
+    call.prepare(message, loop.core.validator) { [self] in
       if isClosing { call.giveBack($0.bytes) } else { append($0, on: call) }
     }
   }
 
   @inline(__always)
   private func append(_ request: ParsedRequest, on call: ServerCall) {
-    if let refusal = loop.append(
-      request, for: self, on: call, isStream: true, mayForward: mayForward,
+    if let refusal = loop.appender.append(
+      request, for: self, rights: call.appendRights, isStream: true, mayForward: mayForward,
       mayBeginTrace: mayBeginTraces)
     {
-      refuse(request, refusal)
+      refuse(request, Status(refusal))
     } else {
       accepted += 1
     }
@@ -118,7 +117,7 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
     returnWindow(bytes, to: call)
     if !isWide, answered >= Self.requestsForWideWindow {
       isWide = true
-      call.growWindow(to: service.limits.produceWindowBytes)
+      call.growWindow(to: loop.core.limits.produceWindowBytes)
     }
     if isClosing { finishIfDone() }
   }
@@ -206,6 +205,6 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
 
   private func release() {
     call = nil
-    loop.closed(self)
+    loop.operations.closed(self)
   }
 }

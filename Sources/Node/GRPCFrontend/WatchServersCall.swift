@@ -1,5 +1,6 @@
 import GRPCWire
 import LogAPI
+import LogOperations
 import NIOCore
 import RPC
 
@@ -14,11 +15,11 @@ final class WatchServersCall: ServerCallHandler, OpenCall {
   /// Whether the client has yet to get the latest list.
   private var isOutdated = true
 
-  init(_ service: LogServiceCore, _ loop: ServiceLoop, _ call: ServerCall) {
-    self.service = service
-    self.loop = loop
+  init(_ loop: GRPCLoop, _ call: ServerCall) {
+    service = loop.core
+    self.loop = loop.operations
     self.call = call
-    loop.opened(self)
+    self.loop.opened(self)
   }
 
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
@@ -26,7 +27,7 @@ final class WatchServersCall: ServerCallHandler, OpenCall {
     case .failure(let status): finish(status)
     case .success(let request):
       guard LogName.isValid(LogName.meant(by: request.log)) else {
-        return finish(.noSuchLog(request.log))
+        return finish(Status(.noSuchLog(request.log)))
       }
       self.request = request
       sendLatest()
@@ -55,7 +56,7 @@ final class WatchServersCall: ServerCallHandler, OpenCall {
 
   /// A server that was removed, or that the leader cannot reach, learns of no further changes.
   func check(_ now: NIODeadline) {
-    if let refusal = service.memberRefusal { finish(refusal) }
+    if let refusal = service.memberRefusal { finish(Status(refusal)) }
   }
 
   private func finish(_ status: Status) {

@@ -1,5 +1,4 @@
-import ClusterProtocol
-import LogState
+import GroupAccess
 import Raft
 package import CommitLog
 import GRPCWire

@@ -1,5 +1,4 @@
-import ClusterProtocol
-import LogState
+import GroupAccess
 import Raft
 import CommitLog
 import LogGroup

@@ -1,5 +1,7 @@
 package import ClusterProtocol
 package import GRPCWire
+import GroupAccess
+import LogAPI
 import LogGroup
 import NIOCore
 import Protobuf
@@ -64,14 +66,7 @@ extension GroupRunner {
 
 extension Status {
   /// Whether nothing was changed because the server does not lead, or does not lead any more.
-  package var isFromNonLeader: Bool {
-    Self.reasonsOfNonLeader.contains(errorInfo()?.reason)
-  }
-
-  /// The last ones mean that the leader has moved, and another server has its address.
-  private static let reasonsOfNonLeader: [String?] = [
-    "NOT_LEADER", "NO_LEADER", "NOT_READY", "NODE_MISMATCH", "CLUSTER_MISMATCH", "LOG_MISMATCH",
-  ]
+  package var isFromNonLeader: Bool { ErrorReport(self).isFromNonLeader }
 
   static let lostLeader = Status(
     .aborted,

@@ -1,6 +1,5 @@
-package import ClusterProtocol
-import LogState
-import Raft
+import GroupAccess
+package import Raft
 import CommitLog
 import NIOCore
 import LogGroup

@@ -1,37 +1,10 @@
 package import ClusterProtocol
 package import CommitLog
-import LogGroup
-package import LogState
+import GroupAccess
+package import LogGroup
 import NIOCore
 import Raft
 import Synchronization
-
-/// What readers may see of all logs, as of one committed entry.
-package struct CommittedLogs: Sendable {
-  package let named: LogTable
-  package let deletions: DeletionTable
-  /// Index of that entry.
-  package let index: UInt64
-  /// The default log's start and end. This server may lack the oldest records.
-  package let defaultStart: UInt64
-  package let defaultEnd: UInt64
-  package let featureLevel: UInt32
-  package let histories: Histories
-  /// Term of the entry `index`.
-  package let term: UInt64
-
-  @inline(__always)
-  init(_ state: borrowing ReplicatedState) {
-    named = state.logs
-    deletions = state.deletions
-    index = state.position.index
-    defaultStart = state.start.offset
-    defaultEnd = state.tail.nextOffset
-    featureLevel = state.featureLevel
-    histories = state.histories
-    term = state.tail.lastTerm
-  }
-}
 
 extension GroupRunner {
   /// The logs as of the last applied entry. Any thread.

@@ -1,10 +1,10 @@
-package import ClusterProtocol
-import LogState
+import GroupAccess
 import RPC
 package import Raft
 import CommitLog
 package import LogGroup
 package import NIOCore
+import Serving
 import Synchronization
 
 /// Requests to the replicated log. They can be made on any thread.

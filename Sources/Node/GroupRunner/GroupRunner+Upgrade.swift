@@ -1,9 +1,9 @@
-import ClusterProtocol
+import GroupAccess
 import Raft
 
 extension GroupRunner {
   /// For how long a follower that has asked the leader may tell clients that the feature level is too low.
-  package static let levelLease = Duration.seconds(5)
+  package static let levelLease = CommittedLogs.levelLease
 
   /// Returns when no member refuses what the present feature level allows: each has applied it, or its lease has ended.
   package func awaitLevelOnMembers() async {

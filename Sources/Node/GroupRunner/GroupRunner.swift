@@ -1,10 +1,10 @@
-package import ClusterProtocol
-import LogState
+import GroupAccess
 package import Raft
 package import CommitLog
 package import NIOCore
 package import RPC
 package import LogGroup
+import Serving
 package import Synchronization
 package import TLS
 

@@ -1,5 +1,4 @@
-package import ClusterProtocol
-import LogState
+import GroupAccess
 package import Raft
 import CommitLog
 package import GRPCWire

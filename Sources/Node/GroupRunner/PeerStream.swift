@@ -1,5 +1,6 @@
 import ClusterProtocol
 import GRPCWire
+import GroupAccess
 import NIOCore
 import RPC
 import Raft

@@ -1,4 +1,4 @@
-package import ClusterProtocol
+import GroupAccess
 import LogGroup
 import Raft
 package import GRPCWire

@@ -1,7 +1,7 @@
 package import ClusterProtocol
 package import CommitLog
 import GRPCWire
-package import LogState
+import GroupAccess
 import NIOCore
 import Protobuf
 import RPC

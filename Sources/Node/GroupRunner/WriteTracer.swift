@@ -4,6 +4,7 @@ import LogGroup
 import NIOCore
 import RPC
 import Raft
+import Serving
 
 /// Makes the spans for the stages of traced append requests: the wait for a write, the write to this server's disk, and
 /// the replication to each follower. Confined to the event loop of the Raft group.

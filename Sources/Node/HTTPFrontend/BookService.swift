@@ -3,7 +3,7 @@ import Foundation
 import GRPCWire
 import HTTP1
 import LogAPI
-import LogService
+import LogOperations
 import NIOCore
 
 /// The HTTP service of the first chapter of "Distributed Services with Go": one record per request, as JSON.
@@ -18,9 +18,13 @@ extension HTTPFrontend {
 
   func append(_ reply: Reply, _ caller: Caller) {
     guard let service = ready(reply, caller, for: .produce) else { return }
-    reply.parse(as: BookText.record) { [self] record in
+    reply.parse { [validator = service.core.validator] body throws(OperationError) in
+      var record = CheckedRecords(validator)
+      try record.add(BookText.record(body))
+      return record
+    } then: { [self] record in
       // The rules may have changed while the body was parsed.
-      switch record.unless(gate.refusal(of: .produce, to: caller)) {
+      switch record.unless(gate.denial(of: .produce, to: caller)) {
       case .success(let record): append(record, to: service, reply, caller)
       case .failure(let refusal): reply.fail(refusal)
       }
@@ -28,10 +32,10 @@ extension HTTPFrontend {
   }
 
   private func append(
-    _ record: LogAPI.Record, to service: LogService, _ reply: Reply, _ caller: Caller
+    _ record: CheckedRecords, to service: LogService, _ reply: Reply, _ caller: Caller
   ) {
     let timer = reply.failLater(.outcomeUnknown(after: Self.longestWait), after: Self.longestWait)
-    service.append(record, by: caller.subject, in: reply.span, on: reply.eventLoop) { result in
+    service.loop(on: reply.eventLoop).appender.append(record, to: LogName.default, by: caller.subject, span: reply.span?.span) { result in
       timer.cancel()
       switch result {
       case .success(let offset): reply.json("{\"offset\":\(offset)}")
@@ -68,7 +72,7 @@ extension HTTPFrontend {
       [gate] result in
       timer.cancel()
       // The read may have waited while the rules or the keys for access tokens changed.
-      let refusal = gate.recheck(caller) ?? gate.refusal(of: .consume, to: caller)
+      let refusal = gate.denial(to: caller) ?? gate.denial(of: .consume, to: caller)
       switch result.unless(refusal) {
       case .success(let text): reply.json(text)
       case .failure(let status): reply.fail(status)
@@ -79,7 +83,7 @@ extension HTTPFrontend {
   /// Returns the service if the caller may call `method` and the server has opened its log. Otherwise responds with the
   /// error, and returns nil.
   private func ready(_ reply: Reply, _ caller: Caller, for method: LogMethod) -> LogService? {
-    if let refusal = gate.refusal(of: method, to: caller) {
+    if let refusal = gate.denial(of: method, to: caller) {
       reply.fail(refusal)
       return nil
     }
@@ -89,9 +93,9 @@ extension HTTPFrontend {
   }
 }
 
-extension Result where Failure == Status {
+extension Result where Failure == OperationError {
   /// This result, or a failure if there is a reason to refuse it.
-  func unless(_ refusal: Status?) -> Self { refusal.map { .failure($0) } ?? self }
+  func unless(_ refusal: OperationError?) -> Self { refusal.map { .failure($0) } ?? self }
 }
 
 /// The caller as `GET /v1/whoami` shows it.

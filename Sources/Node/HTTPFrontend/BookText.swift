@@ -2,13 +2,14 @@ import Foundation
 import GRPCWire
 import JSON
 import LogAPI
+import LogOperations
 
 /// The JSON of the book's service. Unknown names are refused: a misspelt one would else store an empty record.
 enum BookText {
   typealias Parsed = Result<JSONValue, JSONValue.Malformed>
 
   /// The record in the body of `POST /`.
-  static func record(_ body: Parsed) throws(Status) -> LogAPI.Record {
+  static func record(_ body: Parsed) throws(OperationError) -> LogAPI.Record {
     let expected = "{\"record\": {\"value\": \"<base64>\"}}"
     let members = try members(member(body, "record", expected), ["value", "offset"], expected)
     guard case .string(let text)? = members["value"], let value = Base64.decode(text) else {
@@ -20,7 +21,7 @@ enum BookText {
   }
 
   /// The offset in the body of `GET /`.
-  static func offset(_ body: Parsed) throws(Status) -> UInt64 {
+  static func offset(_ body: Parsed) throws(OperationError) -> UInt64 {
     let expected = "{\"offset\": 0}, or the query ?offset=0"
     guard case .number(let text) = try member(body, "offset", expected), let offset = UInt64(text)
     else { throw .badBody(expected, "\"offset\" is not a number from 0 on") }
@@ -36,7 +37,7 @@ enum BookText {
   /// The value of the only member of the body.
   private static func member(
     _ body: Parsed, _ name: String, _ expected: String
-  ) throws(Status) -> JSONValue {
+  ) throws(OperationError) -> JSONValue {
     switch body {
     case .success(let value):
       guard let member = try members(value, [name], expected)[name] else {
@@ -50,7 +51,7 @@ enum BookText {
   /// The members of an object by name. Names are compared by bytes.
   private static func members(
     _ value: JSONValue, _ known: [String], _ expected: String
-  ) throws(Status) -> [String: JSONValue] {
+  ) throws(OperationError) -> [String: JSONValue] {
     guard case .object(let members) = value else { throw .badBody(expected, "it is no object") }
     var found: [String: JSONValue] = [:]
     for member in members {

@@ -1,9 +1,8 @@
 import AccessGate
-import GRPCWire
 import HTTP1
 import JSON
 import LogAPI
-import LogService
+import LogOperations
 import Protobuf
 
 /// The state of the cluster and of its logs as JSON, for the page /ui and for scripts.
@@ -11,7 +10,7 @@ extension HTTPFrontend {
   private static let cursorsPerLog = 20
 
   func cluster(_ reply: Reply, _ caller: Caller) {
-    if let refusal = gate.refusal(of: .getStatus, to: caller) { return reply.fail(refusal) }
+    if let refusal = gate.denial(of: .getStatus, to: caller) { return reply.fail(refusal) }
     guard let service = service(reply) else { return }
     reply.later({ await service.cluster().map { JSONObject($0, $1).text } }, then: reply.json)
   }
@@ -19,7 +18,7 @@ extension HTTPFrontend {
   func logs(_ reply: Reply, _ caller: Caller) {
     var request = ListLogsRequest(prefix: reply.request.parameter("prefix") ?? "")
     request.after = reply.request.parameter("after") ?? ""
-    do throws(Status) {
+    do throws(OperationError) {
       request.limit = UInt32(try reply.request.number("limit", 1...1_000) ?? 100)
       guard gate.permits(caller.subject, .listLogs, on: nil) else {
         throw .aclDenied(subject: caller.subject, action: "describe", object: "*")

@@ -1,6 +1,6 @@
-import GRPCWire
 import HTTP1
 import LogAPI
+import LogOperations
 
 /// Refuses requests that a page of another site makes in a user's browser. The browser would add the user's client
 /// certificate to them, or reach a server on the user's own machine.
@@ -14,7 +14,7 @@ extension HTTPExchange {
 
   /// The status that refuses a request made by a page of another site; nil for all others.
   /// - Parameter isAllowed: whether the site may make this request.
-  func crossSiteRefusal(isAllowed: Bool) -> Status? {
+  func crossSiteRefusal(isAllowed: Bool) -> OperationError? {
     let hosts = request.values("host")
     guard hosts.count == 1 else { return .badRequest("the request needs one Host header") }
     // Without TLS, the port is open on a loopback address only. If another host name leads there, an attacker has set
@@ -66,8 +66,8 @@ enum CORS {
     ])
 }
 
-extension Status {
-  fileprivate static func foreign(_ why: String) -> Status {
-    Status(.permissionDenied, "the request is refused: \(why)", reason: "CROSS_SITE")
+extension OperationError {
+  fileprivate static func foreign(_ why: String) -> OperationError {
+    OperationError(.permissionDenied, "the request is refused: \(why)", reason: "CROSS_SITE")
   }
 }

@@ -1,8 +1,7 @@
 package import AccessGate
-import GRPCWire
 package import HTTP1
 import LogAPI
-package import LogService
+package import LogOperations
 import NIOCore
 package import Observability
 
@@ -45,14 +44,14 @@ package final class HTTPFrontend: Sendable {
       if reply.request.streamPath != nil { return admitToStream(reply, caller) }
       guard reply.request.path == "/" else { return reply.fail(.noBody) }
       let method: LogMethod = reply.request.method == "GET" ? .consume : .produce
-      if let refusal = gate.refusal(of: method, to: caller) { reply.fail(refusal) }
+      if let refusal = gate.denial(of: method, to: caller) { reply.fail(refusal) }
     } serve: { [self] exchange in
       guard let reply = reply(to: exchange), !health(reply) else { return }
       if let file = StaticFile(exchange.request) { return reply.send(file.response) }
       guard let caller = caller(reply) else { return }
       guard exchange.hasEncodedBody else { return serve(reply, caller) }
       exchange.decodeBody(for: caller.subject) { [self] failure in
-        if let failure { return reply.fail(Status(failure)) }
+        if let failure { return reply.fail(OperationError(failure)) }
         // The keys for access tokens may have changed meanwhile.
         if let caller = self.caller(reply) { serve(reply, caller) }
       }
@@ -104,7 +103,7 @@ package final class HTTPFrontend: Sendable {
       anonymous: client.usesTLS ? nil : "anonymous")
     switch caller {
     case .failure(let refusal):
-      reply.fail(refusal)
+      reply.fail(OperationError(refusal))
       return nil
     case .success(let caller):
       reply.subject = caller.subject
@@ -123,7 +122,7 @@ package final class HTTPFrontend: Sendable {
     case ("GET", "/"): read(reply, caller)
     case ("GET", "/metrics"):
       guard let refusal = gate.refusalOfMetrics(to: caller) else { return metrics(reply) }
-      reply.fail(refusal)
+      reply.fail(OperationError(refusal))
     case ("GET", "/v1/whoami"): reply.json(CallerText(gate.describe(caller)))
     case ("GET", "/v1/cluster"): cluster(reply, caller)
     case ("GET", "/v1/logs"): logs(reply, caller)
@@ -141,7 +140,7 @@ package final class HTTPFrontend: Sendable {
       return reply.fail(.noPage(path, pages.joined(separator: ", ")))
     }
     reply.fail(
-      Status(.unimplemented, "\(path) does not support \(method)", reason: "WRONG_METHOD"))
+      OperationError(.unimplemented, "\(path) does not support \(method)", reason: "WRONG_METHOD"))
   }
 
   // MARK: - Health and metrics

@@ -1,8 +1,9 @@
-package import GRPCWire
-import RPC
+import GRPCWire
+import LogOperations
+import Serving
 
 /// The span of an HTTP request for a record, by OpenTelemetry's semantic conventions for HTTP.
-package struct HTTPSpan {
+struct HTTPSpan {
   let span: Span
 
   /// Begins the span; nil if the request is not traced.
@@ -10,7 +11,7 @@ package struct HTTPSpan {
   ///   - headers: returns the values of a header.
   ///   - address: the client's `address:port`.
   ///   - start: when the request arrived, in nanoseconds of the monotonic clock.
-  package init?(
+  init?(
     _ service: LogService, method: String, route: String, path: String, usesTLS: Bool,
     headers: (_ name: String) -> [String], subject: String, address: String, start: UInt64
   ) {
@@ -26,11 +27,11 @@ package struct HTTPSpan {
     span.set(subject: subject, address: address)
   }
 
-  package var context: TraceContext { span.context }
+  var context: TraceContext { span.context }
 
-  package func end(_ code: Int, _ failure: Status?) {
+  func end(_ code: Int, _ failure: OperationError?) {
     span.set("http.response.status_code", code)
-    if let reason = failure?.errorInfo()?.reason { span.set("distlog.reason", reason) }
+    if let reason = failure?.reason { span.set("distlog.reason", reason) }
     if code >= 500 { span.fail("\(code)", failure?.message ?? "") }
     span.end(at: Tracer.now)
   }

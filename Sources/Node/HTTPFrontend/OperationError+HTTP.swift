@@ -1,23 +1,25 @@
+import AccessGate
 import GRPCWire
 import HTTP1
+import LogAPI
+import LogOperations
 import NIOCore
 
-// Maps gRPC statuses to HTTP.
+// Maps the errors of operations to HTTP.
 
-extension Status {
-  /// The HTTP status code for this gRPC status.
+extension OperationError {
+  /// The HTTP status code for this error.
   var httpStatus: Int {
-    switch code {
-    case .ok: 200
-    case .invalidArgument where errorInfo()?.reason == "UNSUPPORTED_ENCODING": 415
-    case .invalidArgument: errorInfo()?.reason == "MESSAGE_TOO_LARGE" ? 413 : 400
+    switch report.kind {
+    case .invalidArgument where reason == "UNSUPPORTED_ENCODING": 415
+    case .invalidArgument: reason == "MESSAGE_TOO_LARGE" ? 413 : 400
     case .unauthenticated: 401
     case .permissionDenied: 403
     // The HTTP service in the book "Distributed Services with Go" also responds to an unknown offset with 404.
     case .notFound, .outOfRange: 404
     case .alreadyExists, .failedPrecondition: 409
-    case .resourceExhausted: errorInfo()?.reason == "DISK_FULL" ? 507 : 429
-    case .unimplemented: errorInfo()?.reason == "WRONG_METHOD" ? 405 : 501
+    case .resourceExhausted: reason == "DISK_FULL" ? 507 : 429
+    case .unimplemented: reason == "WRONG_METHOD" ? 405 : 501
     case .unavailable: 503
     case .deadlineExceeded: 504
     default: 500
@@ -26,7 +28,7 @@ extension Status {
 
   /// The code that the Durable Streams protocol asks for.
   var httpStatusOfStream: Int {
-    switch errorInfo()?.reason {
+    switch reason {
     case "OFFSET_TRUNCATED", "POSITION_MISMATCH": 410
     case "OFFSET_OUT_OF_RANGE": 400
     case "RECORD_TOO_LARGE", "TOO_MANY_RECORDS": 413
@@ -41,46 +43,68 @@ extension Status {
       switch failure {
       case .malformed(let reason): .badRequest("the body cannot be decompressed: \(reason)")
       case .unsupported(let codings):
-        Status(
+        OperationError(
           .invalidArgument, "Content-Encoding \"\(codings)\" is not supported: use gzip or deflate",
           reason: "UNSUPPORTED_ENCODING")
       case .tooLarge(let limit):
-        Status(
+        OperationError(
           .invalidArgument, "the decompressed body exceeds \(limit) bytes",
           reason: "MESSAGE_TOO_LARGE")
       case .noMemory:
-        Status(
+        OperationError(
           .unavailable, "the server has no memory left for this request: try again later",
           reason: "RATE_LIMITED", retryAfter: .seconds(1))
       }
   }
 
-  static func notImplemented(_ sentence: String) -> Status {
-    Status(.unimplemented, sentence, reason: "NOT_IMPLEMENTED")
+  static func notImplemented(_ sentence: String) -> OperationError {
+    OperationError(.unimplemented, sentence, reason: "NOT_IMPLEMENTED")
   }
 
-  static func noPage(_ path: String, _ known: String) -> Status {
-    Status(.notFound, "there is no page \(path); there are \(known)", reason: "NO_PAGE")
+  static func noPage(_ path: String, _ known: String) -> OperationError {
+    OperationError(.notFound, "there is no page \(path); there are \(known)", reason: "NO_PAGE")
   }
 
-  static let noBody = Status.badRequest("requests to this page have no body")
+  static let noBody = OperationError.badRequest("requests to this page have no body")
 
-  static func badRequest(_ description: String) -> Status {
-    Status(.invalidArgument, description, reason: "INVALID_ARGUMENT")
+  static func badRequest(_ description: String) -> OperationError {
+    OperationError(.invalidArgument, description, reason: "INVALID_ARGUMENT")
   }
 
-  static func badBody(_ expected: String, _ why: String) -> Status {
+  static func badBody(_ expected: String, _ why: String) -> OperationError {
     .badRequest("the body must be \(expected), but \(why)")
   }
 
-  static let noAnswer = Status(
+  static let noAnswer = OperationError(
     .unavailable, "no leader could be asked whether the record exists", reason: "NO_LEADER",
     retryAfter: .seconds(1))
 
-  static func outcomeUnknown(after time: TimeAmount) -> Status {
-    Status(
+  static func outcomeUnknown(after time: TimeAmount) -> OperationError {
+    OperationError(
       .deadlineExceeded,
       "the record was not confirmed within \(time.nanoseconds / 1_000_000_000) s: it may still be written",
       reason: "OUTCOME_UNKNOWN")
+  }
+}
+
+extension OperationError {
+  /// For a refusal by access control.
+  init(_ status: Status) { self = .reported(ErrorReport(status)) }
+}
+
+extension AccessGate {
+  func denial(of method: LogMethod, to caller: Caller) -> OperationError? {
+    refusal(of: method, to: caller).map { OperationError($0) }
+  }
+
+  func denial(of actions: [String], on log: String, to caller: Caller) -> OperationError? {
+    refusal(of: actions, on: log, to: caller).map { OperationError($0) }
+  }
+
+  /// Why a caller's token is no longer valid.
+  func denial(to caller: Caller) -> OperationError? { recheck(caller).map { OperationError($0) } }
+
+  func requester(_ caller: Caller) -> Requester {
+    Requester(caller.subject) { [self] in recheck(caller) == nil && permits(caller.subject, $0, on: $1) }
   }
 }

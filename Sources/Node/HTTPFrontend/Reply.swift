@@ -2,7 +2,8 @@ import Foundation
 import GRPCWire
 import HTTP1
 import JSON
-import LogService
+import LogAPI
+import LogOperations
 import NIOCore
 import Observability
 
@@ -41,7 +42,7 @@ final class Reply {
   /// The path without the name of a log.
   private var route: String { request.streamPath == nil ? request.path : "/v1/stream/{log}" }
 
-  func send(_ response: HTTPResponse, _ failure: Status? = nil) {
+  func send(_ response: HTTPResponse, _ failure: OperationError? = nil) {
     exchange.respond(noted(response, failure))
   }
 
@@ -49,7 +50,7 @@ final class Reply {
   func begin(_ response: HTTPResponse) { exchange.begin(noted(response, nil)) }
 
   /// Counts and logs a response, and adds `headers`.
-  private func noted(_ response: HTTPResponse, _ failure: Status?) -> HTTPResponse {
+  private func noted(_ response: HTTPResponse, _ failure: OperationError?) -> HTTPResponse {
     let trace = span?.context
     span.take()?.end(response.status, failure)
     guard exchange.isOpen else { return response }
@@ -64,7 +65,7 @@ final class Reply {
 
   /// Responds with the result of a task.
   func later<Value: Sendable>(
-    _ body: @escaping @Sendable () async -> Result<Value, Status>,
+    _ body: @escaping @Sendable () async -> Result<Value, OperationError>,
     then done: @escaping (Value) -> Void
   ) {
     let bound = NIOLoopBound((reply: self, done: done), eventLoop: eventLoop)
@@ -84,8 +85,18 @@ final class Reply {
     exchange.onCancel = { task.cancel() }
   }
 
+  /// Responds with the result of an operation.
+  func run<Value: Sendable>(
+    _ operation: @escaping @Sendable () async throws(OperationError) -> Value,
+    then done: @escaping (Value) -> Void
+  ) {
+    later({
+      do throws(OperationError) { return .success(try await operation()) } catch { return .failure(error) }
+    }, then: done)
+  }
+
   /// Responds with `status` if there is no other response in time.
-  func failLater(_ status: Status, after time: TimeAmount) -> Scheduled<Void> {
+  func failLater(_ status: OperationError, after time: TimeAmount) -> Scheduled<Void> {
     eventLoop.assumeIsolated().scheduleTask(in: time) { self.fail(status) }
   }
 
@@ -120,10 +131,10 @@ final class Reply {
   /// Parses the request's body as JSON, and converts it. Both happen on the same thread, and so does the release of the
   /// parsed values, which can be a million.
   func parse<Value: Sendable>(
-    as convert: @escaping @Sendable (BookText.Parsed) throws(Status) -> Value,
-    then done: @escaping (Result<Value, Status>) -> Void
+    as convert: @escaping @Sendable (BookText.Parsed) throws(OperationError) -> Value,
+    then done: @escaping (Result<Value, OperationError>) -> Void
   ) {
-    examineBody(then: done) { bytes, _ throws(Status) in
+    examineBody(then: done) { bytes, _ throws(OperationError) in
       try convert(Result { () throws(JSONValue.Malformed) in try JSONValue(parsing: bytes) })
     }
   }
@@ -131,14 +142,14 @@ final class Reply {
   /// Passes the JSON text in the request's body, and its byte position, to `examine`: on another thread if it is large. A byte
   /// order mark is not part of the text (RFC 8259 section 8.1).
   func examineBody<Value: Sendable>(
-    then done: @escaping (Result<Value, Status>) -> Void,
-    _ examine: @escaping @Sendable (UnsafeRawBufferPointer, _ start: Int) throws(Status) -> Value
+    then done: @escaping (Result<Value, OperationError>) -> Void,
+    _ examine: @escaping @Sendable (UnsafeRawBufferPointer, _ start: Int) throws(OperationError) -> Value
   ) {
     let body = exchange.request.body
     let start = body.readableBytesView.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0
     let parse = { @Sendable in
       body.withUnsafeReadableBytes { bytes in
-        Result { () throws(Status) in
+        Result { () throws(OperationError) in
           try examine(UnsafeRawBufferPointer(rebasing: bytes[start...]), start)
         }
       }
@@ -148,7 +159,7 @@ final class Reply {
   }
 
   /// Responds with an error in the format of RFC 9457.
-  func fail(_ status: Status, headers: Headers = []) {
+  func fail(_ status: OperationError, headers: Headers = []) {
     let code = request.streamPath == nil ? status.httpStatus : status.httpStatusOfStream
     // An EventSource gives up for good after any error status, but connects again if the connection is closed.
     if code == 503, request.streamPath != nil, request.parameter("live") == "sse" {
@@ -158,7 +169,7 @@ final class Reply {
     var headers = headers
     if code == 401 { headers.append(("www-authenticate", "Bearer")) }
     if code == 415 { headers.append(("accept-encoding", "gzip, deflate")) }
-    if let delay = status.retryDelay() {
+    if let delay = status.report.retryAfter {
       headers.append(("retry-after", "\(max(1, delay.components.seconds))"))
     }
     send(
@@ -168,12 +179,12 @@ final class Reply {
   }
 
   /// An error as JSON, on one line.
-  func problem(_ status: Status, _ code: Int) -> String {
+  func problem(_ status: OperationError, _ code: Int) -> String {
     Self.text(
       Problem(
         title: HTTPResponse.title(of: code), status: code, detail: status.message,
-        reason: status.errorInfo()?.reason,
-        metadata: status.metadata().map { Dictionary($0) { $1 } }, requestId: request.id))
+        reason: status.reason,
+        metadata: status.reason.map { _ in Dictionary(status.report.metadata) { $1 } }, requestId: request.id))
   }
 }
 

@@ -1,5 +1,6 @@
 import GRPCWire
 import HTTP1
+import LogOperations
 package import Logging
 package import NIOCore
 
@@ -15,7 +16,7 @@ package struct RequestLog: Sendable {
   }
 
   func ended(
-    _ exchange: HTTPExchange, _ subject: String, _ status: Int, _ failure: Status?,
+    _ exchange: HTTPExchange, _ subject: String, _ status: Int, _ failure: OperationError?,
     took: TimeAmount, trace: TraceContext?
   ) {
     let isSlow = slow.map { took > $0 } ?? false
@@ -31,7 +32,7 @@ package struct RequestLog: Sendable {
     ]
     if let failure {
       metadata["error"] = "\(failure.message)"
-      if let reason = failure.errorInfo()?.reason { metadata["reason"] = "\(reason)" }
+      if let reason = failure.reason { metadata["reason"] = "\(reason)" }
     }
     if let trace {
       metadata["trace_id"] = "\(trace.traceIDText)"

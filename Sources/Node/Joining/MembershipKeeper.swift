@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import GRPCWire
+import GroupAccess
 package import GroupRunner
 import LogGroup
 package import Logging

@@ -28,25 +28,6 @@ extension LogServiceCore {
   /// The offsets that may be read: from the start of the log to its last committed record.
   func available(_ log: NamedLog?) -> Range<UInt64> { log.map(runner.available) ?? available }
 
-  /// The status for a request that needs entries of this kind, which some members may not support yet.
-  func needsLevel(_ kind: FrameKind) -> Status {
-    needsLevel(
-      kind.featureLevel ?? 0, for: kind == .cursors ? "cursors" : "named logs and their settings")
-  }
-
-  var needsStreamLevel: Status {
-    needsLevel(FeatureLevel.streams, for: "writes to streams, and logs that expire when idle,")
-  }
-
-  private func needsLevel(_ need: UInt32, for what: String) -> Status {
-    let have = runner.status.featureLevel
-    return Status(
-      .failedPrecondition,
-      "\(what) need feature level \(need), and the cluster has \(have): "
-        + "upgrade all servers, then run `cluster upgrade`",
-      reason: "FEATURE_LEVEL", metadata: [("have", "\(have)"), ("need", "\(need)")])
-  }
-
   /// Returns the offset of the first committed record at or after `time`, in nanoseconds since 1970. If there is none,
   /// returns the offset after the last committed record, without a timestamp. May wait for the disk.
   func findOffset(
@@ -170,9 +151,4 @@ extension LogServiceCore {
     config.expireIdleMs = settings.idleMs
     return config
   }
-}
-
-extension CommittedLogs {
-  /// Whether all members of the cluster support named logs.
-  var hasNamedLogs: Bool { featureLevel >= FeatureLevel.namedLogs }
 }

@@ -1,25 +1,26 @@
 package import CommitLog
-import GRPCWire
-import LogAPI
+package import GroupAccess
+package import LogAPI
 import LogGroup
-import NIOCore
-import RPC
-package import GroupRunner
+import Raft
+package import Serving
 
 /// The parts that all calls of the log service share: log, limits, clock and reader threads.
 package final class LogServiceCore: Sendable {
-  package let runner: GroupRunner
+  package let runner: any GroupAccess
   package let limits: ServiceLimits
   package let about: ServerDescription
   let cluster: any ClusterOperations
   private let statusAnswers = SharedAnswer<StatusResponse>()
   /// Thread that runs reads which may wait for the disk.
-  let coldReads: ReaderThread
+  package let coldReads: ReaderThread
   /// Runs reads that must decode each record, on a separate thread.
   let scans: FilteredScan
-  let validator: RequestValidator
+  package let validator: RequestValidator
+  /// Returns the current time in nanoseconds since 1970.
+  package let clock: @Sendable () -> UInt64
   /// Nil if tracing is off.
-  let tracer: Tracer?
+  package let tracer: Tracer?
   let cursorRate = CursorRateLimit()
   /// Called with the times that a batch of write requests took, when its outcome is known. Runs on the event loop that
   /// received the batch.
@@ -30,7 +31,7 @@ package final class LogServiceCore: Sendable {
   ///   - scans: a thread for reads that decode each record.
   ///   - clock: returns the current time in nanoseconds since 1970.
   package init(
-    _ runner: GroupRunner, limits: ServiceLimits, about: ServerDescription,
+    _ runner: any GroupAccess, limits: ServiceLimits, about: ServerDescription,
     cluster: any ClusterOperations, coldReads: DiskThread, scans: DiskThread,
     clock: @escaping @Sendable () -> UInt64,
     onWrite: @escaping @Sendable (WriteTimes) -> Void = { _ in }
@@ -39,6 +40,7 @@ package final class LogServiceCore: Sendable {
     self.runner = runner
     tracer = runner.tracer
     self.limits = limits
+    self.clock = clock
     self.about = about
     self.cluster = cluster
     self.coldReads = ReaderThread(coldReads)
@@ -46,53 +48,39 @@ package final class LogServiceCore: Sendable {
     validator = RequestValidator(limits: limits, clock: clock)
   }
 
-  /// The offset after the last committed record. Only records below it may be read.
-  var committedEnd: UInt64 { runner.committedEnd }
+  package var commands: LogCommands { LogCommands(core: self) }
+  package var cursors: Cursors { Cursors(core: self) }
 
-  /// The offsets that may be read of the default log.
-  var available: Range<UInt64> { runner.available }
-
-  /// The status with which a server that is not a member refuses reads and writes; nil if it serves them.
-  var memberRefusal: Status? {
+  /// The error with which a server that is not a member refuses reads and writes; nil if it serves them.
+  package var memberRefusal: OperationError? {
     guard !runner.isMember else { return nil }
-    return .notMember(others: runner.members().map(\.address))
+    return .notMember(others: runner.members(nil).map(\.address))
   }
 
-  /// The status that refuses a call for another cluster, whose server had this address before; nil for all other calls.
-  func clusterRefusal(_ call: ServerCall) -> Status? {
-    guard !call.metadata.isEmpty, let expected = call.metadata["distlog-cluster"],
-      expected != about.clusterID
-    else { return nil }
-    return Status(
-      .unavailable, "\(about.nodeID) belongs to another cluster, \(about.clusterID)",
-      reason: "CLUSTER_MISMATCH")
-  }
-
-  /// Returns the status for a failed read. If the log is damaged, this also starts its repair.
-  func status(of error: CommitLogError) -> Status {
+  /// Returns the error for a failed read. If the log is damaged, this also starts its repair.
+  package func failure(of error: CommitLogError) -> OperationError {
     runner.noteDamage(error)
-    return Status(error)
+    return OperationError(error)
   }
 
-  /// Reads records only to bring them into the page cache. Waits for the disk.
-  /// - Parameter parts: those of a named log; nil for the default log.
-  func warm(from cursor: LogCursor, of parts: PartTree?, below limit: UInt64, bytes maxBytes: Int) {
-    var (cursor, bytes) = (cursor, 0)
-    let reader = LogReader(log: runner.log)
-    repeat {
-      // Errors are ignored here: the event loop reads the same records again, and reports the error.
-      let outcome = try? reader.read(
-        &cursor, of: parts, limit: limit, maxRecords: .max, maxBytes: maxBytes, mayBlock: true
-      ) { bytes += $0.bytes.count }
-      guard outcome == .run else { break }
-      // The parts of a named log may be scattered: the kernel's read-ahead does not bring the next ones.
-    } while parts != nil && bytes < min(maxBytes, 32 << 10)
+  /// The error for a request that needs entries of this kind, which some members may not support yet.
+  func needsLevel(_ kind: FrameKind) -> OperationError {
+    needsLevel(
+      kind.featureLevel ?? 0, for: kind == .cursors ? "cursors" : "named logs and their settings")
+  }
+
+  var needsStreamLevel: OperationError {
+    needsLevel(FeatureLevel.streams, for: "writes to streams, and logs that expire when idle,")
+  }
+
+  func needsLevel(_ need: UInt32, for what: String) -> OperationError {
+    .featureLevel(need: need, have: runner.status.featureLevel, for: what)
   }
 
   // MARK: - Descriptions
 
   /// Returns the status of all servers. Simultaneous calls share one request to the other servers.
-  func clusterStatus(_ request: GetStatusRequest) async -> Result<StatusResponse, Status> {
+  package func clusterStatus(_ request: GetStatusRequest) async -> Result<StatusResponse, OperationError> {
     guard LogName.isValid(LogName.meant(by: request.log)) else {
       return .failure(.noSuchLog(request.log))
     }
@@ -101,14 +89,14 @@ package final class LogServiceCore: Sendable {
     return answer.map { .success($0) } ?? .failure(.deadlineExceeded)
   }
 
-  func servers(_ request: GetServersRequest) -> Result<GetServersResponse, Status> {
+  package func servers(_ request: GetServersRequest) -> Result<GetServersResponse, OperationError> {
     guard LogName.isValid(LogName.meant(by: request.log)) else {
       return .failure(.noSuchLog(request.log))
     }
     return .success(servers(includeLearners: request.includeLearners))
   }
 
-  func servers(includeLearners: Bool) -> GetServersResponse {
+  package func servers(includeLearners: Bool) -> GetServersResponse {
     let status = runner.status
     let members = runner.members(status)
     var response = GetServersResponse()

@@ -1,57 +1,90 @@
-import ClusterProtocol
-package import LogGroup
 import CommitLog
-package import GRPCWire
-import LogAPI
-import LogState
-import RPC
+import GRPCWire
+package import LogAPI
+import LogGroup
+import Protobuf
+import Raft
 
-// Maps errors of the log to gRPC statuses.
+extension OperationError {
+  /// The words, reason and numbers that clients get.
+  package var report: ErrorReport {
+    switch self {
+    case .invalid(let field, let description): .invalid(field, description)
+    case .undecodable(let message, let error):
+      ErrorReport(
+        .invalidArgument, "the request is not a valid \(message): \(error)",
+        reason: "MALFORMED_MESSAGE")
+    case .recordTooLarge(let size, let limit): .recordTooLarge(size: size, limit: limit)
+    case .checksumMismatch(let given, let computed, let field):
+      .checksumMismatch(given: given, computed: computed, field: field)
+    case .noSuchLog(let name, let field): .noSuchLog(name, field: field)
+    case .logDeleted(let name): .logDeleted(name)
+    case .permanentLog(let field, let what): .invalid(field, "the log \"default\" cannot \(what)")
+    case .offsetOutOfRange(let offset, let available):
+      .offsetOutOfRange(offset: offset, available: available)
+    case .offsetTruncated(let offset, let start, nil): .offsetTruncated(offset: offset, start: start)
+    case .offsetTruncated(let offset, let start, let log?):
+      .offsetTruncated(offset: offset, start: start, of: log)
+    case .positionTruncated: .positionTruncated
+    case .positionMismatch(let why):
+      ErrorReport(.failedPrecondition, why, reason: "POSITION_MISMATCH")
+    case .cursor(let why, let name): ErrorReport(why, name)
+    case .write(let failure, let isIdempotent): ErrorReport(failure, isIdempotent: isIdempotent)
+    case .storage(let error): ErrorReport(error)
+    case .featureLevel(let need, let have, let what):
+      ErrorReport(
+        .failedPrecondition,
+        "\(what) need feature level \(need), and the cluster has \(have): "
+          + "upgrade all servers, then run `cluster upgrade`",
+        reason: "FEATURE_LEVEL", metadata: [("have", "\(have)"), ("need", "\(need)")])
+    case .aclDenied(let subject, let action, let object):
+      .aclDenied(subject: subject, action: action, object: object)
+    case .notMember(let others): .notMember(others: others)
+    case .noLeaderToAsk: .noLeaderToAsk
+    case .notReady:
+      ErrorReport(
+        .unavailable, "this server is starting or stopping, or has not joined a cluster yet",
+        reason: "NOT_READY", retryAfter: .milliseconds(200))
+    case .stopping: .stopping
+    case .deadlineExceeded:
+      ErrorReport(.deadlineExceeded, "the deadline passed", reason: "DEADLINE_EXCEEDED")
+    case .reported(let report): report
+    }
+  }
+}
 
-extension Status {
-  static let outcomeUnknownAtDeadline = Status(
-    .deadlineExceeded,
-    "the deadline passed before the write was confirmed: it may still take effect",
-    reason: "OUTCOME_UNKNOWN")
+extension ErrorReport {
+  fileprivate static let stopping = ErrorReport(
+    .unavailable, "the server is stopping", reason: "DRAINING", retryAfter: .seconds(1))
 
-  static let outcomeUnknownWhenStopping = Status(
-    .aborted,
-    "the server stopped before the write was confirmed: it may still take effect",
-    reason: "OUTCOME_UNKNOWN")
-
-  static let noLeaderToAsk = Status(
+  fileprivate static let noLeaderToAsk = ErrorReport(
     .unavailable,
     "no leader was reached. A read needs one if it is linearizable, or if this server does not know its log or position",
     reason: "NO_LEADER",
     retryAfter: .milliseconds(200))
 
-  static let noLeaderForBackup = Status(
-    .unavailable,
-    "no leader was reached, so the newest records may be missing here: try again, or take what this server has with `backup --local`",
-    reason: "NO_LEADER", retryAfter: .milliseconds(200))
-
   /// - Parameter others: addresses of the members that this server knows.
-  static func notMember(others: [String]) -> Status {
-    Status(
+  fileprivate static func notMember(others: [String]) -> ErrorReport {
+    ErrorReport(
       .unavailable,
       "this server is not a member of the cluster, or has no contact with its leader: use another one",
       reason: "NOT_MEMBER", metadata: [("servers", others.joined(separator: ","))])
   }
 
-  package static func invalid(_ field: String, _ description: String) -> Status {
-    Status(
+  fileprivate static func invalid(_ field: String, _ description: String) -> ErrorReport {
+    ErrorReport(
       .invalidArgument, "\(field): \(description)", reason: "INVALID_ARGUMENT",
       violations: [(field: field, description: description)])
   }
 
-  package static func recordTooLarge(size: Int, limit: Int) -> Status {
-    Status(
+  fileprivate static func recordTooLarge(size: Int, limit: Int) -> ErrorReport {
+    ErrorReport(
       .invalidArgument, "a record of \(size) bytes is over the log's limit of \(limit)",
       reason: "RECORD_TOO_LARGE", metadata: [("limit", "\(limit)"), ("size", "\(size)")])
   }
 
-  static func checksumMismatch(given: UInt32, computed: UInt32, field: String) -> Status {
-    Status(
+  fileprivate static func checksumMismatch(given: UInt32, computed: UInt32, field: String) -> ErrorReport {
+    ErrorReport(
       .invalidArgument,
       "\(field): the record's checksum is \(given), its bytes give \(computed): it was damaged"
         + " in transit, or the checksum is not CRC32C over value, key and headers",
@@ -60,28 +93,28 @@ extension Status {
   }
 
   /// - Parameter field: the field of the request that contains the name.
-  package static func noSuchLog(_ name: String, field: String = "log") -> Status {
+  fileprivate static func noSuchLog(_ name: String, field: String = "log") -> ErrorReport {
     guard LogName.isValid(name) else {
       return .invalid(
         field, "a log name has \(LogName.rule)")
     }
-    return Status(
+    return ErrorReport(
       .notFound, "no log \"\(name)\": check the name with `log list`, or create it",
       reason: "LOG_NOT_FOUND", metadata: [("log", name)])
   }
 
-  static func logDeleted(_ name: String) -> Status {
-    Status(
+  fileprivate static func logDeleted(_ name: String) -> ErrorReport {
+    ErrorReport(
       .notFound, "the log \"\(name)\" was deleted", reason: "LOG_NOT_FOUND",
       metadata: [("log", name)])
   }
 
-  static func offsetOutOfRange(offset: UInt64, available: Range<UInt64>) -> Status {
+  fileprivate static func offsetOutOfRange(offset: UInt64, available: Range<UInt64>) -> ErrorReport {
     let held =
       available.isEmpty
       ? "the log is empty, its next offset is \(available.upperBound)"
       : "the log holds offsets \(OffsetText.format(available))"
-    return Status(
+    return ErrorReport(
       .outOfRange, "offset \(offset) is out of range: \(held)", reason: "OFFSET_OUT_OF_RANGE",
       metadata: [
         ("offset", "\(offset)"), ("start", "\(available.lowerBound)"),
@@ -90,41 +123,30 @@ extension Status {
       localized: "The requested offset is outside the log's range: \(offset)")
   }
 
-  static func offsetTruncated(offset: UInt64, start: UInt64) -> Status {
-    Status(
+  fileprivate static func offsetTruncated(offset: UInt64, start: UInt64) -> ErrorReport {
+    ErrorReport(
       .outOfRange, "offset \(offset) is no longer kept: the log starts at \(start)",
       reason: "OFFSET_TRUNCATED", metadata: [("offset", "\(offset)"), ("start", "\(start)")])
   }
 
   /// For a consumer of several logs.
-  static func offsetTruncated(offset: UInt64, start: UInt64, of log: String) -> Status {
-    Status(
+  fileprivate static func offsetTruncated(offset: UInt64, start: UInt64, of log: String) -> ErrorReport {
+    ErrorReport(
       .outOfRange,
       "offset \(offset) of the log \"\(log)\" is no longer kept: the log starts at \(start)",
       reason: "OFFSET_TRUNCATED",
       metadata: [("offset", "\(offset)"), ("start", "\(start)"), ("log", log)])
   }
 
-  static let positionTruncated = Status(
+  fileprivate static let positionTruncated = ErrorReport(
     .outOfRange,
     "the position is older than all that is kept: records after it may have been deleted",
     reason: "OFFSET_TRUNCATED")
 
-  static func consumerStalled(nextOffset: UInt64, after limit: Duration) -> Status {
-    Status(
-      .aborted, "the client read nothing for \(limit): resume at offset \(nextOffset)",
-      reason: "CONSUMER_STALLED", metadata: [("next_offset", "\(nextOffset)")])
-  }
-
-  static func backupStalled(after limit: Duration) -> Status {
-    Status(
-      .aborted, "the client read nothing for \(limit): repeat the backup", reason: "BACKUP_STALLED")
-  }
-
   /// - Parameter isIdempotent: whether an idempotent producer has sent the request. It may repeat a request whose outcome
   ///   is unknown, and gets a code with which gRPC's retry policies do that.
-  package init(_ failure: LogFailure, isIdempotent: Bool = false) {
-    let unknown = isIdempotent ? StatusCode.unavailable : .aborted
+  fileprivate init(_ failure: LogFailure, isIdempotent: Bool = false) {
+    let unknown = isIdempotent ? Kind.unavailable : .aborted
     switch failure {
     case .diskFull(let file):
       self.init(
@@ -214,7 +236,7 @@ extension Status {
 
   private init(_ why: StreamRefusal) {
     let type = why.contentType.isEmpty ? MediaType.bytes : why.contentType
-    let (code, message, reason): (StatusCode, String, String) =
+    let (code, message, reason): (Kind, String, String) =
       switch why.kind {
       case .exists: (.alreadyExists, "the log exists already", "LOG_EXISTS")
       case .differs:
@@ -261,7 +283,10 @@ extension Status {
     switch why {
     case .denied(let subject, let action, let object):
       self = .aclDenied(subject: subject, action: action, object: object)
-    case .tooMany(let limit): self = .tooManyChanges(limit: limit)
+    case .tooMany(let limit):
+      self.init(
+        .resourceExhausted, "\(limit) changes by the same client are queued: nothing was changed",
+        reason: "RATE_LIMITED", retryAfter: .milliseconds(100))
     case .cancelled: self.init(.cancelled, "the caller cancelled the call")
     }
   }
@@ -293,33 +318,56 @@ extension Status {
     }
   }
 
-  init(_ error: CommitLogError) {
+  fileprivate init(_ error: CommitLogError) {
     switch error {
-    case .offsetOutOfRange(let offset, let available):
-      self = .offsetOutOfRange(offset: offset, available: available)
-    case .offsetTruncated(let offset, let start):
-      self = .offsetTruncated(offset: offset, start: start)
     case .corrupt(let file, _, let offset, _):
       self.init(
         .dataLoss, "the record is damaged on disk: \(error)", reason: "RECORD_CORRUPT",
         metadata: [("offset", "\(offset)"), ("segment", file)])
-    case .closed: self = .stopping
     case .incomplete:
       self.init(.unavailable, "\(error)", reason: "NOT_READY", retryAfter: .milliseconds(200))
     default:
       self.init(.unavailable, "the log cannot be read: \(error)", reason: "STORAGE_FAILED")
     }
   }
-}
 
-extension Failure {
-  /// Converts a status, to report it in a response without ending the stream.
-  init(_ status: Status) {
-    self.init()
-    code = status.code.rawValue
-    message = status.message
-    guard let info = status.errorInfo() else { return }
-    reason = info.reason
-    metadata = info.metadata
+  fileprivate static func noSuchCursor(_ name: String) -> ErrorReport {
+    ErrorReport(
+      .notFound, "no cursor \"\(name)\": a consumer creates it with its first commit",
+      reason: "CURSOR_NOT_FOUND", metadata: [("name", name)])
+  }
+
+  fileprivate init(_ why: CursorRefusal, _ name: String) {
+    switch why {
+    case .notFound: self = .noSuchCursor(name)
+    case .otherRevision(let cursor):
+      self.init(
+        .failedPrecondition,
+        cursor == nil
+          ? "the cursor \"\(name)\" was deleted"
+          : "the cursor \"\(name)\" was moved to offset \(cursor?.nextOffset ?? 0) by another consumer or by hand",
+        reason: "REVISION_MISMATCH",
+        metadata: [
+          ("revision", "\(cursor?.revision ?? 0)"), ("next_offset", "\(cursor?.nextOffset ?? 0)"),
+        ])
+    case .rewind(let cursor):
+      self.init(
+        .failedPrecondition,
+        "the cursor \"\(name)\" is at offset \(cursor.nextOffset) already, and moves back only with allow_rewind",
+        reason: "CURSOR_REWIND", metadata: [("next_offset", "\(cursor.nextOffset)")])
+    case .abandoned:
+      self.init(
+        .failedPrecondition,
+        "the cursor \"\(name)\" was not moved: a restore or a recovery has given up records that its consumer has read; start the consumer again",
+        reason: "POSITION_MISMATCH")
+    case .beyondEnd(let end):
+      self.init(
+        .outOfRange, "the log ends at offset \(end): a cursor cannot be beyond it",
+        reason: "OFFSET_OUT_OF_RANGE", metadata: [("end", "\(end)")])
+    case .tooMany(let limit):
+      self.init(
+        .resourceExhausted, "the cluster has \(limit) cursors, which is the limit: delete some",
+        reason: "TOO_MANY_CURSORS", metadata: [("limit", "\(limit)")])
+    }
   }
 }

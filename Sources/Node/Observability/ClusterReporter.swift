@@ -1,5 +1,6 @@
 import ClusterProtocol
 package import CommitLog
+import GroupAccess
 package import GroupRunner
 package import LogGroup
 package import Logging

@@ -1,3 +1,4 @@
+import GroupAccess
 package import GroupRunner
 import NIOCore
 package import RPC

@@ -1,12 +1,14 @@
 import ClusterProtocol
 import CommitLog
 import Foundation
+import GroupAccess
 package import GroupRunner
 import LogGroup
 import LogState
 import Metrics
 package import RPC
 import Raft
+import Serving
 import Synchronization
 
 /// Collects a server's metrics when someone asks for them. Only durations and counts are noted while the server works.

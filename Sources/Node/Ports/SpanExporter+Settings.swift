@@ -1,6 +1,7 @@
 import GroupRunner
 import Logging
 import RPC
+import Serving
 import Settings
 import TLS
 

@@ -1,6 +1,5 @@
-import GRPCWire
 import JSON
-import LogService
+import LogOperations
 
 /// Finds the records in the body of a write. The protocol's producers send a batch when it has passed 1 MiB, however many
 /// messages that takes.
@@ -12,7 +11,7 @@ enum StreamBody {
   /// - Parameter isText: whether to keep the bytes of a UTF-8 character together.
   static func records(
     in body: UnsafeRawBufferPointer, ofAtMost recordBytes: Int, isText: Bool
-  ) -> Result<[Range<Int>], Status> {
+  ) -> Result<[Range<Int>], OperationError> {
     var records: [Range<Int>] = []
     var start = 0
     while start < body.count {
@@ -32,8 +31,8 @@ enum StreamBody {
   /// Each element of an array is a record (section 9.1).
   /// - Parameter start: the byte position of `text` in the body.
   static func records(
-    inJSON text: UnsafeRawBufferPointer, at start: Int, ofAtMost recordBytes: Int
-  ) throws(Status) -> [Range<Int>] {
+    inJSON text: UnsafeRawBufferPointer, at start: Int
+  ) throws(OperationError) -> [Range<Int>] {
     let values: [Range<Int>]
     do throws(JSONValue.Malformed) {
       values = try JSONSyntax.elements(of: text, limit: maxRecords)
@@ -41,12 +40,9 @@ enum StreamBody {
       throw .badRequest("the body is not JSON: byte \(start + error.position): \(error.reason)")
     }
     guard values.count <= maxRecords else {
-      throw Status(
+      throw OperationError(
         .invalidArgument, "the array has more than \(maxRecords) elements: send several requests",
         reason: "TOO_MANY_RECORDS")
-    }
-    if let large = values.first(where: { $0.count > recordBytes }) {
-      throw .recordTooLarge(size: large.count, limit: recordBytes)
     }
     return start == 0 ? values : values.map { start + $0.lowerBound..<start + $0.upperBound }
   }

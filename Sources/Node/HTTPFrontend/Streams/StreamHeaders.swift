@@ -2,7 +2,7 @@ import GRPCWire
 import HTTP1
 import JSON
 import LogAPI
-import LogService
+import LogOperations
 
 /// The requests of the Durable Streams protocol (docs/http.md). Section numbers are those of its PROTOCOL.md.
 extension HTTPRequest {
@@ -16,7 +16,7 @@ extension HTTPRequest {
   }
 
   /// The name of the stream's log.
-  func streamName() throws(Status) -> String {
+  func streamName() throws(OperationError) -> String {
     let name = streamPath ?? ""
     guard name != "__ds", !name.hasPrefix("__ds/") else {
       throw .notImplemented(
@@ -32,7 +32,7 @@ extension HTTPRequest {
   }
 
   /// The write that a PUT or POST asks for, as far as its headers tell.
-  func streamWrite(to name: String) throws(Status) -> StreamRequest {
+  func streamWrite(to name: String) throws(OperationError) -> StreamRequest {
     var write = StreamRequest(log: name)
     write.contentType = try header("content-type") == "" ? "" : self.name(in: "Content-Type") ?? ""
     // Any other value counts as no header (4.1).
@@ -49,7 +49,7 @@ extension HTTPRequest {
     return write
   }
 
-  private func config(_ contentType: String) throws(Status) -> LogConfig {
+  private func config(_ contentType: String) throws(OperationError) -> LogConfig {
     var config = LogConfig()
     config.contentType = contentType.isEmpty ? MediaType.bytes : contentType
     if let seconds = try number(in: "Stream-TTL", upTo: UInt64(LogConfig.maxIdleMs / 1_000)) {
@@ -67,7 +67,7 @@ extension HTTPRequest {
     return config
   }
 
-  private func producer() throws(Status) -> (id: String, epoch: UInt64, sequence: UInt64)? {
+  private func producer() throws(OperationError) -> (id: String, epoch: UInt64, sequence: UInt64)? {
     let most: UInt64 = 1 << 53 - 1
     switch (
       try name(in: "Producer-Id"), try number(in: "Producer-Epoch", upTo: most),
@@ -80,7 +80,7 @@ extension HTTPRequest {
   }
 
   /// The value of a header that a request may have once.
-  func header(_ name: String) throws(Status) -> String? {
+  func header(_ name: String) throws(OperationError) -> String? {
     let all = values(name.lowercased())
     guard all.count <= 1 else {
       throw .badRequest("the request has the header \(name) more than once")
@@ -88,7 +88,7 @@ extension HTTPRequest {
     return all.first
   }
 
-  private func name(in field: String) throws(Status) -> String? {
+  private func name(in field: String) throws(OperationError) -> String? {
     guard let text = try header(field) else { return nil }
     guard (1...Self.maxNameBytes).contains(text.utf8.count) else {
       throw .badRequest("\(field) must have 1 to \(Self.maxNameBytes) characters")
@@ -96,7 +96,7 @@ extension HTTPRequest {
     return text
   }
 
-  private func number(in field: String, upTo most: UInt64) throws(Status) -> UInt64? {
+  private func number(in field: String, upTo most: UInt64) throws(OperationError) -> UInt64? {
     guard let text = try header(field) else { return nil }
     guard let number = UInt64(text), number <= most, "\(number)" == text else {
       throw .badRequest(

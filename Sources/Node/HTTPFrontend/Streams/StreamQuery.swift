@@ -1,7 +1,6 @@
-import GRPCWire
 import HTTP1
 import JSON
-import LogService
+import LogOperations
 
 /// What a GET of a stream asks for (sections 5.6 to 5.8).
 struct StreamQuery {
@@ -37,7 +36,7 @@ struct StreamQuery {
   let timeout: Int64
   let cursor: UInt64?
 
-  init(_ request: HTTPRequest) throws(Status) {
+  init(_ request: HTTPRequest) throws(OperationError) {
     mode =
       try request.choice("live", "long-poll or sse") { $0 == "catch-up" ? nil : Mode(rawValue: $0) }
       ?? .catchUp
@@ -67,10 +66,10 @@ struct StreamQuery {
   }
 
   /// The id of an event is the offset of its record. The first event has that of the record before the start.
-  private static func resumption(_ request: HTTPRequest) throws(Status) -> LogFollower.Start? {
+  private static func resumption(_ request: HTTPRequest) throws(OperationError) -> LogFollower.Start? {
     guard let text = try request.header("Last-Event-ID") else { return nil }
     if text == "-1" { return .offset(HistoryOffset(0, history: nil)) }
-    if text == deletedID { throw Status(.notFound, "the log was deleted", reason: "LOG_NOT_FOUND") }
+    if text == deletedID { throw OperationError(.notFound, "the log was deleted", reason: "LOG_NOT_FOUND") }
     guard let last = StreamOffset.place(text), last.offset < .max else {
       throw .badRequest("Last-Event-ID must be the offset of the last record that was received")
     }
@@ -81,7 +80,7 @@ struct StreamQuery {
 extension HTTPRequest {
   /// The value of a query parameter that a request may have once.
   /// - Parameter expected: describes the valid values.
-  func choice<Value>(_ name: String, _ expected: String, _ parse: (String) -> Value?) throws(Status)
+  func choice<Value>(_ name: String, _ expected: String, _ parse: (String) -> Value?) throws(OperationError)
     -> Value?
   {
     let all = query.filter { $0.name == name }
@@ -91,7 +90,7 @@ extension HTTPRequest {
     return value
   }
 
-  func number(_ name: String, _ range: ClosedRange<UInt64>) throws(Status) -> UInt64? {
+  func number(_ name: String, _ range: ClosedRange<UInt64>) throws(OperationError) -> UInt64? {
     try choice(name, "a number from \(range.lowerBound) to \(range.upperBound)") {
       StreamOffset.parse($0).flatMap { range.contains($0) ? $0 : nil }
     }

@@ -3,7 +3,8 @@ import GRPCWire
 import HTTP1
 import JSON
 import LogAPI
-import LogService
+import LogGroup
+import LogOperations
 import NIOCore
 
 /// The Durable Streams protocol on /v1/stream/<log> (docs/http.md).
@@ -16,12 +17,12 @@ extension HTTPFrontend {
 
   /// Refuses a request before its body is read, if the body could not change that.
   func admitToStream(_ reply: Reply, _ caller: Caller) {
-    do throws(Status) {
+    do throws(OperationError) {
       let name = try reply.request.streamName()
       guard ["PUT", "POST"].contains(reply.request.method) else { throw .noBody }
       // Only a chunked body can still turn out to be empty.
       let actions = try reply.request.streamWrite(to: name).actions(hasRecords: true)
-      if let refusal = gate.refusal(of: actions, on: name, to: caller) { throw refusal }
+      if let refusal = gate.denial(of: actions, on: name, to: caller) { throw refusal }
     } catch {
       reply.fail(error)
     }
@@ -29,7 +30,7 @@ extension HTTPFrontend {
 
   func serveStream(_ reply: Reply, _ caller: Caller) {
     reply.headers += Self.containment
-    do throws(Status) {
+    do throws(OperationError) {
       let name = try reply.request.streamName()
       switch reply.request.method {
       case "GET": try read(name, reply, caller)
@@ -38,7 +39,7 @@ extension HTTPFrontend {
       case "DELETE": try delete(name, reply, caller)
       default:
         reply.headers.append(("allow", "GET, HEAD, POST, PUT, DELETE"))
-        throw Status(
+        throw OperationError(
           .unimplemented, "a stream does not support \(reply.request.method)",
           reason: "WRONG_METHOD")
       }
@@ -50,8 +51,8 @@ extension HTTPFrontend {
   /// Returns the service if the caller may perform these actions, and the server has opened its log.
   private func service(
     _ reply: Reply, _ caller: Caller, for actions: [String], on log: String
-  ) throws(Status) -> LogService {
-    if let refusal = gate.refusal(of: actions, on: log, to: caller) { throw refusal }
+  ) throws(OperationError) -> LogService {
+    if let refusal = gate.denial(of: actions, on: log, to: caller) { throw refusal }
     let service = try slot.current.get()
     reply.beginSpan(service)
     return service
@@ -59,7 +60,7 @@ extension HTTPFrontend {
 
   // MARK: Reading
 
-  private func read(_ name: String, _ reply: Reply, _ caller: Caller) throws(Status) {
+  private func read(_ name: String, _ reply: Reply, _ caller: Caller) throws(OperationError) {
     let query = try StreamQuery(reply.request)
     let follower = follower(name, try service(reply, caller, for: ["consume"], on: name), reply)
     StreamRead(query, follower, reply, refusal: gate.laterRefusal(ofReading: name, to: caller))
@@ -72,7 +73,7 @@ extension HTTPFrontend {
   }
 
   /// Section 5.5. A reader learns no more from it than from reading.
-  private func describe(_ name: String, _ reply: Reply, _ caller: Caller) throws(Status) {
+  private func describe(_ name: String, _ reply: Reply, _ caller: Caller) throws(OperationError) {
     let action = gate.permits(caller.subject, action: "consume", on: name) ? "consume" : "describe"
     look(at: name, try service(reply, caller, for: [action], on: name), reply)
   }
@@ -100,7 +101,7 @@ extension HTTPFrontend {
   // MARK: Writing
 
   /// Sections 5.1 to 5.3.
-  private func write(_ request: StreamRequest, _ reply: Reply, _ caller: Caller) throws(Status) {
+  private func write(_ request: StreamRequest, _ reply: Reply, _ caller: Caller) throws(OperationError) {
     let size = reply.request.body.readableBytes
     let actions = request.actions(hasRecords: size > 0)
     let service = try service(
@@ -113,14 +114,14 @@ extension HTTPFrontend {
         throw .badRequest("the request needs the stream's content type as Content-Type")
       }
     }
-    if let time = request.creates?.expiresUnixNano, time > 0, time <= service.now {
+    if let time = request.creates?.expiresUnixNano, time > 0, time <= service.core.clock() {
       throw .badRequest(
-        "Stream-Expires-At is in the past: it is \(CalendarTime.format(service.now)) now")
+        "Stream-Expires-At is in the past: it is \(CalendarTime.format(service.core.clock())) now")
     }
     let type = MediaType.essence(of: request.contentType)
-    if LogName.isDefault(request.log) {
-      try checkDefault(request, type)
-      if request.creates != nil { return look(at: request.log, service, reply) }
+    try request.checkPermanentLog()
+    if request.creates != nil, LogName.isPermanent(request.log) {
+      return look(at: request.log, service, reply)
     }
     guard type == "application/json", size > 0 else {
       let values = try reply.request.body.withUnsafeReadableBytes { bytes in
@@ -129,11 +130,10 @@ extension HTTPFrontend {
       }.get()
       return write(request, values, service, reply)
     }
-    let recordBytes = service.limits.recordBytes
-    reply.examineBody { [self] (values: Result<[Range<Int>], Status>) in
-      do throws(Status) {
+    reply.examineBody { [self] (values: Result<[Range<Int>], OperationError>) in
+      do throws(OperationError) {
         // The rules may have changed while the body was parsed.
-        let values = try values.unless(gate.refusal(of: actions, on: request.log, to: caller)).get()
+        let values = try values.unless(gate.denial(of: actions, on: request.log, to: caller)).get()
         guard !values.isEmpty || request.creates != nil else {
           throw .badRequest("the array is empty: send at least one element")
         }
@@ -141,30 +141,8 @@ extension HTTPFrontend {
       } catch {
         reply.fail(error)
       }
-    } _: { bytes, start throws(Status) in
-      try StreamBody.records(inJSON: bytes, at: start, ofAtMost: recordBytes)
-    }
-  }
-
-  /// The default log is a stream of bytes that always exists, and has none of the state that the protocol adds.
-  private func checkDefault(_ request: StreamRequest, _ type: String) throws(Status) {
-    if let config = request.creates,
-      request.closes || config.expireIdleMs > 0 || config.expiresUnixNano > 0
-    {
-      throw Status(
-        .alreadyExists, "the log \"default\" exists, is open and never expires",
-        reason: "LOG_DIFFERS")
-    }
-    guard !request.closes, request.producer == nil, request.order.isEmpty else {
-      throw .notImplemented(
-        "the log \"default\" cannot be closed, and knows neither Producer-Id nor Stream-Seq: use a named log"
-      )
-    }
-    guard type == MediaType.bytes else {
-      throw Status(
-        .failedPrecondition,
-        "the log has the content type \(MediaType.bytes): send that as Content-Type",
-        reason: "CONTENT_TYPE_MISMATCH")
+    } _: { bytes, start throws(OperationError) in
+      try StreamBody.records(inJSON: bytes, at: start)
     }
   }
 
@@ -172,9 +150,8 @@ extension HTTPFrontend {
     _ request: StreamRequest, _ values: [Range<Int>], _ service: LogService, _ reply: Reply
   ) {
     let timer = reply.failLater(.outcomeUnknown(after: Self.longestWait), after: Self.longestWait)
-    service.write(
-      request, values, of: reply.request.body, by: reply.subject, in: reply.span,
-      on: reply.eventLoop
+    service.loop(on: reply.eventLoop).appender.write(
+      request, values, of: reply.request.body, by: reply.subject, span: reply.span?.span
     ) { result in
       timer.cancel()
       switch result {
@@ -205,35 +182,32 @@ extension HTTPFrontend {
 
   /// Responds to a write that has had no effect. That is a success if an earlier request has had it.
   private static func respond(
-    to request: StreamRequest, _ hasRecords: Bool, refusal: Status, _ service: LogService,
+    to request: StreamRequest, _ hasRecords: Bool, refusal: OperationError, _ service: LogService,
     _ reply: Reply
   ) {
-    let facts = Dictionary(refusal.metadata() ?? []) { $1 }
-    guard let next = facts["next"].flatMap({ UInt64($0) }) else { return reply.fail(refusal) }
-    service.withHistory(next, of: request.log, on: reply.eventLoop) { place in
-      Self.respond(to: request, hasRecords, refusal: refusal, facts: facts, next: place, reply)
+    guard case .write(.log(.stream(let why)), _) = refusal else { return reply.fail(refusal) }
+    service.withHistory(why.end, of: request.log, on: reply.eventLoop) { place in
+      Self.respond(to: request, hasRecords, refusal: refusal, why, next: place, reply)
     }
   }
 
   private static func respond(
-    to request: StreamRequest, _ hasRecords: Bool, refusal: Status, facts: [String: String],
+    to request: StreamRequest, _ hasRecords: Bool, refusal: OperationError, _ why: StreamRefusal,
     next: HistoryOffset, _ reply: Reply
   ) {
-    var headers = StreamOffset.headers(next, isClosed: facts["closed"] == "true")
-    switch (refusal.errorInfo()?.reason, request.producer) {
-    case ("LOG_EXISTS", _):
-      return reply.send(HTTPResponse(200, type: facts["content_type"], headers: headers))
-    case ("LOG_CLOSED", _) where !hasRecords: return reply.send(HTTPResponse(204, headers: headers))
-    case ("DUPLICATE", let producer?):
-      headers += [
-        ("producer-epoch", "\(producer.epoch)"), ("producer-seq", facts["sequence"] ?? ""),
-      ]
+    var headers = StreamOffset.headers(next, isClosed: why.isClosed)
+    switch (why.kind, request.producer) {
+    case (.exists, _):
+      let type = why.contentType.isEmpty ? MediaType.bytes : why.contentType
+      return reply.send(HTTPResponse(200, type: type, headers: headers))
+    case (.closed, _) where !hasRecords: return reply.send(HTTPResponse(204, headers: headers))
+    case (.repeated, let producer?):
+      headers += [("producer-epoch", "\(producer.epoch)"), ("producer-seq", "\(why.number)")]
       return reply.send(HTTPResponse(204, headers: headers))
-    case ("PRODUCER_FENCED", _): headers.append(("producer-epoch", facts["epoch"] ?? ""))
-    case ("SEQUENCE_GAP", let producer?):
+    case (.fenced, _): headers.append(("producer-epoch", "\(why.number)"))
+    case (.gap, let producer?):
       headers += [
-        ("producer-expected-seq", facts["expected"] ?? ""),
-        ("producer-received-seq", "\(producer.sequence)"),
+        ("producer-expected-seq", "\(why.number)"), ("producer-received-seq", "\(producer.sequence)"),
       ]
     default: break
     }
@@ -241,15 +215,15 @@ extension HTTPFrontend {
   }
 
   /// Section 5.4.
-  private func delete(_ name: String, _ reply: Reply, _ caller: Caller) throws(Status) {
+  private func delete(_ name: String, _ reply: Reply, _ caller: Caller) throws(OperationError) {
     let service = try service(reply, caller, for: ["delete"], on: name)
-    guard !LogName.isDefault(name) else {
+    guard !LogName.isPermanent(name) else {
       throw .notImplemented("the log \"default\" cannot be deleted: truncate it")
     }
-    reply.later { [gate] in
-      await service.delete(name, by: caller.subject) {
-        gate.recheck(caller) == nil && gate.permits(caller.subject, action: "delete", on: name)
-      }.map { .failure($0) } ?? .success(())
+    reply.run { [gate] () throws(OperationError) in
+      var request = DeleteLogRequest()
+      request.name = name
+      _ = try await service.core.commands.run(request, by: gate.requester(caller))
     } then: {
       reply.send(HTTPResponse(204))
     }

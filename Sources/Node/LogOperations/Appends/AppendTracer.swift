@@ -1,7 +1,7 @@
 import GRPCWire
 import LogAPI
 import LogGroup
-import RPC
+import Serving
 
 /// Makes the span `append` for each traced produce request of an event loop, and the spans of its first and last stage.
 /// `WriteTracer` makes those in between.
@@ -33,6 +33,18 @@ final class AppendTracer {
     _ request: ParsedRequest, to batch: AppendBatch, by subject: String, call: Span?,
     mayBeginTrace: Bool
   ) {
+    func trace(_ records: some Sequence<RecordView>) {
+      added(records, to: batch, by: subject, call: call, mayBeginTrace: mayBeginTrace)
+    }
+    if let prepared = request.prepared { return trace(prepared.traced) }
+    let view = request.view
+    if view.hasRecord { trace(CollectionOfOne(view.record)) } else { trace(view.records) }
+  }
+
+  func added(
+    _ records: some Sequence<RecordView>, to batch: AppendBatch, by subject: String, call: Span?,
+    mayBeginTrace: Bool = false
+  ) {
     var parents = call.map { [$0.context] } ?? []
     var hasContext = false
     func add(_ record: RecordView) -> Bool {
@@ -45,11 +57,7 @@ final class AppendTracer {
       parents.append(record.addingTraceState(to: context))
       return parents.count < Self.maxTracesOfRequest
     }
-    if let prepared = request.prepared {
-      _ = prepared.traced.allSatisfy(add)
-    } else {
-      _ = request.view.hasRecord ? add(request.view.record) : request.view.records.allSatisfy(add)
-    }
+    _ = records.allSatisfy(add)
     if mayBeginTrace, !hasContext, let root = tracer.sample(nil, of: subject) {
       parents.append(root)
     }
@@ -88,8 +96,8 @@ final class AppendTracer {
       let (span, request) = (each.span, batch.requests[each.request])
       span.setRecords(count: request.count, of: batch.log(of: request) ?? LogName.default)
       if let failure = batch.failure(of: each.request) {
-        let status = Status(failure, isIdempotent: request.isIdempotent)
-        span.fail(status.errorInfo()?.reason ?? status.code.name, status.message)
+        let report = OperationError(failure, isIdempotent: request.isIdempotent).report
+        span.fail(report.reason ?? "\(report.kind)".uppercased(), report.message)
       } else {
         span.set("distlog.offset", request.firstOffset)
       }

@@ -1,35 +1,39 @@
-import GRPCWire
-import LogAPI
+package import LogAPI
 import Protobuf
-import RPC
 
 /// A produce request, parsed on the event loop if that is quick, and otherwise on another thread (`PreparedRequest`).
-struct ParsedRequest {
+/// It borrows all its memory, so that passing it on counts no references.
+package struct ParsedRequest {
   /// Maximum number of fields that an event loop parses for one message: a few milliseconds, validation included. The 4 MiB
   /// of a message have room for two million.
-  static let maxFields = 100_000
+  package static let maxFields = 100_000
   /// Size in bytes up to which an event loop parses a request in any encoding.
   static let smallBytes = 16 << 10
 
-  var view = ProduceRequestView()
+  package var view = ProduceRequestView()
   /// Size of the message.
-  let bytes: Int
+  package let bytes: Int
   /// Why the message is no request. `view` is empty then.
   var error: ProtobufError?
-  var prepared: PreparedRequest?
+  unowned(unsafe) var prepared: PreparedRequest?
+
+  package init(view: ProduceRequestView = ProduceRequestView(), bytes: Int) {
+    self.view = view
+    self.bytes = bytes
+  }
 }
 
 extension ParsedRequest {
   /// Parses a message, however long that takes. The result is valid until `reader` is used again.
   @inline(__always)
-  init(_ message: UnsafeRawBufferPointer, _ reader: ProduceRequestReader) {
+  package init(_ message: UnsafeRawBufferPointer, _ reader: ProduceRequestReader) {
     bytes = message.count
     do throws(ProtobufError) { view = try reader.read(message) } catch { self.error = error }
   }
 
   /// Returns nil if the message is too much work for an event loop.
   @inline(__always)
-  static func quick(_ message: UnsafeRawBufferPointer, _ reader: ProduceRequestReader) -> Self? {
+  package static func quick(_ message: UnsafeRawBufferPointer, _ reader: ProduceRequestReader) -> Self? {
     guard message.count > smallBytes else { return Self(message, reader) }
     var fields = maxFields
     return reader.scan(message, fields: &fields).map { Self(view: $0, bytes: message.count) }
@@ -38,18 +42,18 @@ extension ParsedRequest {
 
 /// A copy of a produce request that another thread parses and validates, so that the event loop only has to copy its
 /// records. It has one owner at a time.
-final class PreparedRequest: @unchecked Sendable {
+package final class PreparedRequest: @unchecked Sendable {
   private let message: UnsafeMutableRawBufferPointer
   private let validator: RequestValidator
   /// Owns the memory of a request in an uncommon encoding.
   private let reader: ProduceRequestReader
   private var request = ParsedRequest(bytes: 0)
-  private(set) var refusal: Status?
+  private(set) var refusal: OperationError?
   private(set) var records: [RecordView] = []
   /// Those of `records` that decide how the request is traced.
   private(set) var traced: [RecordView] = []
 
-  init(copying bytes: UnsafeRawBufferPointer, _ validator: RequestValidator) {
+  package init(copying bytes: UnsafeRawBufferPointer, _ validator: RequestValidator) {
     message = .allocate(byteCount: bytes.count, alignment: 1)
     message.copyMemory(from: bytes)
     self.validator = validator
@@ -59,14 +63,14 @@ final class PreparedRequest: @unchecked Sendable {
 
   deinit { message.deallocate() }
 
-  /// The result of `prepare`.
-  var parsed: ParsedRequest {
+  /// The result of `prepare`. Valid as long as this object exists.
+  package var parsed: ParsedRequest {
     var parsed = request
     parsed.prepared = self
     return parsed
   }
 
-  func prepare() {
+  package func prepare() {
     request = ParsedRequest(UnsafeRawBufferPointer(message), reader)
     refusal = validator.check(request.view)
     guard refusal == nil else { return }
@@ -75,17 +79,3 @@ final class PreparedRequest: @unchecked Sendable {
   }
 }
 
-extension ServerCall {
-  /// Continues a handler's `receive` with `done`, when another thread has parsed and validated the message.
-  func prepare(
-    _ message: UnsafeRawBufferPointer, _ validator: RequestValidator,
-    then done: @escaping (ParsedRequest) -> Void
-  ) {
-    let request = PreparedRequest(copying: message, validator)
-    continueInBackground(holding: message.count) {
-      request.prepare()
-    } then: {
-      withExtendedLifetime(request) { done(request.parsed) }
-    }
-  }
-}

@@ -1,30 +1,33 @@
 import CommitLog
-import GRPCWire
 import LogAPI
 import LogGroup
-import LogState
+import Raft
 
-/// Validates produce requests before they are appended: an entry cannot be refused once it is in the log.
-struct RequestValidator: Sendable {
+/// Validates the records of all protocols before they are appended: an entry cannot be refused once it is in the log.
+package final class RequestValidator: Sendable {
   let limits: ServiceLimits
   /// Returns the current time in nanoseconds since 1970. Called only for records with a timestamp of their own.
   let clock: @Sendable () -> UInt64
+
+  init(limits: ServiceLimits, clock: @escaping @Sendable () -> UInt64) {
+    self.limits = limits
+    self.clock = clock
+  }
 
   /// Copies the records of a request into `batch`. If the request is invalid, copies nothing and returns the reason.
   ///
   /// - Parameters:
   ///   - log: the request's log, which the caller has checked; nil for the default log.
   ///   - isAtomic: whether the request is one of an atomic append. It must have passed `check`.
-  ///   - prepared: the same request, if another thread has checked it.
   func add(
-    _ request: ProduceRequestView, bytes: Int, log: String? = nil, isAtomic: Bool = false,
-    prepared: PreparedRequest? = nil,
-    to batch: AppendBatch, for caller: any AppendCaller
-  ) -> Status? {
-    if let prepared, let refusal = prepared.refusal { return refusal }
+    _ parsed: ParsedRequest, log: String?, isAtomic: Bool = false, to batch: AppendBatch,
+    for caller: any AppendCaller
+  ) -> OperationError? {
+    let request = parsed.view
+    if let refusal = parsed.prepared?.refusal { return refusal }
     if let refusal = refusal(of: request) { return refusal }
     batch.begin()
-    if let prepared {
+    if let prepared = parsed.prepared {
       for record in prepared.records { _ = add(record, at: nil, to: batch, isChecked: true) }
     } else if request.hasRecord {
       if let refusal = add(request.record, at: nil, to: batch, isChecked: isAtomic) {
@@ -41,13 +44,13 @@ struct RequestValidator: Sendable {
         id: request.producerID, epoch: request.producerEpoch, sequence: request.sequence)
     }
     batch.keep(
-      bytes: bytes, log: log, isAtomic: isAtomic, wantsInlineFailure: request.inlineFailures,
+      bytes: parsed.bytes, log: log, isAtomic: isAtomic, wantsInlineFailure: request.inlineFailures,
       condition: condition, for: caller)
     return nil
   }
 
   /// Why `add` would refuse a request; nil if it is valid.
-  func check(_ request: ProduceRequestView) -> Status? {
+  func check(_ request: ProduceRequestView) -> OperationError? {
     if let refusal = refusal(of: request) { return refusal }
     if request.hasRecord { return refusal(of: request.record, at: nil) }
     return request.records.enumerated().lazy.compactMap { refusal(of: $1, at: $0) }.first { _ in
@@ -55,26 +58,45 @@ struct RequestValidator: Sendable {
     }
   }
 
+  /// Checks a write to a stream, whose records have only values. Returns its conditions and settings.
+  func check(_ request: StreamRequest, _ values: [Range<Int>]) throws(OperationError) -> StreamWrite {
+    guard LogName.isValid(request.log) else { throw .noSuchLog(request.log) }
+    try request.checkPermanentLog()
+    guard !values.isEmpty || !LogName.isPermanent(request.log) else {
+      throw .invalid("records", "the request has no record")
+    }
+    for value in values { if let refusal = refusal(ofSize: value.count) { throw refusal } }
+    var write = request.write
+    write.creates = try request.creates?.settings(isNew: true, now: clock())
+    return write
+  }
+
+  @inline(__always)
+  func refusal(ofCount records: Int) -> OperationError? {
+    records <= limits.batchRecords
+      ? nil : .invalid("records", "more than \(limits.batchRecords) records in one batch")
+  }
+
+  @inline(__always)
+  private func refusal(ofSize size: Int) -> OperationError? {
+    size <= limits.recordBytes ? nil : .recordTooLarge(size: size, limit: limits.recordBytes)
+  }
+
   @inline(__always)
   private func add(_ record: RecordView, at index: Int?, to batch: AppendBatch, isChecked: Bool)
-    -> Status?
+    -> OperationError?
   {
     if !isChecked, let refusal = refusal(of: record, at: index) {
       batch.drop()
       return refusal
     }
-    batch.add(
-      RecordFields(
-        value: record.value, key: record.key, headers: record.headers, timestamp: record.timestamp,
-        crc32c: record.crc32c))
+    batch.add(RecordFields(record))
     return nil
   }
 
   /// Checks a request, except the contents of its records. Returns the reason if the request is invalid.
-  private func refusal(of request: ProduceRequestView) -> Status? {
-    guard request.recordCount <= limits.batchRecords else {
-      return .invalid("records", "more than \(limits.batchRecords) records in one batch")
-    }
+  private func refusal(of request: ProduceRequestView) -> OperationError? {
+    if let refusal = refusal(ofCount: request.recordCount) { return refusal }
     if request.hasRecord, request.recordCount > 0 {
       return .invalid("records", "`record` and `records` are both set: send one record, or a batch")
     }
@@ -87,7 +109,7 @@ struct RequestValidator: Sendable {
   /// Limit for sequence numbers, so that adding a count of records cannot overflow. No producer ever reaches it.
   private static let sequenceLimit: UInt64 = 1 << 62
 
-  private func stampRefusal(of request: ProduceRequestView) -> Status? {
+  private func stampRefusal(of request: ProduceRequestView) -> OperationError? {
     guard request.producerID != 0 else {
       guard request.sequence == 0, request.producerEpoch == 0 else {
         return .invalid(
@@ -104,7 +126,7 @@ struct RequestValidator: Sendable {
   }
 
   /// - Parameter index: the record's position in a batch; nil for a single record.
-  private func refusal(of record: RecordView, at index: Int?) -> Status? {
+  func refusal(of record: RecordView, at index: Int?) -> OperationError? {
     func field(_ name: String) -> String {
       index.map { "records[\($0)].\(name)" } ?? "record.\(name)"
     }
@@ -118,14 +140,12 @@ struct RequestValidator: Sendable {
     var headerBytes = 0
     if record.headerCount > 0 {
       switch checkHeaders(of: record, field: field("headers")) {
-      case .failure(let status): return status
+      case .failure(let refusal): return refusal
       case .success(let bytes): headerBytes = bytes
       }
     }
     let size = record.value.count + record.key.count + headerBytes
-    if size > limits.recordBytes {
-      return .recordTooLarge(size: size, limit: limits.recordBytes)
-    }
+    if let refusal = refusal(ofSize: size) { return refusal }
     if record.timestamp != 0, case let now = clock(),
       record.timestamp > now &+ limits.timestampAhead
     {
@@ -144,7 +164,7 @@ struct RequestValidator: Sendable {
 
   /// Checks a record's headers. Returns the total bytes of their names and values, or the reason if one is invalid.
   private func checkHeaders(of record: RecordView, field: @autoclosure () -> String) -> Result<
-    Int, Status
+    Int, OperationError
   > {
     guard record.headerCount <= limits.headers else {
       return .failure(.invalid(field(), "more than \(limits.headers) headers in one record"))
@@ -177,5 +197,14 @@ struct RequestValidator: Sendable {
       crc = CRC32C.checksum(header.value, continuing: crc)
     }
     return crc
+  }
+}
+
+extension RecordFields {
+  @inline(__always)
+  init(_ record: RecordView) {
+    self.init(
+      value: record.value, key: record.key, headers: record.headers, timestamp: record.timestamp,
+      crc32c: record.crc32c)
   }
 }

@@ -1,15 +1,14 @@
-package import GRPCWire
 package import LogAPI
-package import GroupRunner
+package import GroupAccess
 
 /// Reports the status of the cluster's servers, and changes the membership and leadership.
 package protocol ClusterOperations: Sendable {
   func status() async -> StatusResponse
 
   // The following methods change the cluster. They return nil on success, or else the reason for the failure.
-  func add(_ request: AddServerRequest, _ rights: CallRights) async -> Status?
-  func promote(_ request: PromoteServerRequest, _ rights: CallRights) async -> Status?
-  func remove(_ request: RemoveServerRequest, _ rights: CallRights) async -> Status?
-  func transfer(_ request: TransferLeadershipRequest, _ rights: CallRights) async -> Status?
-  func finishUpgrade(_ rights: CallRights) async -> Status?
+  func add(_ request: AddServerRequest, _ rights: CallRights) async -> OperationError?
+  func promote(_ request: PromoteServerRequest, _ rights: CallRights) async -> OperationError?
+  func remove(_ request: RemoveServerRequest, _ rights: CallRights) async -> OperationError?
+  func transfer(_ request: TransferLeadershipRequest, _ rights: CallRights) async -> OperationError?
+  func finishUpgrade(_ rights: CallRights) async -> OperationError?
 }

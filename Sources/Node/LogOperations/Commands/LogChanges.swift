@@ -1,119 +1,126 @@
 import ClusterProtocol
 import CommitLog
-import GRPCWire
-import LogAPI
+package import GroupAccess
+package import LogAPI
 import LogGroup
-import GroupRunner
-import LogState
-import RPC
 import Raft
 
-/// Calls that change the log. The leader replicates these changes to all servers.
-extension LogServiceCore {
-  func createLog(_ request: CreateLogRequest, by rights: CallRights) async throws(Status) -> LogInfo
-  {
-    guard LogName.isValid(request.name) else { throw .noSuchLog(request.name, field: "name") }
-    guard !LogName.isReserved(request.name) else {
+// The commands that change logs and producers.
+
+extension CreateLogRequest: LogCommand {
+  package static var method: LogMethod { .createLog }
+  package var object: String? { name }
+
+  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError) -> LogInfo {
+    guard LogName.isValid(name) else { throw .noSuchLog(name, field: "name") }
+    guard !LogName.isReserved(name) else {
       throw .invalid("name", "names that begin with __ are reserved")
     }
-    let settings = try (request.config ?? LogConfig()).settings(isNew: true, now: validator.clock())
-    guard !LogName.isDefault(request.name) else {
-      guard request.ifNotExists else { throw Status(.log(.exists(request.name))) }
-      return describe(nil)
-    }
-    return describe(
-      try await change(
-        request.name, .create(settings, ifNotExists: request.ifNotExists), by: rights))
+    let settings = try (config ?? LogConfig()).settings(isNew: true, now: core.clock())
+    return try await core.describe(name, after: .create(settings, ifNotExists: ifNotExists), by: rights)
+  }
+}
+
+extension UpdateLogRequest: LogCommand {
+  package static var method: LogMethod { .updateLog }
+  package var object: String? { name }
+
+  /// A log that expires is deleted.
+  package var impliedMethod: LogMethod? {
+    guard let config, (1..<UInt64.max).contains(config.expiresUnixNano) || config.expireIdleMs > 0,
+      !LogName.isPermanent(name), LogName.isValid(name)
+    else { return nil }
+    return .deleteLog
   }
 
-  func updateLog(_ request: UpdateLogRequest, by rights: CallRights) async throws(Status) -> LogInfo
-  {
-    let settings = try (request.config ?? LogConfig()).settings(
-      isNew: false, now: validator.clock())
-    guard LogName.isDefault(request.name) else {
-      return describe(try await change(request.name, .update(settings), by: rights))
+  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError) -> LogInfo {
+    let settings = try (config ?? LogConfig()).settings(isNew: false, now: core.clock())
+    if LogName.isPermanent(name), settings.expires != 0 || settings.idleMs > 0 {
+      let field = settings.expires != 0 ? "config.expires_unix_nano" : "config.expire_idle_ms"
+      throw .permanentLog(field: field, cannot: "expire")
     }
-    guard settings.expires == 0 else { throw Self.permanent("config.expires_unix_nano", "expire") }
-    guard settings.idleMs <= 0 else { throw Self.permanent("config.expire_idle_ms", "expire") }
-    let outcome = await runner.request(.changeRetention(settings), by: rights)
-    if case .refused(.featureLevel) = outcome {
-      throw needsLevel(settings.needsNamedLogs ? .logs : .cursors)
-    }
-    if let failure = runner.failure(of: outcome) { throw Status(failure) }
-    return describe(nil)
+    return try await core.describe(name, after: .update(settings), by: rights)
   }
+}
 
-  func closeLog(_ request: CloseLogRequest, by rights: CallRights) async throws(Status) -> LogInfo {
-    guard !LogName.isDefault(request.name) else {
-      throw Self.permanent("name", "be closed; make it read-only")
+extension CloseLogRequest: LogCommand {
+  package static var method: LogMethod { .closeLog }
+  package var object: String? { name }
+
+  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError) -> LogInfo {
+    guard !LogName.isPermanent(name) else {
+      throw .permanentLog(field: "name", cannot: "be closed; make it read-only")
     }
-    return describe(try await change(request.name, .close, by: rights))
+    return try await core.describe(name, after: .close, by: rights)
   }
+}
 
-  func deleteLog(_ request: DeleteLogRequest, by rights: CallRights) async throws(Status)
-    -> DeleteLogResponse
-  {
-    guard !LogName.isDefault(request.name) else {
-      throw Self.permanent("name", "be deleted; truncate it")
+extension DeleteLogRequest: LogCommand {
+  package static var method: LogMethod { .deleteLog }
+  package var object: String? { name }
+
+  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError) -> DeleteLogResponse {
+    guard !LogName.isPermanent(name) else {
+      throw .permanentLog(field: "name", cannot: "be deleted; truncate it")
     }
-    _ = try await change(request.name, .delete, by: rights)
+    _ = try await core.change(name, .delete, by: rights)
     return DeleteLogResponse()
   }
+}
 
-  private static func permanent(_ field: String, _ what: String) -> Status {
-    .invalid(field, "the log \"default\" cannot \(what)")
-  }
+extension TruncateLogRequest: LogCommand {
+  package static var method: LogMethod { .truncateLog }
+  package var object: String? { name }
 
-  /// Changes a named log. Returns its new state; nil if it is deleted.
-  private func change(
-    _ name: String, _ action: LogRequest.Action, by rights: CallRights
-  ) async throws(Status) -> NamedLog? {
-    guard LogName.isValid(name) else { throw .noSuchLog(name, field: "name") }
-    let outcome = await runner.request(.changeLog(LogRequest(name, action)), by: rights)
-    if case .refused(.featureLevel) = outcome {
-      throw runner.logs.hasNamedLogs ? needsStreamLevel : needsLevel(.logs)
-    }
-    if let failure = runner.failure(of: outcome) { throw Status(failure) }
-    return if case .log(let log) = outcome { log } else { nil }
+  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError) -> LogInfo {
+    try await core.describe(name, after: .truncate(before: beforeOffset), by: rights)
   }
+}
 
-  func truncateLog(_ request: TruncateLogRequest, by rights: CallRights) async throws(Status)
-    -> LogInfo
-  {
-    guard LogName.isDefault(request.name) else {
-      return describe(
-        try await change(request.name, .truncate(before: request.beforeOffset), by: rights))
-    }
-    guard request.beforeOffset <= available.upperBound else {
-      throw .offsetOutOfRange(offset: request.beforeOffset, available: available)
-    }
-    let outcome = await runner.truncate(before: request.beforeOffset, by: rights)
-    if let failure = runner.failure(of: outcome) { throw Status(failure) }
-    // Waits until the segments before the new start are deleted. If the call was cancelled, nobody needs this wait:
-    // retention deletes them anyway.
-    if !Task.isCancelled, let error = await runner.applyLogStart() {
-      throw Status(LogFailure(of: error))
-    }
-    return describe(nil)
-  }
+extension InitProducerRequest: LogCommand {
+  package static var method: LogMethod { .initProducer }
+  package var object: String? { nil }
 
   /// Registers a producer and returns its id. For a known name, also raises the epoch, so that older producers with
   /// this name are refused.
-  func initProducer(
-    _ request: InitProducerRequest, by rights: CallRights
-  ) async -> Result<InitProducerResponse, Status> {
-    let bytes = request.name.utf8.count
-    guard bytes <= 128 else {
-      return .failure(.invalid("name", "\(bytes) bytes, the limit is 128"))
-    }
-    let outcome = await runner.request(
-      .initProducer(subject: rights.subject, name: request.name), by: rights)
+  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError) -> InitProducerResponse {
+    let bytes = name.utf8.count
+    guard bytes <= 128 else { throw .invalid("name", "\(bytes) bytes, the limit is 128") }
+    let outcome = await core.runner.request(.initProducer(subject: rights.subject, name: name), by: rights)
     if case .producer(let id, let epoch) = outcome {
-      return .success(InitProducerResponse(producerID: id, producerEpoch: epoch))
+      return InitProducerResponse(producerID: id, producerEpoch: epoch)
     }
-    guard let failure = runner.failure(of: outcome) else {
+    guard let failure = core.runner.failure(of: outcome) else {
       preconditionFailure("InitProducer has the outcome \(outcome)")
     }
-    return .failure(Status(failure))
+    throw OperationError(failure)
+  }
+}
+
+extension LogServiceCore {
+  fileprivate func describe(
+    _ name: String, after action: LogRequest.Action, by rights: CallRights
+  ) async throws(OperationError) -> LogInfo {
+    guard case .log(let changed) = try await change(name, action, by: rights) else {
+      return describe(try log(named: name))
+    }
+    return describe(LogHandle(changed, in: runner))
+  }
+
+  fileprivate func change(
+    _ name: String, _ action: LogRequest.Action, by rights: CallRights
+  ) async throws(OperationError) -> CommandOutcome {
+    let name = LogName.meant(by: name)
+    guard LogName.isValid(name) else { throw .noSuchLog(name, field: "name") }
+    let outcome = await runner.change(name, action, by: rights)
+    if case .refused(.featureLevel) = outcome {
+      // A permanent log has had settings since before there were other logs.
+      if case .update(let settings) = action, LogName.isPermanent(name) {
+        throw needsLevel(settings.needsNamedLogs ? .logs : .cursors)
+      }
+      throw runner.logs.hasNamedLogs ? needsStreamLevel : needsLevel(.logs)
+    }
+    if let failure = runner.failure(of: outcome) { throw OperationError(failure) }
+    return outcome
   }
 }

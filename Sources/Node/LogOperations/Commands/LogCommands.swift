@@ -1,34 +1,39 @@
-package import ClusterProtocol
-package import GRPCWire
-import GroupRunner
+import GroupAccess
 package import LogAPI
 import LogGroup
 import NIOCore
 import Protobuf
-import RPC
+package import Raft
 
-/// Calls that change the log or the cluster. Only the leader can run them.
-extension LogServiceCore {
-  /// Runs a call if this server leads. Otherwise has the leader run it.
-  func changeAnywhere(
-    _ method: LogMethod, _ request: [UInt8], by rights: CallRights
-  ) async -> Result<[UInt8], Status> {
-    let call = ForwardedCall(method.path, request, by: rights.subject)
-    let end = ContinuousClock.now + runner.longestElection
-    while true {
-      let result = await change(method, request, by: rights)
-      guard case .failure(let refusal) = result, refusal.isFromNonLeader, .now < end,
-        !Task.isCancelled
-      else { return result }
-      let rest = ContinuousClock.now.duration(to: end)
-      await runner.wait(within: TimeAmount(rest)) { $0.leader != nil }
-      // The caller may have lost its rights while it waited.
-      if let refusal = rights.refusal() { return .failure(Status(.caller(refusal))) }
-      guard let answer = await runner.askLeader(call) else { continue }
-      // An older version runs no calls for other servers. The client has to ask it itself.
-      if case .failure(let status) = answer, status.code == .unimplemented { return result }
-      return answer
+/// Authorizes changes of logs, cursors, producers and the cluster, and runs them: here if this server leads, or else on the
+/// leader. Any thread.
+package struct LogCommands: Sendable {
+  let core: LogServiceCore
+
+  package func run<Request: LogCommand>(
+    _ command: Request, by requester: Requester
+  ) async throws(OperationError) -> Request.Response {
+    let rights = requester.rights(Request.method, on: command.object)
+    try rights.check()
+    try checkImplied(command, requester)
+    return try await anywhere(Request.method, command.serialized(), requester, rights) { () throws(OperationError) in
+      try await command.run(on: core, by: rights)
+    } decode: { response throws(OperationError) in
+      if let response = try? Request.Response(serialized: response) { return response }
+      throw OperationError(.outcomeUnknown(reason: "the leader's response is malformed"))
     }
+  }
+
+  /// Runs a serialized request, which the caller has authorized when it arrived. The leader gets the same bytes, with any
+  /// fields that this version does not know, and its response is returned unchanged.
+  package func run(
+    _ method: LogMethod, _ request: [UInt8], by requester: Requester
+  ) async throws(OperationError) -> [UInt8] {
+    if method == .updateLog { try checkImplied(decode(request) as UpdateLogRequest, requester) }
+    let rights = requester.rights(method, on: request.withUnsafeBytes(method.log))
+    return try await anywhere(method, request, requester, rights) { () throws(OperationError) in
+      try await runHere(method, request, by: rights)
+    } decode: { $0 }
   }
 
   /// Runs a call for a client of another server.
@@ -36,87 +41,86 @@ extension LogServiceCore {
   package func run(
     _ call: ForwardedCall,
     permits: @escaping @Sendable (_ subject: String, LogMethod, _ log: String?) -> Bool
-  ) async -> Result<[UInt8], Status> {
+  ) async throws(OperationError) -> [UInt8] {
     guard let method = LogMethod(rawValue: call.method) else {
-      return .failure(Status(.unimplemented, "the leader's version does not know \(call.method)"))
+      throw OperationError(.unimplemented, "the leader's version does not know \(call.method)")
     }
-    let rights = CallRights(call.subject, method, call.request) {
-      permits(call.subject, method, $0)
-    }
-    if let refusal = rights.refusal() { return .failure(Status(.caller(refusal))) }
-    return await change(method, call.request, by: rights)
+    let rights = Requester(call.subject) { permits(call.subject, $0, $1) }
+      .rights(method, on: call.request.withUnsafeBytes(method.log))
+    try rights.check()
+    return try await runHere(method, call.request, by: rights)
   }
 
-  /// Runs a call on this server.
-  func change(
+  private func checkImplied(_ command: some LogCommand, _ requester: Requester) throws(OperationError) {
+    guard let method = command.impliedMethod else { return }
+    try requester.rights(method, on: command.object).check()
+  }
+
+  private func anywhere<Response>(
+    _ method: LogMethod, _ request: @autoclosure () -> [UInt8], _ requester: Requester,
+    _ rights: CallRights, here: () async throws(OperationError) -> Response,
+    decode: ([UInt8]) throws(OperationError) -> Response
+  ) async throws(OperationError) -> Response {
+    let end = ContinuousClock.now + core.runner.longestElection
+    while true {
+      let refusal: OperationError
+      do { return try await here() } catch { refusal = error }
+      guard requester.mayForward, refusal.report.isFromNonLeader, .now < end, !Task.isCancelled
+      else { throw refusal }
+      let rest = ContinuousClock.now.duration(to: end)
+      await core.runner.wait(within: TimeAmount(rest)) { $0.leader != nil }
+      // The caller may have lost its rights while it waited.
+      try rights.check()
+      switch await core.runner.runOnLeader(ForwardedCall(method.path, request(), by: rights.subject)) {
+      case .success(let response)?: return try decode(response)
+      // An older version runs no calls for other servers. The client has to ask it itself.
+      case .failure(let report)?: throw report.kind == .unimplemented ? refusal : .reported(report)
+      case nil: continue
+      }
+    }
+  }
+
+  private func runHere(
     _ method: LogMethod, _ request: [UInt8], by rights: CallRights
-  ) async -> Result<[UInt8], Status> {
+  ) async throws(OperationError) -> [UInt8] {
+    func run<Request: LogCommand>(_: Request.Type) async throws(OperationError) -> [UInt8] {
+      try await (decode(request) as Request).run(on: core, by: rights).serialized()
+    }
+    let cluster = core.cluster
     switch method {
-    case .initProducer: await AsyncCall.answer(request) { await initProducer($0, by: rights) }
-    case .createLog: await answer(request, rights, createLog)
-    case .updateLog: await answer(request, rights, updateLog)
-    case .closeLog: await answer(request, rights, closeLog)
-    case .deleteLog: await answer(request, rights, deleteLog)
-    case .truncateLog: await answer(request, rights, truncateLog)
-    case .commitCursor: await AsyncCall.answer(request) { await commitCursor($0, by: rights) }
-    case .deleteCursor: await AsyncCall.answer(request) { await deleteCursor($0, by: rights) }
-    case .addServer:
-      await changeServers(request) { await cluster.add($0 as AddServerRequest, rights) }
-    case .promoteServer:
-      await changeServers(request) { await cluster.promote($0 as PromoteServerRequest, rights) }
-    case .removeServer:
-      await changeServers(request) { await cluster.remove($0 as RemoveServerRequest, rights) }
+    case .initProducer: return try await run(InitProducerRequest.self)
+    case .createLog: return try await run(CreateLogRequest.self)
+    case .updateLog: return try await run(UpdateLogRequest.self)
+    case .closeLog: return try await run(CloseLogRequest.self)
+    case .deleteLog: return try await run(DeleteLogRequest.self)
+    case .truncateLog: return try await run(TruncateLogRequest.self)
+    case .commitCursor: return try await run(CommitCursorRequest.self)
+    case .deleteCursor: return try await run(DeleteCursorRequest.self)
+    case .addServer: return try await servers(unless: cluster.add(decode(request), rights))
+    case .promoteServer: return try await servers(unless: cluster.promote(decode(request), rights))
+    case .removeServer: return try await servers(unless: cluster.remove(decode(request), rights))
     case .transferLeadership:
-      await changeServers(request) {
-        await cluster.transfer($0 as TransferLeadershipRequest, rights)
-      }
+      return try await servers(unless: cluster.transfer(decode(request), rights))
     case .finishUpgrade:
-      await AsyncCall.answer(request) {
-        (_: FinishUpgradeRequest) -> Result<StatusResponse, Status> in
-        if let refusal = await cluster.finishUpgrade(rights) { return .failure(refusal) }
-        return await clusterStatus(GetStatusRequest())
-      }
+      let _: FinishUpgradeRequest = try decode(request)
+      if let refusal = await cluster.finishUpgrade(rights) { throw refusal }
+      return try await core.clusterStatus(GetStatusRequest()).get().serialized()
     case .produce, .consume, .consumeStream, .produceStream, .getServers, .watchServers,
       .describeLog, .listLogs, .findOffset, .getCursor, .listCursors, .getStatus, .checksum,
       .backup, .produceAll, .whoAmI, .checkAccess:
-      .failure(Status(.unimplemented, "\(method.path) changes nothing"))
+      throw OperationError(.unimplemented, "\(method.path) changes nothing")
     }
   }
 
-  private func answer<Request: ProtobufMessage, Response: ProtobufMessage>(
-    _ request: [UInt8], _ rights: CallRights,
-    _ body: (Request, CallRights) async throws(Status) -> Response
-  ) async -> Result<[UInt8], Status> {
-    await AsyncCall.answer(request) { (request: Request) -> Result<Response, Status> in
-      do throws(Status) { return .success(try await body(request, rights)) } catch {
-        return .failure(error)
-      }
-    }
+  /// The response to a change of membership or leadership: the cluster's servers after it.
+  private func servers(unless refusal: OperationError?) throws(OperationError) -> [UInt8] {
+    if let refusal { throw refusal }
+    return core.servers(includeLearners: true).serialized()
   }
 
-  /// Runs a change of membership or leadership. The response lists the cluster's servers after the change.
-  private func changeServers<Request: ProtobufMessage>(
-    _ request: [UInt8], _ body: (Request) async -> Status?
-  ) async -> Result<[UInt8], Status> {
-    await AsyncCall.answer(request) { (request: Request) -> Result<GetServersResponse, Status> in
-      if let refusal = await body(request) { return .failure(refusal) }
-      return .success(servers(includeLearners: true))
-    }
-  }
-}
-
-extension CallRights {
-  /// The rights of a client for one request.
-  /// - Parameter permits: whether the current rules allow the method for a log; nil: for any one.
-  init(
-    _ subject: String, _ method: LogMethod, _ request: [UInt8],
-    permits: @escaping @Sendable (_ log: String?) -> Bool
-  ) {
-    let log = request.withUnsafeBytes(method.log)
-    self.init(subject: subject) {
-      permits(log)
-        ? nil
-        : .denied(subject: subject, action: method.action ?? "", object: log ?? LogName.default)
+  private func decode<Request: ProtobufMessage>(_ bytes: [UInt8]) throws(OperationError) -> Request {
+    do { return try Request(serialized: bytes) } catch {
+      throw .undecodable(Request.descriptorName, error)
     }
   }
 }

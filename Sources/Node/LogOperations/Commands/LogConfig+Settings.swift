@@ -1,5 +1,3 @@
-import ClusterProtocol
-import GRPCWire
 import LogAPI
 import LogGroup
 import Protobuf
@@ -15,7 +13,7 @@ extension LogConfig {
 
   /// The settings that a request to create or update a log asks for.
   /// - Parameter now: nanoseconds since 1970.
-  func settings(isNew: Bool, now: UInt64) throws(Status) -> LogSettings {
+  func settings(isNew: Bool, now: UInt64) throws(OperationError) -> LogSettings {
     for (field, value, most) in [
       ("config.retention_bytes", retentionBytes, Self.maxBytes),
       ("config.retention_ms", retentionMs, Self.maxMilliseconds),
@@ -37,7 +35,7 @@ extension LogConfig {
     }
     // Enough to remove all labels and set new ones. The leader checks the result, and must not have to sort thousands.
     guard labels.count <= 32, labels.pairs.allSatisfy({ $0.value.utf8.count <= 1_024 }) else {
-      throw Status(.log(.tooManyLabels))
+      throw OperationError(.log(.tooManyLabels))
     }
     guard labels.pairs.allSatisfy({ LogName.isValid($0.key) }) else {
       throw .invalid("config.labels", "the name of a label has \(LogName.rule)")
@@ -68,7 +66,7 @@ extension LogConfig {
 
 extension Toggle {
   /// The value as in `LogSettings`.
-  fileprivate func setting(_ field: String) throws(Status) -> Int64 {
+  fileprivate func setting(_ field: String) throws(OperationError) -> Int64 {
     switch self {
     case .unspecified: 0
     case .on: 1

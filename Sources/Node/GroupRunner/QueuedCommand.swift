@@ -1,17 +1,5 @@
-package import LogGroup
-
-/// The caller of a command, and its authorization.
-package struct CallRights: Sendable {
-  /// The caller's name in the access rules.
-  package let subject: String
-  /// Checks the current access rules. Returns why the caller may not run the command, or nil if it may. Any thread.
-  package let refusal: @Sendable () -> CallerRefusal?
-
-  package init(subject: String, refusal: @escaping @Sendable () -> CallerRefusal?) {
-    self.subject = subject
-    self.refusal = refusal
-  }
-}
+import GroupAccess
+import LogGroup
 
 /// A command, such as a membership change, that waits for its turn. Confined to the runner's event loop.
 final class QueuedCommand: @unchecked Sendable {

@@ -1,0 +1,62 @@
+package import GRPCWire
+import Protobuf
+
+/// What a client is told about a failure, in any protocol.
+package struct ErrorReport: Error, Sendable {
+  /// The class of a failure. The values are those of google.rpc.Code.
+  package enum Kind: UInt32, Sendable {
+    case cancelled = 1
+    case unknown, invalidArgument, deadlineExceeded, notFound, alreadyExists, permissionDenied
+    case resourceExhausted, failedPrecondition, aborted, outOfRange, unimplemented, `internal`
+    case unavailable, dataLoss, unauthenticated
+  }
+
+  package var kind: Kind
+  package var message: String
+  /// An upper-case code for programs, such as "OFFSET_OUT_OF_RANGE". Without it, the fields below are empty.
+  package var reason: String?
+  package var metadata: [(String, String)]
+  /// The invalid fields of the request.
+  package var violations: [(field: String, description: String)]
+  /// How long the client should wait before a retry.
+  package var retryAfter: Duration?
+  /// A message for the end user, in English.
+  package var localized: String?
+
+  package init(
+    _ kind: Kind, _ message: String, reason: String? = nil, metadata: [(String, String)] = [],
+    violations: [(field: String, description: String)] = [], retryAfter: Duration? = nil,
+    localized: String? = nil
+  ) {
+    self.kind = kind
+    self.message = message
+    self.reason = reason
+    self.metadata = metadata
+    self.violations = violations
+    self.retryAfter = retryAfter
+    self.localized = localized
+  }
+
+  /// Decodes the status with which another server, or access control, has refused a request.
+  package init(_ status: Status) {
+    let fields = (status.detail() as BadRequest?)?.fieldViolations ?? []
+    self.init(
+      Kind(rawValue: status.code.rawValue) ?? .unknown, status.message,
+      reason: status.errorInfo()?.reason, metadata: status.metadata() ?? [],
+      violations: fields.map { ($0.field, $0.description) }, retryAfter: status.retryDelay(),
+      localized: (status.detail() as LocalizedMessage?)?.message)
+  }
+
+  /// The access rules do not allow what the caller asked for.
+  package static func aclDenied(subject: String, action: String, object: String) -> ErrorReport {
+    ErrorReport(Status.aclDenied(subject: subject, action: action, object: object))
+  }
+
+  /// Whether nothing was changed because the server does not lead, or does not lead any more.
+  package var isFromNonLeader: Bool { Self.reasonsOfNonLeader.contains(reason) }
+
+  /// The last ones mean that the leader has moved, and another server has its address.
+  private static let reasonsOfNonLeader: [String?] = [
+    "NOT_LEADER", "NO_LEADER", "NOT_READY", "NODE_MISMATCH", "CLUSTER_MISMATCH", "LOG_MISMATCH",
+  ]
+}

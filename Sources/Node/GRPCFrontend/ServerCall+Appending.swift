@@ -1,0 +1,25 @@
+package import LogOperations
+package import RPC
+
+extension ServerCall: AppendRights {
+  /// Nil if the call may append to any log.
+  @inline(__always)
+  var appendRights: (any AppendRights)? { mayUseAllObjects ? nil : self }
+
+  package func refusal(ofAppendingTo log: String) -> OperationError? {
+    objects.first == log ? nil : refusal(on: [log]).map { OperationError($0) }
+  }
+
+  /// Continues a handler's `receive` with `done`, when another thread has parsed and validated the message.
+  func prepare(
+    _ message: UnsafeRawBufferPointer, _ validator: RequestValidator,
+    then done: @escaping (ParsedRequest) -> Void
+  ) {
+    let request = PreparedRequest(copying: message, validator)
+    continueInBackground(holding: message.count) {
+      request.prepare()
+    } then: {
+      withExtendedLifetime(request) { done(request.parsed) }
+    }
+  }
+}

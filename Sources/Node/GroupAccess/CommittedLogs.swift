@@ -1,0 +1,37 @@
+import CommitLog
+package import LogGroup
+import Raft
+
+/// What readers may see of all logs, as of one committed entry.
+package struct CommittedLogs: Sendable {
+  package let named: LogTable
+  package let deletions: DeletionTable
+  /// Index of that entry.
+  package let index: UInt64
+  /// The default log's start and end. This server may lack the oldest records.
+  package let defaultStart: UInt64
+  package let defaultEnd: UInt64
+  package let featureLevel: UInt32
+  package let histories: Histories
+  /// Term of the entry `index`.
+  package let term: UInt64
+
+  /// How long a follower may rely on the feature level that a leader has confirmed.
+  package static let levelLease = Duration.seconds(5)
+
+  /// Whether all members of the cluster support named logs.
+  package var hasNamedLogs: Bool { featureLevel >= FeatureLevel.namedLogs }
+
+  @inline(__always)
+  package init(_ state: borrowing ReplicatedState) {
+    named = state.logs
+    deletions = state.deletions
+    index = state.position.index
+    defaultStart = state.start.offset
+    defaultEnd = state.tail.nextOffset
+    featureLevel = state.featureLevel
+    histories = state.histories
+    term = state.tail.lastTerm
+  }
+}
+

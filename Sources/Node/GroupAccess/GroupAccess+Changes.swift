@@ -1,0 +1,32 @@
+import CommitLog
+import LogAPI
+package import LogGroup
+import Raft
+
+extension GroupAccess {
+  /// Changes any log. The default log is stored differently, and has commands of its own. It cannot be closed or deleted.
+  /// - Parameter name: a valid name.
+  package func change(_ name: String, _ action: LogRequest.Action, by rights: CallRights) async
+    -> CommandOutcome
+  {
+    guard LogName.isDefault(name) else {
+      return await request(.changeLog(LogRequest(name, action)), by: rights)
+    }
+    switch action {
+    case .create(_, let ifNotExists): return ifNotExists ? .done : .refused(.log(.exists(name)))
+    case .update(let settings): return await request(.changeRetention(settings), by: rights)
+    case .truncate(let offset):
+      guard offset <= available.upperBound else {
+        return .refused(.log(.beyondEnd(offset, available)))
+      }
+      let outcome = await truncate(before: offset, by: rights)
+      // Waits until the segments before the new start are deleted. If the call was cancelled, nobody needs this wait:
+      // retention deletes them anyway.
+      guard failure(of: outcome) == nil, !Task.isCancelled, let error = await applyLogStart() else {
+        return outcome
+      }
+      return .refused(.disk(error))
+    case .close, .delete: preconditionFailure("the default log is permanent")
+    }
+  }
+}

@@ -1,0 +1,296 @@
+import CommitLog
+import GroupAccess
+import LogAPI
+package import LogGroup
+package import NIOCore
+import Protobuf
+import Raft
+package import Serving
+
+/// The access rules of a caller that may append only to some logs.
+package protocol AppendRights: AnyObject {
+  func refusal(ofAppendingTo log: String) -> OperationError?
+}
+
+/// Validates the appends of one event loop, and copies their records to batches. At the end of each iteration of the event
+/// loop, passes those of all connections to the Raft group together. Confined to that event loop.
+package final class Appender: @unchecked Sendable {
+  private let eventLoop: any EventLoop
+  private let core: LogServiceCore
+  private let runner: any GroupAccess
+  private let validator: RequestValidator
+  private let barrier: ReadBarrier
+  /// The last valid name of a named log in a produce request.
+  private var lastLog: String?
+  /// Until when `refusalOfNamedLogs` relies on the feature level that a leader has confirmed.
+  private var levelLeaseEnd = ContinuousClock.now
+  /// Produce requests received in this iteration of the event loop.
+  private var batch: AppendBatch?
+  /// Requests of pipelined calls received in this iteration of the event loop. They have a batch of their own,
+  /// because their responses may have to wait for earlier ones of the same stream.
+  private var streamBatch: AppendBatch?
+  /// Earlier batches of this turn, which took no more requests.
+  private var fullBatches: [AppendBatch] = []
+  private var spares: [AppendBatch] = []
+  private var isTurnScheduled = false
+  /// Nil if tracing is off.
+  private let tracer: AppendTracer?
+
+  init(_ eventLoop: any EventLoop, _ core: LogServiceCore, _ barrier: ReadBarrier) {
+    self.eventLoop = eventLoop
+    self.core = core
+    self.barrier = barrier
+    runner = core.runner
+    validator = core.validator
+    tracer = core.tracer.map(AppendTracer.init)
+  }
+
+  /// Adds a request to the current batch, or returns why it is refused.
+  ///
+  /// - Parameters:
+  ///   - rights: nil if the caller may append to any log.
+  ///   - isStream: whether the caller sends further requests before this one is answered.
+  ///   - mayForward: whether another server may get the request if this one does not lead.
+  ///   - span: the span of the call, if that is traced and has only this request.
+  ///   - mayBeginTrace: whether `trace.ratio` applies to the request by itself, not to its call.
+  package func append(
+    _ request: ParsedRequest, for caller: any AppendCaller, rights: (any AppendRights)?,
+    isStream: Bool, mayForward: Bool = true, span: Span? = nil, mayBeginTrace: Bool = false
+  ) -> OperationError? {
+    let log: String?
+    do throws(OperationError) { log = try self.log(of: request, rights) } catch { return error }
+    if let refusal = writeRefusal(mayForward) { return refusal }
+    let batch = currentBatch(isStream: isStream)
+    if let refusal = validator.add(request, log: log, to: batch, for: caller) { return refusal }
+    tracer?.added(request, to: batch, by: caller.subject, call: span, mayBeginTrace: mayBeginTrace)
+    endTurnSoon()
+    return nil
+  }
+
+  /// Adds the requests of an atomic append to the current batch: all, or none if one is refused.
+  /// - Returns: whether they are those of an idempotent producer.
+  package func append(
+    all requests: [ParsedRequest], for caller: any AppendCaller, rights: (any AppendRights)?,
+    mayForward: Bool = true, span: Span? = nil
+  ) throws(OperationError) -> Bool {
+    var logs: [String?] = []
+    var (records, isIdempotent) = (0, false)
+    for (place, request) in requests.enumerated() {
+      let view = request.view
+      let log = try log(of: request, rights)
+      if let refusal = request.prepared.map({ $0.refusal }) ?? validator.check(view) {
+        throw refusal
+      }
+      guard !logs.contains(log) else {
+        throw .invalid(
+          "requests[\(place)].log", "an earlier request has the same log: join their records")
+      }
+      guard place == 0 || view.producerID == 0 else {
+        throw .invalid(
+          "requests[\(place)].producer_id", "only the first request can name the producer")
+      }
+      guard !view.inlineFailures else {
+        throw .invalid("requests[\(place)].inline_failures", "only for ProduceStream")
+      }
+      logs.append(log)
+      records += max(1, view.recordCount)
+      isIdempotent = isIdempotent || view.producerID != 0
+    }
+    guard records <= core.limits.batchRecords else {
+      throw .invalid("requests", "more than \(core.limits.batchRecords) records in all")
+    }
+    if let refusal = writeRefusal(mayForward) { throw refusal }
+    let batch = currentBatch(isStream: false)
+    for (request, log) in zip(requests, logs) {
+      if let refusal = validator.add(request, log: log, isAtomic: requests.count > 1, to: batch, for: caller)
+      {
+        precondition(
+          requests.count == 1, "a request of an atomic append was refused after its check")
+        throw refusal
+      }
+      tracer?.added(request, to: batch, by: caller.subject, call: span, mayBeginTrace: false)
+    }
+    endTurnSoon()
+    return isIdempotent
+  }
+
+  /// Appends records to a log, all or none. The caller has checked the access rules.
+  /// - Parameter done: gets the offset of the first record when they are committed. Called once, on the event loop.
+  package func append(
+    _ records: CheckedRecords, to name: String, expectedOffset: UInt64? = nil, by subject: String,
+    span: Span? = nil, _ done: @escaping (Result<UInt64, OperationError>) -> Void
+  ) {
+    let log: String?
+    do throws(OperationError) {
+      log = try LogName.stored(name).map(usable)
+      guard records.count > 0 else { throw .invalid("records", "the request has no record") }
+      if let refusal = core.memberRefusal { throw refusal }
+    } catch {
+      return done(.failure(error))
+    }
+    let batch = currentBatch(isStream: false)
+    records.withViews { views in
+      batch.begin()
+      for record in views { batch.add(RecordFields(record)) }
+      batch.keep(
+        bytes: 0, log: log, condition: AppendBatch.Condition(expectedOffset: expectedOffset),
+        for: SingleAppend(subject, done))
+      tracer?.added(views, to: batch, by: subject, call: span)
+    }
+    endTurnSoon()
+  }
+
+  /// Carries out a write to a stream. The caller has checked the access rules.
+  /// - Parameters:
+  ///   - values: where the records are in `body`.
+  ///   - done: gets the offset after the records when they are committed. Called once, on the event loop.
+  package func write(
+    _ request: StreamRequest, _ values: [Range<Int>], of body: ByteBuffer, by subject: String,
+    span: Span? = nil, _ done: @escaping (Result<UInt64, OperationError>) -> Void
+  ) {
+    let write: StreamWrite
+    do throws(OperationError) { write = try validator.check(request, values) } catch {
+      return done(.failure(error))
+    }
+    let log = LogName.stored(request.log)
+    func append() {
+      if let refusal = core.memberRefusal { return done(.failure(refusal)) }
+      let caller = SingleAppend(subject, isIdempotent: request.isIdempotent) {
+        done($0.map { $0 + UInt64(values.count) })
+      }
+      let batch = currentBatch(isStream: false)
+      batch.begin()
+      body.withUnsafeReadableBytes { bytes in
+        var record = RecordView()
+        for value in values {
+          record.value = UnsafeRawBufferPointer(rebasing: bytes[value])
+          batch.add(RecordFields(record))
+        }
+      }
+      if let log { batch.keep(write, bytes: 0, log: log, for: caller) } else { batch.keep(bytes: 0, for: caller) }
+      tracer?.added([], to: batch, by: subject, call: span)
+      endTurnSoon()
+    }
+    // A leader of an earlier version would ignore the conditions.
+    var isSupported: Bool { log == nil || runner.logs.featureLevel >= FeatureLevel.streams }
+    if isSupported { return append() }
+    barrier.catchUp { [core] refusal in
+      if isSupported { append() } else { done(.failure(refusal ?? core.needsStreamLevel)) }
+    }
+  }
+
+  /// Reports that a log which expires when idle is read. Returns false if this server cannot.
+  func reportRead(of log: String, for caller: any AppendCaller) -> Bool {
+    guard runner.isMember else { return false }
+    var write = StreamWrite()
+    write.isRead = true
+    let batch = currentBatch(isStream: false)
+    batch.begin()
+    batch.keep(write, bytes: 0, log: log, for: caller)
+    endTurnSoon()
+    return true
+  }
+
+  /// The stored name of a request's log (`LogName.stored`). Throws if the rules do not let the caller append to it.
+  @inline(__always)
+  private func log(of request: ParsedRequest, _ rights: (any AppendRights)?) throws(OperationError) -> String? {
+    if let error = request.error { throw .undecodable("ProduceRequest", error) }
+    let name = LogName.isDefault(request.view.log) ? nil : try namedLog(request.view.log)
+    if let refusal = rights?.refusal(ofAppendingTo: name ?? LogName.default) { throw refusal }
+    return name
+  }
+
+  private func namedLog(_ bytes: UnsafeRawBufferPointer) throws(OperationError) -> String {
+    if let lastLog, lastLog.isExactly(bytes) { return lastLog }
+    return try usable(String(decoding: bytes.prefix(129), as: UTF8.self))
+  }
+
+  private func usable(_ name: String) throws(OperationError) -> String {
+    guard LogName.isValid(name) else { throw .noSuchLog(name) }
+    // A leader of an earlier version would append the records of a forwarded request to the default log.
+    guard lastLog != nil || runner.logs.hasNamedLogs else { throw refusalOfNamedLogs() }
+    lastLog = name
+    return name
+  }
+
+  /// Clients do not retry after `FEATURE_LEVEL`. So a follower answers it only if it has just caught up with a leader:
+  /// otherwise the entry that raises the level may be on its way.
+  private func refusalOfNamedLogs() -> OperationError {
+    let status = runner.status
+    guard status.leader != nil else { return OperationError(.noLeader) }
+    let now = ContinuousClock.now
+    // The data folder gets the new level before its entry is committed.
+    let isRising = runner.log.engine.featureLevel >= FeatureLevel.namedLogs
+    if status.isReady || now < levelLeaseEnd && !isRising, !runner.logs.hasNamedLogs {
+      return core.needsLevel(.logs)
+    }
+    barrier.catchUp { [weak self] refusal in
+      if refusal == nil { self?.levelLeaseEnd = now + CommittedLogs.levelLease }
+    }
+    return OperationError(
+      .unavailable, "this server is asking the leader whether the feature level allows named logs",
+      reason: "NOT_READY", retryAfter: .milliseconds(200))
+  }
+
+  @inline(__always)
+  private func writeRefusal(_ mayForward: Bool) -> OperationError? {
+    if mayForward ? runner.isMember : runner.isLeader { return nil }
+    return mayForward ? core.memberRefusal : OperationError(runner.changeRefusal)
+  }
+
+  @inline(__always)
+  private func currentBatch(isStream: Bool) -> AppendBatch {
+    if let batch = isStream ? streamBatch : batch, !batch.isFull { return batch }
+    return nextBatch(isStream: isStream)
+  }
+
+  private func nextBatch(isStream: Bool) -> AppendBatch {
+    let next = spares.popLast() ?? AppendBatch { [weak self] in self?.takeBack($0, term: $1) }
+    if let full = isStream ? exchange(&streamBatch, with: next) : exchange(&batch, with: next) {
+      fullBatches.append(full)
+    }
+    return next
+  }
+
+  @inline(__always)
+  private func endTurnSoon() {
+    guard !isTurnScheduled else { return }
+    isTurnScheduled = true
+    eventLoop.assumeIsolated().execute { self.endTurn() }
+  }
+
+  private func endTurn() {
+    isTurnScheduled = false
+    let now = NIODeadline.now().uptimeNanoseconds
+    func submit(_ batch: AppendBatch?) {
+      guard let batch else { return }
+      batch.receivedAt = now
+      runner.append(batch)
+    }
+    // All are taken first: a batch that is refused at once may cause new requests.
+    let (full, unary, streamed) = (exchange(&fullBatches, with: []), batch.take(), streamBatch.take())
+    for batch in full { submit(batch) }
+    submit(unary)
+    submit(streamed)
+  }
+
+  /// Answers the requests of a batch when their outcome is known, and keeps the batch for reuse. Any thread.
+  private func takeBack(_ batch: AppendBatch, term: UInt64) {
+    guard eventLoop.inEventLoop else {
+      return eventLoop.execute { self.takeBack(batch, term: term) }
+    }
+    if batch.writtenAt > 0 {
+      let now = NIODeadline.now().uptimeNanoseconds
+      core.onWrite(
+        WriteTimes(
+          requests: batch.count, queued: batch.writtenAt - min(batch.writtenAt, batch.receivedAt),
+          committed: now - min(now, batch.writtenAt)))
+    }
+    batch.answer(term: term) { [self] in
+      tracer?.answered(batch)
+      batch.reset()
+      if spares.count < 4 { spares.append(batch) }
+    }
+  }
+
+}

@@ -1,0 +1,62 @@
+package import LogAPI
+import Protobuf
+
+/// The valid records of one append, in one buffer. For protocols whose requests do not contain records as they are stored.
+/// Any thread may fill it, so that the event loop only has to copy them.
+package struct CheckedRecords: Sendable {
+  /// Where a record's parts are in `bytes`, and its other fields.
+  private struct Entry {
+    let value: Range<Int>
+    let key: Range<Int>
+    let headers: Range<Int>
+    let headerCount: Int
+    let timestamp: UInt64
+    let type: UInt32
+    let crc32c: UInt32
+
+    func view(in bytes: UnsafeRawBufferPointer) -> RecordView {
+      var view = RecordView()
+      view.value = UnsafeRawBufferPointer(rebasing: bytes[value])
+      view.key = UnsafeRawBufferPointer(rebasing: bytes[key])
+      view.headers = UnsafeRawBufferPointer(rebasing: bytes[headers])
+      view.headerCount = headerCount
+      view.timestamp = timestamp
+      view.type = type
+      view.crc32c = crc32c
+      return view
+    }
+  }
+
+  private let validator: RequestValidator
+  private var bytes: [UInt8] = []
+  private var entries: [Entry] = []
+
+  package init(_ validator: RequestValidator) { self.validator = validator }
+
+  package var count: Int { entries.count }
+
+  package mutating func add(_ record: Record) throws(OperationError) {
+    if let refusal = validator.refusal(ofCount: count + 1) { throw refusal }
+    // Headers are stored as the fields of a record that has nothing else.
+    var headers = Record()
+    headers.headers = record.headers
+    let entry = Entry(
+      value: copy(record.value), key: copy(record.key),
+      headers: copy(record.headers.isEmpty ? [] : headers.serialized()),
+      headerCount: record.headers.count, timestamp: record.timestampUnixNano, type: record.type,
+      crc32c: record.crc32c)
+    if let refusal = bytes.withUnsafeBytes({ validator.refusal(of: entry.view(in: $0), at: nil) }) {
+      throw refusal
+    }
+    entries.append(entry)
+  }
+
+  func withViews(_ body: ([RecordView]) -> Void) {
+    bytes.withUnsafeBytes { bytes in body(entries.map { $0.view(in: bytes) }) }
+  }
+
+  private mutating func copy(_ part: [UInt8]) -> Range<Int> {
+    bytes += part
+    return bytes.count - part.count..<bytes.count
+  }
+}

@@ -1,0 +1,59 @@
+import GRPCWire
+package import LogAPI
+import LogGroup
+import Raft
+
+/// A write of the Durable Streams protocol: it creates a log, appends to it, closes it, or several of these at once.
+package struct StreamRequest {
+  /// A valid name.
+  package let log: String
+  package var contentType = ""
+  /// Creates the log with these settings.
+  package var creates: LogConfig?
+  package var closes = false
+  package var producer: (id: String, epoch: UInt64, sequence: UInt64)?
+  /// The header Stream-Seq; empty if there is none.
+  package var order = ""
+
+  package init(log: String) { self.log = log }
+
+  /// The actions in the access rules that the request needs.
+  package func actions(hasRecords: Bool) -> [String] { write.actions(hasRecords: hasRecords) }
+
+  /// The default log is a stream of bytes that always exists, and has none of the state that the protocol adds.
+  package func checkPermanentLog() throws(OperationError) {
+    guard LogName.isPermanent(log) else { return }
+    if let config = creates,
+      closes || config.expireIdleMs > 0 || config.expiresUnixNano > 0
+    {
+      throw OperationError(
+        .alreadyExists, "the log \"default\" exists, is open and never expires",
+        reason: "LOG_DIFFERS")
+    }
+    guard !closes, producer == nil, order.isEmpty else {
+      throw OperationError(
+.unimplemented,        "the log \"default\" cannot be closed, and knows neither Producer-Id nor Stream-Seq: use a named log", reason: "NOT_IMPLEMENTED"      )
+    }
+    guard MediaType.essence(of: contentType) == MediaType.bytes else {
+      throw OperationError(
+        .failedPrecondition,
+        "the log has the content type \(MediaType.bytes): send that as Content-Type",
+        reason: "CONTENT_TYPE_MISMATCH")
+    }
+  }
+
+  /// Whether it may be repeated if its outcome is unknown.
+  var isIdempotent: Bool { producer != nil || creates != nil }
+
+  /// With empty settings if it creates a log.
+  var write: StreamWrite {
+    var write = StreamWrite()
+    write.contentType = MediaType.essence(of: contentType)
+    write.creates = creates.map { _ in LogSettings() }
+    write.closes = closes
+    write.producer = producer.map { StreamProducer($0.id, epoch: $0.epoch, sequence: $0.sequence) }
+    write.order = order
+    return write
+  }
+}
+

@@ -1,0 +1,84 @@
+import CommitLog
+package import GroupAccess
+package import LogAPI
+import LogGroup
+import Raft
+
+// The commands that change cursors.
+
+extension CommitCursorRequest: LogCommand {
+  package static var method: LogMethod { .commitCursor }
+  package var object: String? { log }
+  private static let maxMetadataBytes = 256
+
+  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError) -> CursorInfo {
+    try Cursors.check(log, name)
+    let bytes = metadata.utf8.count
+    guard bytes <= Self.maxMetadataBytes else {
+      throw .invalid("metadata", "\(bytes) bytes, the limit is \(Self.maxMetadataBytes)")
+    }
+    var change = CursorChange(name: name, nextOffset: nextOffset)
+    change.log = LogName.stored(log)
+    change.expectedRevision = expectedRevision
+    change.history = history
+    change.allowsRewind = allowRewind
+    change.metadata = metadata
+    let outcome = await core.change(change, by: rights)
+    guard case .cursor(let cursor) = outcome else {
+      throw core.failure(of: outcome, name, mayRepeat: isIdempotent)
+    }
+    // The log may just have been deleted.
+    let offsets = core.log(id: cursor.log)?.offsets ?? 0..<0
+    return CursorInfo(cursor, of: LogName.meant(by: log), offsets: offsets)
+  }
+}
+
+extension DeleteCursorRequest: LogCommand {
+  package static var method: LogMethod { .deleteCursor }
+  package var object: String? { log }
+
+  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError) -> DeleteCursorResponse {
+    try Cursors.check(log, name)
+    var change = CursorChange(name: name)
+    change.log = LogName.stored(log)
+    let outcome = await core.change(change, by: rights)
+    guard outcome == .done else { throw core.failure(of: outcome, name, mayRepeat: false) }
+    return DeleteCursorResponse()
+  }
+}
+
+extension LogServiceCore {
+  /// Changes a cursor. A refusal rests on this server's state, which is old if another server leads by now: so it is
+  /// returned only if this server still leads afterwards.
+  fileprivate func change(_ change: CursorChange, by rights: CallRights) async -> CommandOutcome {
+    await cursorRate.wait(rights.subject)
+    let term = runner.status.term
+    let outcome = await runner.request(.changeCursor(change), by: rights)
+    guard case .refused(let refusal) = outcome else {
+      let entry: UInt64? = if case .cursor(let cursor) = outcome { cursor.revision } else { nil }
+      let bytes = change.name.utf8.count + change.metadata.utf8.count
+      cursorRate.count(rights.subject, textBytes: bytes, entry: entry)
+      return outcome
+    }
+    switch refusal {
+    case .cursor, .log: break
+    default: return outcome
+    }
+    let isConfirmed = await runner.linearizableEnd() != nil
+    return isConfirmed && runner.isLeader && runner.status.term == term
+      ? outcome : .refused(.raft(.notLeader(nil)))
+  }
+
+  fileprivate func failure(of outcome: CommandOutcome, _ name: String, mayRepeat: Bool) -> OperationError {
+    switch outcome {
+    case .refused(.cursor(let why)): return .cursor(why, name: name)
+    case .refused(.featureLevel): return needsLevel(.cursors)
+    default:
+      guard let failure = runner.failure(of: outcome) else {
+        preconditionFailure("a change of a cursor has the outcome \(outcome)")
+      }
+      return OperationError(failure, isIdempotent: mayRepeat)
+    }
+  }
+}
+

@@ -1,0 +1,97 @@
+import GroupAccess
+package import LogAPI
+import LogGroup
+import Raft
+
+/// Finds and lists cursors: positions of consumers, which the cluster stores. Any thread.
+package struct Cursors: Sendable {
+  /// Maximum number of cursors in a response about one log, and about several.
+  private static let perPage = (one: 100, several: 1_000)
+  /// The same as for logs. Shells and file systems give these characters no meaning.
+  private static let nameRule = "a cursor name has \(LogName.rule)"
+
+  let core: LogServiceCore
+
+  /// Throws if a request cannot be about a cursor with this name.
+  package static func check(_ log: String, _ name: String, field: String = "name") throws(OperationError) {
+    guard LogName.isValid(LogName.meant(by: log)) else { throw .noSuchLog(log) }
+    guard LogName.isValid(name) else { throw .invalid(field, nameRule) }
+  }
+
+  /// Asks the leader first how far the log is committed: an older position would make the consumer repeat records.
+  package func get(_ request: GetCursorRequest) async throws(OperationError) -> CursorInfo {
+    try Self.check(request.log, request.name)
+    guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
+    let log = try core.log(named: request.log)
+    guard let cursor = await core.runner.cursor(named: request.name, of: log.id) else {
+      throw .noSuchCursor(request.name)
+    }
+    return CursorInfo(cursor, of: log.name, offsets: log.offsets)
+  }
+
+  /// - Parameter permits: whether the caller may list the cursors of a log. Used only for a request about several.
+  package func list(
+    _ request: ListCursorsRequest, permits: (_ log: String) -> Bool
+  ) async throws(OperationError) -> ListCursorsResponse {
+    if let prefix = request.logPrefix { return try await list(request, ofLogs: prefix, permits) }
+    if core.mayBeNew(request.log), await core.runner.linearizableEnd() == nil { throw .noLeaderToAsk }
+    let log = try core.log(named: request.log)
+    try checkNames(in: request)
+    let limit = Self.perPage.one
+    let found = await core.runner.cursors(request.prefix, after: request.after, of: log.id, limit: limit + 1)
+    return page(found.map { (log, $0) }, limit: limit)
+  }
+
+  /// Takes time for each cursor of the cluster, and none for logs without cursors.
+  private func list(
+    _ request: ListCursorsRequest, ofLogs prefix: String, _ permits: (_ log: String) -> Bool
+  ) async throws(OperationError) -> ListCursorsResponse {
+    for (field, name) in [("log", prefix), ("after_log", request.afterLog)] where !LogName.isPrefix(name) {
+      throw .noSuchLog(name, field: field)
+    }
+    try checkNames(in: request)
+    guard request.after.isEmpty || !request.afterLog.isEmpty else {
+      throw .invalid("after_log", "missing, though `after` is set: pass the log of the last cursor")
+    }
+    let matching = await core.runner.cursors().filter { $0.name.hasPrefix(request.prefix) }
+    let byLog = Dictionary(grouping: matching, by: \.log)
+    let logs = byLog.keys.compactMap { core.log(id: $0) }
+      .filter { $0.name.hasPrefix(prefix) && $0.name >= request.afterLog }
+    let limit = Self.perPage.several
+    var found: [(LogHandle, CursorState)] = []
+    for log in logs.sorted(by: { $0.name < $1.name }) where found.count <= limit && permits(log.name) {
+      let after = log.name == request.afterLog ? request.after : ""
+      found += byLog[log.id, default: []].filter { $0.name > after }.map { (log, $0) }
+    }
+    return page(found, limit: limit)
+  }
+
+  private func checkNames(in request: ListCursorsRequest) throws(OperationError) {
+    for (field, name) in [("prefix", request.prefix), ("after", request.after)] {
+      guard name.isEmpty || LogName.isValid(name) else { throw .invalid(field, Self.nameRule) }
+    }
+  }
+
+  private func page(_ found: [(LogHandle, CursorState)], limit: Int) -> ListCursorsResponse {
+    var response = ListCursorsResponse()
+    response.cursors = found.prefix(limit).map { CursorInfo($1, of: $0.name, offsets: $0.offsets) }
+    response.more = found.count > limit
+    return response
+  }
+}
+
+extension CursorInfo {
+  /// - Parameter offsets: those that may be read of the cursor's log.
+  init(_ state: CursorState, of log: String, offsets: Range<UInt64>) {
+    self.init()
+    self.log = log
+    logID = state.log
+    name = state.name
+    nextOffset = state.nextOffset
+    revision = state.revision
+    updatedUnixNano = state.updated
+    lag = state.lag(in: offsets)
+    lost = state.lost(before: offsets)
+    metadata = state.metadata
+  }
+}

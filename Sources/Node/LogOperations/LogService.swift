@@ -1,0 +1,42 @@
+package import NIOCore
+
+/// The operations on logs that a server offers to the front ends of all protocols.
+package final class LogService: Sendable {
+  package let core: LogServiceCore
+  /// The service's state, one object for each event loop that serves connections.
+  package let loops: [ServiceLoop]
+
+  /// - Parameter eventLoops: the event loops that serve connections.
+  package init(_ core: LogServiceCore, on eventLoops: [any EventLoop]) {
+    self.core = core
+    loops = eventLoops.map { ServiceLoop($0, core) }
+  }
+
+  /// Wakes the consumers that wait for new records. Any thread.
+  package func committed() {
+    for loop in loops { loop.logWaiters.committed() }
+  }
+
+  /// Wakes the consumers that wait for records of the named logs with these ids; nil: of any. Any thread.
+  package func logsChanged(_ logs: [UInt64]?) {
+    for loop in loops { loop.logWaiters.changed(logs) }
+  }
+
+  /// Sends the new list of servers to the clients that watch it. Any thread.
+  package func serversChanged() {
+    for loop in loops { loop.eventLoop.execute { loop.serversChanged() } }
+  }
+
+  /// Ends the open streams. Requests that were accepted before still get their responses. Any thread.
+  package func drain() {
+    for loop in loops { loop.eventLoop.execute { loop.drain() } }
+  }
+
+  package func loop(on eventLoop: any EventLoop) -> ServiceLoop {
+    guard let loop = loops.first(where: { $0.eventLoop === eventLoop }) else {
+      preconditionFailure("a connection runs on an event loop without a ServiceLoop")
+    }
+    return loop
+  }
+}
+
