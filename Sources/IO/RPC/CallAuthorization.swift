@@ -1,5 +1,5 @@
 package import GRPCWire
-import Serving
+package import Serving
 
 /// Who makes a call. Set by the server's access control: for a connection, or for a single call with an access token.
 package protocol CallAuthorization: AnyObject {

@@ -1,7 +1,7 @@
 package import GRPCWire
 import HTTP2
 package import NIOCore
-import Serving
+package import Serving
 import Synchronization
 
 /// A server-side gRPC call, from its request headers to its trailers. Used on its connection's event loop only. Methods

@@ -1,6 +1,6 @@
 package import ClusterProtocol
 package import CommitLog
-import GroupAccess
+package import GroupAccess
 package import LogGroup
 import NIOCore
 import Raft

@@ -1,4 +1,4 @@
-import GroupAccess
+package import GroupAccess
 import RPC
 package import Raft
 import CommitLog

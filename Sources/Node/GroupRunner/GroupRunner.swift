@@ -1,10 +1,10 @@
-import GroupAccess
+package import GroupAccess
 package import Raft
 package import CommitLog
 package import NIOCore
-package import RPC
+import RPC
 package import LogGroup
-import Serving
+package import Serving
 package import Synchronization
 package import TLS
 

@@ -1,4 +1,4 @@
-import GroupAccess
+package import GroupAccess
 package import Raft
 package import CommitLog
 package import LogGroup

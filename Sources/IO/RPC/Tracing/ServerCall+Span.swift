@@ -1,6 +1,6 @@
 import GRPCWire
 import NIOCore
-import Serving
+package import Serving
 
 /// The span of a call, by OpenTelemetry's semantic conventions for gRPC, version 1.45.
 extension ServerCall {

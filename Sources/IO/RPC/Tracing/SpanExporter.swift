@@ -3,7 +3,7 @@ package import Logging
 import NIOCore
 import NIOPosix
 import Protobuf
-import Serving
+package import Serving
 package import TLS
 
 /// Sends the spans of a `Tracer` to an OpenTelemetry collector once a second, with OTLP over gRPC.
