@@ -1,4 +1,5 @@
 import GRPCWire
+import LogOperations
 import NIOCore
 import RPC
 

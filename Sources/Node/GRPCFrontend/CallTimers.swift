@@ -1,3 +1,4 @@
+import LogOperations
 import NIOCore
 import RPC
 

@@ -1,21 +1,22 @@
 import CommitLog
 import GRPCWire
 import LogAPI
-import LogGroup
-import LogState
+import LogOperations
 import RPC
 
 /// Builds the responses to Consume and ConsumeStream. Stored records already have the encoding of the response's field
 /// `records`, so they are copied as they are, and a few numbers are added. If the client wants one record per message,
 /// the record goes into the field `record`, which differs only in the tag byte. Records are decoded only for a key
 /// filter, `omit_values` or a stop time.
-struct ConsumeReply {
-  /// Maximum number of records per message. If it is 1, the record is sent in the field `record`, as in proglog,
-  /// instead of `records`.
-  let maxRecords: Int
-  /// Maximum bytes of records per message. A larger record is sent alone.
-  let maxBytes: Int
-  let filter: RecordFilter?
+struct ConsumeReply: ReadReply {
+  private typealias Position = LogSource.Position
+
+  /// Whether each record is sent alone in the field `record`, as in proglog, instead of `records`.
+  private let isSingle: Bool
+  private let isStream: Bool
+  /// Whether the client expects responses without records.
+  private let takesPositions: Bool
+  let firstPosition: FirstPosition
 
   /// Buffer size in bytes for the fields after the records: three offsets, the number of lost records, the log's id and its history.
   private static let numbersBytes = 80
@@ -23,34 +24,37 @@ struct ConsumeReply {
   /// The tag of the field `record`.
   static let recordTag: UInt8 = 2 << 3 | 2
 
-  init(_ request: ConsumeRequest, limits: ServiceLimits, isStream: Bool) {
-    maxRecords = max(1, Int(request.maxRecords))
-    let defaultBytes = isStream ? limits.streamMessageBytes : limits.responseBytes
-    // If each message has one record, a higher limit would only make the server read more at a time.
-    let most = maxRecords == 1 ? defaultBytes : limits.responseBytes
-    maxBytes = request.maxBytes == 0 ? defaultBytes : min(Int(request.maxBytes), most)
-    filter = RecordFilter(request)
+  init(_ request: ConsumeRequest, isStream: Bool) {
+    isSingle = request.maxRecords <= 1
+    self.isStream = isStream
+    takesPositions = isStream ? request.heartbeatMs > 0 : request.waitMs > 0 || request.stop != .never
+    firstPosition = request.start == .offset ? .withHeartbeat : .beforeWaiting
   }
 
-  var isSingle: Bool { maxRecords == 1 }
+  /// A stream tells of the records that were skipped after the last one sent. For Consume, no record is an error, as in
+  /// proglog, unless the request has a wait time, a stop position or a filter.
+  func endsWithPosition(_ source: LogSource) throws(OperationError) -> Bool {
+    if isStream { return takesPositions && (source.isFiltered || source.lost > 0) }
+    guard takesPositions || source.isFiltered else {
+      throw .offsetOutOfRange(offset: source.next, available: source.log.offsets)
+    }
+    return true
+  }
 
-  /// The log's range and id, for every message, and the number of lost records, for the first message only.
-  struct Position {
-    var end: UInt64
-    var start: UInt64
-    var lost: UInt64 = 0
-    var logID: UInt64 = 0
-    var histories = Histories()
-    /// The history of the reader's offset, if this server has not reached that offset.
-    var historyAhead: UInt64?
+  func stalled(_ source: LogSource, after limit: Duration) -> Status {
+    .consumerStalled(nextOffset: source.next, after: limit)
+  }
 
-    func history(before next: UInt64) -> UInt64 {
-      historyAhead ?? histories.id(before: next, of: logID)
+  func send(_ batch: LogSource.Batch, on call: ServerCall) {
+    switch batch.records {
+    case .stored(let run) where isSingle: sendSingles(run, batch.position, on: call)
+    case .stored(let run): sendBatch(run, batch.position, on: call)
+    case .filtered(let records, let next): send(records, next: next, batch.position, on: call)
     }
   }
 
   /// Sends consecutive records (a run) in one message.
-  func sendBatch(_ run: RecordRun, _ position: Position, on call: ServerCall) {
+  private func sendBatch(_ run: RecordRun, _ position: Position, on call: ServerCall) {
     let next = run.firstOffset + UInt64(run.count)
     call.send(capacity: run.bytes.count + Self.numbersBytes) { buffer in
       var writer = ResponseWriter(buffer)
@@ -61,7 +65,7 @@ struct ConsumeReply {
   }
 
   /// Sends each record of a run in a message of its own.
-  func sendSingles(_ run: RecordRun, _ position: Position, on call: ServerCall) {
+  private func sendSingles(_ run: RecordRun, _ position: Position, on call: ServerCall) {
     var position = position
     var offset = run.firstOffset
     for stored in StoredRecords(run) {
@@ -79,12 +83,12 @@ struct ConsumeReply {
 
   /// Sends the records that passed a filter.
   /// - Parameter next: the offset after the last record examined.
-  func send(
+  private func send(
     _ records: [LogAPI.Record], next: UInt64, _ position: Position, on call: ServerCall
   ) {
     var response = ConsumeResponse()
-    response.endOffset = position.end
-    response.startOffset = position.start
+    response.endOffset = position.offsets.upperBound
+    response.startOffset = position.offsets.lowerBound
     response.lostRecords = position.lost
     response.logID = position.logID
     guard isSingle else {
@@ -104,18 +108,16 @@ struct ConsumeReply {
   }
 
   /// Sends a message without records, which tells the client its position in the log.
-  func sendPosition(
-    next: UInt64, _ position: Position, heartbeat: Bool, isStalled: Bool = false,
-    on call: ServerCall
-  ) {
+  func sendPosition(of source: LogSource, isStalled: Bool, on call: ServerCall) {
+    let (next, position) = (source.next, source.reportPosition())
     var response = ConsumeResponse()
     response.nextOffset = next
-    response.endOffset = position.end
-    response.startOffset = position.start
+    response.endOffset = position.offsets.upperBound
+    response.startOffset = position.offsets.lowerBound
     response.lostRecords = position.lost
     response.logID = position.logID
     response.history = position.history(before: next)
-    response.heartbeat = heartbeat
+    response.heartbeat = isStream
     response.stalled = isStalled
     call.send(response)
   }
@@ -124,8 +126,8 @@ struct ConsumeReply {
     _ position: Position, next: UInt64, to writer: inout ResponseWriter
   ) {
     writer.varint(field: 9, next)
-    writer.varint(field: 10, position.end)
-    writer.varint(field: 11, position.start)
+    writer.varint(field: 10, position.offsets.upperBound)
+    writer.varint(field: 11, position.offsets.lowerBound)
     writer.varint(field: 13, position.lost)
     writer.varint(field: 17, position.logID)
     writer.varint(field: 30, position.history(before: next))

@@ -48,7 +48,7 @@ struct StreamFormat {
   }
 
   func write(
-    _ record: RecordView, at offset: UInt64, of log: LogFollower, isFirst: Bool,
+    _ record: RecordView, at offset: UInt64, of log: LogSource, isFirst: Bool,
     to body: inout OutputBuffer
   ) {
     if kind == .values || kind == .array { body.append(UInt8(ascii: isFirst ? "[" : ",")) }

@@ -25,7 +25,7 @@ struct StreamQuery {
 
   let mode: Mode
   let view: View?
-  let start: LogFollower.Start
+  let start: ReadRequest.Start
   /// Whether an EventSource connects again.
   let isResumed: Bool
   /// The encoding of values in a view; nil: the best for each.
@@ -51,8 +51,8 @@ struct StreamQuery {
     timeout = try request.number("timeout", 1...300).map(Int64.init) ?? 20
     cursor = try request.number("cursor", 0...1 << 62)
     let offset = try request.choice("offset", "-1, now, or a Stream-Next-Offset") {
-      text -> LogFollower.Start? in
-      text == "-1" ? .earliest : text == "now" ? .end : StreamOffset.place(text).map { .offset($0) }
+      text -> ReadRequest.Start? in
+      text == "-1" ? .oldestKept : text == "now" ? .end : StreamOffset.place(text).map { .issued($0) }
     }
     let time = try request.choice("time", "a time like 2030-01-31T12:00:00Z", CalendarTime.parse)
     guard offset == nil || time == nil else { throw .badRequest("use offset or time, not both") }
@@ -62,18 +62,18 @@ struct StreamQuery {
     guard start != nil || mode == .catchUp || view != nil else {
       throw .badRequest("live=\(mode.rawValue) needs an offset: -1, now, or a Stream-Next-Offset")
     }
-    self.start = start ?? .earliest
+    self.start = start ?? .oldestKept
   }
 
   /// The id of an event is the offset of its record. The first event has that of the record before the start.
-  private static func resumption(_ request: HTTPRequest) throws(OperationError) -> LogFollower.Start? {
+  private static func resumption(_ request: HTTPRequest) throws(OperationError) -> ReadRequest.Start? {
     guard let text = try request.header("Last-Event-ID") else { return nil }
-    if text == "-1" { return .offset(HistoryOffset(0, history: nil)) }
+    if text == "-1" { return .issued(HistoryOffset(0, history: nil)) }
     if text == deletedID { throw OperationError(.notFound, "the log was deleted", reason: "LOG_NOT_FOUND") }
     guard let last = StreamOffset.place(text), last.offset < .max else {
       throw .badRequest("Last-Event-ID must be the offset of the last record that was received")
     }
-    return .offset(HistoryOffset(last.offset + 1, history: last.history ?? 0))
+    return .issued(HistoryOffset(last.offset + 1, history: last.history ?? 0))
   }
 }
 

@@ -1,9 +1,8 @@
-import GRPCWire
 import Glibc
 import HTTP1
 import JSON
 import LogAPI
-import LogService
+import LogOperations
 import NIOCore
 
 /// One GET of a stream: a single response, a long poll, or server-sent events (SSE).
@@ -20,27 +19,27 @@ final class StreamRead {
   private static let longestSilence = TimeAmount.seconds(15)
 
   private let query: StreamQuery
-  private let log: LogFollower
+  private let session: ReadSession<LogSource>
   private let reply: Reply
-  private let refusal: () -> Status?
+  private let refusal: () -> OperationError?
   private let began = NIODeadline.now()
   private var format: StreamFormat?
   /// When the last event was sent; nil before the head of the response.
   private var lastEvent: NIODeadline?
-  /// Whether the client has all records, and waits for the next one.
-  private var isWaiting = false
   private var cursor: UInt64
-  /// What the text before `log.next` leaves incomplete; nil until some text was read.
+  /// What the text before `source.next` leaves incomplete; nil until some text was read.
   private var split: SplitCharacter?
   /// The client's start, while the records before it are read for `split`.
   private var start: UInt64?
 
   private var exchange: HTTPExchange { reply.exchange }
+  private var source: LogSource { session.source }
+  private var loop: ServiceLoop { source.context.loop }
 
   /// - Parameter refusal: returns why the client may no longer read.
-  init(_ query: StreamQuery, _ log: LogFollower, _ reply: Reply, refusal: @escaping () -> Status?) {
+  init(_ query: StreamQuery, _ session: ReadSession<LogSource>, _ reply: Reply, refusal: @escaping () -> OperationError?) {
     self.query = query
-    self.log = log
+    self.session = session
     self.reply = reply
     self.refusal = refusal
     // A cursor that has not changed would let a cache answer the next request, again and again (section 10.1).
@@ -51,16 +50,16 @@ final class StreamRead {
   private static var interval: UInt64 { UInt64(clamping: time(nil) - 1_728_432_000) / 20 }
 
   func begin() {
-    exchange.onCancel = log.close
+    exchange.onCancel = session.close
     exchange.onWritable = stepSoon
     exchange.isLive = query.mode != .catchUp
     guard exchange.isOpen else { return }
-    log.open(at: query.start, acceptsDoubt: query.mode == .catchUp) { [self] event in
+    session.stayOpen()
+    loop.blocked(session)
+    session.open { [self] event in
       switch event {
-      case .ready:
-        isWaiting = false
-        stepSoon()
-      case .tick(let isStalled):
+      case .ready: stepSoon()
+      case .tick(_, let isStalled):
         exchange.runFairly(for: reply.subject) { self.check(isStalled: isStalled) }
       case .failed(let status): fail(status)
       }
@@ -69,10 +68,10 @@ final class StreamRead {
 
   private func stepSoon() {
     exchange.runFairly(for: reply.subject) { [self] in
-      guard exchange.isWritable, !isWaiting else { return }
-      do throws(Status) {
+      guard exchange.isWritable, session.isReady else { return }
+      do throws(OperationError) {
         if let refusal = refusal() { throw refusal }
-        let format = format ?? StreamFormat(query, contentType: log.settings.contentType)
+        let format = format ?? StreamFormat(query, contentType: source.log.contentType)
         self.format = format
         try query.mode == .sse ? sendEvent(format) : respond(format)
       } catch {
@@ -81,30 +80,34 @@ final class StreamRead {
     }
   }
 
-  private var isAtEnd: Bool { log.next >= log.offsets.upperBound }
+  private var isAtEnd: Bool { source.next >= source.log.offsets.upperBound }
 
-  private func wait() {
-    isWaiting = true
-    log.wait()
+  /// Passes the next records to `each`; none at the log's end.
+  /// - Returns: false if they have to come from the disk. The event `ready` then follows.
+  private func read(
+    maxRecords: Int, maxBytes: Int, _ each: (_ offset: UInt64, RecordView) -> Void
+  ) throws(OperationError) -> Bool {
+    source.limits = BatchLimits(records: maxRecords, bytes: maxBytes)
+    return try session.read { $0.forEachStored(each) } != .pending
   }
 
   // MARK: One response
 
-  private func respond(_ format: StreamFormat) throws(Status) {
+  private func respond(_ format: StreamFormat) throws(OperationError) {
     var body = OutputBuffer(capacity: 1_024)
     var count = 0
     if query.mode == .longPoll || query.start != .end {
-      let isRead = try log.read(maxRecords: query.limit, maxBytes: Self.responseBytes) {
-        format.write($1, at: $0, of: log, isFirst: count == 0, to: &body)
+      let isRead = try read(maxRecords: query.limit, maxBytes: Self.responseBytes) {
+        format.write($1, at: $0, of: source, isFirst: count == 0, to: &body)
         count += 1
       }
       guard isRead else { return }
     }
-    if count == 0, query.mode == .longPoll { return log.isClosed ? finishPoll() : wait() }
-    if count == 0, let doubt = log.doubt { throw doubt }
+    if count == 0, query.mode == .longPoll { return source.log.isClosed ? finishPoll() : session.wait() }
+    if count == 0, let doubt = source.doubt { throw doubt }
     format.end(count, &body)
     let (headers, tag) = headers(count)
-    log.close()
+    session.close()
     let known = reply.request.values("if-none-match").flatMap { $0.split(separator: ",") }
     if let tag, known.contains(where: { $0.contains(tag) }) {
       return reply.send(HTTPResponse(304, headers: headers))
@@ -115,25 +118,25 @@ final class StreamRead {
   }
 
   private func finishPoll() {
-    log.close()
+    session.close()
     reply.send(HTTPResponse(204, headers: headers(0).all.filter { $0.name != "cache-control" }))
   }
 
   /// The headers of a response with the last `count` records that were read, and its entity tag.
   private func headers(_ count: Int) -> (all: Headers, tag: String?) {
-    let isUpToDate = isAtEnd && log.doubt == nil
+    let isUpToDate = isAtEnd && source.doubt == nil
     var headers = StreamOffset.headers(
-      log.withHistory(log.next), isClosed: isUpToDate && log.isClosed)
+      source.withHistory(source.next), isClosed: isUpToDate && source.log.isClosed)
     if isUpToDate { headers.append(("stream-up-to-date", "true")) }
     if query.mode == .longPoll {
       headers.append(("stream-cursor", "\(max(cursor, Self.interval))"))
     }
     guard query.start != .end else { return (headers, nil) }
-    let state = (log.isClosed ? ":c" : "") + (isUpToDate ? ":u" : "")
+    let state = (source.log.isClosed ? ":c" : "") + (isUpToDate ? ":u" : "")
     let view = query.view.map { ":\($0.rawValue)" } ?? ""
-    let tag = "\"\(log.identity):\(log.next - UInt64(count)):\(log.next)\(state)\(view)\""
+    let tag = "\"\(source.identity):\(source.next - UInt64(count)):\(source.next)\(state)\(view)\""
     // Only records before the end stay as they are. A shared cache could not apply the access rules.
-    let isFixed = if case .offset = query.start { !isAtEnd } else { false }
+    let isFixed = if case .issued = query.start { !isAtEnd } else { false }
     headers += [
       ("etag", tag), ("vary", "accept, authorization, origin"),
       (
@@ -146,9 +149,9 @@ final class StreamRead {
 
   // MARK: Events
 
-  private func sendEvent(_ format: StreamFormat) throws(Status) {
+  private func sendEvent(_ format: StreamFormat) throws(OperationError) {
     guard let (records, count) = try nextEvents(format) else { return }
-    let (isFirst, isFinal) = (lastEvent == nil, isAtEnd && log.isClosed)
+    let (isFirst, isFinal) = (lastEvent == nil, isAtEnd && source.log.isClosed)
     if isFirst {
       // The only response after which an EventSource stops without an error.
       if query.isResumed, isFinal, count == 0 { return finishPoll() }
@@ -158,30 +161,31 @@ final class StreamRead {
     if query.view == nil {
       if count > 0 || isFirst || isFinal { event.writeString(control(isFinal: isFinal)) }
     } else if isFirst || isFinal {
-      let id = StreamOffset.eventID(before: log.withHistory(log.next - UInt64(count)))
+      let id = StreamOffset.eventID(before: source.withHistory(source.next - UInt64(count)))
       event = ByteBuffer(
         string: isFirst ? "retry: 500\nid: \(id)\n\n" : "")
       event.writeImmutableBuffer(records)
-      if isFinal { event.writeString("event: closed\ndata: {\"nextOffset\":\(log.next)}\n\n") }
+      if isFinal { event.writeString("event: closed\ndata: {\"nextOffset\":\(source.next)}\n\n") }
     }
     if event.readableBytes > 0 { send(event) }
     if isFinal { return end() }
-    if isAtEnd { wait() } else if exchange.isWritable { stepSoon() }
+    if isAtEnd { session.wait() } else if exchange.isWritable { stepSoon() }
   }
 
   /// The next records as events, and their number; nil if a later step has them, as when they come from the disk. Followers
   /// at the end of a log share them.
-  private func nextEvents(_ format: StreamFormat) throws(Status) -> (ByteBuffer, Int)? {
+  private func nextEvents(_ format: StreamFormat) throws(OperationError) -> (ByteBuffer, Int)? {
     guard try readUpToStart() else { return nil }
-    let first = log.next
+    let first = source.next
     let wasWhole = split?.bytes.isEmpty ?? true
-    if wasWhole, let events = try log.takeShared(as: format.number, maxRecords: query.limit) {
-      return (events, Int(log.next - first))
+    try session.refresh()
+    if wasWhole, let events = loop.sharedRecords.take(for: source, as: format.number, maxRecords: query.limit) {
+      return (events, Int(source.next - first))
     }
     var body = OutputBuffer(capacity: 1_024)
     var count = 0
-    let isRead = try log.read(maxRecords: query.limit, maxBytes: Self.eventBytes) {
-      format.write($1, at: $0, of: log, isFirst: count == 0, to: &body)
+    let isRead = try read(maxRecords: query.limit, maxBytes: Self.eventBytes) {
+      format.write($1, at: $0, of: source, isFirst: count == 0, to: &body)
       count += 1
     }
     guard isRead else { return nil }
@@ -196,7 +200,7 @@ final class StreamRead {
       body = event
     }
     let events = body.withUnsafeBytes { ByteBuffer(bytes: $0) }
-    log.share(events, count: count, as: format.number)
+    loop.sharedRecords.add(events, count: count, of: source, as: format.number)
     return (events, count)
   }
 
@@ -208,33 +212,34 @@ final class StreamRead {
     if split == nil, !text.isEmpty {
       split = SplitCharacter()
       if beginsInside {
-        start = log.next - UInt64(count)
-        log.rewind(by: count + SplitCharacter.maxBytes)
+        start = source.next - UInt64(count)
+        let back = min(source.next, UInt64(count + SplitCharacter.maxBytes))
+        source.seek(to: max(source.log.offsets.lowerBound, source.next - back))
         stepSoon()
         return nil
       }
     }
-    let isLast = isAtEnd && log.isClosed
+    let isLast = isAtEnd && source.log.isClosed
     let whole = split?.complete(with: text, isLast: isLast) ?? []
     guard !whole.isEmpty || count > 0 && text.isEmpty else { return (ByteBuffer(), count) }
     var event = OutputBuffer(capacity: whole.count + whole.count / 2 + 32)
     whole.withUnsafeBytes { format.writeEvent($0, to: &event) }
     let events = event.withUnsafeBytes { ByteBuffer(bytes: $0) }
     if mayShare, !beginsInside, whole.count == text.count {
-      log.share(events, count: count, as: format.number)
+      loop.sharedRecords.add(events, count: count, of: source, as: format.number)
     }
     return (events, count)
   }
 
   /// Returns false if the records before `start` have to come from the disk.
-  private func readUpToStart() throws(Status) -> Bool {
-    while let start, case let before = log.next, before < start {
-      let isRead = try log.read(maxRecords: 1, maxBytes: Self.eventBytes) { _, record in
+  private func readUpToStart() throws(OperationError) -> Bool {
+    while let start, case let before = source.next, before < start {
+      let isRead = try read(maxRecords: 1, maxBytes: Self.eventBytes) { _, record in
         let end = record.value.suffix(SplitCharacter.maxBytes)
         _ = split?.complete(with: UnsafeRawBufferPointer(rebasing: end))
       }
       guard isRead else { return false }
-      guard log.next > before else { throw .stalled }
+      guard source.next > before else { throw .stalled }
     }
     start = nil
     return true
@@ -246,7 +251,7 @@ final class StreamRead {
     if format.usesBase64 { headers.append(("stream-sse-data-encoding", "base64")) }
     if isEmpty {
       headers +=
-        StreamOffset.headers(log.withHistory(log.next), isClosed: true) + [
+        StreamOffset.headers(source.withHistory(source.next), isClosed: true) + [
           ("stream-up-to-date", "true")
         ]
     }
@@ -256,7 +261,7 @@ final class StreamRead {
   private func control(isFinal: Bool) -> String {
     cursor = max(cursor, Self.interval)
     return
-      "event: control\ndata: {\"streamNextOffset\":\"\(StreamOffset.text(log.withHistory(log.next)))\","
+      "event: control\ndata: {\"streamNextOffset\":\"\(StreamOffset.text(source.withHistory(source.next)))\","
       + (isFinal ? "\"streamClosed\":true" : "\"streamCursor\":\"\(cursor)\"")
       + (isAtEnd ? ",\"upToDate\":true}\n\n" : "}\n\n")
   }
@@ -277,37 +282,37 @@ final class StreamRead {
     if let refusal = refusal() { return fail(refusal) }
     let now = NIODeadline.now()
     // The client, or its load balancer, may find a server that gets new records.
-    if isWaiting, isStalled { return fail(.stalled) }
+    if session.isWaiting, isStalled { return fail(.stalled) }
     guard let lastEvent else {
-      if isWaiting, now - began >= .seconds(query.timeout) { finishPoll() }
+      if session.isWaiting, now - began >= .seconds(query.timeout) { finishPoll() }
       return
     }
     if query.view == nil, now - began >= Self.longestSSE { return end() }
-    if isWaiting, now - lastEvent >= Self.longestSilence { send(":\n\n") }
+    if session.isWaiting, now - lastEvent >= Self.longestSilence { send(":\n\n") }
   }
 
-  private func fail(_ status: Status) {
+  private func fail(_ status: OperationError) {
     guard lastEvent != nil else {
-      log.close()
+      session.close()
       return reply.fail(status)
     }
     // The protocol has no event for errors: its clients connect again, and get the status then.
     if query.view != nil {
       // An EventSource must not go on at this offset in a new log of the same name.
-      let id = status.code == .notFound ? "id: \(StreamQuery.deletedID)\n" : ""
+      let id = status.report.kind == .notFound ? "id: \(StreamQuery.deletedID)\n" : ""
       send("event: problem\n\(id)data: \(reply.problem(status, status.httpStatusOfStream))\n\n")
     }
     end()
   }
 
   private func end() {
-    log.close()
+    session.close()
     exchange.end()
   }
 }
 
-extension Status {
-  fileprivate static let stalled = Status(
+extension OperationError {
+  fileprivate static let stalled = OperationError(
     .unavailable,
     "this server gets no new records: it knows no leader, or its disk is full or hangs",
     reason: "STALLED", retryAfter: .seconds(1))

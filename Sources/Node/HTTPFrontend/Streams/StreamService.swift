@@ -62,14 +62,23 @@ extension HTTPFrontend {
 
   private func read(_ name: String, _ reply: Reply, _ caller: Caller) throws(OperationError) {
     let query = try StreamQuery(reply.request)
-    let follower = follower(name, try service(reply, caller, for: ["consume"], on: name), reply)
-    StreamRead(query, follower, reply, refusal: gate.laterRefusal(ofReading: name, to: caller))
+    var request = ReadRequest(name, from: query.start)
+    request.consistency = query.mode == .catchUp ? .linearizableIfPossible : .linearizable
+    let session = try session(request, service(reply, caller, for: ["consume"], on: name), reply)
+    StreamRead(query, session, reply, refusal: gate.laterRefusal(ofReading: name, to: caller))
       .begin()
   }
 
-  private func follower(_ name: String, _ service: LogService, _ reply: Reply) -> LogFollower {
-    LogFollower(
-      name, of: service, for: (reply.subject, reply.exchange.client.address), on: reply.eventLoop)
+  /// Every read of a stream asks the leader: even a closed log that this server knows may have been replaced by another.
+  private func session(
+    _ request: ReadRequest, _ service: LogService, _ reply: Reply
+  ) throws(OperationError) -> ReadSession<LogSource> {
+    let loop = service.loop(on: reply.eventLoop)
+    guard !loop.isDraining else { throw .stopping }
+    var request = request
+    request.enforcesExpiry = true
+    let context = ReadContext(loop, subject: reply.subject, address: reply.exchange.client.address)
+    return ReadSession(LogSource(request, BatchLimits(records: 1, bytes: 1), context))
   }
 
   /// Section 5.5. A reader learns no more from it than from reading.
@@ -80,21 +89,24 @@ extension HTTPFrontend {
 
   /// Responds with the state of a log.
   private func look(at name: String, _ service: LogService, _ reply: Reply) {
-    let log = follower(name, service, reply)
-    log.open(at: nil) { event in
-      log.close()
-      if case .failed(let status) = event { return reply.fail(status) }
-      let settings = log.settings
+    var request = ReadRequest(name, from: .end)
+    (request.consistency, request.extent) = (.linearizable, .nothing)
+    let read: ReadSession<LogSource>
+    do throws(OperationError) { read = try session(request, service, reply) } catch { return reply.fail(error) }
+    read.open { event in
+      read.close()
+      if case .failed(let error) = event { return reply.fail(error) }
+      let (source, log) = (read.source, read.source.log)
       var headers = StreamOffset.headers(
-        log.withHistory(log.offsets.upperBound), isClosed: log.isClosed)
+        source.withHistory(log.offsets.upperBound), isClosed: log.isClosed)
       headers.append(
-        ("distlog-start-offset", StreamOffset.text(log.withHistory(log.offsets.lowerBound))))
-      if settings.idleMs > 0 { headers.append(("stream-ttl", "\(settings.idleMs / 1_000)")) }
-      if settings.expires > 0 {
-        let time = CalendarTime.format(settings.expires)
+        ("distlog-start-offset", StreamOffset.text(source.withHistory(log.offsets.lowerBound))))
+      if log.expiry.idleMs > 0 { headers.append(("stream-ttl", "\(log.expiry.idleMs / 1_000)")) }
+      if log.expiry.time > 0 {
+        let time = CalendarTime.format(log.expiry.time)
         headers.append(("stream-expires-at", time.replacing(".000000000", with: "")))
       }
-      reply.send(HTTPResponse(200, type: settings.contentType, headers: headers))
+      reply.send(HTTPResponse(200, type: log.contentType, headers: headers))
     }
   }
 

@@ -1,7 +1,7 @@
 import CommitLog
 import GRPCWire
 import LogAPI
-import RPC
+import Serving
 
 /// Adds the span `deliver` to the traces of records that a consumer is sent. Their header `traceparent` names the trace.
 struct DeliveryTracer {

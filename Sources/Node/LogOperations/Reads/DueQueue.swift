@@ -1,22 +1,24 @@
 /// Elements in the order of a number at which they are due, such as an offset or a time. A binary heap that knows where
 /// each element is, so that removing one takes logarithmic time, too.
-struct DueQueue<Element> {
+package struct DueQueue<Element> {
   private var heap: [(due: UInt64, id: ObjectIdentifier, element: Element)] = []
   private var places: [ObjectIdentifier: Int] = [:]
 
-  var isEmpty: Bool { heap.isEmpty }
+  package init() {}
+
+  package var isEmpty: Bool { heap.isEmpty }
   /// The lowest number of any element.
-  var next: UInt64? { heap.first?.due }
+  package var next: UInt64? { heap.first?.due }
 
   /// Adds an element, or replaces the one with this id.
-  mutating func set(_ element: Element, due: UInt64, id: ObjectIdentifier) {
+  package mutating func set(_ element: Element, due: UInt64, id: ObjectIdentifier) {
     remove(id)
     heap.append((due, id, element))
     restoreOrder(at: heap.count - 1)
   }
 
   @discardableResult
-  mutating func remove(_ id: ObjectIdentifier) -> Element? {
+  package mutating func remove(_ id: ObjectIdentifier) -> Element? {
     guard let place = places.removeValue(forKey: id) else { return nil }
     heap.swapAt(place, heap.count - 1)
     let removed = heap.removeLast()
@@ -25,7 +27,7 @@ struct DueQueue<Element> {
   }
 
   /// Removes and returns the elements that are due at `limit` or before, in order.
-  mutating func pop(through limit: UInt64) -> [Element] {
+  package mutating func pop(through limit: UInt64) -> [Element] {
     var found: [Element] = []
     while let id = next ?? 0 <= limit ? heap.first?.id : nil, let element = remove(id) {
       found.append(element)

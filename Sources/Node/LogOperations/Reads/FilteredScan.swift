@@ -1,7 +1,6 @@
 import CommitLog
 import LogAPI
 import LogGroup
-import RPC
 
 /// Reads and filters records for consumers on a separate thread. A filter may read the whole log for a few matching
 /// records. On an event loop that would delay all other clients.
@@ -20,33 +19,19 @@ final class FilteredScan: @unchecked Sendable {  // the readers are used on `thr
     var failure: CommitLogError?
   }
 
-  private let thread: ReaderThread
+  let thread: ReaderThread
   private let log: CommitLog
   private lazy var reader = RunBatcher(LogReader(log: log))
-  private lazy var orderReader = OrderReader(log.engine)
+  /// Only for work on `thread`.
+  private(set) lazy var orderReader = OrderReader(log.engine)
 
   init(_ log: CommitLog, on thread: ReaderThread) {
     self.log = log
     self.thread = thread
   }
 
-  /// Reads from `cursor` on until records match the filter, or until about 1 MiB was read.
-  func run(
-    from cursor: LogCursor, _ limits: RunBatcher.Limits, _ filter: RecordFilter,
-    for call: ServerCall, _ done: @escaping (Part) -> Void
-  ) -> ReaderThread.Job {
-    thread.run(for: call, { [self] in part(from: cursor, limits, filter, for: $0) }, then: done)
-  }
-
-  /// Runs `work` for a consumer of several logs.
-  func inOrder<Value>(
-    for call: ServerCall, _ work: @escaping @Sendable (OrderReader<LinuxDisk>) -> Value,
-    then done: @escaping (Value) -> Void
-  ) -> ReaderThread.Job {
-    thread.run(for: call, { [self] _ in work(orderReader) }, then: done)
-  }
-
-  private func part(
+  /// Reads from `cursor` on until records match the filter, or until about 1 MiB was read. Call on `thread`.
+  func part(
     from cursor: LogCursor, _ limits: RunBatcher.Limits, _ filter: RecordFilter,
     for job: ReaderThread.Job
   ) -> Part {

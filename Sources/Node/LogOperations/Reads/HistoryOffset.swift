@@ -1,5 +1,4 @@
-import GRPCWire
-import GroupRunner
+import GroupAccess
 import LogAPI
 import LogGroup
 import LogState
@@ -32,15 +31,13 @@ package struct HistoryOffset: Equatable, Sendable {
   }
 
   /// Throws if the reader has read records that were given up. Must be repeated while the offset is beyond `end`.
-  func check(in histories: Histories, of log: UInt64, end: UInt64) throws(Status) {
+  func check(in histories: Histories, of log: UInt64, end: UInt64) throws(OperationError) {
     guard let history,
       Histories.isAbandoned(
         history, own: histories.id(before: offset, of: log), isReached: offset <= end)
     else { return }
-    throw Status(
-      .failedPrecondition,
-      "offset \(offset) is from before a restore or a recovery that has given up records before it: choose a new start",
-      reason: "POSITION_MISMATCH")
+    throw .positionMismatch(
+      "offset \(offset) is from before a restore or a recovery that has given up records before it: choose a new start")
   }
 }
 

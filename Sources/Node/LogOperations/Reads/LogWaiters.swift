@@ -1,11 +1,11 @@
-import GroupRunner
+import GroupAccess
 import LogGroup
 import LogState
 import NIOCore
 import Synchronization
 
 /// A consumer that waits for new records at the end of a log.
-protocol TailWaiter: AnyObject {
+package protocol TailWaiter: AnyObject {
   func recordsCommitted()
 }
 
@@ -18,14 +18,14 @@ final class LogWaiters: @unchecked Sendable {
   private static let unnamed = [0, anyLog]
 
   private let eventLoop: any EventLoop
-  private let runner: GroupRunner
+  private let runner: any GroupAccess
   /// By the id of the log. Each is due at the offset of the awaited record; for `anyLog`, at the index of the awaited entry.
   private var waiters: [UInt64: DueQueue<any TailWaiter>] = [:]
   private let waitsForNamed = Atomic(false)
   /// Cleared by a commit that wakes this event loop, so that the next ones need not.
   private let waitsForUnnamed = Atomic(false)
 
-  init(_ eventLoop: any EventLoop, _ runner: GroupRunner) {
+  init(_ eventLoop: any EventLoop, _ runner: any GroupAccess) {
     self.eventLoop = eventLoop
     self.runner = runner
   }

@@ -1,6 +1,5 @@
 import CommitLog
-import GRPCWire
-import GroupRunner
+import GroupAccess
 import LogAPI
 import LogGroup
 import LogState
@@ -17,7 +16,7 @@ extension OrderPosition {
   /// The last entry on which the position depends.
   var lastSeen: UInt64 { max(record > 0 ? index : index - 1, deletedAsOf) }
 
-  func token(_ runner: GroupRunner) -> [UInt8] {
+  func token(_ runner: any GroupAccess) -> [UInt8] {
     // Servers that do not know packs do not know format 2.
     let knowsPacks = runner.log.engine.featureLevel >= FeatureLevel.packs
     let part = knowsPacks ? part : 0
@@ -54,7 +53,7 @@ extension OrderPosition {
     return token.first == historyMark ? reader.number() : 0
   }
 
-  init(_ token: [UInt8], _ identity: LogIdentity) throws(Status) {
+  init(_ token: [UInt8], _ identity: LogIdentity) throws(OperationError) {
     let token = token.first == Self.historyMark ? Array(token.dropFirst(9)) : token
     var reader = LittleEndianReader(token.dropFirst())
     let instance: UInt64 = reader.number()
@@ -81,16 +80,14 @@ extension OrderPosition {
       reader.number() == CRC32C.checksum(Array(token.dropLast(4)))
     else { throw .invalid("position", "it is damaged, or not the `position` of a response") }
     guard instance == identity.history || instance == identity.logInstanceID.high else {
-      throw .positionMismatch
+      throw .foreignPosition
     }
   }
 }
 
-extension Status {
-  static let positionMismatch = Status(
-    .failedPrecondition,
-    "the position is from another cluster, or from before a restore or a recovery: start without it",
-    reason: "POSITION_MISMATCH")
+extension OperationError {
+  static let foreignPosition = OperationError.positionMismatch(
+    "the position is from another cluster, or from before a restore or a recovery: start without it")
 }
 
 extension LogIdentity {

@@ -1,30 +1,25 @@
 import CommitLog
-import GRPCWire
-import GroupRunner
+import GroupAccess
 import LogAPI
 import LogGroup
-import LogState
-import Protobuf
 
-/// Makes the messages for one consumer of several logs. Used on the scan thread, one step at a time.
+/// Makes the batches for one consumer of several logs. Used on the scan thread, one step at a time.
 struct OrderScan: Sendable {
   /// The result of one step.
   struct Step: Sendable {
-    /// Serialized responses.
-    var messages: [[UInt8]] = []
+    var batches: [OrderBatch] = []
     var position: OrderPosition
-    var failure: Status?
+    var failure: OperationError?
   }
 
-  /// A step ends when its messages have this size.
+  /// A step ends when its batches have this size.
   private static let stepBytes = 128 << 10
   /// If a step has more gaps than this, it reports only their causes.
   private static let maxNamedGaps = 100
 
   let core: LogServiceCore
-  let request: ConsumeRequest
-  let reply: ConsumeReply
-  let selection: LogSelection
+  let request: OrderRequest
+  let limits: BatchLimits
   let subject: String
   let address: String
   /// The named logs that the consumer has asked for by their full names.
@@ -32,9 +27,11 @@ struct OrderScan: Sendable {
   /// The position in the request, if it has one.
   var resumed: OrderPosition?
 
+  var selection: LogSelection { request.selection }
+
   /// Where the consumer starts. If it names a log in full, the position needs the entry as of which the name was looked
   /// up. Otherwise a server that lags could take the name for that of an older log.
-  func start(_ reader: OrderReader<LinuxDisk>, _ permitted: PermittedLogs) throws(Status)
+  func start(_ reader: OrderReader<LinuxDisk>, _ permitted: PermittedLogs) throws(OperationError)
     -> OrderPosition
   {
     let (logs, index, _) = committed()
@@ -45,16 +42,16 @@ struct OrderScan: Sendable {
     }
     do throws(CommitLogError) {
       var position = OrderPosition(index: index + 1)
-      if request.start != .next { position = try reader.earliest(logs, wanted(permitted)) }
+      if request.start != .end { position = try reader.earliest(logs, wanted(permitted)) }
       position.reportedAsOf = index
       position.rights = permitted.fingerprint
-      if request.start == .timestamp {
-        let found = try core.runner.log.engine.index(atLogTime: request.startTimestampUnixNano)
+      if case .time(let time) = request.start {
+        let found = try core.runner.log.engine.index(atLogTime: time)
         position.index = max(position.index, min(found ?? .max, index + 1))
       }
       return position
     } catch {
-      throw core.status(of: error)
+      throw core.failure(of: error)
     }
   }
 
@@ -86,9 +83,8 @@ struct OrderScan: Sendable {
     var step = Step(position: position)
     var position = position
     var bytes = 0
-    var responses: [(records: [UInt8], rest: ConsumeResponse)] = []
     let ((logs, _, deletions), isWanted) = (committed(), wanted(permitted))
-    if request.onTruncated == .fail,
+    if !request.skipsLoss,
       let deleted = required.first(where: { logs.named[id: $0.id] == nil })
     {
       step.failure = .logDeleted(deleted.name)
@@ -102,20 +98,16 @@ struct OrderScan: Sendable {
       position.rights = permitted.fingerprint
       guard gaps.isEmpty else { return report(gaps, from: step.position, to: position) }
       if try reader.skipRemoved(&position, logs, isWanted) {
-        guard request.onTruncated != .fail else {
+        guard request.skipsLoss else {
           step.failure = .positionTruncated
           return step
         }
         // The records in removed segments cannot be counted.
-        var response = ConsumeResponse()
-        response.heartbeat = true
-        response.lostRecords = 1
-        response.position = position.token(core.runner)
-        responses.append(([], response))
+        step.batches.append(OrderBatch(lost: 1, position: position.token(core.runner)))
       }
       try reader.read(&position, through: last, logs, isWanted) { found in
         guard bytes < Self.stepBytes else { return nil }
-        guard found.lost == 0 || request.onTruncated != .fail else {
+        guard found.lost == 0 || request.skipsLoss else {
           step.failure = .offsetTruncated(
             offset: found.run.firstOffset - found.lost, start: found.offsets.lowerBound,
             of: found.log?.name ?? LogName.default)
@@ -124,12 +116,13 @@ struct OrderScan: Sendable {
         var taken = 0
         var rest = found.run
         repeat {
-          let run = rest.prefix(maxRecords: reply.maxRecords, maxBytes: reply.maxBytes)
+          let run = rest.prefix(maxRecords: limits.records, maxBytes: limits.bytes)
           rest = RecordRun(
             bytes: UnsafeRawBufferPointer(rebasing: rest.bytes[run.bytes.count...]),
             firstOffset: rest.firstOffset + UInt64(run.count), count: rest.count - run.count)
-          responses.append(response(run, of: found, after: taken))
-          bytes += run.bytes.count + responses[responses.count - 1].rest.position.count + 64
+          let batch = batch(run, of: found, after: taken)
+          step.batches.append(batch)
+          bytes += run.bytes.count + batch.position.count + 64
           taken += run.count
         } while rest.count > 0 && bytes < Self.stepBytes
         return taken
@@ -137,20 +130,19 @@ struct OrderScan: Sendable {
     } catch .offsetTruncated {
       // Retention was faster. The next step skips what it has removed.
     } catch {
-      step.failure = core.status(of: error)
+      step.failure = core.failure(of: error)
     }
     step.position = position
     // Past the records of other logs: their segment may be gone when the consumer comes back.
-    if !responses.isEmpty {
-      responses[responses.count - 1].rest.position = position.token(core.runner)
+    if let last = step.batches.indices.last {
+      step.batches[last].position = position.token(core.runner)
     }
-    step.messages = responses.map { $0.records + $0.rest.serialized() }
     return step
   }
 
-  /// Only the last response has the new position, so a consumer that is interrupted before it gets the reports again.
+  /// Only the last batch has the new position, so a consumer that is interrupted before it gets the reports again.
   private func report(_ all: [OrderGap], from old: OrderPosition, to new: OrderPosition) -> Step {
-    var gaps = all.filter { $0.isLoss || request.heartbeatMs > 0 }
+    var gaps = all.filter { $0.isLoss || request.reportsAllGaps }
     if gaps.count > Self.maxNamedGaps {
       gaps = OrderGap.Cause.allCases.compactMap { [gaps] cause in
         let same = gaps.filter { $0.cause == cause }
@@ -159,34 +151,23 @@ struct OrderScan: Sendable {
     }
     var step = Step(position: new)
     for (number, gap) in gaps.enumerated() {
-      var response = ConsumeResponse()
-      response.heartbeat = true
-      response.gap = gap.cause.rawValue
-      response.log = gap.log
-      response.logID = gap.logID
-      response.lostRecords = gap.isLoss ? 1 : 0
-      response.position = (number == gaps.count - 1 ? new : old).token(core.runner)
-      step.messages.append(response.serialized())
+      let position = (number == gaps.count - 1 ? new : old).token(core.runner)
+      step.batches.append(
+        OrderBatch(
+          log: gap.log, logID: gap.logID, lost: gap.isLoss ? 1 : 0, gap: gap.cause, position: position))
     }
     return step
   }
 
-  /// The response with `run`, which begins `before` records after those of `found`.
-  private func response(
+  /// The batch with `run`, which begins `before` records after those of `found`.
+  private func batch(
     _ run: RecordRun, of found: OrderReader<LinuxDisk>.Found, after before: Int
-  ) -> (records: [UInt8], rest: ConsumeResponse) {
-    var response = ConsumeResponse()
-    response.log = found.log?.name ?? LogName.default
-    response.logID = found.log?.id ?? 0
-    response.position = found.position(after: before + run.count).token(core.runner)
-    response.nextOffset = run.firstOffset + UInt64(run.count)
-    response.startOffset = found.offsets.lowerBound
-    response.endOffset = found.offsets.upperBound
-    response.lostRecords = before == 0 ? found.lost : 0
-    response.heartbeat = run.count == 0
-    DeliveryTracer(core.tracer, of: response.log, to: subject, at: address)?.sent(run)
-    var bytes = [UInt8](run.bytes)
-    if reply.isSingle, run.count == 1 { bytes[0] = ConsumeReply.recordTag }
-    return (bytes, response)
+  ) -> OrderBatch {
+    let name = found.log?.name ?? LogName.default
+    DeliveryTracer(core.tracer, of: name, to: subject, at: address)?.sent(run)
+    return OrderBatch(
+      records: [UInt8](run.bytes), log: name, logID: found.log?.id ?? 0, offsets: found.offsets,
+      nextOffset: run.firstOffset + UInt64(run.count), lost: before == 0 ? found.lost : 0,
+      position: found.position(after: before + run.count).token(core.runner))
   }
 }

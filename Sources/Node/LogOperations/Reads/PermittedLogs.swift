@@ -1,8 +1,8 @@
 import ClusterProtocol
 import LogAPI
 import LogGroup
-import LogState
-import RPC
+import Serving
+import Raft
 
 /// The logs of a selection that one version of the access rules lets a consumer read.
 struct PermittedLogs: Sendable {

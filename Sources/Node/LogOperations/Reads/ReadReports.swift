@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import GroupRunner
+import GroupAccess
 import LogGroup
 import LogState
 import NIOCore
@@ -71,14 +71,28 @@ final class ReadReports {
   }
 
   private func report(_ read: ReadLog, of log: NamedLog) {
-    if !read.readers.isEmpty { read.lastRead = core.validator.clock() }
+    if !read.readers.isEmpty { read.lastRead = core.clock() }
     guard let time = read.lastRead, !read.isReporting else { return }
     guard log.needsReport(ofReadAt: time) else { return read.lastRead = nil }
     // The leader checks the subject's right to read. One that has lost it must not decide for the others.
     read.subject = read.readers.values.randomElement() ?? read.subject
-    var write = StreamWrite()
-    write.isRead = true
-    read.isReporting = loop.append([], write, to: log.name, for: read) == nil
+    read.isReporting = loop.appender.reportRead(of: log.name, for: read)
+  }
+
+  /// Whether a log is past its expiry by this server's clock.
+  func hasExpired(_ name: String) -> Bool {
+    let logs = core.runner.logs
+    guard logs.featureLevel >= FeatureLevel.streams, let time = logs.named[name]?.settings.expires
+    else { return false }
+    return time > 0 && time <= core.clock()
+  }
+
+  /// This server's clock may be wrong, so the leader decides: any request for a log that has expired deletes it.
+  func confirmExpiry(of name: String, by subject: String, then done: @escaping () -> Void) {
+    let caller = SingleAppend(subject, isIdempotent: true) { [loop] _ in
+      loop.catchUp { _ in done() }
+    }
+    if !loop.appender.reportRead(of: name, for: caller) { done() }
   }
 
   /// Repeats reports for readers that stay, and those that have failed.

@@ -1,22 +1,22 @@
 import LogGroup
 import CommitLog
-import NIOCore
-import RPC
+package import NIOCore
+import Serving
 import Synchronization
 
 /// A thread for reads that may wait for the disk or take long. Clients take turns: however many reads one client has
 /// queued, another client waits for only one of them. A long read should check `Job.isCancelled` now and then.
-final class ReaderThread: Sendable {
+package final class ReaderThread: Sendable {
   /// One read, which can be cancelled.
-  final class Job: Sendable {
+  package final class Job: Sendable {
     /// The function that reads; nil once it has started or was cancelled.
     private let work = Mutex<(@Sendable () -> Void)?>(nil)
     private let cancelled = Atomic(false)
 
-    var isCancelled: Bool { cancelled.load(ordering: .relaxed) }
+    package var isCancelled: Bool { cancelled.load(ordering: .relaxed) }
 
     /// Cancels the read. If it is still queued, it never starts, and the memory it holds is freed at once.
-    func cancel() {
+    package func cancel() {
       cancelled.store(true, ordering: .relaxed)
       work.withLock { $0 = nil }
     }
@@ -34,17 +34,9 @@ final class ReaderThread: Sendable {
 
   init(_ thread: DiskThread) { self.thread = thread }
 
-  /// Runs `work` on this thread, then passes its result to `done` on the call's event loop.
-  func run<Value>(
-    for call: ServerCall, _ work: @escaping @Sendable (Job) -> Value,
-    then done: @escaping (Value) -> Void
-  ) -> Job {
-    run(for: call.subject, on: call.eventLoop, work, then: done)
-  }
-
   /// Runs `work` on this thread, then passes its result to `done` on `eventLoop`.
   /// - Parameter client: the client's name in the access rules.
-  func run<Value>(
+  package func run<Value>(
     for client: String, on eventLoop: any EventLoop, _ work: @escaping @Sendable (Job) -> Value,
     then done: @escaping (Value) -> Void
   ) -> Job {

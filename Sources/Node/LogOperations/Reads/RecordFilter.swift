@@ -2,18 +2,18 @@ import CommitLog
 import LogAPI
 import Protobuf
 
-/// The filters of a ConsumeRequest that need decoded records: `key_filter`, `omit_values` and a stop time.
+/// The filters of a read that need decoded records: a key, omitted values and a stop time.
 struct RecordFilter {
   private let key: [UInt8]
   private let omitsValues: Bool
   /// Nanoseconds since 1970; nil if there is no stop time.
   private let stopTimestamp: UInt64?
 
-  /// Returns nil if the request has no `key_filter`, `omit_values` or stop time.
-  init?(_ request: ConsumeRequest) {
-    key = request.keyFilter
-    omitsValues = request.omitValues
-    stopTimestamp = request.stop == .timestamp ? request.stopTimestampUnixNano : nil
+  /// Returns nil if the request has none of them.
+  init?(_ request: ReadRequest) {
+    key = request.key
+    omitsValues = request.omitsValues
+    if case .time(let time) = request.stop { stopTimestamp = time } else { stopTimestamp = nil }
     if key.isEmpty, !omitsValues, stopTimestamp == nil { return nil }
   }
 

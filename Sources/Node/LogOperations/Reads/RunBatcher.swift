@@ -1,11 +1,11 @@
 import CommitLog
-import NIOCore
+package import NIOCore
 
 /// Reads as many consecutive records (a run) as fit into one message to a consumer. `LogReader` alone returns only
 /// records that were written together: after many small requests, consumers would get as many small messages.
 ///
 /// Confined to one thread, whose consumers share its buffer.
-final class RunBatcher {
+package final class RunBatcher {
   /// Maximum size of one message to a consumer.
   struct Limits {
     /// The parts of the named log to read; nil for the default log.
@@ -58,7 +58,7 @@ final class RunBatcher {
   }
 
   /// Whether a consumer has to let others go on: thousands of packed records can take longer than an election timeout.
-  func hasTakenLong(since began: NIODeadline) -> Bool {
+  package func hasTakenLong(since began: NIODeadline) -> Bool {
     NIODeadline.now() - began > .milliseconds(2) && reader.hasPacks
   }
 

@@ -1,0 +1,114 @@
+import GRPCWire
+import LogAPI
+import LogOperations
+import RPC
+
+/// Translates the request of Consume and ConsumeStream.
+extension ConsumeRequest: ReadMessage {
+  func read(_ context: ReadContext, _ loop: GRPCLoop, _ call: ServerCall) throws(OperationError)
+    -> any RunningRead
+  {
+    let isStream = call.shape == .serverStreaming
+    var limits = messageLimits(loop.core.limits, isStream: isStream)
+    guard logs.isEmpty else {
+      let request = try severalLogs(isStream: isStream)
+      if let refusal = call.refusal(on: request.selection.names.sorted()) {
+        throw OperationError(refusal)
+      }
+      let source = try OrderSource(request, limits, context)
+      return ReadCall(source, OrderReply(self), idleMs: heartbeatMs, loop, call)
+    }
+    if let refusal = call.refusal(on: [LogName.meant(by: log)]) { throw OperationError(refusal) }
+    // The reply makes a message of each record.
+    if isStream, limits.records == 1 { limits.records = loop.core.limits.batchRecords }
+    return ReadCall(
+      LogSource(try oneLog(isStream: isStream), limits, context),
+      ConsumeReply(self, isStream: isStream), idleMs: isStream ? heartbeatMs : waitMs, loop, call)
+  }
+
+  private func messageLimits(_ limits: ServiceLimits, isStream: Bool) -> BatchLimits {
+    let defaultBytes = isStream ? limits.streamMessageBytes : limits.responseBytes
+    // If each message has one record, a higher limit would only make the server read more at a time.
+    let most = maxRecords <= 1 ? defaultBytes : limits.responseBytes
+    return BatchLimits(
+      records: max(1, Int(maxRecords)),
+      bytes: maxBytes == 0 ? defaultBytes : min(Int(maxBytes), most))
+  }
+
+  func oneLog(isStream: Bool) throws(OperationError) -> ReadRequest {
+    guard position.isEmpty else {
+      throw .invalid("position", "only with `logs`: one log is read by offset")
+    }
+    var request = ReadRequest(log, from: .earliest)
+    switch stop {
+    case .never: break
+    case .end: request.stop = .end
+    case .offset: request.stop = .offset(stopOffset)
+    case .timestamp: request.stop = .time(stopTimestampUnixNano)
+    default: throw .invalid("stop", "\(stop.rawValue) is not a StopAt")
+    }
+    switch consistency {
+    case .local: break
+    case .linearizable: request.consistency = .linearizable
+    default: throw .invalid("consistency", "\(consistency.rawValue) is not a ReadConsistency")
+    }
+    switch start {
+    case .earliest: break
+    case .offset: request.start = .offset(HistoryOffset(offset, history: history))
+    case .latest: request.start = .tail(1)
+    case .next: request.start = .end
+    case .tail: request.start = .tail(offset)
+    case .timestamp: request.start = .time(startTimestampUnixNano)
+    case .cursor: request.start = .cursor(cursor)
+    default: throw .invalid("start", "\(start.rawValue) is not a StartFrom")
+    }
+    request.onLoss =
+      switch onTruncated {
+      case .fail: .fail
+      case .earliest: .skipToEarliest
+      case .next: .skipToEnd
+      default: .failWith(.invalid("on_truncated", "\(onTruncated.rawValue) is not an OnTruncated"))
+      }
+    (request.logID, request.key, request.omitsValues) = (logID, keyFilter, omitValues)
+    request.extent = isStream ? .stream : .oneBatch
+    return request
+  }
+
+  private func severalLogs(isStream: Bool) throws(OperationError) -> OrderRequest {
+    guard isStream else { throw .invalid("logs", "only ConsumeStream reads several logs") }
+    for (field, isInvalid) in [
+      ("log", !log.isEmpty), ("log_id", logID != 0),
+      ("offset", offset != 0),
+      ("cursor", !cursor.isEmpty), ("key_filter", !keyFilter.isEmpty),
+      ("omit_values", omitValues),
+    ] where isInvalid {
+      throw .invalid(field, "cannot be combined with `logs`")
+    }
+    for (field, isValid, valid) in [
+      (
+        "start", [.offset, .earliest, .next, .timestamp].contains(start),
+        "START_EARLIEST, START_NEXT or START_TIMESTAMP"
+      ),
+      ("stop", [.never, .end].contains(stop), "STOP_NEVER or STOP_END"),
+      (
+        "on_truncated", [.fail, .earliest].contains(onTruncated),
+        "ON_TRUNCATED_FAIL or ON_TRUNCATED_EARLIEST"
+      ),
+      (
+        "consistency", [.local, .linearizable].contains(consistency),
+        "READ_LOCAL or READ_LINEARIZABLE"
+      ),
+    ] where !isValid {
+      throw .invalid(field, "with `logs`, it must be \(valid)")
+    }
+    var request = OrderRequest(try LogSelection(logs))
+    if start == .next { request.start = .end }
+    if start == .timestamp { request.start = .time(startTimestampUnixNano) }
+    request.position = position
+    request.stopsAtEnd = stop == .end
+    request.isLinearizable = consistency == .linearizable
+    request.skipsLoss = onTruncated != .fail
+    request.reportsAllGaps = heartbeatMs > 0
+    return request
+  }
+}

@@ -1,0 +1,146 @@
+package import ClusterProtocol
+package import CommitLog
+import GRPCWire
+package import GroupAccess
+import LogAPI
+package import LogState
+
+/// One log as of a committed entry. It hides that the default log is stored differently from the others.
+package struct LogHandle: Sendable {
+  /// A name that is created again gets a new id.
+  package let id: UInt64
+  package let name: String
+  /// The offsets that may be read on this server.
+  package private(set) var offsets: Range<UInt64>
+  private let group: any GroupAccess
+  /// Nil for the default log.
+  private var named: NamedLog?
+  /// The group's `logsVersion` at the last refresh.
+  private var version: Int?
+
+  /// - Parameter named: nil for the default log.
+  package init(_ named: NamedLog?, in group: any GroupAccess) {
+    id = named?.id ?? 0
+    name = named?.name ?? LogName.default
+    if let named { offsets = group.available(named) } else { offsets = group.available }
+    self.group = group
+    self.named = named
+  }
+
+  /// Stands for a log that is not looked up yet. It has no records.
+  init(unresolved name: String, in group: any GroupAccess) {
+    (id, offsets) = (.max, 0..<0)
+    self.name = name
+    self.group = group
+  }
+
+  package var isClosed: Bool { named?.isClosed ?? false }
+  package var settings: LogSettings { named?.settings ?? group.status.settings }
+  /// The media type of the log as a stream.
+  package var contentType: String {
+    let type = named?.settings.contentType ?? ""
+    return type.isEmpty ? MediaType.bytes : type
+  }
+  /// After how many idle milliseconds the log is deleted, and at what time; 0 for never.
+  package var expiry: (idleMs: Int64, time: UInt64) { (named?.idleMs ?? 0, named?.settings.expires ?? 0) }
+  /// What `LogReader` needs to find the log's records.
+  package var parts: PartTree? { named?.parts }
+
+  /// Takes the log's newest committed state. Throws if it was deleted.
+  mutating func refresh() throws(OperationError) {
+    guard id != 0 else { return offsets = group.available }
+    let current = group.logsVersion
+    guard current != version else { return }
+    guard let new = group.log(id: id) else { throw .logDeleted(name) }
+    offsets = offsets.lowerBound == new.offsets.lowerBound ? new.offsets : group.available(new)
+    (named, version) = (new, current)
+  }
+
+  /// The first record at or after `time`, in nanoseconds since 1970. If there is none, the end of `offsets` without a
+  /// timestamp. May wait for the disk.
+  func offset(at time: UInt64) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64?) {
+    let engine = group.log.engine
+    let found =
+      if let parts {
+        try PartReader(engine).offset(at: time, of: parts, from: offsets.lowerBound)
+      } else {
+        try engine.offset(at: time, from: offsets.lowerBound, below: offsets.upperBound)
+      }
+    return (found?.offset ?? offsets.upperBound, found?.timestamp)
+  }
+
+  /// Reads records only to bring them into the page cache. Waits for the disk.
+  func warm(from cursor: LogCursor, below limit: UInt64, bytes maxBytes: Int) {
+    var (cursor, bytes) = (cursor, 0)
+    let reader = LogReader(log: group.log)
+    repeat {
+      // Errors are ignored here: the event loop reads the same records again, and reports the error.
+      let outcome = try? reader.read(
+        &cursor, of: parts, limit: limit, maxRecords: .max, maxBytes: maxBytes, mayBlock: true
+      ) { bytes += $0.bytes.count }
+      guard outcome == .run else { break }
+      // The parts of a named log may be scattered: the kernel's read-ahead does not bring the next ones.
+    } while named != nil && bytes < min(maxBytes, 32 << 10)
+  }
+
+  /// Adds the log's size and times to `info`. May wait for the disk.
+  /// - Parameter folderCreated: when this server's data folder was created.
+  func describeStorage(in info: inout LogInfo, folderCreated: UInt64) {
+    if let named {
+      info.bytes = named.bytes
+      info.createdUnixNano = named.created
+      info.firstTimestampUnixNano = offsets.isEmpty ? 0 : named.start.time
+      info.lastTimestampUnixNano = offsets.isEmpty ? 0 : named.lastTime
+      return
+    }
+    let log = group.log
+    info.bytes = group.defaultBytes
+    info.segments = UInt32(log.segmentCount)
+    info.createdUnixNano = folderCreated
+    // If a segment is unreadable, only these times are missing. Reads of its records report the damage.
+    let first =
+      group.logs.named.wasUsed
+      ? try? log.lastLogTime(below: min(offsets.lowerBound + 1, offsets.upperBound))
+      : try? log.firstLogTime()
+    info.firstTimestampUnixNano = first ?? 0
+    info.lastTimestampUnixNano = (try? log.lastLogTime(below: offsets.upperBound)) ?? 0
+  }
+}
+
+extension LogServiceCore {
+  /// The log that a request names, according to this server's committed state.
+  /// - Parameter field: the field of the request that contains the name.
+  package func log(named name: String, field: String = "log") throws(OperationError) -> LogHandle {
+    if LogName.isDefault(name) { return LogHandle(nil, in: runner) }
+    guard LogName.isValid(name), let log = runner.logs.named[name] else {
+      throw .noSuchLog(name, field: field)
+    }
+    return LogHandle(log, in: runner)
+  }
+
+  /// Nil if the log was deleted, or this server does not know it yet.
+  package func log(id: UInt64) -> LogHandle? {
+    id == 0 ? LogHandle(nil, in: runner) : runner.log(id: id).map { LogHandle($0, in: runner) }
+  }
+
+  /// Whether a log may exist although this server does not know it: it may have been created a moment ago.
+  /// Only a leader can tell. If none is reached, the caller must not be told that the log does not exist.
+  package func mayBeNew(_ name: String) -> Bool {
+    !LogName.isDefault(name) && LogName.isValid(name) && runner.logs.named[name] == nil
+  }
+
+  /// The first `limit` logs after the name `after` that start with `prefix` and that `permits` accepts, by name.
+  func logs(_ prefix: String, after: String, limit: Int, permits: (String) -> Bool) -> [LogHandle] {
+    var found: [LogHandle] = []
+    runner.logs.named.forEach(prefix, after: after) { log in
+      if permits(log.name) { found.append(LogHandle(log, in: runner)) }
+      return found.count < limit
+    }
+    let name = LogName.default
+    if name.hasPrefix(prefix), name > after, permits(name) {
+      let place = found.firstIndex { $0.name > name } ?? found.count
+      found.insert(LogHandle(nil, in: runner), at: place)
+    }
+    return Array(found.prefix(limit))
+  }
+}

@@ -1,0 +1,359 @@
+import ClusterProtocol
+package import CommitLog
+import GroupAccess
+package import LogAPI
+import LogGroup
+import LogState
+
+/// One log as the source of a `ReadSession`. Reads on the event loop, unless it needs the disk or a filter.
+package final class LogSource: ReadSource {
+  package enum Records {
+    /// Borrowed, as they are stored.
+    case stored(RecordRun)
+    /// Those that passed the filter. `next` is the offset after the last one examined.
+    case filtered([LogAPI.Record], next: UInt64)
+  }
+
+  package struct Batch {
+    package let records: Records
+    package let position: Position
+  }
+
+  /// What a response says about the log.
+  package struct Position {
+    package let offsets: Range<UInt64>
+    /// Number of records that were skipped at the start. Reported once.
+    package var lost: UInt64
+    package let logID: UInt64
+    fileprivate let histories: Histories
+    /// The history of the reader's offset, if this server has not reached that offset.
+    fileprivate let historyAhead: UInt64?
+
+    package func history(before next: UInt64) -> UInt64 {
+      historyAhead ?? histories.id(before: next, of: logID)
+    }
+  }
+
+  package let context: ReadContext
+  package var limits: BatchLimits
+  /// As of the last step.
+  package private(set) var log: LogHandle
+  /// Why this server may lack acknowledged records; nil if it had all when the read began.
+  package private(set) var doubt: OperationError?
+  /// Number of skipped records that are not reported yet.
+  package private(set) var lost: UInt64 = 0
+  private let core: LogServiceCore
+  private let request: ReadRequest
+  private let filter: RecordFilter?
+  private var cursor = LogCursor(nextOffset: 0)
+  private var stopOffset: UInt64?
+  private var followsRetention = false
+  /// Where the reader resumes, until this server has reached that offset.
+  private var resumed: HistoryOffset?
+  private var histories = Histories()
+  /// The log's id, if a deleted log had its name.
+  private lazy var successor = core.runner.logs.deletions.successors.contains(log.id) ? log.id : nil
+  /// The result of a filtered scan, until it is delivered.
+  private var scanned: (part: FilteredScan.Part, delivery: DeliveryTracer?)?
+  private var coldReads = 0
+  /// An end of the log up to which the storage had no record to read. A wait lasts until the log grows past it.
+  private var emptyUpTo: UInt64 = 0
+
+  package init(_ request: ReadRequest, _ limits: BatchLimits, _ context: ReadContext) {
+    self.request = request
+    self.limits = limits
+    self.context = context
+    core = context.loop.core
+    filter = RecordFilter(request)
+    log = LogHandle(unresolved: request.log, in: core.runner)
+  }
+
+  // MARK: - Position
+
+  /// Offset of the next record to read.
+  package var next: UInt64 { cursor.nextOffset }
+  package var isFiltered: Bool { filter != nil }
+  private var end: UInt64 { log.offsets.upperBound }
+
+  /// The position for a response. Afterwards the lost records count as reported.
+  package func reportPosition() -> Position {
+    defer { lost = 0 }
+    return position
+  }
+
+  private var position: Position {
+    Position(
+      offsets: log.offsets, lost: lost, logID: log.id, histories: histories,
+      historyAhead: resumed?.history ?? (next > end ? core.history(before: next, of: log.id) : nil))
+  }
+
+  /// An offset up to the log's end, for clients that hold no log id.
+  package func withHistory(_ offset: UInt64) -> HistoryOffset {
+    HistoryOffset(offset, history: histories.id(before: offset, of: log.id)).marked(by: successor)
+  }
+
+  /// Differs for logs that have had the same name, also in other clusters, and for other records before `next`.
+  package var identity: String {
+    String(core.runner.identity.history ^ log.id, radix: 16) + withHistory(next).suffix
+  }
+
+  /// Moves to an offset of the log. Only while the session is ready.
+  package func seek(to offset: UInt64) {
+    (cursor, followsRetention) = (LogCursor(nextOffset: offset), false)
+  }
+
+  // MARK: - Beginning
+
+  package var keptLogs: [UInt64] { request.extent == .nothing ? [] : [log.id] }
+
+  package var catchUp: CatchUp {
+    // A cursor must not be older than the last commit of its consumer.
+    if case .cursor = request.start { return .required }
+    switch request.consistency {
+    case .linearizable: return .required
+    case .linearizableIfPossible: return .preferred
+    case .linearizableIfMissing: return startsBeforeEnd ? .needless : .required
+    case .local:
+      if core.mayBeNew(request.log) || request.logID > core.runner.logs.named.lastID {
+        return .required
+      }
+      // A client that has written through this server expects to find its records here.
+      return core.runner.lacksAcknowledged && dependsOnEnd ? .preferred : .needless
+    }
+  }
+
+  /// The lowest offset that the start can mean; nil if it is relative to the log's end, or has to be looked up.
+  private var fixedStart: UInt64? {
+    switch request.start {
+    case .offset(let start), .issued(let start): start.offset
+    case .earliest, .oldestKept: 0
+    case .tail, .end, .time, .cursor: nil
+    }
+  }
+
+  private var knownOffsets: Range<UInt64> { (try? core.log(named: request.log))?.offsets ?? 0..<0 }
+  private var startsBeforeEnd: Bool { fixedStart ?? .max < knownOffsets.upperBound }
+
+  /// Whether the read would have another result if this server had more records now.
+  private var dependsOnEnd: Bool {
+    guard request.stop != .end, fixedStart != nil else { return true }
+    return request.extent != .stream && (knownOffsets.isEmpty || !startsBeforeEnd)
+  }
+
+  private var hasFirstRecord: Bool {
+    switch request.start {
+    case .offset(let start), .issued(let start): knownOffsets.contains(start.offset)
+    default: fixedStart != nil && !knownOffsets.isEmpty
+    }
+  }
+
+  package func begin(doubt: OperationError?) throws(OperationError) -> ReadStep {
+    if let doubt, request.consistency == .linearizableIfPossible {
+      guard hasFirstRecord else { throw doubt }
+      self.doubt = doubt
+    }
+    guard request.enforcesExpiry, doubt == nil, context.loop.readReports.hasExpired(request.log)
+    else { return try findLog() }
+    return .later { [self] resume in
+      context.loop.readReports.confirmExpiry(of: request.log, by: context.subject) {
+        resume(self.findLog)
+      }
+      return nil
+    }
+  }
+
+  private func findLog() throws(OperationError) -> ReadStep {
+    if case .cursor(let name) = request.start {
+      try Cursors.check(request.log, name, field: "cursor")
+      // Responses show the cursor's position.
+      let log = LogName.meant(by: request.log)
+      guard context.mayReadCursors(log) else {
+        throw .aclDenied(subject: context.subject, action: "cursor", object: log)
+      }
+    }
+    // Only a server that is behind the others does not know the id.
+    guard request.logID == 0 || request.logID < core.runner.logs.named.nextID else {
+      throw OperationError(LogFailure.noLeader)
+    }
+    log = try core.log(named: request.log)
+    guard request.logID == 0 || request.logID == log.id else { throw .logDeleted(request.log) }
+    histories = core.runner.histories
+    return try begin(at: request.start)
+  }
+
+  private func begin(at start: ReadRequest.Start) throws(OperationError) -> ReadStep {
+    switch request.stop {
+    case .never, .time: break
+    case .end: stopOffset = end
+    case .offset(let offset): stopOffset = offset
+    }
+    switch start {
+    case .earliest, .oldestKept: seek(to: log.offsets.lowerBound)
+    case .end: seek(to: end)
+    case .tail(let count): seek(to: end - min(count, UInt64(log.offsets.count)))
+    case .offset(let start):
+      if start.history != nil { resumed = start }
+      try checkHistory()
+      try seekPastLoss(to: start.offset)
+    case .issued(let start):
+      try checkOrigin(of: start)
+      guard start.offset <= end else {
+        throw .offsetOutOfRange(offset: start.offset, available: log.offsets)
+      }
+      try seekPastLoss(to: start.offset)
+    case .time(let time): return findOffset(at: time)
+    case .cursor(let name): return findCursor(name)
+    }
+    followsRetention = start == .oldestKept
+    return .more
+  }
+
+  private func findOffset(at time: UInt64) -> ReadStep {
+    context.step(on: core.coldReads) { [log] _ in
+      Result { () throws(CommitLogError) in try log.offset(at: time).offset }
+    } then: { [self] result throws(OperationError) in
+      seek(to: try result.mapError(core.failure).get())
+      return .more
+    }
+  }
+
+  private func findCursor(_ name: String) -> ReadStep {
+    context.step { [group = core.runner, id = log.id] in
+      await group.cursor(named: name, of: id)?.nextOffset
+    } then: { [self] offset throws(OperationError) in
+      // By id: the position must not be used in a new log of the same name.
+      try refresh()
+      return try begin(at: offset.map { .offset(HistoryOffset($0, history: nil)) } ?? .earliest)
+    }
+  }
+
+  private func seekPastLoss(to offset: UInt64) throws(OperationError) {
+    let first = log.offsets.lowerBound
+    guard offset < first else { return seek(to: offset) }
+    switch request.onLoss {
+    case .fail: throw .offsetTruncated(offset: offset, start: first)
+    case .failWith(let error): throw error
+    case .skipToEarliest: seek(to: first)
+    case .skipToEnd: seek(to: end)
+    }
+    lost = next - offset
+  }
+
+  private func checkHistory() throws(OperationError) {
+    guard let resumed else { return }
+    try resumed.check(in: histories, of: log.id, end: end)
+    if resumed.offset <= end { self.resumed = nil }
+  }
+
+  /// Throws if the client has got this offset after other records than those that precede it now.
+  private func checkOrigin(of start: HistoryOffset) throws(OperationError) {
+    guard let held = start.history, let own = withHistory(start.offset).history,
+      Histories.isAbandoned(held, own: own, isReached: start.offset <= end)
+    else { return }
+    // Without a leader, this server may be the one that has the earlier log.
+    if let doubt, held > own { throw doubt }
+    throw .positionMismatch(
+      "offset \(start.offset) is from a deleted log of this name, or from before a restore or a recovery: choose a new start")
+  }
+
+  // MARK: - Reading
+
+  @discardableResult
+  package func refresh() throws(OperationError) -> Bool {
+    let before = end
+    try log.refresh()
+    // A new history begins at the log's end, so it changes nothing for the offsets up to there.
+    if end != before || next > end { histories = core.runner.histories }
+    try checkHistory()
+    return false
+  }
+
+  package func read(_ deliver: (Batch) -> Void) throws(OperationError) -> ReadStep {
+    if let (part, delivery) = scanned.take() { return try finish(part, delivery, deliver) }
+    try refresh()
+    if let stopOffset, next >= stopOffset { return .finished }
+    if case let first = log.offsets.lowerBound, next < first {
+      guard followsRetention else { throw .offsetTruncated(offset: next, start: first) }
+      cursor = LogCursor(nextOffset: first)
+    }
+    guard next < end else { return log.isClosed ? .finished : .atEnd }
+    let limits = RunBatcher.Limits(
+      log: log.parts, offset: min(end, stopOffset ?? end), records: limits.records,
+      bytes: limits.bytes)
+    let delivery = context.deliveryTracer(of: log.name)
+    guard let filter else { return try readStored(limits, delivery, deliver) }
+    return context.step(on: core.scans.thread) { [scans = core.scans, cursor] job in
+      scans.part(from: cursor, limits, filter, for: job)
+    } then: { [self] part throws(OperationError) in
+      scanned = (part, delivery)
+      return .more
+    }
+  }
+
+  private func readStored(
+    _ limits: RunBatcher.Limits, _ delivery: DeliveryTracer?, _ deliver: (Batch) -> Void
+  ) throws(OperationError) -> ReadStep {
+    let position = position
+    let outcome: ReadOutcome
+    do throws(CommitLogError) {
+      outcome = try context.loop.reader.read(
+        &cursor, limits, mayBlock: coldReads >= ReaderThread.maxWarmUps
+      ) { run in
+        deliver(Batch(records: .stored(run), position: position))
+        delivery?.sent(run)
+      }
+    } catch {
+      throw core.failure(of: error)
+    }
+    switch outcome {
+    case .run:
+      (coldReads, lost, followsRetention) = (0, 0, false)
+      return .more
+    case .atEnd:
+      emptyUpTo = end
+      return log.isClosed ? .finished : .atEnd
+    case .wouldBlock:
+      coldReads += 1
+      return context.step(on: core.coldReads) { [log, cursor] _ in
+        log.warm(from: cursor, below: limits.offset, bytes: limits.bytes)
+      } then: { _ throws(OperationError) in
+        .more
+      }
+    }
+  }
+
+  private func finish(
+    _ part: FilteredScan.Part, _ delivery: DeliveryTracer?, _ deliver: (Batch) -> Void
+  ) throws(OperationError) -> ReadStep {
+    if let failure = part.failure { throw core.failure(of: failure) }
+    (cursor, followsRetention) = (part.cursor, false)
+    if !part.records.isEmpty {
+      deliver(Batch(records: .filtered(part.records, next: next), position: reportPosition()))
+      delivery?.sent(part.records)
+    }
+    if part.hasStopped { stopOffset = next }
+    return part.hasStopped ? .finished : .more
+  }
+
+  package func wait(_ waiter: any TailWaiter) {
+    followsRetention = false
+    context.loop.logWaiters.wait(waiter, for: log.id, past: max(next, emptyUpTo))
+  }
+
+  package func stopWaiting(_ waiter: any TailWaiter) {
+    context.loop.logWaiters.stopWaiting(waiter, for: log.id)
+  }
+}
+
+extension LogSource.Batch {
+  /// Passes the records of a read without a filter to `body`.
+  package func forEachStored(_ body: (_ offset: UInt64, RecordView) -> Void) {
+    guard case .stored(let run) = records else { preconditionFailure("the read has a filter") }
+    for (offset, stored) in zip(run.firstOffset..., StoredRecords(run)) {
+      guard let record = RecordView(stored: stored.content) else {
+        preconditionFailure("the verified record \(offset) of log \(position.logID) is malformed")
+      }
+      body(offset, record)
+    }
+  }
+}

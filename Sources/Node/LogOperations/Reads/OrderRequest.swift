@@ -1,0 +1,39 @@
+package import LogGroup
+
+/// What a client wants to read of several logs.
+package struct OrderRequest: Sendable {
+  package enum Start: Sendable, Equatable {
+    case earliest
+    case end
+    /// The first entry of this log time or later, in nanoseconds since 1970.
+    case time(UInt64)
+  }
+
+  package let selection: LogSelection
+  package var start = Start.earliest
+  /// The position of an earlier batch. If it is not empty, it replaces `start`.
+  package var position: [UInt8] = []
+  package var stopsAtEnd = false
+  package var isLinearizable = false
+  /// Whether deleted records are reported and skipped. Otherwise they end the read.
+  package var skipsLoss = false
+  /// Whether the deletion of a log is also reported if the client has read all its records.
+  package var reportsAllGaps = false
+
+  package init(_ selection: LogSelection) { self.selection = selection }
+}
+
+/// Consecutive records of one of several logs, or a report of missing ones.
+package struct OrderBatch: Sendable {
+  /// As they are stored.
+  package var records: [UInt8] = []
+  package var log = ""
+  package var logID: UInt64 = 0
+  package var offsets: Range<UInt64> = 0..<0
+  package var nextOffset: UInt64 = 0
+  /// Number of deleted records before these; 1 if they cannot be counted.
+  package var lost: UInt64 = 0
+  package var gap: OrderGap.Cause?
+  /// Where to resume after this batch.
+  package var position: [UInt8] = []
+}

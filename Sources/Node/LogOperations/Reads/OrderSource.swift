@@ -1,0 +1,131 @@
+import CommitLog
+import GroupAccess
+import LogAPI
+import LogGroup
+import LogState
+import Serving
+
+/// Several logs as the source of a `ReadSession`, in the order of their commits. Reads on the scan thread.
+package final class OrderSource: ReadSource {
+  package let context: ReadContext
+  private let core: LogServiceCore
+  private var scan: OrderScan
+  private var position = OrderPosition(index: 1)
+  /// By the rules of the last step. Nil until the start is known.
+  private var permitted: PermittedLogs?
+  /// The history in the request's position, until this server has reached that position.
+  private var uncheckedHistory: UInt64?
+  /// The last entry to read.
+  private var last = UInt64.max
+  /// The result of a step, until it is delivered.
+  private var scanned: OrderScan.Step?
+
+  package init(
+    _ request: OrderRequest, _ limits: BatchLimits, _ context: ReadContext
+  ) throws(OperationError) {
+    self.context = context
+    core = context.loop.core
+    scan = OrderScan(
+      core: core, request: request, limits: limits, subject: context.subject,
+      address: context.address)
+    guard !request.position.isEmpty else { return }
+    scan.resumed = try OrderPosition(request.position, core.runner.identity)
+    uncheckedHistory = OrderPosition.history(in: request.position)
+  }
+
+  /// Where a client resumes that has got all batches.
+  package var token: [UInt8] {
+    uncheckedHistory == nil ? position.token(core.runner) : scan.request.position
+  }
+
+  // MARK: - Beginning
+
+  /// Only logs that the request names. A reader of a prefix would keep all logs with it from expiring.
+  package var keptLogs: [UInt64] { scan.selection.ids(in: core.runner.logs.named) }
+
+  package var catchUp: CatchUp {
+    let hasUnknownLog = scan.selection.names.contains(where: core.mayBeNew)
+    // A server that is behind would find the wrong end, or a log that has been created again since.
+    let mustReachPosition = scan.request.stopsAtEnd || scan.selection.hasExactName
+    let isBehind = scan.resumed?.lastSeen ?? 0 > core.runner.logs.index
+    if scan.request.isLinearizable || mustReachPosition && isBehind || hasUnknownLog && !skips {
+      return .required
+    }
+    return hasUnknownLog || core.runner.lacksAcknowledged ? .preferred : .needless
+  }
+
+  /// A consumer that goes on, and skips what is deleted, may name a log that no longer exists.
+  private var skips: Bool { scan.resumed != nil && scan.request.skipsLoss }
+
+  package func begin(doubt: OperationError?) throws(OperationError) -> ReadStep {
+    let logs = core.runner.logs
+    try checkHistory(in: logs)
+    for name in scan.selection.names.sorted() where !LogName.isDefault(name) {
+      if let log = logs.named[name] {
+        scan.required.append((log.id, name))
+      } else if !skips {
+        throw .noSuchLog(name, field: "logs")
+      }
+    }
+    if scan.request.stopsAtEnd { last = logs.index }
+    return context.step(on: core.scans.thread) { [scan, rights = context.rights()] _ in
+      Result { () throws(OperationError) -> (OrderPosition, PermittedLogs) in
+        let permitted = PermittedLogs(scan.selection, rights)
+        return (try scan.start(scan.core.scans.orderReader, permitted), permitted)
+      }
+    } then: { [self] result throws(OperationError) in
+      let start = try result.get()
+      (position, permitted) = (start.0, start.1)
+      return .more
+    }
+  }
+
+  /// Throws if the consumer has seen entries that were given up.
+  private func checkHistory(in logs: CommittedLogs) throws(OperationError) {
+    guard let held = uncheckedHistory, let seen = scan.resumed?.lastSeen else { return }
+    let isReached = seen <= logs.index
+    if Histories.isAbandoned(held, own: logs.histories.id(ofEntry: seen), isReached: isReached) {
+      throw .foreignPosition
+    }
+    if isReached { uncheckedHistory = nil }
+  }
+
+  // MARK: - Reading
+
+  package func refresh() throws(OperationError) -> Bool {
+    try checkHistory(in: core.runner.logs)
+    return false
+  }
+
+  package func read(_ deliver: (OrderBatch) -> Void) throws(OperationError) -> ReadStep {
+    if let step = scanned.take() {
+      step.batches.forEach(deliver)
+      position = step.position
+      if let failure = step.failure { throw failure }
+      return position.index <= last ? .more : .finished
+    }
+    guard position.index <= last, let former = permitted else { return .finished }
+    let logs = core.runner.logs
+    try checkHistory(in: logs)
+    guard position.neededIndex <= logs.index else {
+      let isOver = position.index > logs.index && scan.selection.areAllClosed(in: logs.named)
+      return isOver ? .finished : .atEnd
+    }
+    return context.step(on: core.scans.thread) {
+      [scan, position, last, rights = context.rights()] _ -> (OrderScan.Step, PermittedLogs) in
+      let (reader, current) = (scan.core.scans.orderReader, former.updated(to: rights))
+      return (scan.step(from: position, through: last, reader, current, former: former), current)
+    } then: { [self] result throws(OperationError) in
+      (scanned, permitted) = (result.0, result.1)
+      return .more
+    }
+  }
+
+  package func wait(_ waiter: any TailWaiter) {
+    context.loop.logWaiters.wait(waiter, for: LogWaiters.anyLog, past: position.neededIndex)
+  }
+
+  package func stopWaiting(_ waiter: any TailWaiter) {
+    context.loop.logWaiters.stopWaiting(waiter, for: LogWaiters.anyLog)
+  }
+}

@@ -1,0 +1,50 @@
+import NIOCore
+package import Serving
+
+/// For whom a read runs, and on which event loop.
+package struct ReadContext {
+  package let loop: ServiceLoop
+  /// The client's name in the access rules.
+  let subject: String
+  let address: String
+  /// Which logs the client may consume by the current rules. The front end checks the logs that a request names.
+  package var rights: () -> ObjectRights = { .all }
+  package var mayReadCursors: (_ log: String) -> Bool = { _ in true }
+  /// Runs work that many reads start at the same moment, when it is the client's turn.
+  package var runFairly: (@escaping () -> Void) -> Void = { $0() }
+
+  package init(_ loop: ServiceLoop, subject: String, address: String) {
+    self.loop = loop
+    self.subject = subject
+    self.address = address
+  }
+
+  /// The step that runs `work` on `thread`, and then `rest` on the event loop.
+  func step<Value>(
+    on thread: ReaderThread, _ work: @escaping @Sendable (ReaderThread.Job) -> Value,
+    then rest: @escaping (Value) throws(OperationError) -> ReadStep
+  ) -> ReadStep {
+    .later { resume in
+      thread.run(for: subject, on: loop.eventLoop, work) { value in
+        resume { () throws(OperationError) in try rest(value) }
+      }
+    }
+  }
+
+  /// The step that awaits `work`, and then runs `rest` on the event loop.
+  func step<Value: Sendable>(
+    awaiting work: @escaping @Sendable () async -> Value,
+    then rest: @escaping (Value) throws(OperationError) -> ReadStep
+  ) -> ReadStep {
+    .later { resume in
+      loop.eventLoop.makeFutureWithTask(work).assumeIsolated().whenSuccess { value in
+        resume { () throws(OperationError) in try rest(value) }
+      }
+      return nil
+    }
+  }
+
+  func deliveryTracer(of log: @autoclosure () -> String) -> DeliveryTracer? {
+    DeliveryTracer(loop.core.tracer, of: log(), to: subject, at: address)
+  }
+}

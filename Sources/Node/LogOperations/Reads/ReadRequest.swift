@@ -1,0 +1,85 @@
+/// What a client wants to read of one log.
+package struct ReadRequest {
+  package enum Start: Equatable {
+    /// The read waits if the log has not reached the offset.
+    case offset(HistoryOffset)
+    /// An offset from `LogSource.withHistory`. It cannot be beyond the end, nor from another log of the same name.
+    case issued(HistoryOffset)
+    /// The oldest record when the read begins.
+    case earliest
+    /// The oldest record when the first one is read: until then, the start follows retention.
+    case oldestKept
+    /// So many records before the end.
+    case tail(UInt64)
+    case end
+    /// The first record with this timestamp or a later one, in nanoseconds since 1970.
+    case time(UInt64)
+    /// The position of this cursor, or the oldest record if there is no such cursor.
+    case cursor(String)
+  }
+
+  package enum Stop: Equatable {
+    case never
+    /// The log's end when the read begins.
+    case end
+    case offset(UInt64)
+    /// Before the first record of this time or later.
+    case time(UInt64)
+  }
+
+  package enum Consistency {
+    /// What this server has, with all that was written through it if a leader answers.
+    case local
+    /// All that was acknowledged before the read.
+    case linearizable
+    /// Without a leader, the records that this server has at the start, with `LogSource.doubt`.
+    case linearizableIfPossible
+    /// Asks the leader only before it reports that there is no record at the start.
+    case linearizableIfMissing
+  }
+
+  /// What happens if the record at the start was deleted.
+  package enum OnLoss {
+    case fail
+    case failWith(OperationError)
+    case skipToEarliest
+    case skipToEnd
+  }
+
+  package enum Extent {
+    /// Only looks at the log, which does not keep it from expiring.
+    case nothing
+    case oneBatch
+    case stream
+  }
+
+  package let log: String
+  /// If not 0, the read fails unless the log has this id.
+  package var logID: UInt64 = 0
+  package var start: Start
+  package var stop = Stop.never
+  package var consistency = Consistency.local
+  package var onLoss = OnLoss.fail
+  package var extent = Extent.stream
+  /// Only records with this key; empty for all.
+  package var key: [UInt8] = []
+  package var omitsValues = false
+  /// Whether a log that is past its expiry is deleted first, instead of read until retention deletes it.
+  package var enforcesExpiry = false
+
+  package init(_ log: String, from start: Start) {
+    self.log = log
+    self.start = start
+  }
+}
+
+/// Maximum size of a batch. A larger record comes alone.
+package struct BatchLimits: Sendable {
+  package var records: Int
+  package var bytes: Int
+
+  package init(records: Int, bytes: Int) {
+    self.records = records
+    self.bytes = bytes
+  }
+}
