@@ -44,7 +44,8 @@ let io: [Target] = [
   layer("IO", "HTTP2", uses: "CNghttp2"),
   layer("IO", "Serving", uses: "Protobuf", "GRPCWire", "Metrics", products: nio),
   layer(
-    "IO", "RPC", uses: "Serving", "Protobuf", "GRPCWire", "Metrics", "CPlatform", "CZlib", "TLS", "HTTP2",
+    "IO", "RPC", uses: "Serving", "Protobuf", "GRPCWire", "Metrics", "CPlatform", "CZlib", "TLS",
+    "HTTP2",
     products: nio + logging),
   layer(
     "IO", "HTTP1", uses: "TLS", "RPC",
@@ -61,16 +62,29 @@ let client: [Target] = [
 ]
 
 let node: [Target] = [
-  layer("Node", "LogGroup", uses: "Protobuf", "GRPCWire", "Raft", "CommitLog"),
-  layer("Node", "GroupAccess", uses: "Raft", "LogAPI", "CommitLog", "Serving", "LogGroup", products: nio),
   layer(
-    "Node", "GroupRunner",
-    uses: "GroupAccess", "Protobuf", "GRPCWire", "Raft", "CommitLog", "TLS", "RPC", "LogGroup",
+    "Node", "LogState",
+    uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog"),
+  layer(
+    "Node", "LogGroup",
+    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "LogState"),
+  layer(
+    "Node", "GroupAccess",
+    uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState", "LogGroup",
     products: nio),
   layer(
-    "Node", "LogOperations", uses: "GroupAccess", products: nio),
+    "Node", "GroupRunner",
+    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
+    "Serving", "RPC", "LogState", "LogGroup", "GroupAccess",
+    products: nio),
   layer(
-    "Node", "GRPCFrontend", uses: "RPC", "LogOperations",
+    "Node", "LogOperations",
+    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving",
+    "LogState", "LogGroup", "GroupAccess", products: nio),
+  layer(
+    "Node", "GRPCFrontend",
+    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving",
+    "RPC", "LogState", "LogGroup", "GroupAccess", "LogOperations",
     products: nio),
   layer(
     "Node", "Settings",
@@ -78,35 +92,38 @@ let node: [Target] = [
     products: logging + [yams]),
   layer(
     "Node", "AccessGate",
-    uses: "Protobuf", "GRPCWire", "AccessControl", "LogAPI", "TLS", "AccessTokens", "RPC",
-    "Settings"),
+    uses: "Protobuf", "GRPCWire", "AccessControl", "LogAPI", "TLS", "AccessTokens", "Serving",
+    "RPC", "Settings"),
   layer(
     "Node", "Observability",
-    uses: "Metrics", "JSON", "Raft", "ClusterProtocol", "CommitLog", "RPC", "LogState", "LogGroup",
-    "GroupRunner",
+    uses: "Metrics", "JSON", "Raft", "ClusterProtocol", "CommitLog", "Serving", "RPC", "LogState",
+    "LogGroup", "GroupAccess", "GroupRunner",
     products: nio + logging),
   layer(
     "Node", "HTTPFrontend",
-    uses: "GRPCWire", "JSON", "LogAPI", "HTTP1", "LogOperations", "AccessGate", "Observability",
+    uses: "Protobuf", "GRPCWire", "JSON", "LogAPI", "Serving", "HTTP1", "LogGroup", "LogOperations",
+    "AccessGate", "Observability",
     products: nio + logging,
     embedding: "Page/page.html", "Page/page.css", "Page/page.js", "Page/records.js"),
   layer(
     "Node", "Ports",
-    uses: "CommitLog", "TLS", "RPC", "HTTP1", "GroupRunner", "Settings",
+    uses: "CommitLog", "TLS", "Serving", "RPC", "HTTP1", "GroupRunner", "Settings",
     products: nio + logging),
   layer(
     "Node", "Administration",
-    uses: "GRPCWire", "Raft", "LogAPI", "RPC", "LogGroup", "GroupRunner", "LogOperations",
+    uses: "GRPCWire", "Raft", "LogAPI", "RPC", "LogGroup", "GroupAccess", "GroupRunner",
+    "LogOperations",
     products: nio),
   layer(
     "Node", "Joining",
-    uses: "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "RPC", "LogGroup", "GroupRunner",
-    "Settings",
+    uses: "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "RPC", "LogGroup", "GroupAccess",
+    "GroupRunner", "Settings",
     products: logging),
   layer(
     "Node", "Agent",
-    uses: "CommitLog", "GroupRunner", "GRPCFrontend", "Settings", "AccessGate", "Observability",
-    "HTTPFrontend", "Ports", "Administration", "Joining",
+    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "TLS", "RPC",
+    "GroupAccess", "GroupRunner", "LogOperations", "GRPCFrontend", "Settings", "AccessGate",
+    "Observability", "HTTPFrontend", "Ports", "Administration", "Joining",
     products: nio + logging),
 ]
 
@@ -161,8 +178,9 @@ let tests: [Target] = [
     "SimulatedDisk", "TestSupport"),
   test(
     "GroupRunnerTests",
-    uses: "Protobuf", "GRPCWire", "Raft", "LogAPI", "CommitLog", "TLS", "RPC",
-    "LogGroup", "GroupRunner", "GRPCFrontend", "Administration", "TestSupport", products: nio),
+    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
+    "Serving", "RPC", "LogState", "LogGroup", "GroupAccess", "GroupRunner", "LogOperations",
+    "GRPCFrontend", "Administration", "TestSupport", products: nio),
   test(
     "SimulationTests",
     uses: "Raft", "CommitLog", "SimulatedDisk", "Simulator"),
@@ -183,16 +201,23 @@ let tests: [Target] = [
     "HTTP2Tests",
     uses: "CNghttp2", "HTTP2"),
   test(
-    "RPCTests", uses: "Protobuf", "GRPCWire", "TLS", "HTTP2", "RPC", "TestSupport",
+    "RPCTests",
+    uses: "Protobuf", "GRPCWire", "TLS", "HTTP2", "Serving", "RPC", "TestSupport",
     products: nio + logging + [.product(name: "NIOEmbedded", package: "swift-nio")]),
   test(
-    "LogOperationsTests", uses: "GroupRunner", "LogOperations", "Administration", "TestSupport", products: nio),
-  test("GRPCFrontendTests", uses: "GroupRunner", "GRPCFrontend"),
+    "LogOperationsTests",
+    uses: "Protobuf", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState",
+    "LogGroup", "GroupAccess", "GroupRunner", "LogOperations", "Administration", "TestSupport",
+    products: nio),
+  test(
+    "GRPCFrontendTests",
+    uses: "Protobuf", "GRPCWire", "LogAPI", "RPC", "LogState", "LogGroup", "GroupRunner",
+    "LogOperations", "GRPCFrontend"),
   test("AccessGateTests", uses: "AccessControl", "LogAPI", "AccessGate"),
   test("SettingsTests", uses: "GroupRunner", "Settings"),
   test(
     "ObservabilityTests",
-    uses: "Raft", "ClusterProtocol", "GroupRunner", "Observability", products: logging),
+    uses: "Raft", "GroupAccess", "GroupRunner", "Observability", products: logging),
   test("PortsTests", uses: "Settings", "Ports"),
   test("BenchTests", uses: "Metrics", "distlog-bench"),
   test(

@@ -45,13 +45,17 @@ struct LogCommandsTests {
     let (leader, follower) = (try await TestServer(), try await TestServer())
     follower.group.role.leader = { call in
       do throws(OperationError) {
-        return .success(try await leader.core.commands.run(call) { _, _, log in log == "orders" })
+        return .success(try await leader.core.commands.run(call) { _, _, log in log != "secret" })
       } catch {
         return .failure(error.report)
       }
     }
     try await follower.create("orders")
     #expect(try await follower.run(commit("c", of: "orders")).name == "c")
+    try await leader.append(["a", "b"])
+    var truncate = TruncateLogRequest()
+    truncate.beforeOffset = 1
+    #expect(try await follower.run(truncate).startOffset == 1, "the follower's own end is stale")
     #expect(await reason { try await follower.create("secret") } == "ACL_DENIED")
     #expect(await reason { try leader.core.log(named: "secret") } == "LOG_NOT_FOUND")
     for server in [leader, follower] { try await server.stop() }

@@ -1,5 +1,6 @@
+package import ClusterProtocol
 import GRPCWire
-import GroupAccess
+package import GroupAccess
 package import GroupRunner
 package import LogAPI
 import LogGroup

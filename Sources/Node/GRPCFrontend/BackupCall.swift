@@ -4,6 +4,7 @@ import GRPCWire
 import LogAPI
 import LogGroup
 import LogOperations
+import LogState
 import NIOCore
 import RPC
 

@@ -1,8 +1,9 @@
-import GroupRunner
+import GroupAccess
 import CommitLog
 import GRPCWire
 import LogAPI
 import LogGroup
+import LogOperations
 import LogState
 import RPC
 
@@ -41,29 +42,29 @@ final class ChecksumCall: ServerCallHandler {
 
   private func begin(_ request: ChecksumRequest, _ call: ServerCall) -> Result<Sum, Status> {
     if let refusal = call.refusal(on: [LogName.meant(by: request.log)]) { return .failure(refusal) }
-    let log: NamedLog?
-    do throws(Status) { log = try service.log(named: request.log) } catch { return .failure(error) }
-    let available = service.available(log)
+    let log: LogHandle
+    do { log = try service.log(named: request.log) } catch { return .failure(Status(error)) }
+    let available = log.offsets
     let end = request.toOffset == 0 ? available.upperBound : request.toOffset
     guard request.fromOffset >= available.lowerBound else {
       return .failure(
-        .offsetTruncated(offset: request.fromOffset, start: available.lowerBound))
+        Status(OperationError.offsetTruncated(offset: request.fromOffset, start: available.lowerBound)))
     }
     guard request.fromOffset <= end, end <= available.upperBound else {
-      return .failure(.offsetOutOfRange(offset: max(request.fromOffset, end), available: available))
+      return .failure(Status(OperationError.offsetOutOfRange(offset: max(request.fromOffset, end), available: available)))
     }
-    var sum = Sum(parts: log?.parts, cursor: LogCursor(nextOffset: request.fromOffset), end: end)
+    var sum = Sum(parts: log.parts, cursor: LogCursor(nextOffset: request.fromOffset), end: end)
     sum.response.fromOffset = request.fromOffset
     return .success(sum)
   }
 
   private func readNext(_ sum: Sum, _ call: ServerCall) {
     let log = service.runner.log
-    read = service.coldReads.run(for: call) { _ in
+    read = service.coldReads.run(for: call.subject, on: call.eventLoop) { _ in
       Result { () throws(CommitLogError) in try Self.addPart(of: log, to: sum) }
     } then: { [service] result in
       switch result {
-      case .failure(let error): call.finish(service.status(of: error))
+      case .failure(let error): call.finish(error: service.failure(of: error))
       case .success(let sum) where sum.isDone: call.finish(with: .success(sum.response))
       case .success(let sum): if call.isOpen { self.readNext(sum, call) }
       }

@@ -1,10 +1,11 @@
+package import ClusterProtocol
 package import GRPCWire
 package import LogAPI
 package import LogOperations
 import NIOCore
 import Protobuf
 package import RPC
-package import Raft
+import Raft
 import Synchronization
 
 /// The gRPC services of the package log.v1, except `Access`. Passes each call to a handler.

@@ -1,5 +1,7 @@
+import ClusterProtocol
 import CommitLog
-package import LogGroup
+import LogGroup
+package import LogState
 import Raft
 
 /// What readers may see of all logs, as of one committed entry.

@@ -16,8 +16,11 @@ extension GroupAccess {
     case .create(_, let ifNotExists): return ifNotExists ? .done : .refused(.log(.exists(name)))
     case .update(let settings): return await request(.changeRetention(settings), by: rights)
     case .truncate(let offset):
+      // Only a leader that has committed an entry knows where the log ends.
+      let knowsEnd = isLeader && status.isReady
       guard offset <= available.upperBound else {
-        return .refused(.log(.beyondEnd(offset, available)))
+        guard knowsEnd else { return .refused(.raft(.notLeader(nil))) }
+        return .refused(.log(.beyondEnd(offset: offset, offsets: available)))
       }
       let outcome = await truncate(before: offset, by: rights)
       // Waits until the segments before the new start are deleted. If the call was cancelled, nobody needs this wait:

@@ -1,8 +1,10 @@
+package import ClusterProtocol
 package import CommitLog
 package import LogAPI
 package import LogGroup
+package import LogState
 package import NIOCore
-package import Raft
+import Raft
 package import Serving
 
 /// What operations on logs need of this server's Raft group. Any thread may use it. `GroupRunner` documents each member.

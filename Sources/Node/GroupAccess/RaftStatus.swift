@@ -1,3 +1,4 @@
+package import ClusterProtocol
 package import CommitLog
 package import Raft
 

@@ -1,4 +1,6 @@
+import ClusterProtocol
 import GroupAccess
+import LogState
 import Raft
 package import CommitLog
 import GRPCWire

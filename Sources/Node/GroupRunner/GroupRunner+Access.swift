@@ -1,6 +1,7 @@
+package import ClusterProtocol
 package import GroupAccess
 package import LogAPI
-package import Raft
+import Raft
 
 extension GroupRunner: GroupAccess {
   package func runOnLeader(_ call: ForwardedCall) async -> Result<[UInt8], ErrorReport>? {

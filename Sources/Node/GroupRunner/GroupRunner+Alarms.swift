@@ -1,4 +1,6 @@
+import ClusterProtocol
 import GroupAccess
+import LogState
 import Raft
 import CommitLog
 import LogGroup

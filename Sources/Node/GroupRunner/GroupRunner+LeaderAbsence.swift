@@ -1,5 +1,7 @@
+package import ClusterProtocol
 import GroupAccess
-package import Raft
+import LogState
+import Raft
 import CommitLog
 import NIOCore
 import LogGroup

@@ -1,7 +1,8 @@
 package import ClusterProtocol
 package import CommitLog
 package import GroupAccess
-package import LogGroup
+import LogGroup
+package import LogState
 import NIOCore
 import Raft
 import Synchronization

@@ -1,4 +1,6 @@
+package import ClusterProtocol
 package import GroupAccess
+import LogState
 import RPC
 package import Raft
 import CommitLog

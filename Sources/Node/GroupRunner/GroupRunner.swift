@@ -1,4 +1,6 @@
+package import ClusterProtocol
 package import GroupAccess
+import LogState
 package import Raft
 package import CommitLog
 package import NIOCore

@@ -1,4 +1,6 @@
+package import ClusterProtocol
 import GroupAccess
+import LogState
 package import Raft
 import CommitLog
 package import GRPCWire

@@ -1,3 +1,4 @@
+package import ClusterProtocol
 import GroupAccess
 import LogGroup
 import Raft

@@ -1,3 +1,4 @@
+package import ClusterProtocol
 package import GroupAccess
 package import Raft
 package import CommitLog

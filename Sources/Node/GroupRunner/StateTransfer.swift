@@ -2,6 +2,7 @@ package import ClusterProtocol
 package import CommitLog
 import GRPCWire
 import GroupAccess
+package import LogState
 import NIOCore
 import Protobuf
 import RPC

@@ -104,6 +104,11 @@ extension AccessGate {
   /// Why a caller's token is no longer valid.
   func denial(to caller: Caller) -> OperationError? { recheck(caller).map { OperationError($0) } }
 
+  func laterDenial(ofReading log: String, to caller: Caller) -> () -> OperationError? {
+    let refusal = laterRefusal(ofReading: log, to: caller)
+    return { refusal().map { OperationError($0) } }
+  }
+
   func requester(_ caller: Caller) -> Requester {
     Requester(caller.subject) { [self] in recheck(caller) == nil && permits(caller.subject, $0, on: $1) }
   }

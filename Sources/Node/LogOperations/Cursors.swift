@@ -1,3 +1,4 @@
+import ClusterProtocol
 import GroupAccess
 package import LogAPI
 import LogGroup

@@ -1,7 +1,9 @@
+import ClusterProtocol
 import CommitLog
 import GRPCWire
 package import LogAPI
 import LogGroup
+import LogState
 import Protobuf
 import Raft
 

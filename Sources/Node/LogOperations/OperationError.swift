@@ -1,6 +1,7 @@
 package import CommitLog
 package import LogAPI
 package import LogGroup
+package import LogState
 package import Protobuf
 
 /// Why an operation has failed. Each front end maps this to its protocol in one file.

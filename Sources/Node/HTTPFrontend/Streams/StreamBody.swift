@@ -1,4 +1,5 @@
 import JSON
+import LogAPI
 import LogOperations
 
 /// Finds the records in the body of a write. The protocol's producers send a batch when it has passed 1 MiB, however many

@@ -1,7 +1,7 @@
 import GRPCWire
 import JSON
 import LogAPI
-import LogService
+import LogOperations
 
 /// Writes records as the body of a response, or as server-sent events.
 struct StreamFormat {

@@ -1,5 +1,6 @@
 import HTTP1
 import JSON
+import LogAPI
 import LogOperations
 
 /// What a GET of a stream asks for (sections 5.6 to 5.8).

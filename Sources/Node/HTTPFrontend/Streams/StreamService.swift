@@ -65,7 +65,7 @@ extension HTTPFrontend {
     var request = ReadRequest(name, from: query.start)
     request.consistency = query.mode == .catchUp ? .linearizableIfPossible : .linearizable
     let session = try session(request, service(reply, caller, for: ["consume"], on: name), reply)
-    StreamRead(query, session, reply, refusal: gate.laterRefusal(ofReading: name, to: caller))
+    StreamRead(query, session, reply, refusal: gate.laterDenial(ofReading: name, to: caller))
       .begin()
   }
 

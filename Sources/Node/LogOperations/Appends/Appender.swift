@@ -1,3 +1,4 @@
+import ClusterProtocol
 import CommitLog
 import GroupAccess
 import LogAPI

@@ -1,6 +1,8 @@
+import ClusterProtocol
 import CommitLog
 import LogAPI
 import LogGroup
+import LogState
 import Raft
 
 /// Validates the records of all protocols before they are appended: an entry cannot be refused once it is in the log.
@@ -53,7 +55,7 @@ package final class RequestValidator: Sendable {
   func check(_ request: ProduceRequestView) -> OperationError? {
     if let refusal = refusal(of: request) { return refusal }
     if request.hasRecord { return refusal(of: request.record, at: nil) }
-    return request.records.enumerated().lazy.compactMap { refusal(of: $1, at: $0) }.first { _ in
+    return request.records.enumerated().lazy.compactMap { self.refusal(of: $1, at: $0) }.first { _ in
       true
     }
   }

@@ -1,3 +1,4 @@
+import ClusterProtocol
 import GRPCWire
 package import LogAPI
 import LogGroup

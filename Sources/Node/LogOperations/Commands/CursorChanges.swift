@@ -1,7 +1,9 @@
+import ClusterProtocol
 import CommitLog
 package import GroupAccess
 package import LogAPI
 import LogGroup
+import LogState
 import Raft
 
 // The commands that change cursors.

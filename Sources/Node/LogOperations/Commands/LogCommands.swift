@@ -1,9 +1,10 @@
+package import ClusterProtocol
 import GroupAccess
 package import LogAPI
 import LogGroup
 import NIOCore
 import Protobuf
-package import Raft
+import Raft
 
 /// Authorizes changes of logs, cursors, producers and the cluster, and runs them: here if this server leads, or else on the
 /// leader. Any thread.

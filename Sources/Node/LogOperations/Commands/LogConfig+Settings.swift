@@ -1,3 +1,4 @@
+import ClusterProtocol
 import LogAPI
 import LogGroup
 import Protobuf

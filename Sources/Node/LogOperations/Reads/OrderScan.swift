@@ -2,6 +2,7 @@ import CommitLog
 import GroupAccess
 import LogAPI
 import LogGroup
+import LogState
 
 /// Makes the batches for one consumer of several logs. Used on the scan thread, one step at a time.
 struct OrderScan: Sendable {

@@ -1,6 +1,7 @@
 import ClusterProtocol
 import LogAPI
 import LogGroup
+import LogState
 import Serving
 import Raft
 
