@@ -111,8 +111,8 @@ let node: [Target] = [
     products: nio + logging),
   layer(
     "Node", "Administration",
-    uses: "GRPCWire", "Raft", "LogAPI", "RPC", "LogGroup", "GroupAccess", "GroupRunner",
-    "LogOperations",
+    uses: "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "RPC", "LogGroup", "GroupAccess",
+    "GroupRunner", "LogOperations",
     products: nio),
   layer(
     "Node", "Joining",
@@ -217,7 +217,8 @@ let tests: [Target] = [
   test("SettingsTests", uses: "GroupRunner", "Settings"),
   test(
     "ObservabilityTests",
-    uses: "Raft", "GroupAccess", "GroupRunner", "Observability", products: logging),
+    uses: "Raft", "ClusterProtocol", "GroupAccess", "GroupRunner", "Observability",
+    products: logging),
   test("PortsTests", uses: "Settings", "Ports"),
   test("BenchTests", uses: "Metrics", "distlog-bench"),
   test(

@@ -23,11 +23,15 @@ struct StatusMappingTests {
     let detailed = Status(
       code, "text", reason: "WHY", metadata: [("b", "1"), ("a", "")], violations: [("f", "wrong")],
       retryAfter: .milliseconds(1_200), localized: "for users")
-    for status in [detailed, Status(code, "text")] { #expect(Status(OperationError(status)) == status) }
+    for status in [detailed, Status(code, "text")] {
+      #expect(Status(OperationError(status)) == status)
+    }
   }
 
   @Test func `only a write with an unknown outcome may be stored, also if it was forwarded`() {
-    for (failure, expected) in [(LogFailure.noLeader, true), (.leadershipLost(term: 1, index: 2), false)] {
+    for (failure, expected) in [
+      (LogFailure.noLeader, true), (.leadershipLost(term: 1, index: 2), false),
+    ] {
       #expect(OperationError(failure).isNotWritten == expected)
       #expect(OperationError(Status(failure)).isNotWritten == expected)
     }

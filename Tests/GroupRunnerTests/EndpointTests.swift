@@ -1,3 +1,4 @@
+import ClusterProtocol
 import GroupAccess
 import Raft
 import CommitLog

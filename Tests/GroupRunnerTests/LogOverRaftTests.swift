@@ -1,5 +1,6 @@
 import ClusterProtocol
 import GRPCWire
+import GroupAccess
 import LogAPI
 import Protobuf
 import RPC

@@ -1,3 +1,4 @@
+import GroupAccess
 import Raft
 import CommitLog
 import LogGroup

@@ -13,7 +13,9 @@ struct AppenderTests {
     }
   }
 
-  private func produce(_ value: String, to log: String, on server: TestServer, isLimited: Bool = false) async throws -> UInt64 {
+  private func produce(
+    _ value: String, to log: String, on server: TestServer, isLimited: Bool = false
+  ) async throws -> UInt64 {
     try await server.result { done in
       var (request, record) = (ProduceRequest(), LogAPI.Record())
       record.value = Array(value.utf8)
@@ -21,15 +23,19 @@ struct AppenderTests {
       let reader = ProduceRequestReader(.init(records: 10, headers: 10))
       let refusal = request.serialized().withUnsafeBytes {
         server.loop.appender.append(
-          ParsedRequest($0, reader), for: SingleAppend("root", done), rights: isLimited ? OnlyOrders() : nil, isStream: false)
+          ParsedRequest($0, reader), for: SingleAppend("root", done),
+          rights: isLimited ? OnlyOrders() : nil, isStream: false)
       }
       if let refusal { done(.failure(refusal)) }
     }
   }
 
-  private func write(_ value: String, to log: String, on server: TestServer) async throws -> UInt64 {
+  private func write(_ value: String, to log: String, on server: TestServer) async throws -> UInt64
+  {
     try await server.result {
-      server.loop.appender.write(StreamRequest(log: log), [0..<value.utf8.count], of: ByteBuffer(string: value), by: "root", $0)
+      server.loop.appender.write(
+        StreamRequest(log: log), [0..<value.utf8.count], of: ByteBuffer(string: value), by: "root",
+        $0)
     }
   }
 
@@ -42,9 +48,12 @@ struct AppenderTests {
     #expect(try await server.append(["a", "four"], to: log) == 0)
     #expect(try await produce("four", to: log, on: server) == 2)
     #expect(try await write("four", to: log, on: server) == 4)
-    #expect(await reason { try await server.append(["a"], to: log, expecting: 3) } == "OFFSET_MISMATCH")
+    #expect(
+      await reason { try await server.append(["a"], to: log, expecting: 3) } == "OFFSET_MISMATCH")
     #expect(await reason { try await server.append([], to: log) } == "INVALID_ARGUMENT")
-    for (value, isMember, expected) in [("large", true, "RECORD_TOO_LARGE"), ("a", false, "NOT_MEMBER")] {
+    for (value, isMember, expected) in [
+      ("large", true, "RECORD_TOO_LARGE"), ("a", false, "NOT_MEMBER"),
+    ] {
       server.group.role.isMember = isMember
       #expect(await reason { try await server.append(["a", value], to: log) } == expected)
       #expect(await reason { try await produce(value, to: log, on: server) } == expected)
@@ -59,7 +68,9 @@ struct AppenderTests {
     try await server.create("orders")
     #expect(try await produce("a", to: "orders", on: server, isLimited: true) == 0)
     for log in ["", "default", "unknown"] {
-      #expect(await reason { try await produce("a", to: log, on: server, isLimited: true) } == "ACL_DENIED")
+      #expect(
+        await reason { try await produce("a", to: log, on: server, isLimited: true) }
+          == "ACL_DENIED")
     }
     try await server.stop()
   }

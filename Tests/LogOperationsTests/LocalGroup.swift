@@ -33,13 +33,17 @@ final class LocalGroup: GroupAccess {
   var isLeader: Bool { role.leader == nil }
   var longestElection: Duration { .seconds(60) }
 
-  func linearizableEnd() async -> UInt64? { role.reachesLeader ? await runner.linearizableEnd() : nil }
+  func linearizableEnd() async -> UInt64? {
+    role.reachesLeader ? await runner.linearizableEnd() : nil
+  }
 
   func request(_ command: Command, by rights: CallRights?) async -> CommandOutcome {
     isLeader ? await runner.request(command, by: rights) : .refused(.raft(.notLeader(nil)))
   }
 
-  func runOnLeader(_ call: ForwardedCall) async -> Result<[UInt8], ErrorReport>? { await role.leader?(call) }
+  func runOnLeader(_ call: ForwardedCall) async -> Result<[UInt8], ErrorReport>? {
+    await role.leader?(call)
+  }
 
   // MARK: As the runner
 
@@ -67,19 +71,35 @@ final class LocalGroup: GroupAccess {
   func append(_ batch: AppendBatch) { runner.append(batch) }
   func failure(of outcome: CommandOutcome) -> LogFailure? { runner.failure(of: outcome) }
 
-  func wait(within limit: TimeAmount?, until isReached: @escaping @Sendable (RaftStatus) -> Bool) async { await runner.wait(within: limit, until: isReached) }
+  func wait(within limit: TimeAmount?, until isReached: @escaping @Sendable (RaftStatus) -> Bool)
+    async
+  { await runner.wait(within: limit, until: isReached) }
 
-  func cursor(named name: String, of log: UInt64) async -> CursorState? { await runner.cursor(named: name, of: log) }
+  func cursor(named name: String, of log: UInt64) async -> CursorState? {
+    await runner.cursor(named: name, of: log)
+  }
 
-  func cursors(_ prefix: String, after: String, of log: UInt64, limit: Int) async -> [CursorState] { await runner.cursors(prefix, after: after, of: log, limit: limit) }
+  func cursors(_ prefix: String, after: String, of log: UInt64, limit: Int) async -> [CursorState] {
+    await runner.cursors(prefix, after: after, of: log, limit: limit)
+  }
 
-  func cursors(of logs: [UInt64], limit: Int) async -> [[CursorState]] { await runner.cursors(of: logs, limit: limit) }
+  func cursors(of logs: [UInt64], limit: Int) async -> [[CursorState]] {
+    await runner.cursors(of: logs, limit: limit)
+  }
 
-  func retention(_ settings: LogSettings) -> (limits: Retention, waitsForCursors: Bool) { runner.retention(settings) }
+  func retention(_ settings: LogSettings) -> (limits: Retention, waitsForCursors: Bool) {
+    runner.retention(settings)
+  }
 
-  func previewStart(of id: UInt64, after change: LogSettings) throws(CommitLogError) -> UInt64 { try runner.previewStart(of: id, after: change) }
+  func previewStart(of id: UInt64, after change: LogSettings) throws(CommitLogError) -> UInt64 {
+    try runner.previewStart(of: id, after: change)
+  }
 
-  func backupStream(salvages: Bool) throws(CommitLogError) -> BackupStream { try runner.backupStream(salvages: salvages) }
+  func backupStream(salvages: Bool) throws(CommitLogError) -> BackupStream {
+    try runner.backupStream(salvages: salvages)
+  }
 
-  func truncate(before offset: UInt64, by rights: CallRights?) async -> CommandOutcome { await runner.truncate(before: offset, by: rights) }
+  func truncate(before offset: UInt64, by rights: CallRights?) async -> CommandOutcome {
+    await runner.truncate(before: offset, by: rights)
+  }
 }

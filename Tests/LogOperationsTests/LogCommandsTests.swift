@@ -5,7 +5,8 @@ import Protobuf
 import Testing
 
 struct LogCommandsTests {
-  private func commit(_ name: String, of log: String, at offset: UInt64 = 0) -> CommitCursorRequest {
+  private func commit(_ name: String, of log: String, at offset: UInt64 = 0) -> CommitCursorRequest
+  {
     var request = CommitCursorRequest()
     (request.log, request.name, request.nextOffset) = (log, name, offset)
     return request
@@ -27,7 +28,9 @@ struct LogCommandsTests {
     try await server.stop()
   }
 
-  @Test func `a follower forwards the bytes of a request and of its response unchanged`() async throws {
+  @Test func `a follower forwards the bytes of a request and of its response unchanged`()
+    async throws
+  {
     let server = try await TestServer()
     let unknownField: [UInt8] = [0x80, 0x7D, 1]
     let request = unknownField + commit("c", of: "").serialized()
@@ -35,9 +38,12 @@ struct LogCommandsTests {
       #expect((call.method, call.subject) == (LogMethod.commitCursor.path, "root"))
       return .success(call.request)
     }
-    #expect(try await server.core.commands.run(.commitCursor, request, by: TestServer.root) == request)
+    #expect(
+      try await server.core.commands.run(.commitCursor, request, by: TestServer.root) == request)
     let direct = Requester("root", mayForward: false) { _, _ in true }
-    #expect(await reason { try await server.core.commands.run(.commitCursor, request, by: direct) } == "NO_LEADER")
+    #expect(
+      await reason { try await server.core.commands.run(.commitCursor, request, by: direct) }
+        == "NO_LEADER")
     try await server.stop()
   }
 
@@ -67,21 +73,29 @@ struct LogCommandsTests {
     var (update, config) = (UpdateLogRequest(), LogConfig())
     config.expireIdleMs = 3_600_000
     (update.name, update.config) = ("orders", config)
-    let (commands, limited) = (server.core.commands, Requester("ann") { method, _ in method == .updateLog })
+    let (commands, limited) = (
+      server.core.commands, Requester("ann") { method, _ in method == .updateLog }
+    )
     #expect(await reason { try await commands.run(update, by: limited) } == "ACL_DENIED")
-    #expect(await reason { try await commands.run(.updateLog, update.serialized(), by: limited) } == "ACL_DENIED")
+    #expect(
+      await reason { try await commands.run(.updateLog, update.serialized(), by: limited) }
+        == "ACL_DENIED")
     #expect(try await server.run(update).config?.expireIdleMs == 3_600_000)
     try await server.stop()
   }
 
-  @Test func `the cursors of all permitted logs are listed in pages, by log and name`() async throws {
+  @Test func `the cursors of all permitted logs are listed in pages, by log and name`() async throws
+  {
     let server = try await TestServer()
     let names = (100..<450).map { "c\($0)" }
     for log in ["z", "secret", "default", "a"] {
       try await server.create(log)
       try await withThrowingDiscardingTaskGroup { tasks in
         for name in names {
-          tasks.addTask { _ = try await server.core.commands.run(commit(name, of: log), by: Requester(name) { _, _ in true }) }
+          tasks.addTask {
+            _ = try await server.core.commands.run(
+              commit(name, of: log), by: Requester(name) { _, _ in true })
+          }
         }
       }
     }
@@ -94,7 +108,8 @@ struct LogCommandsTests {
     let expected = ["a", "default", "z"].flatMap { log in names.map { [log, $0] } }
     #expect((first.cursors + second.cursors).map { [$0.log, $0.name] } == expected)
     request = ListCursorsRequest(log: "de*", prefix: "c449", after: "")
-    #expect(try await server.core.cursors.list(request) { _ in true }.cursors.map(\.log) == ["default"])
+    #expect(
+      try await server.core.cursors.list(request) { _ in true }.cursors.map(\.log) == ["default"])
     try await server.stop()
   }
 }

@@ -28,7 +28,8 @@ final class TestServer: Sendable {
   init(limits: ServiceLimits = ServiceLimits()) async throws {
     folder = try TemporaryFolder()
     let identity = LogIdentity(clusterID: .random(), storageID: .random(), logInstanceID: .random())
-    let member = Member(NodeID(identity.storageID), name: "n1", address: "127.0.0.1:1", isLearner: false)
+    let member = Member(
+      NodeID(identity.storageID), name: "n1", address: "127.0.0.1:1", isLearner: false)
     var settings = Replica<LinuxDisk>.Settings()
     settings.log.newIdentity = { identity }
     settings.log.segmentBytes = 1 << 20
@@ -36,14 +37,17 @@ final class TestServer: Sendable {
     let replica = try Replica(
       folder.file("data"), disk: LinuxDisk(), settings: settings, initialMembers: [member],
       isNew: true, random: SeededRandom(seed: 1), at: GroupRunner.now())
-    let runner = GroupRunner(replica, settings: GroupRunner.Settings(), diskThread: disk, eventLoop: threads.next()) { _ in }
+    let runner = GroupRunner(
+      replica, settings: GroupRunner.Settings(), diskThread: disk, eventLoop: threads.next()
+    ) { _ in }
     group = LocalGroup(runner)
     let about = ServerDescription(
       nodeID: member.name, clusterID: "\(identity.clusterID)", advertisedAddress: member.address,
       segmentBytes: 1 << 20, logCreated: 0)
     let core = LogServiceCore(
       group, limits: limits, about: about,
-      cluster: ClusterAdministrator(runner, about, started: 0, limits: [], dataFolder: folder.file("data")),
+      cluster: ClusterAdministrator(
+        runner, about, started: 0, limits: [], dataFolder: folder.file("data")),
       coldReads: readers, scans: readers, clock: { NIODeadline.now().uptimeNanoseconds })
     service = LogService(core, on: [threads.next()])
     runner.start(onCommit: service.committed, onLogsChange: service.logsChanged)
@@ -59,7 +63,8 @@ final class TestServer: Sendable {
   }
 
   @discardableResult
-  func onLoop<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws -> Value {
+  func onLoop<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws -> Value
+  {
     try await loop.eventLoop.submit(body).get()
   }
 
@@ -86,7 +91,10 @@ final class TestServer: Sendable {
 
   /// Returns the offset of the first record.
   @discardableResult
-  func append(_ values: [String], to log: String = "default", key: String = "", expecting offset: UInt64? = nil) async throws -> UInt64 {
+  func append(
+    _ values: [String], to log: String = "default", key: String = "",
+    expecting offset: UInt64? = nil
+  ) async throws -> UInt64 {
     var records = CheckedRecords(core.validator)
     for value in values {
       var record = LogAPI.Record()

@@ -268,7 +268,9 @@ package struct ClusterAdministrator: ClusterOperations {
     return refusal?.reason == "SERVER_EXISTS" && member != nil ? nil : refusal
   }
 
-  package func promote(_ request: PromoteServerRequest, _ rights: CallRights) async -> OperationError? {
+  package func promote(_ request: PromoteServerRequest, _ rights: CallRights) async
+    -> OperationError?
+  {
     if let refusal = leaderRefusal() { return refusal }
     let promote = MembershipChange.promote(name: request.id)
     let outcome = await runner.request(.changeMembers(promote), by: rights)
@@ -280,12 +282,14 @@ package struct ClusterAdministrator: ClusterOperations {
       metadata: [("id", request.id)])
   }
 
-  package func remove(_ request: RemoveServerRequest, _ rights: CallRights) async -> OperationError? {
+  package func remove(_ request: RemoveServerRequest, _ rights: CallRights) async -> OperationError?
+  {
     if let refusal = leaderRefusal() { return refusal }
     return await remove(request.id, isForced: request.force, rights)
   }
 
-  private func remove(_ id: String, isForced: Bool, _ rights: CallRights?) async -> OperationError? {
+  private func remove(_ id: String, isForced: Bool, _ rights: CallRights?) async -> OperationError?
+  {
     var responding: Set<NodeID>?
     let voters = runner.status.members.filter { !$0.isLearner }
     if !isForced, voters.contains(where: { $0.hasName(id) }) {
@@ -306,7 +310,8 @@ package struct ClusterAdministrator: ClusterOperations {
     return refusal(last, id)
   }
 
-  package func transfer(_ request: TransferLeadershipRequest, _ rights: CallRights) async -> OperationError?
+  package func transfer(_ request: TransferLeadershipRequest, _ rights: CallRights) async
+    -> OperationError?
   {
     guard LogName.isValid(LogName.meant(by: request.log)) else { return .noSuchLog(request.log) }
     if let refusal = leaderRefusal() { return refusal }
@@ -414,7 +419,8 @@ package struct ClusterAdministrator: ClusterOperations {
         .unavailable, "another change is in progress: try again", reason: "CHANGE_IN_PROGRESS",
         retryAfter: .milliseconds(500))
     case .refused(let why):
-      return OperationError(.failedPrecondition, "the change is refused: \(why)", reason: "CHANGE_REFUSED")
+      return OperationError(
+        .failedPrecondition, "the change is refused: \(why)", reason: "CHANGE_REFUSED")
     }
   }
 

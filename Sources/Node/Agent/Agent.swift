@@ -162,7 +162,8 @@ package final class Agent: Sendable {
   /// Opens the ports for clients and other servers. Returns the advertised address.
   private func listen(_ certificates: Certificates, segments: Int) async throws -> PeerAddress {
     let methods =
-      GRPCService.methods(of: slot, refusal: gate.refusal) + gate.methods + endpoint.methods + readiness.methods
+      GRPCService.methods(of: slot, refusal: gate.refusal) + gate.methods + endpoint.methods
+      + readiness.methods
       + (configuration.reflection ? try GRPCService.reflection() : [])
     try await ports.openForClients(certificates, methods, segments: segments, frontend.forClients)
     return ports.advertised
@@ -191,7 +192,7 @@ package final class Agent: Sendable {
     endpoint.offer(
       RaftEndpoint.Services(
         run: { [gate] in await GRPCService.run($0, on: core, permits: gate.permits) },
- join: { await administrator.change($0).map { Status($0) } }))
+        join: { await administrator.change($0).map { Status($0) } }))
     endpoint.attach(runner)
     runner.start(
       onCommit: service.committed, onLogsChange: service.logsChanged,

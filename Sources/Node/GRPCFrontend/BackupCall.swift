@@ -55,7 +55,8 @@ final class BackupCall: ServerCallHandler, OpenCall {
     if let refusal = namedLogsRefusal ?? missingLog ?? call.reserveMemory(Self.blockBytes) {
       return finish(refusal)
     }
-    read = service.coldReads.run(for: call.subject, on: call.eventLoop) { [runner = service.runner] _ in
+    read = service.coldReads.run(for: call.subject, on: call.eventLoop) {
+      [runner = service.runner] _ in
       Result { () throws(CommitLogError) in try runner.backupStream(salvages: salvages) }
     } then: { [weak self] result in
       self?.begin(result)

@@ -48,10 +48,14 @@ final class ChecksumCall: ServerCallHandler {
     let end = request.toOffset == 0 ? available.upperBound : request.toOffset
     guard request.fromOffset >= available.lowerBound else {
       return .failure(
-        Status(OperationError.offsetTruncated(offset: request.fromOffset, start: available.lowerBound)))
+        Status(
+          OperationError.offsetTruncated(offset: request.fromOffset, start: available.lowerBound)))
     }
     guard request.fromOffset <= end, end <= available.upperBound else {
-      return .failure(Status(OperationError.offsetOutOfRange(offset: max(request.fromOffset, end), available: available)))
+      return .failure(
+        Status(
+          OperationError.offsetOutOfRange(
+            offset: max(request.fromOffset, end), available: available)))
     }
     var sum = Sum(parts: log.parts, cursor: LogCursor(nextOffset: request.fromOffset), end: end)
     sum.response.fromOffset = request.fromOffset

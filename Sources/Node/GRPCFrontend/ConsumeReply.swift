@@ -27,7 +27,8 @@ struct ConsumeReply: ReadReply {
   init(_ request: ConsumeRequest, isStream: Bool) {
     isSingle = request.maxRecords <= 1
     self.isStream = isStream
-    takesPositions = isStream ? request.heartbeatMs > 0 : request.waitMs > 0 || request.stop != .never
+    takesPositions =
+      isStream ? request.heartbeatMs > 0 : request.waitMs > 0 || request.stop != .never
     firstPosition = request.start == .offset ? .withHeartbeat : .beforeWaiting
   }
 

@@ -88,7 +88,8 @@ package final class GRPCService: Sendable {
     case .whoAmI, .checkAccess: preconditionFailure("\(method.path) is served by access control")
     case .checksum: return ChecksumCall(core)
     case .getStatus:
-      return AsyncCall { [core] request in await core.clusterStatus(request).mapError { Status($0) } }
+      return AsyncCall { [core] request in await core.clusterStatus(request).mapError { Status($0) }
+      }
     case .getCursor:
       return AsyncCall { [core] request in
         await result { () throws(OperationError) in try await core.cursors.get(request) }
@@ -141,7 +142,8 @@ package final class GRPCService: Sendable {
     _ call: ForwardedCall, on core: LogServiceCore,
     permits: @escaping @Sendable (_ subject: String, LogMethod, _ log: String?) -> Bool
   ) async -> Result<[UInt8], Status> {
-    await result { () throws(OperationError) in try await core.commands.run(call, permits: permits) }
+    await result { () throws(OperationError) in try await core.commands.run(call, permits: permits)
+    }
   }
 
   /// Handles a call on the reader thread, because it may have to wait for the disk.

@@ -67,7 +67,9 @@ final class ProduceAllCall: AppendCaller, ServerCallHandler {
   private func append(_ parsed: Result<[ParsedRequest], OperationError>, on call: ServerCall) {
     do throws(OperationError) {
       let requests = try parsed.get()
-      isIdempotent = try loop.appender.append(all: requests, for: self, rights: call.appendRights, mayForward: mayForward, span: call.span)
+      isIdempotent = try loop.appender.append(
+        all: requests, for: self, rights: call.appendRights, mayForward: mayForward, span: call.span
+      )
       submitted = requests.count
     } catch {
       finish(.failure(Status(error)))

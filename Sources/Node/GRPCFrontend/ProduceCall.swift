@@ -34,7 +34,8 @@ final class ProduceCall: AppendCaller, ServerCallHandler {
   @inline(__always)
   private func append(_ request: ParsedRequest, on call: ServerCall) {
     if let refusal = loop.appender.append(
-      request, for: self, rights: call.appendRights, isStream: false, mayForward: mayForward, span: call.span)
+      request, for: self, rights: call.appendRights, isStream: false, mayForward: mayForward,
+      span: call.span)
     {
       self.call = nil
       call.finish(error: refusal)

@@ -52,7 +52,8 @@ final class ReadCall<Reply: ReadReply>: RunningRead {
 
   /// - Parameter idleMs: after this time without a record, a stream sends a heartbeat and a unary call ends. With 0, a stream
   ///   has no heartbeats and a unary call does not wait.
-  init(_ source: Reply.Source, _ reply: Reply, idleMs: UInt32, _ loop: GRPCLoop, _ call: ServerCall) {
+  init(_ source: Reply.Source, _ reply: Reply, idleMs: UInt32, _ loop: GRPCLoop, _ call: ServerCall)
+  {
     session = ReadSession(source)
     (self.reply, self.loop, self.call, self.idleMs) = (reply, loop, call, idleMs)
     isStream = call.shape == .serverStreaming

@@ -62,7 +62,9 @@ extension ServerCall {
 }
 
 /// Runs an operation, and maps its error.
-func result<Value>(of operation: () async throws(OperationError) -> Value) async -> Result<Value, Status> {
+func result<Value>(of operation: () async throws(OperationError) -> Value) async -> Result<
+  Value, Status
+> {
   do { return .success(try await operation()) } catch { return .failure(Status(error)) }
 }
 

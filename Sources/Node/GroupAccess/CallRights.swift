@@ -12,4 +12,3 @@ package struct CallRights: Sendable {
     self.refusal = refusal
   }
 }
-

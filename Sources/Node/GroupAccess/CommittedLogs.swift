@@ -36,4 +36,3 @@ package struct CommittedLogs: Sendable {
     term = state.tail.lastTerm
   }
 }
-

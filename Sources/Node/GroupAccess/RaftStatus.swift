@@ -83,4 +83,3 @@ package struct GroupMember: Sendable {
     self.isOwn = isOwn
   }
 }
-

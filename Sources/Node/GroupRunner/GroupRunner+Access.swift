@@ -22,4 +22,3 @@ extension GroupRunner: GroupAccess {
     }
   }
 }
-

@@ -35,7 +35,9 @@ extension HTTPFrontend {
     _ record: CheckedRecords, to service: LogService, _ reply: Reply, _ caller: Caller
   ) {
     let timer = reply.failLater(.outcomeUnknown(after: Self.longestWait), after: Self.longestWait)
-    service.loop(on: reply.eventLoop).appender.append(record, to: LogName.default, by: caller.subject, span: reply.span?.span) { result in
+    service.loop(on: reply.eventLoop).appender.append(
+      record, to: LogName.default, by: caller.subject, span: reply.span?.span
+    ) { result in
       timer.cancel()
       switch result {
       case .success(let offset): reply.json("{\"offset\":\(offset)}")

@@ -110,6 +110,8 @@ extension AccessGate {
   }
 
   func requester(_ caller: Caller) -> Requester {
-    Requester(caller.subject) { [self] in recheck(caller) == nil && permits(caller.subject, $0, on: $1) }
+    Requester(caller.subject) { [self] in
+      recheck(caller) == nil && permits(caller.subject, $0, on: $1)
+    }
   }
 }

@@ -90,9 +90,12 @@ final class Reply {
     _ operation: @escaping @Sendable () async throws(OperationError) -> Value,
     then done: @escaping (Value) -> Void
   ) {
-    later({
-      do throws(OperationError) { return .success(try await operation()) } catch { return .failure(error) }
-    }, then: done)
+    later(
+      {
+        do throws(OperationError) { return .success(try await operation()) } catch {
+          return .failure(error)
+        }
+      }, then: done)
   }
 
   /// Responds with `status` if there is no other response in time.
@@ -143,7 +146,8 @@ final class Reply {
   /// order mark is not part of the text (RFC 8259 section 8.1).
   func examineBody<Value: Sendable>(
     then done: @escaping (Result<Value, OperationError>) -> Void,
-    _ examine: @escaping @Sendable (UnsafeRawBufferPointer, _ start: Int) throws(OperationError) -> Value
+    _ examine:
+      @escaping @Sendable (UnsafeRawBufferPointer, _ start: Int) throws(OperationError) -> Value
   ) {
     let body = exchange.request.body
     let start = body.readableBytesView.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0
@@ -184,7 +188,8 @@ final class Reply {
       Problem(
         title: HTTPResponse.title(of: code), status: code, detail: status.message,
         reason: status.reason,
-        metadata: status.reason.map { _ in Dictionary(status.report.metadata) { $1 } }, requestId: request.id))
+        metadata: status.reason.map { _ in Dictionary(status.report.metadata) { $1 } },
+        requestId: request.id))
   }
 }
 

@@ -14,7 +14,9 @@ package struct Cursors: Sendable {
   let core: LogServiceCore
 
   /// Throws if a request cannot be about a cursor with this name.
-  package static func check(_ log: String, _ name: String, field: String = "name") throws(OperationError) {
+  package static func check(_ log: String, _ name: String, field: String = "name")
+    throws(OperationError)
+  {
     guard LogName.isValid(LogName.meant(by: log)) else { throw .noSuchLog(log) }
     guard LogName.isValid(name) else { throw .invalid(field, nameRule) }
   }
@@ -35,11 +37,14 @@ package struct Cursors: Sendable {
     _ request: ListCursorsRequest, permits: (_ log: String) -> Bool
   ) async throws(OperationError) -> ListCursorsResponse {
     if let prefix = request.logPrefix { return try await list(request, ofLogs: prefix, permits) }
-    if core.mayBeNew(request.log), await core.runner.linearizableEnd() == nil { throw .noLeaderToAsk }
+    if core.mayBeNew(request.log), await core.runner.linearizableEnd() == nil {
+      throw .noLeaderToAsk
+    }
     let log = try core.log(named: request.log)
     try checkNames(in: request)
     let limit = Self.perPage.one
-    let found = await core.runner.cursors(request.prefix, after: request.after, of: log.id, limit: limit + 1)
+    let found = await core.runner.cursors(
+      request.prefix, after: request.after, of: log.id, limit: limit + 1)
     return page(found.map { (log, $0) }, limit: limit)
   }
 
@@ -47,7 +52,8 @@ package struct Cursors: Sendable {
   private func list(
     _ request: ListCursorsRequest, ofLogs prefix: String, _ permits: (_ log: String) -> Bool
   ) async throws(OperationError) -> ListCursorsResponse {
-    for (field, name) in [("log", prefix), ("after_log", request.afterLog)] where !LogName.isPrefix(name) {
+    for (field, name) in [("log", prefix), ("after_log", request.afterLog)]
+    where !LogName.isPrefix(name) {
       throw .noSuchLog(name, field: field)
     }
     try checkNames(in: request)
@@ -60,7 +66,8 @@ package struct Cursors: Sendable {
       .filter { $0.name.hasPrefix(prefix) && $0.name >= request.afterLog }
     let limit = Self.perPage.several
     var found: [(LogHandle, CursorState)] = []
-    for log in logs.sorted(by: { $0.name < $1.name }) where found.count <= limit && permits(log.name) {
+    for log in logs.sorted(by: { $0.name < $1.name })
+    where found.count <= limit && permits(log.name) {
       let after = log.name == request.afterLog ? request.after : ""
       found += byLog[log.id, default: []].filter { $0.name > after }.map { (log, $0) }
     }

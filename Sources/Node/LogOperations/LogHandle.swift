@@ -42,7 +42,9 @@ package struct LogHandle: Sendable {
     return type.isEmpty ? MediaType.bytes : type
   }
   /// After how many idle milliseconds the log is deleted, and at what time; 0 for never.
-  package var expiry: (idleMs: Int64, time: UInt64) { (named?.idleMs ?? 0, named?.settings.expires ?? 0) }
+  package var expiry: (idleMs: Int64, time: UInt64) {
+    (named?.idleMs ?? 0, named?.settings.expires ?? 0)
+  }
   /// What `LogReader` needs to find the log's records.
   package var parts: PartTree? { named?.parts }
 

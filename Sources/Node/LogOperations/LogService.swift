@@ -39,4 +39,3 @@ package final class LogService: Sendable {
     return loop
   }
 }
-

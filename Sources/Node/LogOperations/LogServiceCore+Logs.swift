@@ -8,7 +8,9 @@ import Protobuf
 
 /// Describing and listing logs.
 extension LogServiceCore {
-  @Sendable package func findOffset(_ request: FindOffsetRequest) throws(OperationError) -> FindOffsetResponse {
+  @Sendable package func findOffset(_ request: FindOffsetRequest) throws(OperationError)
+    -> FindOffsetResponse
+  {
     let log = try log(named: request.log)
     do throws(CommitLogError) {
       let found = try log.offset(at: request.timestampUnixNano)
@@ -24,7 +26,9 @@ extension LogServiceCore {
 
   // MARK: - Descriptions
 
-  @Sendable package func describeLog(_ request: DescribeLogRequest) throws(OperationError) -> LogInfo {
+  @Sendable package func describeLog(_ request: DescribeLogRequest) throws(OperationError)
+    -> LogInfo
+  {
     let log = try log(named: request.name, field: "name")
     var info = describe(log)
     guard let change = try request.preview?.settings(isNew: false, now: clock()) else {

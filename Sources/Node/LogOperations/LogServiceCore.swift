@@ -80,7 +80,9 @@ package final class LogServiceCore: Sendable {
   // MARK: - Descriptions
 
   /// Returns the status of all servers. Simultaneous calls share one request to the other servers.
-  package func clusterStatus(_ request: GetStatusRequest) async -> Result<StatusResponse, OperationError> {
+  package func clusterStatus(_ request: GetStatusRequest) async -> Result<
+    StatusResponse, OperationError
+  > {
     guard LogName.isValid(LogName.meant(by: request.log)) else {
       return .failure(.noSuchLog(request.log))
     }

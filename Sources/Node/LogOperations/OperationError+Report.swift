@@ -24,7 +24,8 @@ extension OperationError {
     case .permanentLog(let field, let what): .invalid(field, "the log \"default\" cannot \(what)")
     case .offsetOutOfRange(let offset, let available):
       .offsetOutOfRange(offset: offset, available: available)
-    case .offsetTruncated(let offset, let start, nil): .offsetTruncated(offset: offset, start: start)
+    case .offsetTruncated(let offset, let start, nil):
+      .offsetTruncated(offset: offset, start: start)
     case .offsetTruncated(let offset, let start, let log?):
       .offsetTruncated(offset: offset, start: start, of: log)
     case .positionTruncated: .positionTruncated
@@ -85,7 +86,9 @@ extension ErrorReport {
       reason: "RECORD_TOO_LARGE", metadata: [("limit", "\(limit)"), ("size", "\(size)")])
   }
 
-  fileprivate static func checksumMismatch(given: UInt32, computed: UInt32, field: String) -> ErrorReport {
+  fileprivate static func checksumMismatch(given: UInt32, computed: UInt32, field: String)
+    -> ErrorReport
+  {
     ErrorReport(
       .invalidArgument,
       "\(field): the record's checksum is \(given), its bytes give \(computed): it was damaged"
@@ -111,7 +114,8 @@ extension ErrorReport {
       metadata: [("log", name)])
   }
 
-  fileprivate static func offsetOutOfRange(offset: UInt64, available: Range<UInt64>) -> ErrorReport {
+  fileprivate static func offsetOutOfRange(offset: UInt64, available: Range<UInt64>) -> ErrorReport
+  {
     let held =
       available.isEmpty
       ? "the log is empty, its next offset is \(available.upperBound)"
@@ -132,7 +136,9 @@ extension ErrorReport {
   }
 
   /// For a consumer of several logs.
-  fileprivate static func offsetTruncated(offset: UInt64, start: UInt64, of log: String) -> ErrorReport {
+  fileprivate static func offsetTruncated(offset: UInt64, start: UInt64, of log: String)
+    -> ErrorReport
+  {
     ErrorReport(
       .outOfRange,
       "offset \(offset) of the log \"\(log)\" is no longer kept: the log starts at \(start)",

@@ -54,7 +54,8 @@ package final class ServiceLoop: @unchecked Sendable {
     func begin(_ refusal: OperationError? = nil) {
       guard !isOver else { return }
       if let refusal { return done(.failure(refusal)) }
-      job = core.coldReads.run(for: subject, on: eventLoop, { _ in Result(catching: body) }, then: done)
+      job = core.coldReads.run(
+        for: subject, on: eventLoop, { _ in Result(catching: body) }, then: done)
     }
     if let log, core.mayBeNew(log) { catchUp(begin) } else { begin() }
     return {

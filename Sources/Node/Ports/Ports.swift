@@ -4,7 +4,7 @@ package import Logging
 package import NIOCore
 package import NIOPosix
 package import RPC
-import Serving
+package import Serving
 package import Settings
 import Synchronization
 import TLS

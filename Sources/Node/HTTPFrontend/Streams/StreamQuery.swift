@@ -53,7 +53,8 @@ struct StreamQuery {
     cursor = try request.number("cursor", 0...1 << 62)
     let offset = try request.choice("offset", "-1, now, or a Stream-Next-Offset") {
       text -> ReadRequest.Start? in
-      text == "-1" ? .oldestKept : text == "now" ? .end : StreamOffset.place(text).map { .issued($0) }
+      text == "-1"
+        ? .oldestKept : text == "now" ? .end : StreamOffset.place(text).map { .issued($0) }
     }
     let time = try request.choice("time", "a time like 2030-01-31T12:00:00Z", CalendarTime.parse)
     guard offset == nil || time == nil else { throw .badRequest("use offset or time, not both") }
@@ -67,10 +68,14 @@ struct StreamQuery {
   }
 
   /// The id of an event is the offset of its record. The first event has that of the record before the start.
-  private static func resumption(_ request: HTTPRequest) throws(OperationError) -> ReadRequest.Start? {
+  private static func resumption(_ request: HTTPRequest) throws(OperationError) -> ReadRequest
+    .Start?
+  {
     guard let text = try request.header("Last-Event-ID") else { return nil }
     if text == "-1" { return .issued(HistoryOffset(0, history: nil)) }
-    if text == deletedID { throw OperationError(.notFound, "the log was deleted", reason: "LOG_NOT_FOUND") }
+    if text == deletedID {
+      throw OperationError(.notFound, "the log was deleted", reason: "LOG_NOT_FOUND")
+    }
     guard let last = StreamOffset.place(text), last.offset < .max else {
       throw .badRequest("Last-Event-ID must be the offset of the last record that was received")
     }
@@ -81,7 +86,8 @@ struct StreamQuery {
 extension HTTPRequest {
   /// The value of a query parameter that a request may have once.
   /// - Parameter expected: describes the valid values.
-  func choice<Value>(_ name: String, _ expected: String, _ parse: (String) -> Value?) throws(OperationError)
+  func choice<Value>(_ name: String, _ expected: String, _ parse: (String) -> Value?)
+    throws(OperationError)
     -> Value?
   {
     let all = query.filter { $0.name == name }

@@ -37,7 +37,10 @@ final class StreamRead {
   private var loop: ServiceLoop { source.context.loop }
 
   /// - Parameter refusal: returns why the client may no longer read.
-  init(_ query: StreamQuery, _ session: ReadSession<LogSource>, _ reply: Reply, refusal: @escaping () -> OperationError?) {
+  init(
+    _ query: StreamQuery, _ session: ReadSession<LogSource>, _ reply: Reply,
+    refusal: @escaping () -> OperationError?
+  ) {
     self.query = query
     self.session = session
     self.reply = reply
@@ -103,7 +106,9 @@ final class StreamRead {
       }
       guard isRead else { return }
     }
-    if count == 0, query.mode == .longPoll { return source.log.isClosed ? finishPoll() : session.wait() }
+    if count == 0, query.mode == .longPoll {
+      return source.log.isClosed ? finishPoll() : session.wait()
+    }
     if count == 0, let doubt = source.doubt { throw doubt }
     format.end(count, &body)
     let (headers, tag) = headers(count)
@@ -179,7 +184,9 @@ final class StreamRead {
     let first = source.next
     let wasWhole = split?.bytes.isEmpty ?? true
     try session.refresh()
-    if wasWhole, let events = loop.sharedRecords.take(for: source, as: format.number, maxRecords: query.limit) {
+    if wasWhole,
+      let events = loop.sharedRecords.take(for: source, as: format.number, maxRecords: query.limit)
+    {
       return (events, Int(source.next - first))
     }
     var body = OutputBuffer(capacity: 1_024)

@@ -92,7 +92,9 @@ extension HTTPFrontend {
     var request = ReadRequest(name, from: .end)
     (request.consistency, request.extent) = (.linearizable, .nothing)
     let read: ReadSession<LogSource>
-    do throws(OperationError) { read = try session(request, service, reply) } catch { return reply.fail(error) }
+    do throws(OperationError) { read = try session(request, service, reply) } catch {
+      return reply.fail(error)
+    }
     read.open { event in
       read.close()
       if case .failed(let error) = event { return reply.fail(error) }
@@ -113,7 +115,9 @@ extension HTTPFrontend {
   // MARK: Writing
 
   /// Sections 5.1 to 5.3.
-  private func write(_ request: StreamRequest, _ reply: Reply, _ caller: Caller) throws(OperationError) {
+  private func write(_ request: StreamRequest, _ reply: Reply, _ caller: Caller)
+    throws(OperationError)
+  {
     let size = reply.request.body.readableBytes
     let actions = request.actions(hasRecords: size > 0)
     let service = try service(
@@ -219,7 +223,8 @@ extension HTTPFrontend {
     case (.fenced, _): headers.append(("producer-epoch", "\(why.number)"))
     case (.gap, let producer?):
       headers += [
-        ("producer-expected-seq", "\(why.number)"), ("producer-received-seq", "\(producer.sequence)"),
+        ("producer-expected-seq", "\(why.number)"),
+        ("producer-received-seq", "\(producer.sequence)"),
       ]
     default: break
     }

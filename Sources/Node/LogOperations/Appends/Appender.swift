@@ -103,7 +103,8 @@ package final class Appender: @unchecked Sendable {
     if let refusal = writeRefusal(mayForward) { throw refusal }
     let batch = currentBatch(isStream: false)
     for (request, log) in zip(requests, logs) {
-      if let refusal = validator.add(request, log: log, isAtomic: requests.count > 1, to: batch, for: caller)
+      if let refusal = validator.add(
+        request, log: log, isAtomic: requests.count > 1, to: batch, for: caller)
       {
         precondition(
           requests.count == 1, "a request of an atomic append was refused after its check")
@@ -168,7 +169,11 @@ package final class Appender: @unchecked Sendable {
           batch.add(RecordFields(record))
         }
       }
-      if let log { batch.keep(write, bytes: 0, log: log, for: caller) } else { batch.keep(bytes: 0, for: caller) }
+      if let log {
+        batch.keep(write, bytes: 0, log: log, for: caller)
+      } else {
+        batch.keep(bytes: 0, for: caller)
+      }
       tracer?.added([], to: batch, by: subject, call: span)
       endTurnSoon()
     }
@@ -194,7 +199,9 @@ package final class Appender: @unchecked Sendable {
 
   /// The stored name of a request's log (`LogName.stored`). Throws if the rules do not let the caller append to it.
   @inline(__always)
-  private func log(of request: ParsedRequest, _ rights: (any AppendRights)?) throws(OperationError) -> String? {
+  private func log(of request: ParsedRequest, _ rights: (any AppendRights)?) throws(OperationError)
+    -> String?
+  {
     if let error = request.error { throw .undecodable("ProduceRequest", error) }
     let name = LogName.isDefault(request.view.log) ? nil : try namedLog(request.view.log)
     if let refusal = rights?.refusal(ofAppendingTo: name ?? LogName.default) { throw refusal }
@@ -269,7 +276,9 @@ package final class Appender: @unchecked Sendable {
       runner.append(batch)
     }
     // All are taken first: a batch that is refused at once may cause new requests.
-    let (full, unary, streamed) = (exchange(&fullBatches, with: []), batch.take(), streamBatch.take())
+    let (full, unary, streamed) = (
+      exchange(&fullBatches, with: []), batch.take(), streamBatch.take()
+    )
     for batch in full { submit(batch) }
     submit(unary)
     submit(streamed)

@@ -33,7 +33,9 @@ extension ParsedRequest {
 
   /// Returns nil if the message is too much work for an event loop.
   @inline(__always)
-  package static func quick(_ message: UnsafeRawBufferPointer, _ reader: ProduceRequestReader) -> Self? {
+  package static func quick(_ message: UnsafeRawBufferPointer, _ reader: ProduceRequestReader)
+    -> Self?
+  {
     guard message.count > smallBytes else { return Self(message, reader) }
     var fields = maxFields
     return reader.scan(message, fields: &fields).map { Self(view: $0, bytes: message.count) }
@@ -78,4 +80,3 @@ package final class PreparedRequest: @unchecked Sendable {
     traced = AppendTracer.relevant(among: records)
   }
 }
-

@@ -55,13 +55,15 @@ package final class RequestValidator: Sendable {
   func check(_ request: ProduceRequestView) -> OperationError? {
     if let refusal = refusal(of: request) { return refusal }
     if request.hasRecord { return refusal(of: request.record, at: nil) }
-    return request.records.enumerated().lazy.compactMap { self.refusal(of: $1, at: $0) }.first { _ in
+    return request.records.enumerated().lazy.compactMap { self.refusal(of: $1, at: $0) }.first {
+      _ in
       true
     }
   }
 
   /// Checks a write to a stream, whose records have only values. Returns its conditions and settings.
-  func check(_ request: StreamRequest, _ values: [Range<Int>]) throws(OperationError) -> StreamWrite {
+  func check(_ request: StreamRequest, _ values: [Range<Int>]) throws(OperationError) -> StreamWrite
+  {
     guard LogName.isValid(request.log) else { throw .noSuchLog(request.log) }
     try request.checkPermanentLog()
     guard !values.isEmpty || !LogName.isPermanent(request.log) else {

@@ -33,7 +33,9 @@ package struct StreamRequest {
     }
     guard !closes, producer == nil, order.isEmpty else {
       throw OperationError(
-.unimplemented,        "the log \"default\" cannot be closed, and knows neither Producer-Id nor Stream-Seq: use a named log", reason: "NOT_IMPLEMENTED"      )
+        .unimplemented,
+        "the log \"default\" cannot be closed, and knows neither Producer-Id nor Stream-Seq: use a named log",
+        reason: "NOT_IMPLEMENTED")
     }
     guard MediaType.essence(of: contentType) == MediaType.bytes else {
       throw OperationError(
@@ -57,4 +59,3 @@ package struct StreamRequest {
     return write
   }
 }
-

@@ -13,7 +13,9 @@ extension CommitCursorRequest: LogCommand {
   package var object: String? { log }
   private static let maxMetadataBytes = 256
 
-  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError) -> CursorInfo {
+  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
+    -> CursorInfo
+  {
     try Cursors.check(log, name)
     let bytes = metadata.utf8.count
     guard bytes <= Self.maxMetadataBytes else {
@@ -39,7 +41,9 @@ extension DeleteCursorRequest: LogCommand {
   package static var method: LogMethod { .deleteCursor }
   package var object: String? { log }
 
-  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError) -> DeleteCursorResponse {
+  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
+    -> DeleteCursorResponse
+  {
     try Cursors.check(log, name)
     var change = CursorChange(name: name)
     change.log = LogName.stored(log)
@@ -71,7 +75,9 @@ extension LogServiceCore {
       ? outcome : .refused(.raft(.notLeader(nil)))
   }
 
-  fileprivate func failure(of outcome: CommandOutcome, _ name: String, mayRepeat: Bool) -> OperationError {
+  fileprivate func failure(of outcome: CommandOutcome, _ name: String, mayRepeat: Bool)
+    -> OperationError
+  {
     switch outcome {
     case .refused(.cursor(let why)): return .cursor(why, name: name)
     case .refused(.featureLevel): return needsLevel(.cursors)
@@ -83,4 +89,3 @@ extension LogServiceCore {
     }
   }
 }
-

@@ -11,13 +11,16 @@ extension CreateLogRequest: LogCommand {
   package static var method: LogMethod { .createLog }
   package var object: String? { name }
 
-  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError) -> LogInfo {
+  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
+    -> LogInfo
+  {
     guard LogName.isValid(name) else { throw .noSuchLog(name, field: "name") }
     guard !LogName.isReserved(name) else {
       throw .invalid("name", "names that begin with __ are reserved")
     }
     let settings = try (config ?? LogConfig()).settings(isNew: true, now: core.clock())
-    return try await core.describe(name, after: .create(settings, ifNotExists: ifNotExists), by: rights)
+    return try await core.describe(
+      name, after: .create(settings, ifNotExists: ifNotExists), by: rights)
   }
 }
 
@@ -33,7 +36,9 @@ extension UpdateLogRequest: LogCommand {
     return .deleteLog
   }
 
-  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError) -> LogInfo {
+  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
+    -> LogInfo
+  {
     let settings = try (config ?? LogConfig()).settings(isNew: false, now: core.clock())
     if LogName.isPermanent(name), settings.expires != 0 || settings.idleMs > 0 {
       let field = settings.expires != 0 ? "config.expires_unix_nano" : "config.expire_idle_ms"
@@ -47,7 +52,9 @@ extension CloseLogRequest: LogCommand {
   package static var method: LogMethod { .closeLog }
   package var object: String? { name }
 
-  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError) -> LogInfo {
+  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
+    -> LogInfo
+  {
     guard !LogName.isPermanent(name) else {
       throw .permanentLog(field: "name", cannot: "be closed; make it read-only")
     }
@@ -59,7 +66,9 @@ extension DeleteLogRequest: LogCommand {
   package static var method: LogMethod { .deleteLog }
   package var object: String? { name }
 
-  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError) -> DeleteLogResponse {
+  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
+    -> DeleteLogResponse
+  {
     guard !LogName.isPermanent(name) else {
       throw .permanentLog(field: "name", cannot: "be deleted; truncate it")
     }
@@ -72,7 +81,9 @@ extension TruncateLogRequest: LogCommand {
   package static var method: LogMethod { .truncateLog }
   package var object: String? { name }
 
-  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError) -> LogInfo {
+  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
+    -> LogInfo
+  {
     try await core.describe(name, after: .truncate(before: beforeOffset), by: rights)
   }
 }
@@ -83,10 +94,13 @@ extension InitProducerRequest: LogCommand {
 
   /// Registers a producer and returns its id. For a known name, also raises the epoch, so that older producers with
   /// this name are refused.
-  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError) -> InitProducerResponse {
+  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
+    -> InitProducerResponse
+  {
     let bytes = name.utf8.count
     guard bytes <= 128 else { throw .invalid("name", "\(bytes) bytes, the limit is 128") }
-    let outcome = await core.runner.request(.initProducer(subject: rights.subject, name: name), by: rights)
+    let outcome = await core.runner.request(
+      .initProducer(subject: rights.subject, name: name), by: rights)
     if case .producer(let id, let epoch) = outcome {
       return InitProducerResponse(producerID: id, producerEpoch: epoch)
     }

@@ -17,7 +17,8 @@ package struct LogCommands: Sendable {
     let rights = requester.rights(Request.method, on: command.object)
     try rights.check()
     try checkImplied(command, requester)
-    return try await anywhere(Request.method, command.serialized(), requester, rights) { () throws(OperationError) in
+    return try await anywhere(Request.method, command.serialized(), requester, rights) {
+      () throws(OperationError) in
       try await command.run(on: core, by: rights)
     } decode: { response throws(OperationError) in
       if let response = try? Request.Response(serialized: response) { return response }
@@ -34,7 +35,9 @@ package struct LogCommands: Sendable {
     let rights = requester.rights(method, on: request.withUnsafeBytes(method.log))
     return try await anywhere(method, request, requester, rights) { () throws(OperationError) in
       try await runHere(method, request, by: rights)
-    } decode: { $0 }
+    } decode: {
+      $0
+    }
   }
 
   /// Runs a call for a client of another server.
@@ -52,7 +55,9 @@ package struct LogCommands: Sendable {
     return try await runHere(method, call.request, by: rights)
   }
 
-  private func checkImplied(_ command: some LogCommand, _ requester: Requester) throws(OperationError) {
+  private func checkImplied(_ command: some LogCommand, _ requester: Requester)
+    throws(OperationError)
+  {
     guard let method = command.impliedMethod else { return }
     try requester.rights(method, on: command.object).check()
   }
@@ -72,7 +77,9 @@ package struct LogCommands: Sendable {
       await core.runner.wait(within: TimeAmount(rest)) { $0.leader != nil }
       // The caller may have lost its rights while it waited.
       try rights.check()
-      switch await core.runner.runOnLeader(ForwardedCall(method.path, request(), by: rights.subject)) {
+      switch await core.runner.runOnLeader(
+        ForwardedCall(method.path, request(), by: rights.subject))
+      {
       case .success(let response)?: return try decode(response)
       // An older version runs no calls for other servers. The client has to ask it itself.
       case .failure(let report)?: throw report.kind == .unimplemented ? refusal : .reported(report)
@@ -119,7 +126,8 @@ package struct LogCommands: Sendable {
     return core.servers(includeLearners: true).serialized()
   }
 
-  private func decode<Request: ProtobufMessage>(_ bytes: [UInt8]) throws(OperationError) -> Request {
+  private func decode<Request: ProtobufMessage>(_ bytes: [UInt8]) throws(OperationError) -> Request
+  {
     do { return try Request(serialized: bytes) } catch {
       throw .undecodable(Request.descriptorName, error)
     }

@@ -37,7 +37,8 @@ package struct HistoryOffset: Equatable, Sendable {
         history, own: histories.id(before: offset, of: log), isReached: offset <= end)
     else { return }
     throw .positionMismatch(
-      "offset \(offset) is from before a restore or a recovery that has given up records before it: choose a new start")
+      "offset \(offset) is from before a restore or a recovery that has given up records before it: choose a new start"
+    )
   }
 }
 

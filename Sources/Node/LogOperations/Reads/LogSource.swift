@@ -253,7 +253,8 @@ package final class LogSource: ReadSource {
     // Without a leader, this server may be the one that has the earlier log.
     if let doubt, held > own { throw doubt }
     throw .positionMismatch(
-      "offset \(start.offset) is from a deleted log of this name, or from before a restore or a recovery: choose a new start")
+      "offset \(start.offset) is from a deleted log of this name, or from before a restore or a recovery: choose a new start"
+    )
   }
 
   // MARK: - Reading

@@ -87,7 +87,8 @@ extension OrderPosition {
 
 extension OperationError {
   static let foreignPosition = OperationError.positionMismatch(
-    "the position is from another cluster, or from before a restore or a recovery: start without it")
+    "the position is from another cluster, or from before a restore or a recovery: start without it"
+  )
 }
 
 extension LogIdentity {

@@ -155,7 +155,8 @@ struct OrderScan: Sendable {
       let position = (number == gaps.count - 1 ? new : old).token(core.runner)
       step.batches.append(
         OrderBatch(
-          log: gap.log, logID: gap.logID, lost: gap.isLoss ? 1 : 0, gap: gap.cause, position: position))
+          log: gap.log, logID: gap.logID, lost: gap.isLoss ? 1 : 0, gap: gap.cause,
+          position: position))
     }
     return step
   }

@@ -135,7 +135,8 @@ package final class ReadSession<Source: ReadSource>: TailWaiter, OpenCall {
   private func keep() {
     guard phase != .over else { return }
     for id in source.keptLogs {
-      loop.readReports.keep(loop.core.runner.log(id: id), with: &uses[id], by: source.context.subject)
+      loop.readReports.keep(
+        loop.core.runner.log(id: id), with: &uses[id], by: source.context.subject)
     }
   }
 
