@@ -49,7 +49,9 @@ extension GroupRunner {
     }
     switch (command, outcome) {
     // These commands have not changed the status.
-    case (.initProducer, _), (.changeCursor, _), (.changeLog, _), (_, .refused(.caller)): break
+    case (.initProducer, _), (.changeCursor, _), (.changeLog, _), (.group, _),
+      (_, .refused(.caller)):
+      break
     // `wait` publishes the status that includes the change.
     default: await wait { _ in true }
     }
@@ -147,14 +149,15 @@ extension GroupRunner {
   /// The failure to report to the caller of a command; nil if the command succeeded.
   package func failure(of outcome: CommandOutcome) -> LogFailure? {
     switch outcome {
-    case .done, .producer, .cursor, .log: return nil
+    case .done, .producer, .cursor, .log, .group: return nil
     case .refused(.log(let refusal)): return .log(refusal)
     case .unknown(let term, let index): return .leadershipLost(term: term, index: index)
     case .refused(.disk(let error)): return LogFailure(of: error)
     case .refused(.diskFull):
       return status.diskFullError.map { LogFailure(of: $0) } ?? .diskFull(file: "the log")
     case .refused(.caller(let refusal)): return .caller(refusal)
-    case .refused(.raft), .refused(.featureLevel), .refused(.membership), .refused(.cursor):
+    case .refused(.raft), .refused(.featureLevel), .refused(.membership), .refused(.cursor),
+      .refused(.group):
       return changeRefusal
     }
   }

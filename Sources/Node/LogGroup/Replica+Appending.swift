@@ -79,15 +79,20 @@ extension Replica {
     submit(frames)
   }
 
-  /// Builds the entries. The builder ends here: with its reference to the producer table, `extend` would copy the table.
-  @inline(never)
-  private func build(_ batches: [AppendBatch], in frames: FrameBatch) -> [PendingEntry] {
+  func entryBuilder(_ frames: FrameBatch) -> EntryBuilder {
     var builder = EntryBuilder(
       frames, after: latest, term: core.hard.term, committed: committedIndex,
       clock: time(at: now) ?? 0)
     if let mayCreate = settings.mayCreate, supports(.logs) { builder.mayCreate = mayCreate }
     builder.earlierEntry = entry
     builder.mutant = core.mutant
+    return builder
+  }
+
+  /// Builds the entries. The builder ends here: with its reference to the producer table, `extend` would copy the table.
+  @inline(never)
+  private func build(_ batches: [AppendBatch], in frames: FrameBatch) -> [PendingEntry] {
+    var builder = entryBuilder(frames)
     for batch in batches {
       batch.writtenAt = now.nanoseconds
       batch.wasForwarded = false

@@ -26,6 +26,9 @@ extension Replica {
     case .removeBeforeStart:
       retention.wait(id, at: now)
       return nil
+    case .group(let request):
+      try begin(request, id: id)
+      return nil
     case .changeMembers(let change):
       guard core.role == .leader else { throw .raft(.notLeader(core.leader)) }
       try changeMembers(change)
@@ -47,7 +50,8 @@ extension Replica {
   /// The part of `begin` for commands that need a writable log.
   private func write(_ command: Command, _ id: UInt64) throws(CommandRefusal) -> CommandOutcome? {
     switch command {
-    case .removeBeforeStart, .changeMembers: preconditionFailure("\(command) is handled by begin")
+    case .removeBeforeStart, .changeMembers, .group:
+      preconditionFailure("\(command) is handled by begin")
     case .initProducer(let subject, let name):
       let next = latest.producers.next(
         subject: subject, name: name, index: latest.tail.nextIndex, in: latest.histories)

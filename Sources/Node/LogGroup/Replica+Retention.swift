@@ -7,7 +7,9 @@ package import CommitLog
 extension Replica {
   /// The input of a retention run that starts now.
   package func retentionRun(at now: Instant) -> RetentionRun {
-    let basis = RetentionBasis(settings: applied.settings, firstNeeded: applied.cursors.firstNeeded)
+    let basis = RetentionBasis(
+      settings: applied.settings, firstNeeded: applied.firstNeeded,
+      groups: GroupHolds(applied.groups))
     let needed = basis.firstNeeded
     var start = applied.start
     if core.role != .leader, let later = ahead.state?.start {

@@ -30,6 +30,7 @@ package final class Replica<D: Disk> {
   var forwarder: Forwarder
   var cursorQueue = CursorQueue()
   var logQueue = LogQueue()
+  var coordinator = GroupCoordinator()
   var waiters = CommandWaiters()
   var reads: ReadQueue
 
@@ -141,7 +142,7 @@ package final class Replica<D: Disk> {
   /// `tick`, and then `endTurn`, must be called by this time.
   package var deadline: Instant {
     min(
-      min(core.deadline, appendsDue, diskQueue.deadline, reads.deadline),
+      min(core.deadline, appendsDue, diskQueue.deadline, min(reads.deadline, groupsDue)),
       min(
         leaderSearch.due, packing.due,
         cursorQueue.isEmpty && logQueue.isEmpty || diskQueue.isBusy ? retention.due : now))
@@ -204,6 +205,7 @@ package final class Replica<D: Disk> {
       handleQueued()
       writeLogChanges()
       writeCursors()
+      writeGroups()
       perform(core.handle(.turnEnded, at: self.now))
       pump()
       startDisk()
@@ -260,6 +262,7 @@ package final class Replica<D: Disk> {
       followers.roleChanged()
       space.roleChanged()
       promotion.roleChanged()
+      coordinator.stop()
       if core.role != .leader {
         effects += waiters.lostLeadership(term: core.hard.term)
         failWrittenAppends()

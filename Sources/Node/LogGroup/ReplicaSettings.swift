@@ -34,6 +34,7 @@ package struct ReplicaSettings: Sendable {
   /// How long a majority must have been full before such records are deleted, in nanoseconds; nil: they never are.
   package var holdsEndAfter: UInt64? = 60_000_000_000
   package var freeSpace = FreeSpace()
+  package var groupLimits = GroupLimits()
   /// Whether old segments are packed when most of their records are dead.
   package var packs = true
   /// Whether a client, given by its subject, creates a log by appending to it; nil: none does.

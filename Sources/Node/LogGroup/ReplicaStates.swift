@@ -65,6 +65,7 @@ struct ReplicaStates {
     } else if pending.isEmpty {
       latest.logs = applied.logs
     }
+    if pending.isEmpty, !applied.groups.isEmpty { latest.groups = applied.groups }
     effects.append(.committed(index: index, end: applied.tail.nextOffset))
     if !changed.isEmpty { effects.append(.logsChanged(changed)) }
     if applied.start.offset > defaultStart { oldStarts[0] = defaultStart }

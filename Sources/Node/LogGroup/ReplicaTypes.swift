@@ -109,6 +109,7 @@ package enum CommandOutcome: Equatable, Sendable {
   case cursor(CursorState)
   /// The named log has this state.
   case log(NamedLog)
+  indirect case group(GroupOutcome)
   /// The command was not executed and never will be.
   case refused(CommandRefusal)
   /// The leader lost leadership before the command was committed. The next leader may or may not have its entry.
@@ -126,6 +127,7 @@ package enum CommandRefusal: Error, Equatable, Sendable {
   case membership(MembershipRefusal)
   case cursor(CursorRefusal)
   case log(LogRefusal)
+  indirect case group(GroupRefusal)
   case caller(CallerRefusal)
 }
 

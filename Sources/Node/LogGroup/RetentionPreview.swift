@@ -17,6 +17,7 @@ extension ReplicaDisk {
     run.now = run.now ?? run.wallClock
     let log = run.logs[id: id]
     guard id == 0 || log != nil else { return 0 }
+    addGroupHold(on: log, to: &run)
     let present = log?.settings ?? run.settings
     var changed = present
     // Settings that are refused delete nothing.

@@ -11,6 +11,7 @@ package enum Command: Sendable {
   case changeRetention(LogSettings)
   case changeCursor(CursorChange)
   case changeLog(LogRequest)
+  case group(GroupRequest)
   case changeMembers(MembershipChange)
   /// Raise the feature level to the highest that all members support, without the usual delay.
   case finishUpgrade
@@ -23,6 +24,7 @@ package enum Command: Sendable {
     case .initProducer: true
     case .changeCursor(let change): change.nextOffset != nil
     case .changeLog(let request): if case .create = request.action { true } else { false }
+    case .group(let request): if case .delete = request.action { false } else { true }
     default: false
     }
   }

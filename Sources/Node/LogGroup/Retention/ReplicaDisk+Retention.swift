@@ -32,6 +32,7 @@ extension ReplicaDisk {
     try closeSegmentAfterStart(run)
     if let (step, last) = try removeSegment(run) { return .removed(step, through: last) }
     guard run.mayPropose else { return .nothing }
+    let run = addingGroupHolds(to: run)
     if run.bytesToRelease > 0, let released = try releaseHolds(run) { return released }
     let (start, trims) = (try nextStart(run), try trims(run))
     return start == nil && trims.isEmpty ? .nothing : .moveStarts(start, trims, run.basis)

@@ -56,17 +56,20 @@ extension LogSettings {
 package struct RetentionBasis: Sendable {
   /// Of the default log.
   let settings: LogSettings
-  /// As in `CursorTable`.
+  /// As in `ReplicatedState`.
   let firstNeeded: [UInt64: UInt64]
+  var groups = GroupHolds(GroupTable())
 
   /// What is left of a run's findings in the `latest` state. While it ran, clients may have protected or used a log.
   func confirm(
     _ start: LogStart?, _ trims: [LogTrim], in latest: ReplicatedState, retainsForCursors: Bool
   ) -> (start: LogStart?, changes: [LogChange]) {
-    let needed = latest.cursors.firstNeeded
+    let (needed, holds) = (latest.firstNeeded, GroupHolds(latest.groups))
     // A run that has passed a cursor did so because it may hold no more. That applies to newer positions, too.
     func isNewlyHeld(_ log: UInt64, _ settings: LogSettings, before start: UInt64?) -> Bool {
       guard let start, settings.retainsForCursors(orElse: retainsForCursors) else { return false }
+      let name = latest.logs[id: log]?.name ?? GroupSource.defaultLog
+      if holds.firstEntry(of: name) < groups.firstEntry(of: name) { return true }
       return needed[log] ?? .max < start && start <= firstNeeded[log] ?? .max
     }
     let movesStart =

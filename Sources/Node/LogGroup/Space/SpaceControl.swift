@@ -84,7 +84,9 @@ struct SpaceControl {
     cluster.maySend(
       to: node,
       isCommitSlow: waited > timeout
-        && pending.contains { ![.data, .parts, .cursors, .producers].contains($0.header.kind) })
+        && pending.contains {
+          ![.data, .parts, .cursors, .groups, .producers].contains($0.header.kind)
+        })
   }
 
   // MARK: Admission

@@ -11,6 +11,8 @@ package struct GroupTable: Sendable, Equatable {
   private var groups = SortedTree<ConsumerGroup>()
   /// The sums over all groups.
   package private(set) var totals = (slots: 0, members: 0, suspects: 0)
+  /// Unless it or `count` changes, members have nothing to learn. Not replicated.
+  package private(set) var newestGeneration: UInt64 = 0
 
   package init() {}
 
@@ -38,6 +40,7 @@ package struct GroupTable: Sendable, Equatable {
 
   package mutating func apply(_ change: GroupChange) {
     if change.deletes { return remove(change.name) }
+    newestGeneration = max(newestGeneration, change.generation)
     addToTotals(change.name, times: -1)
     if let origin = change.origin { groups.insert(ConsumerGroup(change.name, origin)) }
     groups.change(change.name) { $0.apply(change) }
@@ -51,6 +54,7 @@ package struct GroupTable: Sendable, Equatable {
   }
 
   mutating func beginHistory(_ history: UInt64) {
+    newestGeneration = history
     for name in all.map(\.name) {
       addToTotals(name, times: -1)
       groups.change(name) { $0.beginHistory(history) }

@@ -1,0 +1,126 @@
+import ClusterProtocol
+import LogState
+import Raft
+
+/// What the leader knows of consumer groups beyond the replicated state: timers, and requests that wait for the disk. It
+/// does no I/O and reads no clock. A new leader starts all timers anew, so a failover moves no slot.
+struct GroupCoordinator {
+  private struct Timers {
+    var sessions = MemberSessions()
+    var slots = SlotTimers()
+    /// No timer ends earlier. A heartbeat does not move this.
+    var due = Instant.never
+  }
+
+  /// Least time between two checks of the timers, in nanoseconds.
+  private static let checkInterval: UInt64 = 20_000_000
+  /// The longest one. If a check is late by as much, this server has stood still, and members could not reach it.
+  private static let maxInterval: UInt64 = 1_000_000_000
+  /// Size in bytes at which a write takes no more requests.
+  private static let maxWriteBytes: UInt64 = 16 << 20
+
+  /// By the name of the group; only of groups with a running timer.
+  private var timers: [String: Timers] = [:]
+  private var queue: [(id: UInt64, request: GroupRequest)] = []
+  /// Whether `timers` covers all groups.
+  private var isStarted = false
+  /// When `checkTimers` must be called next.
+  private(set) var due = Instant.never
+
+  var hasRequests: Bool { !queue.isEmpty }
+  /// `GroupRequest.recordBytes` of the next request.
+  var nextBytes: UInt64 { queue.first?.request.recordBytes ?? 0 }
+
+  // MARK: Timers
+
+  /// Starts the timers of all groups, unless they run.
+  mutating func start(_ groups: GroupTable, at now: Instant) {
+    if now.since(due) > Self.maxInterval { stop() }
+    guard !isStarted else { return }
+    isStarted = true
+    for group in groups.all { follow(group.name, group, at: now) }
+  }
+
+  mutating func stop() {
+    if isStarted { (timers, isStarted, due) = ([:], false, .never) }
+  }
+
+  /// Has the entries written that follow from expired timers.
+  mutating func checkTimers(_ writer: inout GroupWriter, at now: Instant) {
+    guard due <= now else { return }
+    for (name, own) in timers.filter({ $0.value.due <= now }).sorted(by: { $0.key < $1.key }) {
+      if let group = writer.groups[name] {
+        let late = own.slots.releases.expired(at: now).map { group.slots[Int($0)].owner }
+        writer.expire(
+          own.sessions.expired(at: now) + late, resuming: own.slots.pauses.expired(at: now),
+          in: group)
+      }
+      follow(name, writer.groups[name], at: now)
+    }
+    let next = timers.values.lazy.map(\.due).min()
+    due = next.map { min(max($0, now + Self.checkInterval), now + Self.maxInterval) } ?? .never
+  }
+
+  private mutating func follow(_ name: String, _ group: ConsumerGroup?, at now: Instant) {
+    var own = timers.removeValue(forKey: name) ?? Timers()
+    guard let group else { return }
+    own.sessions.follow(group.members, at: now)
+    own.slots.follow(group, at: now)
+    own.due = min(own.sessions.due, own.slots.due)
+    guard own.due != .never else { return }
+    timers[name] = own
+    due = min(due, own.due, now + Self.maxInterval)
+  }
+
+  // MARK: Requests
+
+  /// Renews the session of the member that makes a request. Returns the answer if it is a heartbeat that changes nothing.
+  /// - Parameter committed: the groups as of the last applied entry.
+  mutating func hear(_ request: GroupRequest, _ committed: GroupTable, at now: Instant)
+    -> GroupOutcome?
+  {
+    guard let group = committed[request.name], let member = request.member.flatMap(group.member),
+      member.belongs(to: request.subject)
+    else { return nil }
+    timers[group.name]?.sessions.renew(member, at: now)
+    guard case .heartbeat(_, let busyMs) = request.action,
+      busyMs <= group.settings.processingLimitMs
+    else { return nil }
+    return GroupOutcome(group: group, member: member.id)
+  }
+
+  mutating func add(_ request: GroupRequest, id: UInt64) { queue.append((id, request)) }
+
+  /// Removes all requests, and returns their ids.
+  mutating func takeAll() -> [UInt64] { exchange(&queue, with: []).map(\.id) }
+
+  /// Has the next requests written. Returns the outcomes, which hold once the writer's entries are committed.
+  /// - Parameters:
+  ///   - maxBytes: of records. Only a single request makes a larger write.
+  ///   - admits: whether the disks have room for so many bytes of records.
+  mutating func write(
+    _ writer: inout GroupWriter, maxBytes: UInt64, admits: (UInt64) -> Bool, at now: Instant
+  ) -> [(id: UInt64, outcome: CommandOutcome)] {
+    var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
+    var sum: UInt64 = 0
+    for (id, request) in queue {
+      let bytes = request.recordBytes
+      guard outcomes.isEmpty || sum + bytes <= min(maxBytes, Self.maxWriteBytes) else { break }
+      guard bytes == 0 || admits(sum + bytes) else {
+        outcomes.append((id, .refused(.diskFull)))
+        continue
+      }
+      sum += bytes
+      let generation = writer.groups[request.name]?.generation
+      do throws(GroupRefusal) {
+        outcomes.append((id, .group(try writer.write(request))))
+      } catch {
+        outcomes.append((id, .refused(.group(error))))
+      }
+      let group = writer.groups[request.name]
+      if isStarted, group?.generation != generation { follow(request.name, group, at: now) }
+    }
+    queue.removeFirst(outcomes.count)
+    return outcomes
+  }
+}

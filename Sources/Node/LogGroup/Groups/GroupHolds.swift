@@ -1,0 +1,91 @@
+import ClusterProtocol
+package import CommitLog
+package import LogState
+
+/// Where the groups with several logs stand. Retention treats each like a cursor on all of its logs.
+struct GroupHolds: Sendable {
+  /// The entry of the lowest position, by the names and the prefixes in the sources.
+  private var names: [String: UInt64] = [:]
+  private var prefixes: [String: UInt64] = [:]
+  private var prefixLengths: Set<Int> = []
+
+  init(_ groups: GroupTable) {
+    for group in groups.all where group.source.log == nil {
+      let index = GroupPosition.index(group.lowestPosition)
+      for name in group.source.names { names[name] = min(index, names[name] ?? .max) }
+      for prefix in group.source.prefixes {
+        prefixes[prefix] = min(index, prefixes[prefix] ?? .max)
+        prefixLengths.insert(prefix.count)
+      }
+    }
+  }
+
+  var isEmpty: Bool { names.isEmpty && prefixes.isEmpty }
+
+  /// The first entry of which a group still needs a log's records; `.max` if none reads the log.
+  func firstEntry(of log: String) -> UInt64 {
+    prefixLengths.reduce(names[log] ?? .max) { min($0, prefixes[String(log.prefix($1))] ?? .max) }
+  }
+}
+
+extension ReplicatedState {
+  /// The offset of the first record that a cursor, or a group of one log, has not passed; by the id of the log.
+  var firstNeeded: [UInt64: UInt64] {
+    var needed = cursors.firstNeeded
+    for group in groups.all {
+      if let log = group.source.log { needed[log] = min(group.lowestPosition, needed[log] ?? .max) }
+    }
+    return needed
+  }
+}
+
+extension ReplicaDisk {
+  /// The run with the holds of groups with several logs, as offsets. May wait for the disk.
+  func addingGroupHolds(to run: RetentionRun) -> RetentionRun {
+    guard !run.basis.groups.isEmpty else { return run }
+    var run = run
+    let ofServer = engine.options.retention
+    for log in ofServer.bytes > 0 || ofServer.age > 0 ? Array(run.logs.all) : run.logs.limited
+    where log.settings.retainsForCursors(orElse: run.retainsForCursors) {
+      addGroupHold(on: log, to: &run)
+    }
+    if run.settings.retainsForCursors(orElse: run.retainsForCursors) {
+      addGroupHold(on: nil, to: &run)
+      let maxBytes = run.maxBytesForCursors
+      run.hold = run.firstNeeded[0].map { RetentionHold(offset: $0, maxBytes: maxBytes) }
+    }
+    return run
+  }
+
+  /// - Parameter log: nil for the default log.
+  func addGroupHold(on log: NamedLog?, to run: inout RetentionRun) {
+    let index = run.basis.groups.firstEntry(of: log?.name ?? GroupSource.defaultLog)
+    guard index != .max else { return }
+    let offsets = log?.offsets ?? min(run.start.offset, run.end)..<run.end
+    // What cannot be looked up is kept.
+    let offset = (try? engine.firstOffset(of: log, in: offsets, fromEntry: index)) ?? 0
+    run.firstNeeded[log?.id ?? 0] = min(offset, run.firstNeeded[log?.id ?? 0] ?? .max)
+  }
+}
+
+extension LogEngine {
+  /// The first of a log's `offsets` that is in the entry `index` or a later one, or else their end. May wait for the disk.
+  /// - Parameter log: nil for the default log.
+  package func firstOffset(
+    of log: NamedLog?, in offsets: Range<UInt64>, fromEntry index: UInt64
+  ) throws(CommitLogError) -> UInt64 {
+    var (low, high) = (offsets.lowerBound, offsets.upperBound)
+    if let log {
+      guard low < high, index > log.start.index else { return low }
+      guard index <= log.parts.roots.last?.index ?? 0 else { return high }
+      let part = try PartReader(self).first(of: log.parts, from: low) { $1 >= index }
+      return max(low, part?.header.baseOffset ?? high)
+    }
+    low = min(high, max(low, self.offsets.lowerBound))
+    while low < high {
+      let middle = low + (high - low) / 2
+      if try lastIndex(before: middle) + 1 < index { low = middle + 1 } else { high = middle }
+    }
+    return low
+  }
+}

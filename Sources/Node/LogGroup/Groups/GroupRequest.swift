@@ -1,0 +1,177 @@
+package import ClusterProtocol
+package import CommitLog
+package import LogState
+
+/// A request to the leader about one consumer group. Its form and the caller's rights have been checked.
+package struct GroupRequest: Sendable {
+  package enum Action: Sendable {
+    case create(GroupDefinition, ifNotExists: Bool)
+    case join(GroupJoin)
+    case heartbeat(member: UInt64, busyMs: UInt32)
+    case commit(GroupCommit)
+    case leave(member: UInt64)
+    /// - Parameter asOf: as in `GroupDefinition`.
+    case reset(position: UInt64, asOf: UInt64 = 0)
+    /// Moves a slot past one record.
+    case skip(slot: UInt32, from: UInt64, to: UInt64)
+    case delete
+  }
+
+  package let name: String
+  package let subject: String
+  package let action: Action
+  /// The id that the group must have; nil permits any.
+  package let groupID: UInt64?
+
+  package init(_ name: String, subject: String, _ action: Action, groupID: UInt64? = nil) {
+    self.name = name
+    self.subject = subject
+    self.action = action
+    self.groupID = groupID
+  }
+
+  /// The member that makes the request.
+  var member: UInt64? {
+    switch action {
+    case .heartbeat(let member, _), .leave(let member): member
+    case .commit(let commit): commit.member
+    case .create, .join, .reset, .skip, .delete: nil
+    }
+  }
+
+  /// The most disk space that its records take.
+  var recordBytes: UInt64 {
+    guard case .commit(let commit) = action else { return 0 }
+    let letters = commit.steps.reduce(0) { $0 + ($1.record?.letter?.bytes ?? 0) }
+    return UInt64(letters + (commit.outputs?.batch.cost ?? 0))
+  }
+}
+
+/// A group as a client describes it. Numbers that are 0 and an empty dead-letter log are left open.
+package struct GroupDefinition: Sendable {
+  /// Names and prefixes, sorted, each once. Not empty.
+  package let logs: [String]
+  package var slots: UInt32 = 0
+  package var isByLog = false
+  package var settings = GroupSettings()
+  /// Where a new group starts.
+  package var position: UInt64 = 0
+  /// The entry as of which `position` was looked up; 0: the latest.
+  package var asOf: UInt64 = 0
+
+  package init(logs: [String]) { self.logs = Set(logs).sorted() }
+
+  /// Lacks ids and subject.
+  package var origin: GroupOrigin {
+    var origin = GroupOrigin()
+    (origin.logs, origin.slots, origin.byLog) = (logs, slots == 0 ? 64 : slots, isByLog)
+    return origin
+  }
+}
+
+package struct GroupJoin: Sendable {
+  package var definition: GroupDefinition
+  /// Unless it is empty, the new member replaces the subject's member of this name.
+  package var memberName: String
+  package var maxUncommitted: UInt32 = 1_000
+
+  package init(_ definition: GroupDefinition, memberName: String = "") {
+    self.definition = definition
+    self.memberName = memberName
+  }
+}
+
+package struct GroupCommit: Sendable {
+  package var member: UInt64
+  /// Each for another slot. If there are outputs, one must advance: otherwise a repeat could not be recognized.
+  package var steps: [SlotStep]
+  package var outputs: GroupOutputs?
+
+  package init(member: UInt64, steps: [SlotStep], outputs: GroupOutputs? = nil) {
+    self.member = member
+    self.steps = steps
+    self.outputs = outputs
+  }
+}
+
+/// What a commit says about one slot; see `log.v1.GroupProgress`.
+package struct SlotStep: Sendable {
+  package var slot: UInt32
+  package var epoch: UInt64
+  /// Invariant: from <= to.
+  package var from: UInt64
+  package var to: UInt64
+  package var releases = false
+  package var error: String?
+  package var isAttempt = false
+  /// With `error` or `isAttempt`: the record at `to`; nil if it has been deleted.
+  package var record: StepRecord?
+
+  package init(slot: UInt32, epoch: UInt64, from: UInt64, to: UInt64) {
+    (self.slot, self.epoch, self.from, self.to) = (slot, epoch, from, to)
+  }
+}
+
+package struct StepRecord: Sendable {
+  package var log: String
+  package var offset: UInt64
+  /// Without it, the record does not become a dead letter in this commit.
+  package var letter: DeadLetter?
+
+  package init(log: String, offset: UInt64, letter: DeadLetter? = nil) {
+    (self.log, self.offset, self.letter) = (log, offset, letter)
+  }
+}
+
+/// A record, and the dead-letter log to which the caller may append it.
+package struct DeadLetter: Sendable {
+  package let record: Record
+  package let log: String
+
+  package init(_ record: Record, to log: String) { (self.record, self.log) = (record, log) }
+
+  /// Approximate size, with the headers that are added.
+  package var bytes: Int {
+    record.headers.reduce(2_048 + record.value.count + record.key.count) {
+      $0 + $1.name.utf8.count + $1.value.count
+    }
+  }
+}
+
+package struct GroupOutcome: Equatable, Sendable {
+  /// The group after the request; nil if it does not exist.
+  package var group: ConsumerGroup?
+  /// The member that has made the request, or has joined by it; otherwise 0.
+  package var member: UInt64 = 0
+  /// Whether the request repeats a commit that is stored.
+  package var isDuplicate = false
+}
+
+/// Why a group was not changed, and nothing was appended.
+package enum GroupRefusal: Error, Equatable, Sendable {
+  package enum Resource: String, Sendable {
+    case groups, slots, members
+  }
+
+  case notFound
+  case exists
+  /// The group has another source, or other slots.
+  case mismatch(GroupOrigin)
+  /// The slot has another owner, epoch or position. Nil: the caller is no member.
+  case fenced(GroupSlotState?)
+  case slotMoved(position: UInt64)
+  case noSuchSlot(UInt32, count: Int)
+  case beyondEnd(UInt64)
+  case tooMany(Resource, limit: Int)
+  case subjectLimit(String, Resource, limit: Int)
+  /// The source does not exist, or records cannot be appended.
+  case log(LogFailure)
+}
+
+/// How many groups one subject may create, and how many members it may have in all groups; 0 = no limit.
+package struct GroupLimits: Sendable {
+  package var groupsPerSubject = 0
+  package var membersPerSubject = 0
+
+  package init() {}
+}

@@ -1,0 +1,176 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+import Raft
+
+/// Checks requests about groups against the log's end, and builds one entry for each that changes something.
+struct GroupWriter {
+  private var builder: EntryBuilder
+  /// With the changes in `builder`.
+  private(set) var groups: GroupTable
+  private let histories: Histories
+  private let limits: GroupLimits
+
+  /// - Parameter builder: a new one, which continues `state`.
+  init(_ builder: EntryBuilder, after state: ReplicatedState, limits: GroupLimits) {
+    (self.builder, groups, histories, self.limits) = (
+      builder, state.groups, state.histories, limits
+    )
+  }
+
+  /// Returns the entries.
+  /// - Parameter provingLeadership: adds an empty entry if there is no other. Its commit proves that the answers rest on
+  ///   the current state, and not on a deposed leader's.
+  mutating func finish(provingLeadership: Bool) -> [PendingEntry] {
+    if provingLeadership, builder.entries.isEmpty { _ = builder.place([], with: [], by: "") }
+    return builder.entries
+  }
+
+  mutating func write(_ request: GroupRequest) throws(GroupRefusal) -> GroupOutcome {
+    var outcome = GroupOutcome(member: request.member ?? 0)
+    let old = groups[request.name]
+    let isMember = old?.member(outcome.member)?.belongs(to: request.subject) == true
+    if case .leave = request.action, !isMember { return outcome }
+    if let id = request.groupID, id != old?.id { throw .notFound }
+    var edit = if let old { try edit(old) } else { try create(request) }
+    var outputs: GroupOutputs?
+    switch request.action {
+    case .create(let definition, let ifNotExists):
+      guard old == nil || ifNotExists else { throw .exists }
+      try check(definition, against: edit.group)
+    case .join(let join):
+      try check(join.definition, against: edit.group)
+      edit.configure(join.definition.settings)
+      outcome.member = edit.add(join, of: request.subject)
+      if edit.group.members.count > old?.members.count ?? 0 {
+        try admitMember(of: request.subject, to: edit.group)
+      }
+    case .heartbeat(let member, let busyMs):
+      guard isMember else { throw .fenced(nil) }
+      guard busyMs <= edit.group.settings.processingLimitMs else {
+        expire([member], resuming: [], in: edit.group)
+        throw .fenced(nil)
+      }
+    case .commit(let commit):
+      guard isMember || builder.mutant == .groupIgnoresEpoch else { throw .fenced(nil) }
+      if try edit.commit(commit) { outputs = commit.outputs } else { outcome.isDuplicate = true }
+    case .leave(let member): edit.remove(member)
+    case .reset(let position, let asOf): try edit.reset(to: position, asOf: entry(asOf))
+    case .skip(let slot, let from, let to): try edit.skip(in: slot, from: from, to: to)
+    case .delete:
+      var change = GroupChange()
+      (change.name, change.deletes) = (request.name, true)
+      _ = append(change, [], by: request.subject)
+      return outcome
+    }
+    if let failure = store(edit, outputs, by: request.subject) { throw .log(failure) }
+    outcome.group = groups[request.name]
+    return outcome
+  }
+
+  /// Removes members as lost, and ends the back-off of slots.
+  mutating func expire(_ members: [UInt64], resuming slots: [UInt32], in group: ConsumerGroup) {
+    guard var edit = try? edit(group) else { return }
+    for member in members { edit.lose(member) }
+    for slot in slots { edit.resume(slot) }
+    // Only records can be refused.
+    _ = store(edit, nil, by: "")
+  }
+
+  private var number: UInt64 { histories.number(of: builder.nextIndex) }
+
+  private func entry(_ asOf: UInt64) -> UInt64 { asOf == 0 ? builder.nextIndex - 1 : asOf }
+
+  private func edit(_ group: ConsumerGroup) throws(GroupRefusal) -> GroupEdit {
+    var end = GroupPosition.of(index: builder.nextIndex)
+    if let id = group.source.log {
+      // An earlier request of this write may have found that the log has expired.
+      guard let log = builder.find(group.source.patterns[0]), log.id == id else { throw .notFound }
+      end = log.end
+    }
+    var edit = GroupEdit(group, number: number, end: end)
+    edit.keepsSuspects = groups.totals.suspects < GroupTable.maxSuspects
+    edit.mutant = builder.mutant
+    return edit
+  }
+
+  private func create(_ request: GroupRequest) throws(GroupRefusal) -> GroupEdit {
+    let definition: GroupDefinition
+    switch request.action {
+    case .create(let given, _): definition = given
+    case .join(let join): definition = join.definition
+    default: throw .notFound
+    }
+    var origin = definition.origin
+    (origin.id, origin.subject) = (number, request.subject)
+    for name in origin.logs where !name.hasSuffix("*") {
+      guard let log = builder.find(name) else { throw .log(.log(.notFound(name))) }
+      if origin.logs.count == 1 { origin.log = log.id }
+    }
+    try admitGroup(origin)
+    var edit = try edit(ConsumerGroup(request.name, origin))
+    edit.configure(definition.settings)
+    try edit.reset(to: definition.position, asOf: entry(definition.asOf))
+    return edit
+  }
+
+  private func check(_ definition: GroupDefinition, against group: ConsumerGroup)
+    throws(GroupRefusal)
+  {
+    let origin = group.source.origin
+    guard definition.logs == origin.logs, [0, origin.slots].contains(definition.slots),
+      origin.byLog || !definition.isByLog
+    else { throw .mismatch(origin) }
+  }
+
+  private func admitGroup(_ origin: GroupOrigin) throws(GroupRefusal) {
+    guard groups.count < GroupTable.limit else { throw .tooMany(.groups, limit: GroupTable.limit) }
+    guard groups.totals.slots + Int(origin.slots) <= GroupTable.maxSlots else {
+      throw .tooMany(.slots, limit: GroupTable.maxSlots)
+    }
+    let limit = limits.groupsPerSubject
+    guard limit > 0 else { return }
+    let own = groups.all.count { $0.source.origin.subject.utf8.elementsEqual(origin.subject.utf8) }
+    guard own < limit else { throw .subjectLimit(origin.subject, .groups, limit: limit) }
+  }
+
+  /// - Parameter group: with the new member.
+  private func admitMember(of subject: String, to group: ConsumerGroup) throws(GroupRefusal) {
+    guard group.members.count <= ConsumerGroup.maxMembers else {
+      throw .tooMany(.members, limit: ConsumerGroup.maxMembers)
+    }
+    guard groups.totals.members < GroupTable.maxMembers else {
+      throw .tooMany(.members, limit: GroupTable.maxMembers)
+    }
+    let limit = limits.membersPerSubject
+    guard limit > 0 else { return }
+    let own = groups.all.reduce(0) { sum, group in
+      sum + group.members.count { $0.belongs(to: subject) }
+    }
+    guard own < limit else { throw .subjectLimit(subject, .members, limit: limit) }
+  }
+
+  private mutating func store(
+    _ edit: consuming GroupEdit, _ outputs: GroupOutputs?, by subject: String
+  ) -> LogFailure? {
+    edit.finish(at: builder.logTime)
+    let old = groups[edit.group.name]
+    guard edit.group != old || outputs != nil else { return nil }
+    var all = outputs.map { [$0] } ?? []
+    if !edit.letters.isEmpty {
+      let (letters, log) = (GroupOutputs(), edit.group.settings.deadLetterLog)
+      letters.add(edit.letters, log: log == GroupSource.defaultLog ? nil : log)
+      all.append(letters)
+    }
+    return append(edit.group.change(since: old), all, by: subject)
+  }
+
+  private mutating func append(
+    _ change: GroupChange, _ outputs: [GroupOutputs], by subject: String
+  ) -> LogFailure? {
+    defer { withExtendedLifetime(outputs) {} }
+    let failure = builder.place([change], with: outputs.flatMap(\.requests), by: subject)
+    if failure == nil { groups.apply(change) }
+    return failure
+  }
+}
