@@ -6,10 +6,9 @@ import PackageDescription
 // `requireTopDown` at the end stops the build when one does not.
 // Each target lists exactly what it imports: `make check` compares, and `make fix` rewrites the lists.
 
-let nio: [Target.Dependency] = [
-  .product(name: "NIOCore", package: "swift-nio"),
-  .product(name: "NIOPosix", package: "swift-nio"),
-]
+/// Event loops and buffers, without sockets.
+let nioCore: Target.Dependency = .product(name: "NIOCore", package: "swift-nio")
+let nio = [nioCore, .product(name: "NIOPosix", package: "swift-nio")]
 
 let yams: Target.Dependency = .product(name: "Yams", package: "Yams")
 let tracing: Target.Dependency = .product(name: "Tracing", package: "swift-distributed-tracing")
@@ -42,7 +41,7 @@ let io: [Target] = [
   layer("IO", "TLS", uses: "COpenSSL", "COpenSSLStart"),
   layer("IO", "AccessTokens", uses: "Protobuf", "GRPCWire", "SavedText", "JSON", "COpenSSL"),
   layer("IO", "HTTP2", uses: "CNghttp2"),
-  layer("IO", "Serving", uses: "Protobuf", "GRPCWire", "Metrics", products: nio),
+  layer("IO", "Serving", uses: "Protobuf", "GRPCWire", "Metrics", products: [nioCore]),
   layer(
     "IO", "RPC", uses: "Serving", "Protobuf", "GRPCWire", "Metrics", "CPlatform", "CZlib", "TLS",
     "HTTP2",
@@ -71,7 +70,7 @@ let node: [Target] = [
   layer(
     "Node", "GroupAccess",
     uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState", "LogGroup",
-    products: nio),
+    products: [nioCore]),
   layer(
     "Node", "GroupRunner",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
@@ -80,7 +79,7 @@ let node: [Target] = [
   layer(
     "Node", "LogOperations",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving",
-    "LogState", "LogGroup", "GroupAccess", products: nio),
+    "LogState", "LogGroup", "GroupAccess", products: [nioCore]),
   layer(
     "Node", "GRPCFrontend",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving",
@@ -180,7 +179,8 @@ let tests: [Target] = [
     "GroupRunnerTests",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
     "Serving", "RPC", "LogState", "LogGroup", "GroupAccess", "GroupRunner", "LogOperations",
-    "GRPCFrontend", "Administration", "TestSupport", products: nio),
+    "GRPCFrontend", "Administration", "TestSupport",
+    products: nio + [.product(name: "NIOEmbedded", package: "swift-nio")]),
   test(
     "SimulationTests",
     uses: "Raft", "CommitLog", "SimulatedDisk", "Simulator"),
@@ -250,6 +250,12 @@ let package = Package(
 )
 
 requireTopDown(package.targets)
+require("Raft", reachesNoneOf: ["Protobuf", "GRPCWire"], in: package.targets)
+for name in ["LogGroup", "LogOperations"] {
+  require(
+    name, reachesNoneOf: ["RPC", "HTTP1", "HTTP2", "TLS", "NIOPosix", "NIOHTTP1"],
+    in: package.targets)
+}
 
 // MARK: - Helpers
 
@@ -332,5 +338,23 @@ func requireTopDown(_ targets: [Target]) {
       precondition(listed.contains(name), "\(target.name) must not use \(name)")
     }
     listed.insert(target.name)
+  }
+}
+
+/// Stops the build when the target `name` uses one of these modules, directly or through other targets.
+func require(_ name: String, reachesNoneOf forbidden: Set<String>, in targets: [Target]) {
+  precondition(targets.contains { $0.name == name }, "there is no target \(name)")
+  var paths = [name: name]
+  // A target comes after all that it uses, so one pass is enough.
+  for target in targets.reversed() {
+    guard let path = paths[target.name] else { continue }
+    for dependency in target.dependencies {
+      switch dependency {
+      case .byNameItem(let used, _), .targetItem(let used, _), .productItem(let used, _, _, _):
+        precondition(!forbidden.contains(used), "\(name) must not use \(used): \(path) -> \(used)")
+        paths[used] = "\(path) -> \(used)"
+      @unknown default: preconditionFailure("\(target.name) has an unknown kind of dependency")
+      }
+    }
   }
 }
