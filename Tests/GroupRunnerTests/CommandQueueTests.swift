@@ -61,7 +61,7 @@ import Testing
   @Test func `each subject has a limited number of queued commands`() async throws {
     let cluster = try await Cluster(1)
     let runner = try #require(try await cluster.leader().runner)
-    let limit = GroupRunner.maxQueuedCommands
+    let limit = PendingRequests.maxQueued
     let commands = try await whileBusy(runner) {
       var commands = (0..<limit).map { _ in Task { await initProducer("many", runner) } }
       try await untilQueued(limit, of: "many", runner)
@@ -88,7 +88,7 @@ private func initProducer(_ subject: String, _ runner: GroupRunner) async -> Com
 private func untilQueued(_ count: Int, of subject: String, _ runner: GroupRunner) async throws {
   try await eventually("\(subject) has not had \(count) queued commands") {
     let queued = try runner.eventLoop.submit {
-      runner.queuedCommands.count(of: Array(subject.utf8))
+      runner.requests.queuedCount(of: subject)
     }.wait()
     return queued == count ? () : nil
   }
@@ -103,12 +103,12 @@ private func whileBusy<Value: Sendable>(
   runner.maintenanceThread.run { gate.wait() }
   return try await withThrowingTaskGroup(of: Void.self) { group in
     defer { gate.signal() }
-    for _ in 0..<GroupRunner.maxRunningCommands {
+    for _ in 0..<PendingRequests.maxRunning {
       group.addTask { _ = await runner.applyLogStart() }
     }
     try await eventually("the maximum number of commands was not running") {
-      let begun = try runner.eventLoop.submit { runner.runningCommands.count }.wait()
-      return begun == GroupRunner.maxRunningCommands ? () : nil
+      let begun = try runner.eventLoop.submit { runner.requests.runningCount }.wait()
+      return begun == PendingRequests.maxRunning ? () : nil
     }
     return try await body()
   }

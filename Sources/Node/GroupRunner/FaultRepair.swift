@@ -153,21 +153,21 @@ extension GroupRunner {
   package func noteDamage(_ error: CommitLogError) {
     guard let file = error.damagedSegment else { return }
     eventLoop.execute { [self] in
-      guard !isStopping, repairing[file] == nil else { return }
+      guard !isStopping, !damagedFiles.isRepairing(file) else { return }
       guard replica.latest.members.count > 1 else {
-        unrepairable.insert(file)
+        damagedFiles.cannotRepair(file)
         return publish()
       }
       notice(.damaged(error))
-      repairing[file] = Task { [self] in
+      let task = Task { [self] in
         // Errors are ignored, because the next read of the damaged entries starts another repair.
         let outcome = try? await repair(file)
         if let outcome, outcome != .repaired(entries: 0) { notice(.repaired(file, outcome)) }
         eventLoop.execute { [self] in
-          repairing[file] = nil
-          if outcome != nil { unrepairable.remove(file) }
+          damagedFiles.repairEnded(file, hasOutcome: outcome != nil)
         }
       }
+      damagedFiles.repairBegan(file, task)
     }
   }
 

@@ -15,8 +15,8 @@ extension GroupRunner {
     add(diskSpaceAlarm())
     add(retentionAlarm())
     add(lossAlarm())
-    add(clockAlarm())
-    add(pinnedSpaceAlarm)
+    add(raisedAlarms.lasting(clockFault: clockFault(), at: Self.now()))
+    add(raisedAlarms.pinnedSpaceAlarm)
     add(incompleteAlarm)
     if replica.isDiskStalled {
       found.append(ServerAlarm("SLOW_DISK", "the disk hangs: check it; this server cannot lead"))
@@ -28,28 +28,8 @@ extension GroupRunner {
           "writes have stopped: too few servers store this leader's entries; check the disks of the other servers"
         ))
     }
-    // Forgets files that retention has deleted in the meantime.
-    for file in unrepairable where !replica.disk.engine.disk.exists(file) {
-      unrepairable.remove(file)
-    }
-    if !unrepairable.isEmpty {
-      let files = unrepairable.sorted().joined(separator: ", ")
-      found.append(
-        ServerAlarm(
-          "CORRUPTION",
-          "the log is damaged, and there is no other server to repair it from; stop this server and run "
-            + "\"distlogd verify\" on its data folder; damaged: \(files)")
-      )
-    }
-    found += otherAlarms
-    guard !found.isEmpty || !alarmTimes.isEmpty else { return [] }
-    let now = wallClock()
-    for place in found.indices {
-      found[place].sinceUnixNano = alarmTimes[found[place].kind] ?? now
-    }
-    alarmTimes = Dictionary(
-      found.map { ($0.kind, $0.sinceUnixNano) }, uniquingKeysWith: { first, _ in first })
-    return found
+    add(damagedFiles.alarm { replica.disk.engine.disk.exists($0) })
+    return raisedAlarms.update(found, at: wallClock())
   }
 
   private func diskAlarm() -> ServerAlarm? {
@@ -121,7 +101,7 @@ extension GroupRunner {
       Self.now().since(replica.core.lastLeaderContact) > Self.lossAlarmDelay
     else { return nil }
     let missing = replica.latest.members.filter { member in
-      member.id != id && !member.isLearner && links[member.id]?.isConnected != true
+      member.id != id && !member.isLearner && !links.isConnected(member.id)
     }
     let names = missing.isEmpty ? "all voters" : missing.map(\.name).joined(separator: ", ")
     return ServerAlarm(
@@ -133,21 +113,6 @@ extension GroupRunner {
 
   /// Accepted difference between the clocks of a cluster's servers, in nanoseconds.
   private static let clockTolerance: UInt64 = 10_000_000_000
-
-  /// Time for which a clock must be wrong before the alarm is raised, in nanoseconds. A server that was suspended first
-  /// handles the messages of that time, and with them an old cluster time.
-  private static let clockAlarmDelay: UInt64 = 5_000_000_000
-
-  private func clockAlarm() -> ServerAlarm? {
-    guard let alarm = clockFault() else {
-      clockWrongSince = nil
-      return nil
-    }
-    let now = Self.now()
-    let since = clockWrongSince ?? now
-    clockWrongSince = since
-    return now.since(since) < Self.clockAlarmDelay ? nil : alarm
-  }
 
   /// What is wrong at the moment with this server's clock, or with the timestamps of the newest entries.
   private func clockFault() -> ServerAlarm? {

@@ -6,15 +6,11 @@ import CommitLog
 import GRPCWire
 import NIOCore
 import RPC
-import Synchronization
 
 extension GroupRunner {
   func carryOut(_ effects: [ReplicaEffect]) {
     guard !effects.isEmpty else { return }
-    if case let level = replica.latest.featureLevel, level != announcedLevel {
-      announcedLevel = level
-      for link in links.values { link.set(groupLevel: level) }
-    }
+    links.announce(groupLevel: replica.latest.featureLevel)
     // Followers learn of a commit before clients do. But a forwarded answer has one more hop to go, so it leaves first.
     let delaysNotices = effects.contains(where: \.isForwardedAnswer)
     for effect in effects where !(delaysNotices && effect.isCommitNotice) { carryOut(effect) }
@@ -33,21 +29,20 @@ extension GroupRunner {
         batch, through: index, to: replica.latest.members.filter { $0.id != id })
     case .answer(let batch, let term):
       writeTracer?.answered(batch)
-      if let last = batch.lastForwardedOffset { forwardedEnd.max(last &+ 1, ordering: .releasing) }
-      if batch.lastLog != nil, batch.hasForwarded { forwardedNamed.add(1, ordering: .releasing) }
+      if let last = batch.lastForwardedOffset { forwarded.acknowledged(through: last) }
+      if batch.lastLog != nil, batch.hasForwarded { forwarded.acknowledgedNamed() }
       batch.giveBack(term: term)
     case .forward(let message, let number, let leader): forward(message, number, to: leader)
     case .probe(let node): probe(node)
-    case .resolved(let id, let outcome):
-      runningCommands.removeValue(forKey: id)?.resume(returning: outcome)
+    case .resolved(let id, let outcome): requests.resolve(command: id, outcome)
     case .committed(_, let end): committed(end: end)
     case .logsChanged(let logs):
-      noteExpiring(among: logs)
+      expiringLogs.note(logs) { replica.applied.logs[id: $0]?.idleMs ?? 0 > 0 }
       onLogsChange(logs)
     case .logDeleted(let name, let offsets, let hasExpired):
       notice(.logDeleted(name, offsets: offsets, hasExpired: hasExpired))
     case .cursorLoss(let loss): notice(.cursorLoss(loss))
-    case .read(let id, let end): pendingReads.removeValue(forKey: id)?.resume(returning: end)
+    case .read(let id, let end): requests.resolve(read: id, end: end)
     case .roleChanged, .withdrawn: break
     case .membershipChanged: connect()
     case .snapshotNeeded(let node): notice(.needsSnapshot(node))
@@ -55,7 +50,8 @@ extension GroupRunner {
       notice(.snapshotInstalled(index: index, start: start))
     case .damaged(let error): noteDamage(error)
     case .diskFailed: publish()
-    case .refused(let refusal, let node): reportRefusal(refusal, from: node)
+    case .refused(let refusal, let node):
+      if links.shouldReport(refusal, from: node) { notice(.refused(node, refusal)) }
     case .applyRetention(let run): applyRetention(run)
     case .pack(let run): pack(run)
     case .packed(let last, let bytes): notice(.packed(through: last, bytes: bytes))
@@ -70,49 +66,11 @@ extension GroupRunner {
     }
   }
 
-  /// Reports dropped messages: once for each server and reason, and 64 times in total, to limit the memory.
-  private func reportRefusal(_ refusal: MessageRejection, from node: NodeID) {
-    // A server that was removed in the last 2 s may not know it yet, so its messages are no reason for a report.
-    guard removedMembers[node] == nil else { return }
-    let new = Refused(node: node, refusal: refusal)
-    guard refused.count < 64, refused.insert(new).inserted else { return }
-    notice(.refused(node, refusal))
-  }
-
-  /// Opens connections (links) to all other members. Those to removed members stay open for 2 s, so that these servers
-  /// learn of their removal, which may not be committed yet.
+  /// Opens connections (links) to all other members.
   func connect() {
     guard !isStopping else { return }
-    var gone = Set(links.keys)
-    for member in replica.latest.members where member.id != id {
-      gone.remove(member.id)
-      guard reported[member.id] == nil, let address = PeerAddress(member.address) else { continue }
-      connect(member.id, address)
-    }
-    for (node, report) in reported {
-      gone.remove(node)
-      connect(node, report.address)
-    }
-    removedMembers = removedMembers.filter { gone.contains($0.key) }
-    for node in gone where removedMembers[node] == nil { removedMembers[node] = Self.now() }
-  }
-
-  /// How long the link to a removed member stays open, in nanoseconds.
-  private static let removedLinkTime: UInt64 = 2_000_000_000
-
-  private func closeRemovedLinks() {
-    let now = Self.now()
-    for (node, since) in removedMembers where now.since(since) > Self.removedLinkTime {
-      removedMembers[node] = nil
-      links.removeValue(forKey: node)?.close()
-    }
-  }
-
-  private func connect(_ node: NodeID, _ address: PeerAddress) {
-    guard links[node]?.address != address else { return }
-    links[node]?.close()
-    links[node] = link(to: node, address)
-    announcedLevel = nil
+    links.connect(
+      to: replica.latest.members.filter { $0.id != id }, at: Self.now(), open: link(to:_:))
   }
 
   private func link(to node: NodeID, _ address: PeerAddress) -> PeerLink {
@@ -158,7 +116,7 @@ extension GroupRunner {
     PortProbe.isRefused(address.host, address.port, on: eventLoop).assumeIsolated().whenSuccess {
       [weak self] isRefused in
       guard let self, !self.isStopping else { return }
-      if isRefused, self.links[node]?.isConnected != true {
+      if isRefused, !self.links.isConnected(node) {
         self.step { self.replica.note(.refused, of: node, at: $0) }
       } else if attempts > 1 {
         // The process may be about to end.
@@ -207,24 +165,8 @@ extension GroupRunner {
   /// Closes links to removed members, reopens broken links to the others, and publishes which servers are reachable.
   /// Called every 250 ms.
   func maintainLinks() {
-    closeRemovedLinks()
-    forgetReported()
-    for link in links.values { link.keepOpen() }
-    // `publish` adds the servers that are reachable now.
-    reachable = []
+    if links.expire(at: Self.now()) { connect() }
+    links.keepOpen()
     publish()
-  }
-
-  /// How long to try a reported address, in nanoseconds.
-  private static let reportLifetime: UInt64 = 10_000_000_000
-
-  /// Returns to the addresses in the log where those that servers have told do not work.
-  private func forgetReported() {
-    let now = Self.now()
-    let before = reported.count
-    reported = reported.filter { node, report in
-      links[node]?.isConnected == true || now.since(report.at) < Self.reportLifetime
-    }
-    if reported.count < before { connect() }
   }
 }

@@ -6,7 +6,6 @@ import LogGroup
 import NIOCore
 import Protobuf
 import RPC
-import Synchronization
 import Raft
 
 /// What a server that does not lead does for its clients: it has the leader carry out their requests.
@@ -23,9 +22,7 @@ extension GroupRunner {
 
   /// Whether this server has acknowledged forwarded records that it cannot serve yet, but soon will. Any thread.
   package var lacksAcknowledged: Bool {
-    (forwardedEnd.load(ordering: .acquiring) > committedEnd
-      || forwardedNamed.load(ordering: .acquiring) > knownNamed.load(ordering: .acquiring))
-      && !status.isStalled
+    forwarded.isAhead(of: committedEnd) && !status.isStalled
   }
 
   /// How long requests wait for a leader.

@@ -10,7 +10,7 @@ import LogGroup
 extension GroupRunner {
   func askForLeader(_ others: [Member]) {
     // A server that is just joining knows the others only from their calls.
-    let addresses = others.compactMap { PeerAddress($0.address) } + reported.values.map(\.address)
+    let addresses = others.compactMap { PeerAddress($0.address) } + links.reportedAddresses
     Task {
       let members = await membersOfCluster(asking: addresses)
       eventLoop.execute { [self] in step { replica.heard(of: members, at: $0) } }
@@ -39,7 +39,7 @@ extension GroupRunner {
     switch new {
     case .writesStopped:
       let voters = replica.latest.members.filter { !$0.isLearner }
-      let reached = voters.count { $0.id == id || links[$0.id]?.isConnected == true }
+      let reached = voters.count { $0.id == id || links.isConnected($0.id) }
       notice(.writesStopped(reached: reached, voters: voters.count))
     case .cutOffFromLeader where replica.latest.members.isEmpty:
       break  // This server has not joined yet.

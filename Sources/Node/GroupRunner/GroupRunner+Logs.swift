@@ -5,37 +5,22 @@ import LogGroup
 package import LogState
 import NIOCore
 import Raft
-import Synchronization
 
 extension GroupRunner {
   /// The logs as of the last applied entry. Any thread.
-  package var logs: CommittedLogs { committedLogs.withLock { $0 } }
+  package var logs: CommittedLogs { view.logs }
 
   /// The histories as of the last applied entry. Any thread.
-  package var histories: Histories { committedLogs.withLock { $0.histories } }
+  package var histories: Histories { view.histories }
 
   /// Grows whenever `logs` changes. Any thread.
-  package var logsVersion: Int { logsChanges.load(ordering: .sequentiallyConsistent) }
+  package var logsVersion: Int { view.version }
 
   /// Grows when a log begins to expire when idle, after `logs` shows that. Any thread.
-  package var expiryVersion: Int { expiringLogsAdded.load(ordering: .acquiring) }
-
-  /// - Parameter ids: of the logs that have changed; nil if any may have.
-  func noteExpiring(among ids: [UInt64]?) {
-    var hasNew = ids == nil
-    if ids == nil { expiringLogs = [] }
-    for id in ids ?? [] {
-      if replica.applied.logs[id: id]?.idleMs ?? 0 > 0 {
-        if expiringLogs.insert(id).inserted { hasNew = true }
-      } else if !expiringLogs.isEmpty {
-        expiringLogs.remove(id)
-      }
-    }
-    if hasNew { expiringLogsAdded.add(1, ordering: .releasing) }
-  }
+  package var expiryVersion: Int { expiringLogs.version }
 
   /// A named log as of the last applied entry. Any thread.
-  package func log(id: UInt64) -> NamedLog? { committedLogs.withLock { $0.named[id: id] } }
+  package func log(id: UInt64) -> NamedLog? { view.log(id: id) }
 
   /// The offsets that may be read of the default log: from its start to its last committed record. Any thread.
   package var available: Range<UInt64> {
@@ -85,19 +70,6 @@ extension GroupRunner {
       // Records of a named log would be useless without the state.
       guard !logs.named.wasUsed else { throw error }
       return records
-    }
-  }
-
-  /// The alarm about a log that keeps old segments on disk.
-  var pinnedSpaceAlarm: ServerAlarm? {
-    pinnedSpace.map { pinned in
-      let name = pinned.log.isEmpty ? "default" : pinned.log
-      return ServerAlarm(
-        "LOG_PINS_SPACE",
-        "old records of the log \"\(name)\" keep \(pinned.bytes >> 20) MiB of deleted data on disk, because all logs share "
-          + "their files and this server does not pack them: turn on storage.pack, finish the upgrade, or look for errors in the "
-          + "server's log. Or else shorten the retention of that log; others may have old records there, too"
-      )
     }
   }
 }

@@ -7,7 +7,6 @@ import CommitLog
 package import LogGroup
 package import NIOCore
 import Serving
-import Synchronization
 
 /// Requests to the replicated log. They can be made on any thread.
 extension GroupRunner {
@@ -21,24 +20,6 @@ extension GroupRunner {
     }
     carryOut(replica.append(batch, at: Self.now()))
     endTurnSoon()
-  }
-
-  /// Rejects new append requests. Returns when all accepted ones are answered or this server has stopped. Any thread.
-  package func drain() async {
-    let done = eventLoop.flatSubmit { [self] in
-      let promise = drained ?? eventLoop.makePromise(of: Void.self)
-      drained = promise
-      replica.close()
-      endTurnSoon()
-      settleDrain()
-      return promise.futureResult
-    }
-    // The promise never fails.
-    try? await done.get()
-  }
-
-  func settleDrain() {
-    if !replica.hasAppends { drained?.succeed() }
   }
 
   /// Runs a command and returns its outcome. By then, `status` includes the command's effect.
@@ -69,11 +50,11 @@ extension GroupRunner {
       await withCheckedContinuation { caller in
         eventLoop.execute { [self] in
           command.caller = caller
-          enqueue(command)
+          requests.enqueue(command)
         }
       }
     } onCancel: {
-      eventLoop.execute { [self] in cancel(command) }
+      eventLoop.execute { [self] in requests.cancel(command) }
     }
   }
 
@@ -92,8 +73,7 @@ extension GroupRunner {
     let outcome = await queue(by: rights) { [self] id in
       step { replica.transferLeadership(to: node, at: $0) }
       let hasBegun = replica.core.isHandingOver
-      runningCommands.removeValue(forKey: id)?
-        .resume(returning: hasBegun ? .done : .refused(.raft(.notReady)))
+      requests.resolve(command: id, hasBegun ? .done : .refused(.raft(.notReady)))
     }
     if case .refused(.caller(let refusal)) = outcome { return refusal }
     if outcome == .done { await wait(within: limit) { $0.role != .leader && $0.leader != nil } }
@@ -103,16 +83,14 @@ extension GroupRunner {
   /// Asks the leader where the committed records end, for a linearizable read. Returns that offset when this server has
   /// all records below it, or nil if no leader could be asked.
   package func linearizableEnd() async -> UInt64? {
-    let forwarded = forwardedNamed.load(ordering: .acquiring)
+    let mark = forwarded.mark
     let end: UInt64? = await withCheckedContinuation { continuation in
       eventLoop.execute { [self] in
-        guard !isStopping else { return continuation.resume(returning: nil) }
-        lastRequest += 1
-        pendingReads[lastRequest] = continuation
-        step { replica.handle(.read(id: lastRequest), at: $0) }
+        guard let id = requests.add(continuation) else { return }
+        step { replica.handle(.read(id: id), at: $0) }
       }
     }
-    if end != nil { knownNamed.max(forwarded, ordering: .releasing) }
+    if end != nil { forwarded.caughtUp(with: mark) }
     return end
   }
 
@@ -169,59 +147,5 @@ extension GroupRunner {
       return status.diskFailure.map { .fenced(reason: "\($0)") } ?? .noLeader
     }
     return .notLeader(id: leader.name, address: leader.address, term: status.term)
-  }
-}
-
-// MARK: - On the loop
-
-extension GroupRunner {
-  private func enqueue(_ command: QueuedCommand) {
-    guard let rights = command.rights, !command.isCancelled else { return begin(command) }
-    let owner = Array(rights.subject.utf8)
-    guard queuedCommands.count(of: owner) < Self.maxQueuedCommands else {
-      let refusal = CallerRefusal.tooMany(limit: Self.maxQueuedCommands)
-      return command.end(.refused(.caller(refusal)))
-    }
-    queuedCommands.append(command, of: owner)
-    beginCommands()
-  }
-
-  /// Refuses a cancelled command unless it has started. It stays in the queue, as finding it would take long.
-  private func cancel(_ command: QueuedCommand) {
-    command.isCancelled = true
-    if command.rights != nil { command.end(.refused(.caller(.cancelled))) }
-  }
-
-  func beginCommands() {
-    while !queuedCommands.isEmpty, runningCommands.count < Self.maxRunningCommands || isStopping,
-      let command = queuedCommands.popFirst()
-    {
-      begin(command)
-    }
-  }
-
-  /// Starts a command whose turn has come, or refuses it.
-  private func begin(_ command: QueuedCommand) {
-    guard let caller = command.caller else { return }
-    if isStopping { return command.end(.refused(.raft(.notLeader(nil)))) }
-    if let refusal = command.refusal { return command.end(.refused(.caller(refusal))) }
-    command.caller = nil
-    lastRequest += 1
-    runningCommands[lastRequest] = caller
-    command.begin(lastRequest)
-  }
-
-  /// Ends all pending requests when this server stops. Commands that have started get the outcome "unknown".
-  func abandonRequests() {
-    let (term, index) = (replica.core.hard.term, replica.core.log.lastIndex)
-    for caller in runningCommands.values {
-      caller.resume(returning: .unknown(term: term, index: index))
-    }
-    runningCommands.removeAll()
-    for reader in pendingReads.values { reader.resume(returning: nil) }
-    pendingReads.removeAll()
-    beginCommands()
-    carryOut(replica.failAppends(at: Self.now()))
-    settleDrain()
   }
 }

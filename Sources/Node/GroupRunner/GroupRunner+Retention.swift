@@ -10,7 +10,7 @@ extension GroupRunner {
       let result = Result { () throws(CommitLogError) in try disk.applyRetention(run) }
       let (pinned, space) = (disk.pinnedSpace(run), disk.measureSpace())
       eventLoop.execute { [self] in
-        pinnedSpace = pinned
+        raisedAlarms.replace(pinnedSpace: pinned)
         replica.measured(space)
         step { replica.retentionDone(result, at: $0) }
       }

@@ -40,24 +40,6 @@ package final class GroupRunner: @unchecked Sendable {
   let replica: Replica<LinuxDisk>
   let writeTracer: WriteTracer?
   let notice: @Sendable (RaftEvent) -> Void
-  private let published = Mutex(RaftStatus())
-  private let membership = Atomic(true)
-  private let leads = Atomic(false)
-  private let start: Atomic<UInt64>
-  private let end: Atomic<UInt64>
-  /// The offset after the last record that the leader has committed for a client of this server.
-  let forwardedEnd = Atomic<UInt64>(0)
-  /// Number of times that the leader has committed records of named logs for clients of this server, and for how many of
-  /// those this server is known to have the records.
-  let forwardedNamed = Atomic<UInt64>(0)
-  let knownNamed = Atomic<UInt64>(0)
-  let committedLogs: Mutex<CommittedLogs>
-  /// Incremented under the lock of `committedLogs`, so a thread that has read the new logs also reads the new count.
-  let logsChanges = Atomic(0)
-  /// The ids of logs that were seen to expire when idle, and how often one was added. Empty after a start or a snapshot:
-  /// adding a log again only makes readers look at their logs once more.
-  var expiringLogs: Set<UInt64> = []
-  let expiringLogsAdded = Atomic(0)
   /// Called after a commit has changed the named logs with these ids; nil: any may have changed.
   private(set) var onLogsChange: @Sendable ([UInt64]?) -> Void = { _ in }
   /// Called after each commit, when `committedEnd` has its new value.
@@ -68,62 +50,32 @@ package final class GroupRunner: @unchecked Sendable {
   private let certificate: Mutex<TLSContext?>
   /// This server's current certificate for connections to other servers.
   var tlsInUse: TLSContext? { certificate.withLock { $0 } }
-  var links: [NodeID: PeerLink] = [:]
-  /// The feature level that was last set on all links.
-  var announcedLevel: UInt32?
-  /// Servers to which this one has a connection, or had one since the last check, which is every 250 ms. Without that,
-  /// a bad connection could change the list of servers, which clients are sent, many times a second.
-  var reachable: Set<NodeID> = []
-  /// Addresses that other servers have told, and when. The log has none of a leader that is just adding this server, and
-  /// an old one of a member that has moved.
-  var reported: [NodeID: (address: PeerAddress, at: Instant)] = [:]
-  /// Removed members whose link is still open, with the time of their removal.
-  var removedMembers: [NodeID: Instant] = [:]
-  /// Servers whose messages are dropped, with the reason. Each is reported only once.
-  var refused: Set<Refused> = []
 
   let diskThread: DiskThread
   /// Thread for checkpoints and retention, so that votes and appends do not wait for them. `stop` ends it.
   package let maintenanceThread = DiskThread()
 
-  /// Repairs in progress, by the path of the damaged segment file.
-  var repairing: [String: Task<Void, Never>] = [:]
-  /// Damaged segment files that cannot be repaired, because there are no other members.
-  var unrepairable: Set<String> = []
-  /// Time at which each current alarm was raised, in nanoseconds since 1970, by kind of alarm.
-  var alarmTimes: [String: UInt64] = [:]
-  /// Since when the clock has been wrong without interruption; nil if it is right.
-  var clockWrongSince: Instant?
-  /// Found by the last retention run.
-  var pinnedSpace: PinnedSpace?
-  /// Alarms about matters outside the log, such as certificates.
-  private(set) var otherAlarms: [ServerAlarm] = []
+  let links = PeerLinks()
+  let requests = PendingRequests()
+  let view: CommittedView
+  let forwarded = ForwardedProgress()
+  let expiringLogs = ExpiringLogs()
+  var damagedFiles = DamagedFiles()
+  var raisedAlarms = RaisedAlarms()
+  private let published = PublishedStatus()
+  private let timer: DeadlineTimer
+
   /// Hash of the access rules in force, which should be the same on all servers.
   package let rulesHash = Atomic<UInt64>(0)
 
-  /// A caller that waits for the outcome of a command.
-  typealias CommandCaller = CheckedContinuation<CommandOutcome, Never>
-  var runningCommands: [UInt64: CommandCaller] = [:]
-  /// Commands that wait for their turn, by the caller's name in UTF-8. Running many at once would block the event loop.
-  var queuedCommands = FairQueue<[UInt8], QueuedCommand>()
-  static let maxRunningCommands = 64
-  /// Maximum number of queued commands of one caller; more are refused.
-  static let maxQueuedCommands = 1000
-  var pendingReads: [UInt64: CheckedContinuation<UInt64?, Never>] = [:]
   /// Completed when all accepted append requests are answered; nil until `drain` is called.
-  var drained: EventLoopPromise<Void>?
-  /// Number of the last request. Starts at random, so that late responses from before a restart match no new request.
-  var lastRequest = UInt64.random(in: 1...(1 << 61))
-  private var statusWaiters: [UInt64: StatusWaiter] = [:]
-
-  private var timer: Scheduled<Void>?
-  private var timerDue = Instant.never
+  private var drained: EventLoopPromise<Void>?
   private var stallCheck: RepeatedTask?
   private var turnIsScheduled = false
   private var lastTurnWasLong = false
   private let afterPoll: AfterPoll
-  var isStopping = false
-  var stopped: EventLoopPromise<Void>?
+  private(set) var isStopping = false
+  private(set) var stopped: EventLoopPromise<Void>?
 
   /// - Parameters:
   ///   - diskThread: writes the log, and reads entries for servers with a damaged log. Stopped by the caller.
@@ -133,9 +85,7 @@ package final class GroupRunner: @unchecked Sendable {
     eventLoop: any EventLoop, notice: @escaping @Sendable (RaftEvent) -> Void
   ) {
     identity = replica.engine.identity
-    start = Atomic(replica.applied.start.offset)
-    end = Atomic(replica.committedEnd)
-    committedLogs = Mutex(CommittedLogs(replica.applied))
+    view = CommittedView(CommittedLogs(replica.applied), end: replica.committedEnd)
     log = CommitLog(replica.engine)
     id = replica.id
     self.replica = replica
@@ -144,6 +94,7 @@ package final class GroupRunner: @unchecked Sendable {
     certificate = Mutex(settings.tls)
     self.diskThread = diskThread
     self.eventLoop = eventLoop
+    timer = DeadlineTimer(on: eventLoop)
     afterPoll = AfterPoll(eventLoop)
     self.notice = notice
   }
@@ -152,19 +103,19 @@ package final class GroupRunner: @unchecked Sendable {
   package var tracer: Tracer? { settings.tracer }
 
   /// The latest published Raft status. Any thread.
-  package var status: RaftStatus { published.withLock { $0 } }
+  package var status: RaftStatus { published.status }
 
   /// Whether this server may serve reads: it is a member, and not cut off from the cluster's leader. Any thread.
-  package var isMember: Bool { membership.load(ordering: .relaxed) }
+  package var isMember: Bool { published.isMember }
 
   /// Whether this server leads. Any thread.
-  package var isLeader: Bool { leads.load(ordering: .relaxed) }
+  package var isLeader: Bool { published.isLeader }
 
   /// `logs.defaultStart`, without a lock. The disk may still have earlier records, but they must not be served. Any thread.
-  package var committedStart: UInt64 { start.load(ordering: .acquiring) }
+  package var committedStart: UInt64 { view.start }
 
   /// The offset after the last committed record. Records below it may be served. Any thread.
-  package var committedEnd: UInt64 { end.load(ordering: .acquiring) }
+  package var committedEnd: UInt64 { view.end }
 
   package static func now() -> Instant { Instant(nanoseconds: NIODeadline.now().uptimeNanoseconds) }
 
@@ -196,21 +147,8 @@ package final class GroupRunner: @unchecked Sendable {
   }
 
   func committed(end: UInt64) {
-    // The new value is built, and the old one is freed, outside the lock.
-    let new = CommittedLogs(replica.applied)
-    _ = committedLogs.withLock {
-      logsChanges.add(1, ordering: .sequentiallyConsistent)
-      return exchange(&$0, with: new)
-    }
-    start.store(new.defaultStart, ordering: .releasing)
-    self.end.store(end, ordering: .sequentiallyConsistent)
+    view.publish(CommittedLogs(replica.applied), end: end)
     onCommit()
-  }
-
-  /// A caller that waits until the status meets a condition.
-  private struct StatusWaiter {
-    let isReached: @Sendable (RaftStatus) -> Bool
-    let promise: EventLoopPromise<Void>
   }
 
   /// Returns when `status` meets the condition, after `limit`, or when this server stops. Any thread.
@@ -218,17 +156,9 @@ package final class GroupRunner: @unchecked Sendable {
     within limit: TimeAmount? = nil, until isReached: @escaping @Sendable (RaftStatus) -> Bool
   ) async {
     let done = eventLoop.flatSubmit { [self] in
-      let promise = eventLoop.makePromise(of: Void.self)
-      lastRequest += 1
-      let number = lastRequest
-      statusWaiters[number] = StatusWaiter(isReached: isReached, promise: promise)
-      if let limit {
-        eventLoop.assumeIsolated().scheduleTask(in: limit) {
-          self.statusWaiters.removeValue(forKey: number)?.promise.succeed()
-        }
-      }
+      let reached = published.wait(on: eventLoop, within: limit, until: isReached)
       publish()
-      return promise.futureResult
+      return reached
     }
     // The promise never fails.
     try? await done.get()
@@ -238,8 +168,7 @@ package final class GroupRunner: @unchecked Sendable {
   package func replaceTLS(_ tls: TLSContext) {
     certificate.withLock { $0 = tls }
     eventLoop.execute { [self] in
-      for link in links.values { link.close() }
-      links.removeAll()
+      links.closeAll()
       connect()
     }
   }
@@ -247,7 +176,7 @@ package final class GroupRunner: @unchecked Sendable {
   /// Replaces the alarms about matters outside the log. Any thread.
   package func raise(_ alarms: [ServerAlarm]) {
     eventLoop.execute { [self] in
-      otherAlarms = alarms
+      raisedAlarms.replace(outside: alarms)
       if !isStopping { publish() }
     }
   }
@@ -255,21 +184,8 @@ package final class GroupRunner: @unchecked Sendable {
   /// Connects to a server at the address that it has told, if it cannot be reached at the one in the log. Any thread.
   package func storeAddress(_ address: PeerAddress, of node: NodeID) {
     eventLoop.execute { [self] in
-      guard node != id, links[node]?.address != address, links[node]?.isConnected != true else {
-        return
-      }
-      if reported.count >= Self.maxReported { reported.removeAll() }
-      reported[node] = (address, Self.now())
-      connect()
+      if node != id, links.report(address, of: node, at: Self.now()) { connect() }
     }
-  }
-
-  private static let maxReported = 16
-
-  /// A server whose messages were dropped, and the reason.
-  struct Refused: Hashable {
-    var node: NodeID
-    var refusal: MessageRejection
   }
 
   /// Handles a message from another server. Any thread.
@@ -285,6 +201,24 @@ package final class GroupRunner: @unchecked Sendable {
     }
   }
 
+  /// Rejects new append requests. Returns when all accepted ones are answered or this server has stopped. Any thread.
+  package func drain() async {
+    let done = eventLoop.flatSubmit { [self] in
+      let promise = drained ?? eventLoop.makePromise(of: Void.self)
+      drained = promise
+      replica.close()
+      endTurnSoon()
+      settleDrain()
+      return promise.futureResult
+    }
+    // The promise never fails.
+    try? await done.get()
+  }
+
+  private func settleDrain() {
+    if !replica.hasAppends { drained?.succeed() }
+  }
+
   /// Ends all pending requests, then closes the log. Commands that have started get the outcome "unknown".
   package func stop() async throws(CommitLogError) {
     let done = eventLoop.flatSubmit { [self] in
@@ -295,7 +229,7 @@ package final class GroupRunner: @unchecked Sendable {
     }
     // The promise never fails.
     try? await done.get()
-    let unfinished = try? await eventLoop.submit { Array(self.repairing.values) }.get()
+    let unfinished = try? await eventLoop.submit { self.damagedFiles.runningRepairs }.get()
     for task in unfinished ?? [] {
       task.cancel()
       await task.value
@@ -320,12 +254,13 @@ package final class GroupRunner: @unchecked Sendable {
   private func beginToStop() {
     guard !isStopping else { return }
     isStopping = true
-    timer?.cancel()
+    timer.cancel()
     stallCheck?.cancel()
     afterPoll.stop()
-    for link in links.values { link.close() }
-    links.removeAll()
-    abandonRequests()
+    links.closeAll()
+    requests.abandon(term: replica.core.hard.term, index: replica.core.log.lastIndex)
+    carryOut(replica.failAppends(at: Self.now()))
+    settleDrain()
     publish()
     if !replica.isDiskBusy { stopped?.succeed() }
   }
@@ -353,7 +288,7 @@ package final class GroupRunner: @unchecked Sendable {
   private func endTurn() {
     turnIsScheduled = false
     guard !isStopping else { return }
-    beginCommands()
+    requests.beginCommands()
     let began = Self.now()
     carryOut(replica.endTurn(at: began))
     lastTurnWasLong = Self.now().since(began) > 5_000_000
@@ -362,19 +297,9 @@ package final class GroupRunner: @unchecked Sendable {
     arm()
   }
 
-  /// Sets the timer for the replica's next deadline, unless it fires earlier already. Most deadlines are postponed
-  /// before they are due, so the timer is not moved each time: when it fires, the deadline is checked again.
-  private func arm() {
-    let due = replica.deadline
-    guard due < timerDue, due < .never else { return }
-    timer?.cancel()
-    timerDue = due
-    let deadline = NIODeadline.uptimeNanoseconds(due.nanoseconds)
-    timer = eventLoop.assumeIsolated().scheduleTask(deadline: deadline) { self.tick() }
-  }
+  private func arm() { timer.arm(for: replica.deadline) { self.tick() } }
 
   private func tick() {
-    timerDue = .never
     guard !isStopping else { return }
     guard Self.now() >= replica.deadline else { return arm() }
     step { replica.tick(at: $0) }
@@ -404,24 +329,14 @@ package final class GroupRunner: @unchecked Sendable {
     now.mayBeIncomplete = replica.mayBeIncomplete
     now.isReady = replica.core.role == .leader && replica.core.hasCommittedInTerm
     now.membershipIndex = replica.core.membershipIndex
-    for (node, link) in links where link.isConnected && !reachable.contains(node) {
-      reachable.insert(node)
-    }
-    now.reachable = reachable
+    now.reachable = links.reachable()
     now.alarms = alarms()
     if case .cutOffFromLeader(let members) = replica.leaderAbsence {
       now.isCutOffFromLeader = true
       now.members = members
       now.leader = members[0].id
     }
-    let isMember = !now.isCutOffFromLeader && now.members.contains { $0.id == id }
-    membership.store(isMember, ordering: .relaxed)
-    leads.store(now.role == .leader, ordering: .relaxed)
-    let before = published.withLock { published in
-      let before = published
-      published = now
-      return before
-    }
+    let before = published.replace(with: now, of: id)
     if (before.role, before.term, before.leader) != (now.role, now.term, now.leader)
       || before.members != now.members || before.featureLevel != now.featureLevel
       || !before.alarms.elementsEqual(now.alarms, by: { $0.isSame(as: $1) })
@@ -429,9 +344,6 @@ package final class GroupRunner: @unchecked Sendable {
       notice(.changed(now))
     }
     if !now.hasSameServers(as: before) { onServersChange() }
-    for (number, waiter) in statusWaiters where isStopping || waiter.isReached(now) {
-      statusWaiters[number] = nil
-      waiter.promise.succeed()
-    }
+    published.wakeWaiters(all: isStopping)
   }
 }

@@ -4,10 +4,10 @@ import LogGroup
 /// A command, such as a membership change, that waits for its turn. Confined to the runner's event loop.
 final class QueuedCommand: @unchecked Sendable {
   let rights: CallRights?
-  /// Starts the command with this id. `GroupRunner.runningCommands` holds the caller that gets its outcome.
+  /// Starts the command with this id. `PendingRequests` holds the caller that gets its outcome.
   let begin: (UInt64) -> Void
   /// The caller that waits for the outcome; nil once the command has started or was refused.
-  var caller: GroupRunner.CommandCaller?
+  var caller: PendingRequests.CommandCaller?
   var isCancelled = false
 
   init(_ rights: CallRights?, begin: @escaping (UInt64) -> Void) {

@@ -1,0 +1,70 @@
+import ClusterProtocol
+import Raft
+
+/// The links to other servers. A class, because a link that ends makes the replica send on the others. Confined to one event loop.
+final class PeerLinks {
+  private var links: [NodeID: PeerLink] = [:]
+  private var directory = PeerDirectory()
+  /// The feature level that was last set on all links.
+  private var announcedLevel: UInt32?
+  private var reached: Set<NodeID> = []
+
+  subscript(node: NodeID) -> PeerLink? { links[node] }
+
+  var reportedAddresses: [PeerAddress] { directory.reportedAddresses }
+
+  func isConnected(_ node: NodeID) -> Bool { links[node]?.isConnected == true }
+
+  /// Servers to which this one has a connection, or had one since `keepOpen`. Without that, a bad connection could change
+  /// the list of servers, which clients are sent, many times a second.
+  func reachable() -> Set<NodeID> {
+    for (node, link) in links where link.isConnected && !reached.contains(node) {
+      reached.insert(node)
+    }
+    return reached
+  }
+
+  /// Opens the links that are missing, and replaces those whose address has changed.
+  func connect(to others: [Member], at now: Instant, open: (NodeID, PeerAddress) -> PeerLink) {
+    let wanted = directory.plan(for: others, linked: Set(links.keys), at: now)
+    for (node, address) in wanted where links[node]?.address != address {
+      links[node]?.close()
+      links[node] = open(node, address)
+      announcedLevel = nil
+    }
+  }
+
+  /// Takes the address that a server has told, unless its link works. Returns whether `connect` is due.
+  func report(_ address: PeerAddress, of node: NodeID, at now: Instant) -> Bool {
+    guard links[node]?.address != address, !isConnected(node) else { return false }
+    directory.report(address, of: node, at: now)
+    return true
+  }
+
+  /// Closes the links to removed members, and gives up reported addresses that do not work. Returns whether `connect` is due.
+  func expire(at now: Instant) -> Bool {
+    for node in directory.takeRemoved(at: now) { links.removeValue(forKey: node)?.close() }
+    return directory.forgetReported(at: now, isConnected: isConnected)
+  }
+
+  /// Reopens broken links.
+  func keepOpen() {
+    for link in links.values { link.keepOpen() }
+    reached = []
+  }
+
+  func announce(groupLevel: UInt32) {
+    guard groupLevel != announcedLevel else { return }
+    announcedLevel = groupLevel
+    for link in links.values { link.set(groupLevel: groupLevel) }
+  }
+
+  func shouldReport(_ refusal: MessageRejection, from node: NodeID) -> Bool {
+    directory.shouldReport(refusal, from: node)
+  }
+
+  func closeAll() {
+    for link in links.values { link.close() }
+    links.removeAll()
+  }
+}
