@@ -138,12 +138,7 @@ extension Replica {
   }
 
   func answer(_ write: AppendQueue.Write) {
-    if core.mutant == .answersForgotten, write.last % 16 == 0 { return }
-    let batches = core.mutant == .answersOutOfOrder ? write.batches.reversed() : write.batches
-    for batch in batches { effects.append(.answer(batch, term: write.term)) }
-    if core.mutant == .answersTwice, let last = write.batches.last {
-      effects.append(.answer(last, term: write.term))
-    }
+    for batch in write.batches { effects.append(.answer(batch, term: write.term)) }
   }
 
   /// After a loss of leadership, answers all requests in the log. Uncommitted ones have an unknown outcome (rule 23).

@@ -9,7 +9,7 @@ extension Simulation {
   mutating func carryOut(_ node: Int, _ effects: [ReplicaEffect]) {
     let incarnation = nodes[node].incarnation
     // An ambush may kill the process between two effects.
-    for effect in effects where nodes[node].incarnation == incarnation {
+    for effect in mutated(effects, of: node) where nodes[node].incarnation == incarnation {
       switch effect {
       case .send(let packet, let target):
         send(node, packet, to: target)
