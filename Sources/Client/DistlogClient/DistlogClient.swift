@@ -259,8 +259,16 @@ public final class DistlogClient: Sendable {
     _ method: LogMethod, _ request: [UInt8], isRepeatable: Bool = false,
     before limit: ContinuousClock.Instant? = nil
   ) async throws(DistlogError) -> Response {
+    try await callLeader(path: method.path, request, isRepeatable: isRepeatable, before: limit)
+  }
+
+  /// - Parameter longPoll: the timeout of each attempt, if the server holds the request on purpose.
+  func callLeader<Response: ProtobufMessage>(
+    path: String, _ request: [UInt8], isRepeatable: Bool, longPoll: Duration? = nil,
+    before limit: ContinuousClock.Instant? = nil
+  ) async throws(DistlogError) -> Response {
     let limit = limit ?? .now + configuration.timeout
-    let notice = noticeOfWaiting(until: limit)
+    let notice = longPoll == nil ? noticeOfWaiting(until: limit) : nil
     defer { notice?.cancel() }
     // Start no attempt in the last tenth of the time. It could time out, and its outcome would be unknown.
     let lastStart = limit - configuration.timeout / 10
@@ -275,8 +283,8 @@ public final class DistlogClient: Sendable {
       }
       let timeLeft = limit - .now
       do {
-        let timeout = isRepeatable ? timeLeft / 2 : timeLeft
-        return try await call(method, request, on: channel, timeout: timeout)
+        let timeout = longPoll ?? (isRepeatable ? timeLeft / 2 : timeLeft)
+        return try await call(path, request, on: channel, timeout: timeout)
       } catch {
         guard error.failure.isTransient else { throw error.failure }
         await seeds.recordFailure(error.failure, from: channel)
@@ -313,7 +321,8 @@ public final class DistlogClient: Sendable {
       // The leader itself waits 0.6 s for a server that hangs.
       let hedgeDelay = max(configuration.timeout / 4, min(configuration.timeout * 0.8, .seconds(1)))
       if let channel = try? await seeds.leader(before: .now + hedgeDelay, retries: false),
-        let answer: Response = try? await call(method, request, on: channel, timeout: hedgeDelay),
+        let answer: Response = try? await call(
+          method.path, request, on: channel, timeout: hedgeDelay),
         isGood(answer)
       {
         return answer
@@ -347,7 +356,7 @@ public final class DistlogClient: Sendable {
         let timeLeft = limit - .now
         // If there is another server to try, give this one only half of the time, as it may hang.
         let timeout = asked < (await seeds.others) ? timeLeft / 2 : timeLeft
-        let answer: Response = try await call(method, request, on: channel, timeout: timeout)
+        let answer: Response = try await call(method.path, request, on: channel, timeout: timeout)
         if isGood(answer) { return answer }
         first = first ?? answer
       } catch {
@@ -370,23 +379,24 @@ public final class DistlogClient: Sendable {
   }
 
   private func call<Response: ProtobufMessage>(
-    _ method: LogMethod, _ request: [UInt8], on channel: RPCChannel, timeout: Duration
+    _ path: String, _ request: [UInt8], on channel: RPCChannel, timeout: Duration
   ) async throws(CallFailure) -> Response {
+    var appends: Bool { LogMethod(rawValue: path)?.appends ?? false }
     let answer: [UInt8]
     do {
       answer = try await channel.unary(
-        method.path, request, metadata: traceMetadata(), timeout: timeout)
+        path, request, metadata: traceMetadata(), timeout: timeout)
     } catch {
       let outcome = Outcome(of: error, requestBytes: request.count)
       var failure = DistlogError(error)
-      failure.setOutcome(isUnknown: method.appends && outcome == .inDoubt)
+      failure.setOutcome(isUnknown: appends && outcome == .inDoubt)
       throw CallFailure(failure: failure, outcome: outcome)
     }
     do {
       return try Response(serialized: answer)
     } catch {
       var failure = DistlogError.malformedResponse(Response.descriptorName, error)
-      failure.setOutcome(isUnknown: method.appends)
+      failure.setOutcome(isUnknown: appends)
       throw CallFailure(failure: failure, outcome: .inDoubt)
     }
   }

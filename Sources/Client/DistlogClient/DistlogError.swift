@@ -112,6 +112,9 @@ extension DistlogError {
     case "REVISION_MISMATCH":
       "each consumer needs a cursor of its own; `distlog-client cursor list` shows where a new run would start"
     case "CURSOR_NOT_FOUND": "`distlog-client cursor list` shows the cursors"
+    case "GROUP_NOT_FOUND": "`distlog-client group list` shows the groups"
+    case "GROUP_MISMATCH":
+      "`distlog-client group show` shows the group's source; another source needs another group"
     case "LOG_NOT_FOUND": "`distlog-client log list` shows the logs"
     case "TOKEN_EXPIRED": "get a new access token"
     default:

@@ -149,6 +149,8 @@ package struct GroupLoss: TableDrivenMessage {
 
 extension WireReader {
   /// Reads one occurrence of a repeated `uint32` or `uint64` field, which a sender may pack or not.
+  @_specialize(where Value == UInt32)
+  @_specialize(where Value == UInt64)
   package mutating func varints<Value: FixedWidthInteger>(
     _ tag: WireTag, appendingTo values: inout [Value]
   ) throws(ProtobufError) {

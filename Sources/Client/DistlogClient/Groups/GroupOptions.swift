@@ -1,0 +1,81 @@
+internal import LogAPI
+
+/// The settings of a consumer group. Those that are nil stay as the group has them; a new group gets the defaults.
+public struct GroupOptions: Sendable, Equatable {
+  /// Where a new or reset group starts.
+  public enum Start: Sendable, Equatable {
+    /// The oldest record.
+    case earliest
+    /// The next record to be written.
+    case next
+    /// The record with this offset, if the source is one log.
+    case offset(UInt64)
+    /// The first record of this time or later, in nanoseconds since 1970.
+    case time(UInt64)
+  }
+
+  /// Applies only if the group is created.
+  public var start = Start.earliest
+  /// Number of slots, and so of records that can be handled at a time: 1 to 1,024, by default 64. Fixed at creation.
+  public var slots: Int?
+  /// Whether each log stays in order, whatever its keys. Fixed at creation.
+  public var ordersByLog = false
+  /// How long a silent member keeps its slots; by default 10 seconds.
+  public var session: Duration?
+  /// How long a member may take for one record before it loses its slots; by default 5 minutes.
+  public var processingLimit: Duration?
+  /// The log that gets a record after `maxAttempts`. Without one, a failing record is retried for ever.
+  public var deadLetterLog: String?
+  /// Number of failures after which a record becomes a dead letter, or raises an alarm; by default 5.
+  public var maxAttempts: Int?
+  /// The pause after a record's first failure, which doubles up to 30 seconds; by default 200 ms.
+  public var retryDelay: Duration?
+
+  /// Creates options that change nothing.
+  public init() {}
+
+  func config(logs: [String]) throws(DistlogError) -> GroupConfig {
+    var config = GroupConfig()
+    config.logs = logs.map(LogName.meant)
+    config.byLog = ordersByLog
+    config.deadLetterLog = deadLetterLog ?? ""
+    config.slots = try Self.field(slots, "the number of slots")
+    config.maxAttempts = try Self.field(maxAttempts, "the number of attempts")
+    config.sessionMs = try Self.field(session, "the session")
+    config.processingLimitMs = try Self.field(processingLimit, "the processing limit")
+    config.retryMs = try Self.field(retryDelay, "the retry delay")
+    return config
+  }
+
+  /// Refuses 0, which a server would take for "not set".
+  private static func field(_ value: Int?, _ name: String) throws(DistlogError) -> UInt32 {
+    guard let value else { return 0 }
+    guard let field = UInt32(exactly: value), field > 0 else {
+      throw .invalidArgument("\(name) is too \(value > 0 ? "large" : "small"): \(value)")
+    }
+    return field
+  }
+
+  private static func field(_ value: Duration?, _ name: String) throws(DistlogError) -> UInt32 {
+    let milliseconds = value.map { Int(clamping: $0.attoseconds / 1_000_000_000_000_000) }
+    return try field(milliseconds, "\(name) in milliseconds")
+  }
+}
+
+extension GroupStart {
+  init(_ position: GroupOptions.Start) {
+    self.init()
+    switch position {
+    case .earliest, .time(0): start = .earliest
+    case .next: start = .next
+    case .offset(let value): offset = value
+    case .time(let time): (start, timestampUnixNano) = (.timestamp, time)
+    }
+  }
+}
+
+extension DistlogError {
+  static func invalidArgument(_ message: String) -> DistlogError {
+    DistlogError(.client, code: "INVALID_ARGUMENT", message)
+  }
+}

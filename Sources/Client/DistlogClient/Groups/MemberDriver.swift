@@ -1,0 +1,228 @@
+internal import Glibc
+internal import LogAPI
+internal import NIOCore
+internal import Protobuf
+internal import RPC
+internal import Synchronization
+
+/// Runs a `MemberCore`: makes its calls in tasks beside the handlers, and hands its turns to the workers.
+final class MemberDriver: Sendable {
+  /// When a worker began its current record, in nanoseconds of uptime; `.max` while it has none.
+  final class BusyMark: Sendable {
+    let since = Atomic(UInt64.max)
+  }
+
+  /// A turn, with the conditions under which its next record may be started.
+  struct Grant {
+    let turn: GroupTurn
+    let deadline: NIODeadline
+    let interruptions: Int
+  }
+
+  private struct State {
+    var core: MemberCore
+    var tasks: [MemberCore.Call: Task<Void, Never>] = [:]
+    /// One for each worker.
+    var marks: [BusyMark] = []
+    /// Reads stay at one server until it fails.
+    var reader: RPCChannel?
+    var lostRecords: UInt64 = 0
+  }
+
+  /// After this time a worker reports its progress, so that it can be committed.
+  private static let maxTurn = TimeAmount.milliseconds(20)
+
+  let client: DistlogClient
+  /// That of the core, for workers to check without the lock.
+  let interruptions = Atomic(0)
+  private let join: JoinGroupRequest
+  private let options: GroupMember.Options
+  private let state: Monitor<State>
+
+  init(
+    _ client: DistlogClient, group: String, logs: [String], _ options: GroupMember.Options
+  ) throws(DistlogError) {
+    var join = JoinGroupRequest()
+    join.group = group
+    join.config = try options.group.config(logs: logs)
+    join.start = GroupStart(options.group.start)
+    join.memberName = Self.newName()
+    (self.client, self.join, self.options) = (client, join, options)
+    state = Monitor(State(core: MemberCore(join, options, concurrency: 1)))
+  }
+
+  private static func newName() -> String {
+    var bytes = [CChar](repeating: 0, count: Int(HOST_NAME_MAX) + 1)
+    gethostname(&bytes, bytes.count)
+    let host = String(validating: bytes.prefix { $0 != 0 }, as: UTF8.self) ?? ""
+    let random = String(UInt32.random(in: 0 ... .max), radix: 16)
+    return "\(LogName.isValid(host) ? host : "host")-\(getpid())-\(random)"
+  }
+
+  var lostRecords: UInt64 { state.read { $0.lostRecords } }
+
+  /// Returns a mark for each worker. Throws if the member has been started before.
+  func start(workers: Int) throws(DistlogError) -> [BusyMark] {
+    guard workers > 0 else {
+      throw .invalidArgument("the concurrency must be at least 1, not \(workers)")
+    }
+    let marks = (0..<min(workers, GroupBatch.maxSlots)).map { _ in BusyMark() }
+    let isFirst = state.read { state in
+      guard state.marks.isEmpty else { return false }
+      state.marks = marks
+      if state.core.result == nil {
+        state.core = MemberCore(join, options, concurrency: marks.count)
+      }
+      return true
+    }
+    guard isFirst else { throw .invalidArgument("a group member can be iterated or run only once") }
+    return marks
+  }
+
+  /// Waits for a turn. Returns nil when the member has left, which it also does if the task is cancelled.
+  func nextTurn() async throws(DistlogError) -> Grant? {
+    while !Task.isCancelled {
+      let (grant, hasEnded) = state.read { state in
+        let now = NIODeadline.now()
+        let (turn, actions) = state.core.beginTurn(at: now)
+        for action in actions { perform(action, &state) }
+        let deadline = min(now + Self.maxTurn, state.core.expiry)
+        let grant = turn.map {
+          Grant(turn: $0, deadline: deadline, interruptions: state.core.interruptions)
+        }
+        return (grant, state.core.result != nil)
+      }
+      if let grant { return grant }
+      if hasEnded { break }
+      _ = await state.wait { $0.core.offersTurn || $0.core.result != nil ? true : nil }
+    }
+    send(.stop(awaitsTurns: true, nil))
+    try await end()
+    guard !Task.isCancelled else { throw .cancelled }
+    return nil
+  }
+
+  /// Waits until the member has left, also in a cancelled task.
+  func end() async throws(DistlogError) {
+    try await Task { await state.wait { $0.core.result } }.value?.get()
+  }
+
+  /// - Parameter isResponse: whether the current task is that of a call. Those are cancelled under the same lock.
+  func send(_ event: MemberCore.Event, isResponse: Bool = false) {
+    let actions: [MemberCore.Action] = state.change { state in
+      guard !isResponse || !Task.isCancelled else { return [] }
+      let actions = state.core.handle(event, at: .now())
+      interruptions.store(state.core.interruptions, ordering: .relaxed)
+      for action in actions { perform(action, &state) }
+      return actions
+    }
+    for case .report(let event) in actions { report(event) }
+  }
+
+  func report(_ event: GroupMember.Event) { options.onEvent?(event) }
+
+  // MARK: - Calls
+
+  private func perform(_ action: MemberCore.Action, _ state: inout State) {
+    switch action {
+    case .join(let request):
+      begin(.join, &state) { [client] () throws(DistlogError) in
+        .assigned(try await client.callGroups(.join, request, isRepeatable: true), .join)
+      }
+    case .heartbeat(let request, let timeout):
+      begin(.heartbeat, &state) { () throws(DistlogError) in
+        .assigned(try await self.heartbeat(request, timeout: timeout), .heartbeat)
+      }
+    case .read(let request):
+      begin(.read, &state) { () throws(DistlogError) in .read(try await self.read(request)) }
+    case .commit(let request, let outputs):
+      begin(.commit, &state) { [client] () throws(DistlogError) in
+        let bytes = request.serialized(appending: outputs)
+        return .assigned(
+          try await client.callLeader(path: GroupMethod.commit.path, bytes, isRepeatable: true),
+          .commit)
+      }
+    case .describe(let request, let delay):
+      begin(.describe, after: delay, &state) { [client] () throws(DistlogError) in
+        .described(try await client.callGroups(.describe, request, isRepeatable: true))
+      }
+    case .leave(let request):
+      begin(.leave, &state) { [client] () throws(DistlogError) in
+        let _: LeaveGroupResponse = try await client.callGroups(.leave, request, isRepeatable: true)
+        return .left
+      }
+    case .timer(let delay): begin(.timer, after: delay, &state) { .timer }
+    case .cancel(let call): state.tasks.removeValue(forKey: call)?.cancel()
+    case .report(.recordsLost(_, let count, _)): state.lostRecords &+= max(count, 1)
+    case .report: break
+    }
+  }
+
+  /// - Parameter attempt: tries for the client's timeout. A member that follows its source repeats it through any outage.
+  ///   Others repeat it once, because the time may have passed while this process was suspended.
+  private func begin(
+    _ call: MemberCore.Call, after delay: TimeAmount = .zero, _ state: inout State,
+    _ attempt: @escaping @Sendable () async throws(DistlogError) -> MemberCore.Event
+  ) {
+    state.tasks[call] = Task.detached { [self] in
+      if delay > .zero { try? await Task.sleep(for: Duration(delay)) }
+      var failures = 0
+      while !Task.isCancelled {
+        do throws(DistlogError) {
+          return send(try await attempt(), isResponse: true)
+        } catch {
+          failures += 1
+          guard error.isTransient || error.isTokenExpired, options.follows || failures == 1,
+            self.state.read({ $0.core.isEstablished })
+          else { return send(.failed(call, error), isResponse: true) }
+          if failures == 1, !Task.isCancelled { report(.retrying(error)) }
+          try? await Task.sleep(
+            for: error.isTokenExpired ? CurrentToken.maxAge : .milliseconds(100))
+        }
+      }
+    }
+  }
+
+  private func heartbeat(
+    _ request: HeartbeatGroupRequest, timeout: TimeAmount
+  ) async throws(DistlogError) -> GroupAssignment {
+    let now = NIODeadline.now().uptimeNanoseconds
+    let oldest = state.read { $0.marks }.reduce(now) { min($0, $1.since.load(ordering: .relaxed)) }
+    var request = request
+    request.busyMs = UInt32(clamping: (now - oldest) / 1_000_000)
+    return try await client.callLeader(
+      path: GroupMethod.heartbeat.path, request.serialized(), isRepeatable: true,
+      longPoll: Duration(timeout))
+  }
+
+  private func read(_ request: ReadGroupRequest) async throws(DistlogError) -> GroupBatch {
+    let limit = ContinuousClock.now + client.configuration.timeout
+    let timeout = .milliseconds(request.waitMs) + client.configuration.timeout / 2
+    while true {
+      let channel = try await reader(before: limit)
+      let response: [UInt8]
+      do throws(RPCError) {
+        response = try await channel.unary(
+          GroupMethod.read.path, request.serialized(), timeout: timeout)
+      } catch {
+        let failure = DistlogError(error)
+        guard failure.isTransient else { throw failure }
+        state.read { $0.reader = nil }
+        _ = await client.seeds.moveOn(from: channel, failure)
+        try? await Task.sleep(for: failure.retryAfter ?? .milliseconds(50))
+        guard .now < limit, !Task.isCancelled else { throw failure }
+        continue
+      }
+      return try GroupBatch(response, answering: request)
+    }
+  }
+
+  private func reader(before limit: ContinuousClock.Instant) async throws(DistlogError)
+    -> RPCChannel
+  {
+    if let channel = state.read({ $0.reader }) { return channel }
+    let channel = try await client.seeds.reader(before: limit)
+    state.read { $0.reader = channel }
+    return channel
+  }
+}

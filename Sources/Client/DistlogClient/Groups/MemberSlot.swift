@@ -1,0 +1,114 @@
+internal import LogAPI
+
+/// A slot that a member owns: the records that wait, and how far they are read, handled and committed.
+///
+/// Invariant: committed <= handled <= read. Each record of the slot from `handled` to `read` is in `queue`.
+struct MemberSlot {
+  /// A position, with the number of records that this member has handled before it.
+  struct Mark {
+    var position: UInt64
+    var records = 0
+  }
+
+  /// The slot's waiting records of one response.
+  struct Share {
+    let batch: GroupBatch
+    /// Never empty.
+    var indices: ArraySlice<Int>
+  }
+
+  /// The steps of an attempt at a record of an isolated slot. No other record is handled from the first to the last.
+  enum Trial {
+    /// The commit that announces the attempt is in flight.
+    case announced
+    case granted
+    /// The record was handled or has failed, and that is not committed yet.
+    case finished
+  }
+
+  /// Most records that are handled ahead of the commits. After crashes, the server isolates a slot for that many.
+  static let maxUncommitted = 1000
+
+  /// What the server has last said.
+  var state: GroupSlot
+  /// New whenever the member starts again at the committed position, which it may do within one epoch.
+  let incarnation: Int
+  private(set) var committed: Mark
+  private(set) var handled: Mark
+  private(set) var read: UInt64
+  private(set) var wasRead = false
+  private(set) var queue: [Share] = []
+  private(set) var trial: Trial?
+  /// Why the record at `handled` has failed.
+  private(set) var failure: String?
+  /// Whether a commit that ends this epoch is in flight.
+  private(set) var isClosing = false
+  /// Progress beyond this position passes nothing of the source. Committing it would only cause more of it.
+  private var worthCommitting: UInt64 = 0
+
+  init(_ state: GroupSlot, incarnation: Int) {
+    self.state = state
+    self.incarnation = incarnation
+    committed = Mark(position: state.position)
+    handled = committed
+    read = state.position
+  }
+
+  var number: UInt32 { state.slot }
+  var isActive: Bool { !state.paused && !state.release && failure == nil && !isClosing }
+  var hasRecords: Bool { isActive && !queue.isEmpty }
+  var hasMoved: Bool { handled.position > committed.position }
+  var hasProgress: Bool { hasMoved && (committed.position < worthCommitting || state.isolated) }
+  /// Number of records that may be handled before the next commit has succeeded.
+  var credit: Int { Self.maxUncommitted - (handled.records - committed.records) }
+
+  /// - Parameter place: of this slot in the request.
+  mutating func receive(_ batch: GroupBatch, place: Int) {
+    guard failure == nil else { return }
+    let indices = batch.entriesBySlot[place]
+    wasRead = true
+    read = batch.summary.positions[place]
+    if !indices.isEmpty { queue.append(Share(batch: batch, indices: indices[...])) }
+    if !indices.isEmpty || batch.summary.shouldCommit { worthCommitting = read }
+    moveToNextRecord()
+  }
+
+  /// Counts the first records of the first share as handled, and with a `failure` the one after them as failed.
+  mutating func pass(_ count: Int, failure: String?) {
+    guard count > 0 || failure != nil else { return }
+    queue[0].indices.removeFirst(count)
+    if queue[0].indices.isEmpty { queue.removeFirst() }
+    handled.records += count
+    self.failure = failure
+    if trial == .granted { trial = .finished }
+    moveToNextRecord()
+  }
+
+  /// Takes back the success of a finished trial, whose announcement has committed the position of its record.
+  mutating func failTrial(_ error: String) {
+    (handled, read, queue, failure) = (committed, committed.position, [], error)
+  }
+
+  private mutating func moveToNextRecord() {
+    handled.position =
+      queue.first.map { $0.batch.entries[$0.indices[$0.indices.startIndex]].position } ?? read
+  }
+
+  func progress(to mark: Mark) -> GroupProgress {
+    var progress = GroupProgress()
+    (progress.slot, progress.epoch) = (number, state.epoch)
+    (progress.fromPosition, progress.toPosition) = (committed.position, mark.position)
+    return progress
+  }
+
+  mutating func sent(_ progress: GroupProgress) {
+    isClosing = progress.release || !progress.error.isEmpty
+    if progress.attempt { trial = .announced }
+  }
+
+  mutating func stored(upTo mark: Mark) {
+    committed = mark
+    if trial == .announced { trial = .granted }
+    if trial == .finished, mark.records == handled.records, failure == nil { trial = nil }
+  }
+}
