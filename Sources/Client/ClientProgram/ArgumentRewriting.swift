@@ -21,6 +21,7 @@ package enum ArgumentRewriting {
   private static let counts: Set = [
     "-n", "--max", "--lag", "--batch", "--rate", "--max-in-flight", "--in-flight", "--clients",
     "--kills", "--days", "--before", "--expect-offset", "--retention-records", "--records",
+    "--slots", "--max-attempts", "--concurrency",
   ]
   private static let switches: Set = ["--read-only", "--retain-for-cursors"]
   private static let limits: Set = [

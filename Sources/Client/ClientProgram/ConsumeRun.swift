@@ -13,6 +13,12 @@ package final class ConsumeRun {
     package var bytes: UInt64?
 
     package init() {}
+
+    func isReached(by summary: Summary) -> Bool {
+      if let records, summary.records >= records { return true }
+      if let bytes, summary.bytes >= bytes { return true }
+      return false
+    }
   }
 
   private let client: DistlogClient
@@ -114,13 +120,7 @@ package final class ConsumeRun {
     }
   }
 
-  private var isFull: Bool { isFull(summary) }
-
-  private func isFull(_ summary: Summary) -> Bool {
-    if let records = limits.records, summary.records >= records { return true }
-    if let bytes = limits.bytes, summary.bytes >= bytes { return true }
-    return false
-  }
+  private var isFull: Bool { limits.isReached(by: summary) }
 
   private func read(_ session: ConsumeSession) async throws {
     session.onReconnect = { [notes] error, _ in
@@ -170,7 +170,7 @@ package final class ConsumeRun {
       counted.records += 1
       counted.bytes += UInt64(record.value.count)
       if batch.log.isEmpty { counted.lastOffset = record.offset }
-      return !isFull(counted)
+      return !limits.isReached(by: counted)
     }
     return counted
   }

@@ -6,6 +6,7 @@ import Synchronization
 /// Names that a shell completes by asking the cluster, with the settings of the environment and the current context.
 enum Completion {
   static let cursors = live { try await $0.cursors().map(\.name) }
+  static let groups = live { try await $0.groups().map(\.name) }
   static let servers = live { try await $0.servers().servers.map(\.id) }
   static let contexts = CompletionKind.custom { _, _, _ in (try? Contexts().names()) ?? [] }
 

@@ -11,6 +11,7 @@ struct ConsumeCommand: Verb {
         distlog-client consume --from 100 --to 200
         distlog-client consume --from @-1h --format '%o %t %k %v'
         distlog-client consume --cursor billing --follow | ./billing
+        distlog-client consume orders --group billing --follow --exec ./bill
 
       Stops at the end of the log, unless you give --follow or --from latest. With --to OFFSET or --to @TIME, waits for \
       records that are not written yet. With --cursor, the cluster remembers what was printed, and the next run continues there; \
@@ -49,6 +50,7 @@ struct ConsumeCommand: Verb {
   var commitEvery: CommitInterval?
 
   @OptionGroup var reading: ReadingOptions
+  @OptionGroup(title: "Group") var membership: MembershipOptions
 
   func validate() throws {
     guard !follow || to == nil else {
@@ -57,11 +59,20 @@ struct ConsumeCommand: Verb {
     guard cursor != nil || commitEvery == nil else {
       throw ValidationError("--commit-every needs --cursor.")
     }
+    guard membership.group != nil else { return }
+    guard cursor == nil, to == nil || to == .end, reading.keyFilter == nil else {
+      throw ValidationError("--group excludes --cursor, --to and --key-filter.")
+    }
+    try membership.validate(with: reading)
   }
 
   @MainActor
   func run(_ context: VerbContext) async throws {
     let follows = follow || (from == .next && to == nil)
+    if let group = membership.group {
+      return try await membership.run(
+        group, from: from ?? .earliest, follows: follows, reading, context)
+    }
     try await reading.run(
       from: from ?? .earliest, to: follows ? nil : to ?? .end, context,
       cursor: cursor.map { ($0, commitEvery?.interval ?? .time(.seconds(1))) })

@@ -16,7 +16,7 @@ struct ReadingOptions: ParsableArguments {
       "Instead of --log: names of logs, or prefixes that end in *.", valueName: "log"))
   var logs: [String] = []
 
-  private var named: String? { logs.isEmpty ? log : logs.joined(separator: ",") }
+  var named: String? { logs.isEmpty ? log : logs.joined(separator: ",") }
 
   /// The names and prefixes if several logs are read; otherwise empty.
   @MainActor
@@ -104,7 +104,8 @@ struct ReadingOptions: ParsableArguments {
       (options, keeper) = try await client.resume(cursor.name, options, every: cursor.interval)
     }
     let run = ConsumeRun(
-      client: client, writer: try writer(context), limits: limits, keeper: keeper,
+      client: client, writer: try writer(context, isForSeveral: !options.logs.isEmpty),
+      limits: limits, keeper: keeper,
       output: context.output, notes: context.notes, interrupt: .shared)
     // Ctrl-C cancels this task, which ends the wait for the next batch.
     let reading = Task { [options] in try await run.run(options) }
@@ -140,10 +141,10 @@ struct ReadingOptions: ParsableArguments {
 
   /// `-o json` also prints records as JSON, unless --frame or --format is given.
   @MainActor
-  private func writer(_ context: VerbContext) throws -> RecordWriter {
+  func writer(_ context: VerbContext, isForSeveral: Bool) throws -> RecordWriter {
     // `validate` has already rejected a wrong format.
     if let format { return .format(try RecordFormat(format)) }
-    if frame == nil, !context.isJSON, try !several(context).isEmpty {
+    if frame == nil, !context.isJSON, isForSeveral {
       return .format(try RecordFormat("%l\t%v"))
     }
     return .framing(frame ?? (context.isJSON ? .json : .lines))

@@ -1,0 +1,128 @@
+import ArgumentParser
+import ClientProgram
+import DistlogClient
+import JSON
+import LogAPI
+
+struct GroupCommand: ParsableCommand {
+  static let configuration = CommandConfiguration(
+    commandName: "group", abstract: "Show and change consumer groups, whose members share logs.",
+    discussion: """
+        distlog-client consume orders --group billing --follow --exec ./bill
+        distlog-client group list
+        distlog-client group show billing
+
+      Records fall into slots by their keys, and each slot has one member. The first member creates the group. Without \
+      --follow, a member ends when the whole group has passed the records that were there at its start. The command of --exec \
+      gets the variables RECORD_LOG, RECORD_OFFSET, RECORD_KEY (empty unless it is text), RECORD_ATTEMPT, RECORD_SLOT and \
+      RECORD_EPOCH. If it fails, the record is retried, and only its slot waits.
+      """,
+    subcommands: [
+      GroupCreateCommand.self, GroupListCommand.self, GroupShowCommand.self, GroupResetCommand.self,
+      GroupSkipCommand.self, GroupDeleteCommand.self,
+    ])
+}
+
+struct GroupCreateCommand: Verb {
+  static let configuration = CommandConfiguration(
+    commandName: "create", abstract: "Create a group before its first member.",
+    discussion: """
+        distlog-client group create billing orders --dead-letter-log orders-failed
+        distlog-client group create audit 'orders-*' --by log --from latest
+      """)
+
+  enum Order: String, CaseIterable, ExpressibleByArgument { case key, log }
+
+  @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
+
+  @Argument(help: "The group's name.")
+  var name: String
+
+  @Argument(help: ArgumentHelp("Names of logs, or prefixes that end in *.", valueName: "log"))
+  var logs: [String]
+
+  @Option(
+    parsing: .unconditional,
+    help: ArgumentHelp(
+      "Start position: \(StartPosition.forms). (default: earliest)", valueName: "position"),
+    transform: StartPosition.read)
+  var from: StartPosition?
+
+  @Option(
+    help: ArgumentHelp(
+      "Most records in progress at a time, 1 to 1024. (default: 64)", valueName: "n"))
+  var slots: Int?
+
+  @Option(help: "What stays in order.")
+  var by = Order.key
+
+  @Flag(help: "Succeed if the group exists.")
+  var ifNotExists = false
+
+  @OptionGroup var settings: GroupSettings
+
+  func validate() throws {
+    guard (1...1024).contains(slots ?? 1) else {
+      throw ValidationError("--slots must be 1 to 1024.")
+    }
+  }
+
+  @MainActor
+  func run(_ context: VerbContext) async throws {
+    let (source, client) = (try SourceLogs(logs), try context.client())
+    var options = settings.options
+    options.start = try await source.start(from ?? .earliest, client)
+    options.slots = slots
+    options.ordersByLog = by == .log
+    let group = try await client.createGroup(
+      name, logs: source.logs, options, ifNotExists: ifNotExists)
+    try context.show(json: group.json.text, table: group.table)
+  }
+}
+
+struct GroupListCommand: Verb {
+  static let configuration = CommandConfiguration(
+    commandName: "list", abstract: "List the groups, with members and lag.",
+    discussion: "  distlog-client group list\n  distlog-client group list billing-")
+
+  @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
+
+  @Argument(help: "List only groups whose names start with this.")
+  var prefix = ""
+
+  @MainActor
+  func run(_ context: VerbContext) async throws {
+    let groups = try await context.client().groups(prefix: prefix)
+    var object = JSONObject()
+    object.set("groups", groups.map(\.json))
+    var table = Table([
+      ("NAME", .left), ("LOGS", .left), ("MEMBERS", .right), ("LAG", .right), ("BLOCKED", .right),
+      ("DEAD LETTERS", .right),
+    ])
+    for group in groups {
+      table.add([
+        group.name, group.logs.joined(separator: ","), "\(group.memberCount)",
+        DecimalText.grouped(group.lag),
+        "\(group.blockedSlots)", DecimalText.grouped(group.deadLetters),
+      ])
+    }
+    try context.show(json: object.text, table: table.text)
+  }
+}
+
+struct GroupShowCommand: Verb {
+  static let configuration = CommandConfiguration(
+    commandName: "show", abstract: "Show a group, its members, and the records that block it.",
+    discussion: "  distlog-client group show billing")
+
+  @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
+
+  @Argument(help: "The group's name.", completion: Completion.groups)
+  var name: String
+
+  @MainActor
+  func run(_ context: VerbContext) async throws {
+    let group = try await context.client().describeGroup(name)
+    try context.show(json: group.json.text, table: group.table)
+  }
+}

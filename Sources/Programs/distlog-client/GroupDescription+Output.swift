@@ -1,0 +1,114 @@
+import ClientProgram
+import DistlogClient
+import JSON
+import LogAPI
+
+extension GroupDescription {
+  private var durations: [(key: String, title: String, value: Duration)] {
+    [
+      ("retryDelayMs", "retry delay", options.retryDelay ?? .zero),
+      ("sessionMs", "session", options.session ?? .zero),
+      ("processingLimitMs", "processing limit", options.processingLimit ?? .zero),
+    ]
+  }
+
+  var json: JSONObject {
+    var object = JSONObject()
+    object.set("name", name)
+    object.set("logs", logs)
+    object.set("by", options.ordersByLog ? "log" : "key")
+    object.set("slotCount", options.slots ?? 0)
+    object.set("memberCount", memberCount)
+    object.set("lag", lag)
+    if let oldestWaiting { object.set("oldestWaiting", time: oldestWaiting) }
+    object.set("blockedSlots", blockedSlots)
+    object.set("deadLetters", deadLetters)
+    object.set("skipped", skipped)
+    object.set("lost", lost)
+    object.set("updated", time: updated)
+    if let log = options.deadLetterLog { object.set("deadLetterLog", log) }
+    object.set("maxAttempts", options.maxAttempts ?? 0)
+    for each in durations { object.set(each.key, Int((each.value / .milliseconds(1)).rounded())) }
+    guard !slots.isEmpty else { return object }
+    object.set("members", members.map(\.json))
+    object.set("slots", slots.map(\.json))
+    return object
+  }
+
+  var table: String {
+    var table = Table([("FIELD", .left), ("VALUE", .left)])
+    table.add(["name", name])
+    table.add(["logs", logs.joined(separator: ",")])
+    table.add(["slots", "\(options.slots ?? 0), by \(options.ordersByLog ? "log" : "key")"])
+    table.add(["members", "\(memberCount)"])
+    table.add(["lag", DecimalText.grouped(lag)])
+    if let oldestWaiting { table.add(["oldest waiting", CalendarTime.format(oldestWaiting)]) }
+    for (title, count) in [("dead letters", deadLetters), ("skipped", skipped), ("lost", lost)]
+    where count > 0 {
+      table.add([title, DecimalText.grouped(count)])
+    }
+    table.add(["committed", CalendarTime.format(updated)])
+    table.add(["dead-letter log", options.deadLetterLog ?? "none"])
+    table.add(["max attempts", "\(options.maxAttempts ?? 0)"])
+    for each in durations { table.add([each.title, DurationText.exact(each.value)]) }
+    return table.text + memberTable + blockerTable
+  }
+
+  private var memberTable: String {
+    var table = Table([("MEMBER", .left), ("SUBJECT", .left), ("SLOTS", .right)])
+    for member in members {
+      table.add([
+        member.name.isEmpty ? "\(member.id)" : member.name, member.subject, "\(member.slotCount)",
+      ])
+    }
+    return members.isEmpty ? "" : "\n" + table.text
+  }
+
+  private var blockerTable: String {
+    var table = Table([
+      ("BLOCKED SLOT", .right), ("LOG", .left), ("OFFSET", .right), ("ATTEMPTS", .right),
+      ("ERROR", .left),
+    ])
+    for slot in slots {
+      guard let blocker = slot.blocker else { continue }
+      table.add([
+        "\(slot.number)", blocker.log, "\(blocker.offset)", "\(blocker.attempts)", blocker.error,
+      ])
+    }
+    return slots.contains { $0.blocker != nil } ? "\n" + table.text : ""
+  }
+}
+
+extension GroupDescription.Member {
+  fileprivate var json: JSONObject {
+    var object = JSONObject()
+    object.set("id", id)
+    object.set("name", name)
+    object.set("subject", subject)
+    object.set("slotCount", slotCount)
+    return object
+  }
+}
+
+extension GroupDescription.Slot {
+  fileprivate var json: JSONObject {
+    var object = JSONObject()
+    object.set("slot", number)
+    if let owner { object.set("owner", owner) }
+    object.set("epoch", epoch)
+    object.set("position", position)
+    if let blocker { object.set("blockedBy", blocker.json) }
+    return object
+  }
+}
+
+extension GroupDescription.Blocker {
+  var json: JSONObject {
+    var object = JSONObject()
+    object.set("log", log)
+    object.set("offset", offset)
+    object.set("attempts", attempts)
+    object.set("error", error)
+    return object
+  }
+}
