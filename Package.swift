@@ -150,7 +150,8 @@ let programs: [Target] = [
     "distlog-sim",
     uses: "Raft", "Simulator", products: arguments),
   program(
-    "distlog-bench", uses: "Protobuf", "GRPCWire", "Metrics", "LogAPI", "CommitLog", "TLS", "RPC",
+    "distlog-bench",
+    uses: "Protobuf", "GRPCWire", "Metrics", "LogAPI", "CommitLog", "TLS", "RPC", "DistlogClient",
     products: nio + arguments),
 ]
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures clusters of three release servers on this machine, on loopback with mutual TLS, and writes a report with plots
-# to bench/out. Takes about eight minutes. Needs the release build and the certificates (`make bench` makes both).
+# to bench/out. Takes about nine minutes. Needs the release build and the certificates (`make bench` makes both).
 #
 #   scripts/bench.sh [PEERS]     PEERS: a folder with a NAME/run.sh for each other system, such as scripts/peers
 #
@@ -42,7 +42,7 @@ peer() { # <its run.sh>
   name=$(basename "$(dirname "$1")")
   step "$name"
   # Only the parts that measure rates: those that kill servers take minutes.
-  case $name in nats) parts=always,default ;; etcd) parts=put ;; transport) parts=grpc ;; esac
+  case $name in nats) parts=always,default,workers ;; etcd) parts=put ;; transport) parts=grpc ;; esac
   PARTS=$parts SIZES=128 CONC=1,64,256 BENCH_SECS=$seconds TMPDIR=$(realpath "$work") \
     timeout 900 "$1" </dev/null >"$out/peer-$name.csv" 2>"$out/peer-$name.log" &
   local script=$! status=0
@@ -110,5 +110,8 @@ references
 curves
 step 'memory, failover, readers beside writers, a log of 10 GiB'
 DISTLOG_BIN_DIR=$tools .tools/venv/bin/python Tests/ProcessTests/measure_targets.py --folder "$work" --json "$out/targets.json" >&2
+step 'consumer groups'
+DISTLOG_BIN_DIR=$tools .tools/venv/bin/python Tests/ProcessTests/measure_groups.py --folder "$work" --json "$out/groups.json" \
+  --peers "$out" >&2
 step 'done'
 python3 scripts/bench/report.py "$out"

@@ -110,7 +110,8 @@ def lines(results):
     yield line("written to all disks, pipelined", f"{stored:.0f} B", "480 B", stored < 480)
     rate = 1e6 / results.median(CALLERS, "serverMicrosecondsPerRecord")
     yield line("acknowledgements for each core of the servers, 256 callers", f"{rate:,.0f}/s", "75,000/s", rate >= 75_000)
-    yield from (line(*each) for each in json.loads((results.folder / "targets.json").read_text()))
+    for name in "targets.json", "groups.json":
+        yield from (line(*each) for each in json.loads((results.folder / name).read_text()))
 
 
 def table(head, rows, left):
@@ -134,9 +135,9 @@ def summary(results):
         f"Three servers on {results.rounds[0]['cores']} cores acknowledge {results.median(PIPELINED, 'recordsPerSecond'):,.0f} records a second, "
         f"each synced on a majority{f', {synced[best]:.1f} times as many as {best}' if best else ''}; "
         f"writes go on {next(each.figure for each in found if each.title.startswith('no acknowledgement'))} after the leader is killed; "
-        f"{sum(each.is_reached for each in found)} of {len(found)} targets are reached.")
+        f"{sum(bool(each.is_reached) for each in found)} of {sum(each.is_reached is not None for each in found)} targets are reached.")
     rows = [[each.title, each.figure, *(f"{each.ahead[system]:.1f} x" if system in each.ahead else "" for system in systems),
-             each.target, "yes" if each.is_reached else "no"] for each in found]
+             each.target, {True: "yes", False: "no", None: "not compared"}[each.is_reached]] for each in found]
     note = f"Medians of {len(results.rounds)} rounds; records have 128 bytes; CPU and disk are for one record."
     if systems:
         note += "\nA factor says how many times better distlog is than that system, which was measured once between them."
