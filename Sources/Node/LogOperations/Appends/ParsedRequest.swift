@@ -15,7 +15,10 @@ package struct ParsedRequest {
   package let bytes: Int
   /// Why the message is no request. `view` is empty then.
   var error: ProtobufError?
-  unowned(unsafe) var prepared: PreparedRequest?
+  /// Not `unowned(unsafe)`: with Swift 6.3, a nil in such a field makes an optional `ParsedRequest` read as nil.
+  fileprivate var owner: Unmanaged<PreparedRequest>?
+
+  var prepared: PreparedRequest? { owner?.takeUnretainedValue() }
 
   package init(view: ProduceRequestView = ProduceRequestView(), bytes: Int) {
     self.view = view
@@ -68,7 +71,7 @@ package final class PreparedRequest: @unchecked Sendable {
   /// The result of `prepare`. Valid as long as this object exists.
   package var parsed: ParsedRequest {
     var parsed = request
-    parsed.prepared = self
+    parsed.owner = .passUnretained(self)
     return parsed
   }
 
