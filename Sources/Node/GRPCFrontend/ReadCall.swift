@@ -9,12 +9,18 @@ protocol ReadReply {
 
   /// When a client that takes heartbeats gets its first position.
   var firstPosition: FirstPosition { get }
+  /// Whether the end of a unary call's wait also ends a scan.
+  var endsWhileReading: Bool { get }
   func send(_ batch: Source.Batch, on call: ServerCall)
   /// Sends a response without records.
   func sendPosition(of source: Source, isStalled: Bool, on call: ServerCall)
   /// Whether a call that ends without a further record gets a last position. Throws if such an end is an error.
   func endsWithPosition(_ source: Source) throws(OperationError) -> Bool
   func stalled(_ source: Source, after limit: Duration) -> Status
+}
+
+extension ReadReply {
+  var endsWhileReading: Bool { true }
 }
 
 /// After a lost connection, a start such as "earliest" could mean a later place. So a client learns early what it means.
@@ -92,7 +98,7 @@ final class ReadCall<Reply: ReadReply>: RunningRead {
     loop.timers.set(for: call, at: .now() + amount) { [weak self] in
       guard let self else { return }
       mayWait = false
-      if session.hasBegun { finishEmpty() }
+      if session.isWaiting || session.hasBegun && reply.endsWhileReading { finishEmpty() }
     }
   }
 

@@ -21,6 +21,13 @@ struct ResponseWriter {
     count += Varint.write(value, to: base + count)
   }
 
+  /// Begins a nested message of this size.
+  mutating func length(field: UInt64, _ bytes: Int) {
+    precondition(capacity - count >= 12, "a response exceeds its buffer of \(capacity) bytes")
+    count += Varint.write(field << 3 | 2, to: base + count)
+    count += Varint.write(UInt64(bytes), to: base + count)
+  }
+
   mutating func fixed64(field: UInt64, _ value: UInt64) {
     guard value != 0 else { return }
     precondition(capacity - count >= 10, "a response exceeds its buffer of \(capacity) bytes")

@@ -8,6 +8,7 @@ import Raft
 package struct CommittedLogs: Sendable {
   package let named: LogTable
   package let deletions: DeletionTable
+  package let groups: GroupTable
   /// Index of that entry.
   package let index: UInt64
   /// The default log's start and end. This server may lack the oldest records.
@@ -28,6 +29,7 @@ package struct CommittedLogs: Sendable {
   package init(_ state: borrowing ReplicatedState) {
     named = state.logs
     deletions = state.deletions
+    groups = state.groups
     index = state.position.index
     defaultStart = state.start.offset
     defaultEnd = state.tail.nextOffset

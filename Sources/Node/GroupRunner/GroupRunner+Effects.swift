@@ -10,6 +10,8 @@ import RPC
 extension GroupRunner {
   func carryOut(_ effects: [ReplicaEffect]) {
     guard !effects.isEmpty else { return }
+    let version = logsVersion
+    defer { if logsVersion != version { onCommit() } }
     links.announce(groupLevel: replica.latest.featureLevel)
     // Followers learn of a commit before clients do. But a forwarded answer has one more hop to go, so it leaves first.
     let delaysNotices = effects.contains(where: \.isForwardedAnswer)

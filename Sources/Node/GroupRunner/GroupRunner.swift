@@ -43,7 +43,7 @@ package final class GroupRunner: @unchecked Sendable {
   /// Called after a commit has changed the named logs with these ids; nil: any may have changed.
   private(set) var onLogsChange: @Sendable ([UInt64]?) -> Void = { _ in }
   /// Called after each commit, when `committedEnd` has its new value.
-  private var onCommit: @Sendable () -> Void = {}
+  private(set) var onCommit: @Sendable () -> Void = {}
   /// Called after `members()` has changed.
   private var onServersChange: @Sendable () -> Void = {}
 
@@ -121,8 +121,8 @@ package final class GroupRunner: @unchecked Sendable {
 
   /// Starts the replica, its timers and its links. Any thread.
   /// - Parameters:
-  ///   - onCommit: called on the event loop after records were committed.
-  ///   - onLogsChange: called after that, if named logs have changed.
+  ///   - onCommit: called on the event loop after entries were committed, and after `onLogsChange` for all of them.
+  ///   - onLogsChange: called if named logs have changed.
   ///   - onServersChange: called on the event loop after `members()` has changed.
   package func start(
     onCommit: @escaping @Sendable () -> Void = {},
@@ -134,6 +134,7 @@ package final class GroupRunner: @unchecked Sendable {
       self.onLogsChange = onLogsChange
       self.onServersChange = onServersChange
       committed(end: replica.committedEnd)
+      onCommit()
       // Without the pipe, turns are only less fair.
       _ = afterPoll.start { [weak self] in self?.endTurn() }
       connect()
@@ -148,7 +149,6 @@ package final class GroupRunner: @unchecked Sendable {
 
   func committed(end: UInt64) {
     view.publish(CommittedLogs(replica.applied), end: end)
-    onCommit()
   }
 
   /// Returns when `status` meets the condition, after `limit`, or when this server stops. Any thread.

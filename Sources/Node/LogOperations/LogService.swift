@@ -12,14 +12,16 @@ package final class LogService: Sendable {
     loops = eventLoops.map { ServiceLoop($0, core) }
   }
 
-  /// Wakes the consumers that wait for new records. Any thread.
+  /// Wakes the consumers that wait for new records. Call on the thread that applies entries, after `logsChanged`.
   package func committed() {
     for loop in loops { loop.logWaiters.committed() }
+    core.sourceWatch.committed()
   }
 
-  /// Wakes the consumers that wait for records of the named logs with these ids; nil: of any. Any thread.
+  /// Wakes the consumers that wait for records of the named logs with these ids; nil: of any. Call on the same thread.
   package func logsChanged(_ logs: [UInt64]?) {
     for loop in loops { loop.logWaiters.changed(logs) }
+    core.sourceWatch.changed(logs)
   }
 
   /// Sends the new list of servers to the clients that watch it. Any thread.

@@ -16,6 +16,8 @@ package final class LogServiceCore: Sendable {
   package let coldReads: ReaderThread
   /// Runs reads that must decode each record, on a separate thread.
   let scans: FilteredScan
+  let sourceWatch: SourceWatch
+  let sharedChunks = SharedChunks()
   package let validator: RequestValidator
   /// Returns the current time in nanoseconds since 1970.
   package let clock: @Sendable () -> UInt64
@@ -39,6 +41,7 @@ package final class LogServiceCore: Sendable {
     self.onWrite = onWrite
     self.runner = runner
     tracer = runner.tracer
+    sourceWatch = SourceWatch(runner)
     self.limits = limits
     self.clock = clock
     self.about = about

@@ -317,10 +317,3 @@ final class StreamRead {
     exchange.end()
   }
 }
-
-extension OperationError {
-  fileprivate static let stalled = OperationError(
-    .unavailable,
-    "this server gets no new records: it knows no leader, or its disk is full or hangs",
-    reason: "STALLED", retryAfter: .seconds(1))
-}

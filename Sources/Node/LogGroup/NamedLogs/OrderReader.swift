@@ -196,7 +196,7 @@ package final class OrderReader<D: Disk> {
   }
 
   /// The entry with the last deleted record of a log that starts at `start`, or a later one.
-  func index(before start: UInt64, of log: NamedLog?) throws(CommitLogError) -> UInt64 {
+  package func index(before start: UInt64, of log: NamedLog?) throws(CommitLogError) -> UInt64 {
     guard let log else {
       guard start > engine.firstOffset else { return engine.firstKeptIndex - 1 }
       do throws(CommitLogError) {
@@ -237,9 +237,11 @@ package final class OrderReader<D: Disk> {
   /// Passes records from `position` on to `take`, and advances `position`. Ends after the entry `last`, after about 1 MiB
   /// of entries, or when `take` does not take all. It returns how many records it has taken; nil: not even the lost ones.
   /// Throws `offsetTruncated` if `skipRemoved` is needed.
+  /// - Parameter passDeleted: gets the parts of deleted logs in segments, with the numbers of their records in the entry.
   package func read(
     _ position: inout OrderPosition, through last: UInt64, _ logs: Logs,
-    _ isWanted: (NamedLog?) -> Bool, take: (Found) -> Int?
+    _ isWanted: (NamedLog?) -> Bool, take: (Found) -> Int?,
+    passDeleted: (_ log: UInt64, _ index: UInt64, _ records: Range<Int>) -> Void = { _, _, _ in }
   ) throws(CommitLogError) {
     guard position.neededIndex <= logs.index else { return }
     if let checked = checked.take(), checked == (position, logs.index),
@@ -268,6 +270,7 @@ package final class OrderReader<D: Disk> {
           }
         } else {
           position.deletedAsOf = logs.index
+          passDeleted(part.log, header.index, before..<before + Int(part.recordCount))
         }
         before += Int(part.recordCount)
       }

@@ -58,11 +58,7 @@ struct OrderScan: Sendable {
 
   private func committed() -> (OrderReader<LinuxDisk>.Logs, index: UInt64, DeletionTable) {
     let logs = core.runner.logs
-    let start = max(logs.defaultStart, core.runner.log.offsets.lowerBound)
-    return (
-      .init(logs.named, index: logs.index, default: start..<max(start, logs.defaultEnd)),
-      logs.index, logs.deletions
-    )
+    return (.init(logs, core.runner), logs.index, logs.deletions)
   }
 
   /// Returns a function that tells whether the consumer gets a log's records. It remembers its last answer.
@@ -171,5 +167,13 @@ struct OrderScan: Sendable {
       records: [UInt8](run.bytes), log: name, logID: found.log?.id ?? 0, offsets: found.offsets,
       nextOffset: run.firstOffset + UInt64(run.count), lost: before == 0 ? found.lost : 0,
       position: found.position(after: before + run.count).token(core.runner))
+  }
+}
+
+extension OrderReader.Logs {
+  /// Without the records of the default log that this server lacks.
+  init(_ logs: CommittedLogs, _ group: any GroupAccess) {
+    let start = max(logs.defaultStart, group.log.offsets.lowerBound)
+    self.init(logs.named, index: logs.index, default: start..<max(start, logs.defaultEnd))
   }
 }

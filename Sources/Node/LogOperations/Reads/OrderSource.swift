@@ -19,6 +19,8 @@ package final class OrderSource: ReadSource {
   private var last = UInt64.max
   /// The result of a step, until it is delivered.
   private var scanned: OrderScan.Step?
+  /// Nil if the read stops at the end.
+  private var subscription: SourceWatch.Subscription?
 
   package init(
     _ request: OrderRequest, _ limits: BatchLimits, _ context: ReadContext
@@ -67,7 +69,12 @@ package final class OrderSource: ReadSource {
         throw .noSuchLog(name, field: "logs")
       }
     }
-    if scan.request.stopsAtEnd { last = logs.index }
+    if scan.request.stopsAtEnd {
+      last = logs.index
+    } else {
+      subscription = .init(
+        names: scan.selection.names, prefixes: scan.selection.prefixes, on: context.loop)
+    }
     return context.step(on: core.scans.thread) { [scan, rights = context.rights()] _ in
       Result { () throws(OperationError) -> (OrderPosition, PermittedLogs) in
         let permitted = PermittedLogs(scan.selection, rights)
@@ -93,8 +100,31 @@ package final class OrderSource: ReadSource {
   // MARK: - Reading
 
   package func refresh() throws(OperationError) -> Bool {
-    try checkHistory(in: core.runner.logs)
-    return false
+    try advance(in: core.runner.logs)
+  }
+
+  /// Moves past entries that need not be read. Returns whether new rules have to be reported.
+  @discardableResult
+  private func advance(in logs: CommittedLogs) throws(OperationError) -> Bool {
+    try checkHistory(in: logs)
+    // A step reports what new rules change. It needs an entry to read.
+    let hasNewRules =
+      position.rights != permitted?.fingerprint || permitted?.version != context.rights().version
+    skipUntouched(upTo: hasNewRules ? logs.index : logs.index + 1, logs)
+    return hasNewRules && position.neededIndex <= logs.index
+  }
+
+  /// Whether the position comes from a server that is ahead of this one.
+  private func isAhead(of logs: CommittedLogs) -> Bool { position.lastSeen > logs.index }
+
+  private func skipUntouched(upTo limit: UInt64, _ logs: CommittedLogs) {
+    guard let subscription, !isAhead(of: logs),
+      case let next = min(limit, subscription.skip(from: position.index)), next > position.index
+    else { return }
+    if position.reportedAsOf >= position.index - 1 {
+      position.reportedAsOf = max(position.reportedAsOf, next - 1)
+    }
+    (position.index, position.record) = (next, 0)
   }
 
   package func read(_ deliver: (OrderBatch) -> Void) throws(OperationError) -> ReadStep {
@@ -106,7 +136,7 @@ package final class OrderSource: ReadSource {
     }
     guard position.index <= last, let former = permitted else { return .finished }
     let logs = core.runner.logs
-    try checkHistory(in: logs)
+    try advance(in: logs)
     guard position.neededIndex <= logs.index else {
       let isOver = position.index > logs.index && scan.selection.areAllClosed(in: logs.named)
       return isOver ? .finished : .atEnd
@@ -122,10 +152,14 @@ package final class OrderSource: ReadSource {
   }
 
   package func wait(_ waiter: any TailWaiter) {
+    if let subscription, uncheckedHistory == nil, position.neededIndex == position.index {
+      return subscription.wait(waiter, from: position.neededIndex)
+    }
     context.loop.logWaiters.wait(waiter, for: LogWaiters.anyLog, past: position.neededIndex)
   }
 
   package func stopWaiting(_ waiter: any TailWaiter) {
+    subscription?.stopWaiting()
     context.loop.logWaiters.stopWaiting(waiter, for: LogWaiters.anyLog)
   }
 }

@@ -18,6 +18,8 @@ struct PermittedLogs: Sendable {
     fingerprint = rights.fingerprint(selection.names, selection.prefixes)
   }
 
+  var version: UInt64 { rights.version }
+
   func updated(to current: ObjectRights) -> PermittedLogs {
     current.version == rights.version ? self : PermittedLogs(selection, current)
   }

@@ -1,4 +1,5 @@
 import GroupAccess
+import LogAPI
 package import NIOCore
 
 package enum ReadEvent {
@@ -164,4 +165,11 @@ package final class ReadSession<Source: ReadSource>: TailWaiter, OpenCall {
     if let refusal = loop.core.memberRefusal { return fail(refusal) }
     onEvent?(.tick(now, isStalled: loop.isStalled))
   }
+}
+
+extension OperationError {
+  package static let stalled = OperationError(
+    .unavailable,
+    "this server gets no new records: it knows no leader, or its disk is full or hangs",
+    reason: "STALLED", retryAfter: .seconds(1))
 }

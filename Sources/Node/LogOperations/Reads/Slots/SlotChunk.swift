@@ -1,0 +1,88 @@
+import CommitLog
+import LogAPI
+import LogGroup
+import LogState
+
+/// All records of a group's source in a range of positions, with their slots. The members of the group share it.
+struct SlotChunk: Sendable {
+  struct Record {
+    let position: UInt64
+    /// Where it is in `bytes`.
+    let bytes: Range<UInt32>
+    let slot: UInt32
+    /// Its place in `logs`.
+    let log: UInt32
+  }
+
+  struct Log {
+    let id: UInt64
+    let name: String
+    /// Of its first record in the chunk.
+    let offset: UInt64
+  }
+
+  /// Deleted records.
+  struct Loss {
+    let positions: Range<UInt64>
+    /// Empty if it is not known.
+    let log: String
+    let cause: OrderGap.Cause
+    /// Whether each of the positions had a lost record.
+    var isExact = false
+  }
+
+  var positions: Range<UInt64>
+  var losses: [Loss] = []
+  /// About how many bytes were read for it, also of other logs.
+  var cost = 0
+  /// Invariant: the positions ascend.
+  private(set) var records: [Record] = []
+  private(set) var bytes: [UInt8] = []
+  private(set) var logs: [Log] = []
+  private var placeOfLog: [UInt64: UInt32] = [:]
+
+  init(_ positions: Range<UInt64>) { self.positions = positions }
+
+  var memoryBytes: Int {
+    512 + bytes.capacity + records.capacity * MemoryLayout<Record>.stride
+      + (logs.count + losses.count) * 96
+  }
+
+  /// Adds consecutive records, of which the first has `position`.
+  mutating func add(
+    _ run: RecordRun, at position: UInt64, of log: (id: UInt64, name: String), _ source: GroupSource
+  ) {
+    guard run.count > 0 else { return }
+    let place = placeOfLog[log.id] ?? UInt32(logs.count)
+    if place == logs.count {
+      placeOfLog[log.id] = place
+      logs.append(Log(id: log.id, name: log.name, offset: run.firstOffset))
+    }
+    if records.isEmpty { records.reserveCapacity(run.count) }
+    let logSlot = source.slot(ofLog: log.name)
+    var (start, number) = (UInt32(bytes.count), UInt64(0))
+    for stored in StoredRecords(run) {
+      let offset = run.firstOffset + number
+      guard let record = RecordView(stored: stored.content) else {
+        preconditionFailure("the verified record \(offset) of \(log.name) is malformed")
+      }
+      let end = start + UInt32(stored.field.count)
+      let slot = source.slot(key: record.key, offset: offset, logSlot: logSlot)
+      records.append(
+        Record(position: position + number, bytes: start..<end, slot: slot, log: place))
+      (start, number) = (end, number + 1)
+    }
+    bytes.append(contentsOf: run.bytes)
+    cost += run.bytes.count
+  }
+
+  /// The place in `records` of the first one at `position` or later.
+  func place(of position: UInt64) -> Int {
+    var (low, high) = (0, records.count)
+    while low < high {
+      let middle = (low + high) / 2
+      if records[middle].position < position { low = middle + 1 } else { high = middle }
+    }
+    return low
+  }
+}

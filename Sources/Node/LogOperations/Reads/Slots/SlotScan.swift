@@ -1,0 +1,174 @@
+import ClusterProtocol
+import CommitLog
+import GroupAccess
+import LogAPI
+import LogGroup
+import LogState
+import NIOCore
+
+/// Finds the chunks of a group's source: among the shared ones, or else in the log.
+struct SlotScan: Sendable {
+  /// Size of the records in a chunk of one log.
+  private static let chunkBytes = 256 << 10
+  /// What `OrderReader` reads at a time.
+  private static let orderStepBytes = 1 << 20
+
+  let source: GroupSource
+  let key: SharedChunks.Key
+  private let core: LogServiceCore
+  private let eventLoop: any EventLoop
+
+  init(_ group: ConsumerGroup, on loop: ServiceLoop) {
+    source = group.source
+    key = SharedChunks.Key(group: group.id, startedAsOf: group.startedAsOf)
+    (core, eventLoop) = (loop.core, loop.eventLoop)
+  }
+
+  /// A chunk that was scanned before, unless records of it were deleted since.
+  func shared(at position: UInt64) -> SlotChunk? {
+    guard let chunk = core.sharedChunks.chunk(at: position, of: key) else { return nil }
+    let isLive = chunk.logs.allSatisfy { core.log(id: $0.id)?.offsets.contains($0.offset) == true }
+    return isLive ? chunk : nil
+  }
+
+  /// Scans a source of one log. Nil if that needs the disk and must not block, or retention has just moved the start.
+  func scan(
+    _ log: LogHandle, from offset: UInt64, _ reader: RunBatcher, mayBlock: Bool
+  ) throws(OperationError) -> SlotChunk? {
+    var chunk = SlotChunk(offset..<max(offset, log.offsets.lowerBound))
+    guard chunk.positions.isEmpty else {
+      chunk.losses = [
+        .init(positions: chunk.positions, log: log.name, cause: .truncated, isExact: true)
+      ]
+      return chunk
+    }
+    var cursor = LogCursor(nextOffset: offset)
+    let limits = RunBatcher.Limits(
+      log: log.parts, offset: log.offsets.upperBound, records: .max, bytes: Self.chunkBytes)
+    do throws(CommitLogError) {
+      _ = try reader.read(&cursor, limits, mayBlock: mayBlock) { run in
+        chunk.add(run, at: run.firstOffset, of: (log.id, log.name), source)
+      }
+    } catch .offsetTruncated {
+      return nil
+    } catch {
+      throw core.failure(of: error)
+    }
+    chunk.positions = offset..<cursor.nextOffset
+    return share(chunk)
+  }
+
+  /// Scans whole entries of a source of several logs. Nil if retention or packing was faster. May wait for the disk.
+  func scan(from position: UInt64, _ reader: OrderReader<LinuxDisk>) throws(OperationError)
+    -> SlotChunk?
+  {
+    let committed = core.runner.logs
+    let logs = OrderReader<LinuxDisk>.Logs(committed, core.runner)
+    let first = max(1, GroupPosition.index(position))
+    let start = min(position, Self.position(first))
+    var place = OrderPosition(index: first)
+    var chunk = SlotChunk(start..<start)
+    var passed: [(log: UInt64, positions: Range<UInt64>)] = []
+    func pass(_ count: UInt64, of log: UInt64, before end: UInt64) {
+      if count > 0 { passed.append((log, end - count..<end)) }
+    }
+    func isWanted(_ log: NamedLog?) -> Bool { source.contains(log?.name ?? LogName.default) }
+    do throws(CommitLogError) {
+      _ = try reader.skipRemoved(&place, logs, isWanted)
+      try reader.read(&place, through: .max, logs, isWanted) { found in
+        let (before, id) = (found.position(after: 0), found.log?.id ?? 0)
+        let position = Self.position(before.index) + UInt64(before.record)
+        pass(found.lost, of: id, before: position)
+        chunk.add(found.run, at: position, of: (id, found.log?.name ?? LogName.default), source)
+        return found.run.count
+      } passDeleted: { log, index, records in
+        pass(
+          UInt64(records.count), of: log, before: Self.position(index) + UInt64(records.upperBound))
+      }
+      chunk.positions = start..<Self.position(place.index)
+      chunk.losses =
+        try losses(among: passed, committed) + removed(first..<place.index, committed, reader)
+    } catch .offsetTruncated {
+      return nil
+    } catch {
+      throw core.failure(of: error)
+    }
+    if place.index <= committed.index { chunk.cost = max(chunk.cost, Self.orderStepBytes) }
+    return share(chunk)
+  }
+
+  private func share(_ chunk: SlotChunk) -> SlotChunk? {
+    guard !chunk.positions.isEmpty else { return nil }
+    core.sharedChunks.add(chunk, of: key, on: eventLoop)
+    return chunk
+  }
+
+  /// The position before an entry.
+  static func position(_ index: UInt64) -> UInt64 { GroupPosition.of(index: index, record: 0) }
+
+  // MARK: - Losses in several logs
+
+  /// Those of the deleted records in segments that the source has lost since the group's start.
+  private func losses(
+    among passed: [(log: UInt64, positions: Range<UInt64>)], _ logs: CommittedLogs
+  ) -> [SlotChunk.Loss] {
+    guard !passed.isEmpty else { return [] }
+    let trimmed = Set(logs.deletions.logs(trimmedAfter: key.startedAsOf))
+    let deleted = Dictionary(
+      logs.deletions.logs(deletedAfter: key.startedAsOf).map { ($0.id, $0.name) }
+    ) { $1 }
+    return passed.compactMap { id, positions in
+      if let name = logs.name(of: id) {
+        return trimmed.contains(id)
+          ? .init(positions: positions, log: name, cause: .truncated) : nil
+      }
+      let isLoss =
+        deleted[id].map(source.contains) ?? (logs.deletions.forgotten.index > key.startedAsOf)
+      return isLoss ? .init(positions: positions, log: deleted[id] ?? "", cause: .logDeleted) : nil
+    }
+  }
+
+  /// The losses in entries that are packed or removed. There, any entry up to a log's last deleted record may have had some.
+  private func removed(
+    _ entries: Range<UInt64>, _ logs: CommittedLogs, _ reader: OrderReader<LinuxDisk>
+  ) throws(CommitLogError) -> [SlotChunk.Loss] {
+    let engine = core.runner.log.engine
+    let (first, end) = (entries.lowerBound, min(entries.upperBound, engine.firstIndex))
+    guard first < end else { return [] }
+    var losses: [SlotChunk.Loss] = []
+    func add(_ log: String, _ cause: OrderGap.Cause, through last: UInt64) {
+      guard last >= first, log.isEmpty || source.contains(log) else { return }
+      let positions = Self.position(first)..<Self.position(min(last, end - 1) + 1)
+      losses.append(.init(positions: positions, log: log, cause: cause))
+    }
+    let (deletions, since) = (logs.deletions, max(key.startedAsOf, first - 1))
+    if deletions.forgotten.index > since {
+      add("", .logDeleted, through: deletions.forgotten.lastIndex)
+    }
+    for log in deletions.logs(deletedAfter: since) {
+      add(log.name, .logDeleted, through: log.lastIndex)
+    }
+    for id in deletions.logs(trimmedAfter: since) {
+      guard let name = logs.name(of: id), source.contains(name) else { continue }
+      let log = logs.named[id: id]
+      let start = log?.offsets.lowerBound ?? logs.defaultStart
+      add(name, .truncated, through: try reader.index(before: start, of: log))
+    }
+    // After a snapshot, this server may lack records of whose deletion it does not know yet.
+    guard case let kept = engine.firstKeptIndex, first < kept else { return losses }
+    if engine.offsets.lowerBound > logs.defaultStart {
+      add(LogName.default, .truncated, through: kept - 1)
+    }
+    for log in logs.named.all
+    where source.contains(log.name) && core.runner.available(log) != log.offsets {
+      add(log.name, .truncated, through: kept - 1)
+    }
+    return losses
+  }
+}
+
+extension CommittedLogs {
+  fileprivate func name(of id: UInt64) -> String? {
+    id == 0 ? LogName.default : named[id: id]?.name
+  }
+}
