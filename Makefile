@@ -106,6 +106,7 @@ ci: ## what must pass before a change is merged
 simulations: # what the simulator does in CI
 	@$(MAKE) sim SEEDS=500 LENGTH=20
 	@$(MAKE) sim SEEDS=20 LENGTH=20 PROFILE=history
+	@$(MAKE) sim SEEDS=60 LENGTH=20 PROFILE=groups
 	@$(MAKE) sim SEEDS=100 LENGTH=20 MUTANTS=1
 	@echo $(FAILED_SEEDS) | xargs -n 1 -P 2 $(SIM_BUILD)/release/distlog-sim --seed
 	@echo $(FAILED_SHORT_SEEDS) | xargs -n 1 -P 2 $(SIM_BUILD)/release/distlog-sim --seconds 20 --seed

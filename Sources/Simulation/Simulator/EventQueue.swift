@@ -18,6 +18,7 @@ struct EventQueue {
     /// A client commits a position to the cursor. `isSecond`: right after another one.
     case cursor(isSecond: Bool)
     case namedLogs
+    case group
     /// A client's request times out if it is not answered yet.
     case timeout(operation: UInt64)
     case start(node: Int)

@@ -29,6 +29,15 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case history
   /// Small, unequal disks that fill up, another program that takes their space, and an operator who deletes logs.
   case space
+  /// A consumer group whose workers fail, under the faults of another profile: `GroupClients`.
+  case groups
+
+  /// Picks the faults of the servers for a run of `groups`.
+  static func underGroups(_ random: inout SeededRandom) -> Profile {
+    let choices =
+      allCases.filter { ![.calm, .history, .groups].contains($0) } + [.all, .all, .trims, .space]
+    return choices[random.below(choices.count)]
+  }
 
   /// Picks a profile by seed. Profiles that need a rare combination of faults are listed more than once.
   static func chosen(for seed: UInt64, _ random: inout SeededRandom) -> Profile {
@@ -48,10 +57,11 @@ extension Plan {
 
   /// Plans faults for `nodes` voters over `duration` nanoseconds. The last 4 s have no faults.
   init(_ profile: Profile, nodes: Int, duration: UInt64, random: inout SeededRandom) {
+    let profile = profile == .groups ? Profile.underGroups(&random) : profile
     var writer = PlanWriter(nodes: nodes, end: duration - 4 * Plan.second, random: random.fork())
     if writer.random.oneIn(5) { writer.plan.conditions.largestRecord = 256 << 10 }
     switch profile {
-    case .calm, .history: break
+    case .calm, .history, .groups: break
     case .net, .crash, .disk, .leader, .all: writer.independentFaults(profile)
     case .elections: writer.elections()
     case .figure8: writer.figure8()

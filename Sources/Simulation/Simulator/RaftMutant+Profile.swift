@@ -44,6 +44,7 @@ extension MutantName {
       .stateAheadCountsAsApplied:
       .space
     case .forwardsAgain: .net
+    case .groupIgnoresEpoch, .groupIgnoresStart, .groupRepeatAppends, .groupSkipsOnTakeover: .groups
     default: nil
     }
   }

@@ -141,6 +141,7 @@ extension LogChanges {
   /// The changes in an entry; none unless its kind can have some.
   init(of kind: FrameKind, _ body: [UInt8]) {
     self =
-      (kind == .logs || kind == .parts ? try? LogChanges(serialized: body) : nil) ?? LogChanges()
+      (kind == .logs || kind == .groups || kind == .parts ? try? LogChanges(serialized: body) : nil)
+      ?? LogChanges()
   }
 }

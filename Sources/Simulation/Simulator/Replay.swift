@@ -26,6 +26,7 @@ struct Replay {
   /// The cursor of the simulated clients; nil before its first commit.
   private(set) var cursor: CursorState?
   private var logs = ReplayedLogs()
+  private var group = ReplayedGroup()
   /// Whether the members come from an entry. If not, they are the initial members.
   private(set) var hasMembers = false
 
@@ -34,11 +35,13 @@ struct Replay {
   mutating func apply(_ entry: Oracle.Fingerprint, _ body: [UInt8], _ parts: [PartHeader] = []) {
     index += 1
     nextOffset = entry.baseOffset + UInt64(entry.count)
+    let changes = LogChanges(of: FrameKind(rawValue: entry.kind), body)
+    for change in changes.groups { group.apply(change) }
     switch FrameKind(rawValue: entry.kind) {
     case .data, .parts:
-      if !parts.isEmpty { logs.apply(LogChanges(of: .parts, body).changes, parts) }
+      if !parts.isEmpty { logs.apply(changes.changes, parts) }
       if entry.producer != 0 { note(entry, parts) }
-    case .logs: for change in LogChanges(of: .logs, body).changes { logs.apply(change) }
+    case .logs, .groups: for change in changes.changes { logs.apply(change) }
     case .producers:
       guard let body = try? ProducerEntry(serialized: body) else { return }
       let producer = Producer(id: body.id, epoch: body.epoch)
@@ -103,6 +106,7 @@ struct Replay {
     guard found?.revision == cursor?.revision, found?.nextOffset == cursor?.nextOffset else {
       return "the cursor differs"
     }
+    guard group.matches(state.groups[GroupJob.name]) else { return "the consumer group differs" }
     let table = state.producers.producers
     guard table.count == producers.count else {
       return "it has \(table.count) producers, not \(producers.count)"

@@ -61,7 +61,7 @@ struct NamedClients {
 }
 
 extension Simulation {
-  var hasNamedLogs: Bool { options.seed / 4 % 2 == 1 }
+  var hasNamedLogs: Bool { options.seed / 4 % 2 == 1 || verdict.profile == .groups }
 
   /// Lets one client of named logs do something.
   mutating func useNamedLogs() {
@@ -286,6 +286,7 @@ extension Simulation {
   // MARK: Reading
 
   private mutating func check(_ records: [Record], from offset: UInt64, of log: NamedLog) {
+    guard !GroupJob.owns(log.name) else { return }
     for (place, record) in records.enumerated() {
       let value = record.value.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
       guard record.offset == offset + UInt64(place),

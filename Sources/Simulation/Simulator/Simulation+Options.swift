@@ -37,6 +37,8 @@ extension Simulation {
     package var diskChecks = 0
     /// Number of acknowledged appends to named logs.
     package var namedAppends = 0
+    /// Number of checked outputs of the consumer group.
+    package var groupOutputs = 0
     package var backups = 0
     /// Number of times that damaged entries were replaced by copies from other nodes.
     package var repairs = 0
@@ -66,6 +68,7 @@ extension Simulation {
       return "seed \(seed), \(nodes) nodes, \(profile.rawValue): \(outcome); \(events) events, "
         + "\(faults) faults, \(elections) elections, \(acknowledged) of \(proposed) acknowledged, "
         + "\(namedAppends) appends to named logs, \(reads) reads, \(consumed) consumed, \(backups) backups, \(repairs) repairs, \(removals) damaged segments removed, \(diskChecks) disk checks, \(changes) membership changes, \(trims) log start moves, \(segments) segments removed, \(packed) packed, \(fetches) fetches, \(snapshots) snapshots, \(wipes) disks replaced, "
+        + (groupOutputs > 0 ? "\(groupOutputs) group outputs, " : "")
         + "trace \(String(traceHash, radix: 16))"
     }
   }

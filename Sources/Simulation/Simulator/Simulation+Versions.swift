@@ -15,7 +15,9 @@ extension Simulation {
   }
 
   /// Whether all nodes have the new version from the start, as in most runs with named logs: those need its feature level.
-  var startsUpgraded: Bool { hasFiniteDisks || hasNamedLogs && options.seed / 8 % 8 != 0 }
+  var startsUpgraded: Bool {
+    hasFiniteDisks || verdict.profile == .groups || hasNamedLogs && options.seed / 8 % 8 != 0
+  }
 
   /// Whether the previous version is 0.4, as in half of the runs. Version 0.4 does not know feature levels and refuses
   /// streams from a higher level. In the other runs the previous version stops at an entry of a higher level.

@@ -20,6 +20,8 @@ package struct Simulation {
   var nodes: [SimulatedNode]
   var workload: Workload
   var named: NamedClients
+  /// Nil outside the profile `groups`.
+  var group: GroupClients?
   /// Whether a node has sent a later snapshot than it should, because its earlier checkpoints were damaged.
   var hasLateSnapshots = false
   var now: UInt64 = 0
@@ -63,6 +65,7 @@ package struct Simulation {
     named = NamedClients(random: root.fork())
     let profile = options.profile ?? Profile.chosen(for: options.seed, &planRandom)
     self.options = options
+    group = profile == .groups ? GroupClients(seed: options.seed) : nil
     var plan =
       options.plan
       ?? Plan(profile, nodes: options.nodes, duration: options.duration, random: &planRandom)
@@ -99,6 +102,7 @@ package struct Simulation {
     }
     queue.add(.cursor(isSecond: false), at: 1_000_000_000)
     if hasNamedLogs { queue.add(.namedLogs, at: 1_000_000_000) }
+    if group != nil { queue.add(.group, at: 500_000_000) }
     queue.add(.progressCheck, at: Simulation.progressInterval)
     // A member that accepts its leader only in the last second has no time left to catch up.
     run(until: options.duration - Plan.second)
@@ -113,6 +117,7 @@ package struct Simulation {
       // A member with an old version learns only from the leader that it must be upgraded. Its restart begins the wait again.
       if hasMemberIgnoringLeader { run(until: lastStart + nonMembersTimeout) }
     }
+    waitForGroup()
     waitForSpace()
     waitForSlowReplication()
     (verdict.proposed, verdict.acknowledged) = counted
@@ -157,6 +162,7 @@ package struct Simulation {
     case .consumer(let consumer): consume(consumer)
     case .cursor(let isSecond): commitCursor(isSecond: isSecond)
     case .namedLogs: useNamedLogs()
+    case .group: useGroup()
     case .timeout(let operation): timeOut(operation)
     case .start(let node): if !nodes[node].isUp, !nodes[node].isUnrepairable { start(node) }
     case .crash(let node, let incarnation, let time): finishAmbush(node, incarnation, time)

@@ -46,6 +46,7 @@ struct Workload {
     case moveStart
     case initNamedProducer
     case cursor(CursorChange)
+    indirect case group(WorkerPool.Message)
   }
 
   var producers: [Producer]
@@ -233,6 +234,7 @@ extension Simulation {
       guard case .producer(let id, let epoch) = outcome, named.stamp == nil else { return }
       named.stamp = ProducerStamp(id: id, epoch: epoch, sequence: 0)
     case .cursor(let change)?: committedCursor(change, outcome)
+    case .group(let message)?: group?.answered(message, outcome, at: now)
     case .change?: if outcome == .done { verdict.changes += 1 }
     case .moveStart?, nil: break
     case let other?: oracle.fail("\(other) got the response of a command: \(outcome)")
@@ -339,7 +341,7 @@ extension Simulation {
     case .initProducer(let producer), .again(let producer, _):
       changeTarget(producer)
       answered(producer)
-    case .read, .change, .moveStart, .cursor, .initNamedProducer: break
+    case .read, .change, .moveStart, .cursor, .initNamedProducer, .group: break
     }
   }
 }

@@ -136,6 +136,10 @@ final class HistoryCluster {
     return inbox.answers[0].1
   }
 
+  func submit(_ batch: AppendBatch, to node: Node) {
+    carryOut(node, node.append(batch, at: instant))
+  }
+
   /// Carries out effects, and all that follow from them.
   private func carryOut(_ node: Node, _ first: [ReplicaEffect]) {
     func add(_ node: Node, _ new: [ReplicaEffect]) {

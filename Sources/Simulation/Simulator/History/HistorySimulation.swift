@@ -1,3 +1,4 @@
+import ClusterProtocol
 import CommitLog
 import LogGroup
 import LogState
@@ -13,6 +14,7 @@ final class HistorySimulation {
     /// Those of a bare majority, the leader's first.
     let disks: [SimulatedDisk]
     let contents: HistoryClients.Contents
+    let group: GroupChecker
   }
 
   private static let requestsPerRound = 50
@@ -20,6 +22,7 @@ final class HistorySimulation {
   private let options: Simulation.Options
   private let cluster: HistoryCluster
   private var clients: HistoryClients
+  private var group: GroupClients
   private var random: SeededRandom
   private var remains: [Remains] = []
 
@@ -28,6 +31,7 @@ final class HistorySimulation {
     var random = SeededRandom(seed: options.seed)
     cluster = HistoryCluster(mutant: options.mutant, random: random.fork())
     clients = HistoryClients(cluster, random: random.fork())
+    group = GroupClients(seed: options.seed)
     self.random = random
   }
 
@@ -51,10 +55,18 @@ final class HistorySimulation {
         }
         for _ in 0..<Self.requestsPerRound {
           try clients.act(&verdict)
+          try useGroup()
           cluster.tick()
         }
         if round % 2 == 0 { try save() }
       }
+      let last = try cluster.leader().applied.position.index
+      while !group.finish(through: last, at: cluster.now) {
+        try useGroup()
+        cluster.tick()
+      }
+      try checkGroup()
+      verdict.groupOutputs = group.checker.outputs
     } catch {
       verdict.breach = "\(error)"
     }
@@ -64,7 +76,36 @@ final class HistorySimulation {
     return verdict
   }
 
+  private func useGroup() throws {
+    guard let (leader, requests) = group.step(at: cluster.now, nodes: cluster.nodes) else { return }
+    for request in requests {
+      switch request {
+      case .append(let batch): cluster.submit(batch, to: leader)
+      case .command(let command, let message):
+        if let outcome = try cluster.request(command), let message {
+          group.answered(message, outcome, at: cluster.now)
+        }
+      }
+    }
+    try checkGroup()
+  }
+
+  private func checkGroup() throws {
+    let leader = try cluster.leader()
+    let (first, last) = (group.checker.index + 1, leader.applied.position.index)
+    var entries: [GroupChecker.Entry] = []
+    if first <= last {
+      try leader.engine.entries(from: first, through: last) {
+        entries.append(
+          GroupChecker.Entry(changes: LogChanges(of: $0.header.kind, $0.body), parts: $0.parts))
+      }
+    }
+    group.check(through: last, on: cluster.nodes) { entries[Int($0 - first)] }
+    if let breach = group.checker.breach { throw HistoryCluster.Breach(breach) }
+  }
+
   private func save() throws {
+    try checkGroup()
     let leader = try cluster.leader()
     var backup: [UInt8] = []
     leader.engine.noteCommitted(leader.applied.position.index)
@@ -73,7 +114,9 @@ final class HistorySimulation {
       leader.core.membership.quorum)
     for node in nodes where random.oneIn(2) { try node.checkpointAll() }
     remains.append(
-      Remains(backup: backup, disks: nodes.map { copy($0.engine.disk) }, contents: clients.contents)
+      Remains(
+        backup: backup, disks: nodes.map { copy($0.engine.disk) }, contents: clients.contents,
+        group: group.checker)
     )
   }
 
@@ -83,6 +126,7 @@ final class HistorySimulation {
     // The new machines' clocks may be a day behind.
     cluster.wallClock.jump(to: random.oneIn(8) ? -86_400_000_000_000 : 0)
     clients.contents = remains.contents
+    group.goBack(to: remains.group)
     try cluster.replaceServers(
       by: random.oneIn(2) ? [restore(remains.backup)] : recover(remains.disks.map(copy)))
   }

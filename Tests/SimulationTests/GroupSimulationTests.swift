@@ -1,0 +1,32 @@
+import Raft
+import Simulator
+import Testing
+
+@Suite struct GroupSimulationTests {
+  private func run(_ seed: UInt64, _ profile: Profile, _ mutant: RaftMutant? = nil)
+    -> Simulation.Verdict
+  {
+    var options = Simulation.Options(seed: seed)
+    (options.duration, options.profile, options.mutant) = (8_000_000_000, profile, mutant)
+    var simulation = Simulation(options)
+    return simulation.run()
+  }
+
+  @Test(arguments: [Profile.groups, .history])
+  func `a consumer group works under faults, the same way for the same seed`(_ profile: Profile) {
+    let verdict = run(6, profile)
+    #expect(verdict.breach == nil && verdict.groupOutputs > 20, "\(verdict)")
+    #expect(run(6, profile).description == verdict.description)
+  }
+
+  @Test(arguments: [
+    (RaftMutant.groupIgnoresEpoch, "two owners"), (.groupIgnoresStart, "out of order"),
+    (.groupRepeatAppends, "not once"), (.groupSkipsOnTakeover, "skipped"),
+  ])
+  func `each guarantee of a group has a mutant that violates it`(
+    _ mutant: RaftMutant, _ breach: String
+  ) {
+    #expect(
+      (1...20).contains { run($0, .groups, mutant).breach?.contains(": \(breach): ") == true })
+  }
+}
