@@ -29,6 +29,7 @@ data:
     p, root, *, truncate
     p, root, *, delete
     p, root, *, cursor
+    p, root, *, group
     p, root, *, cluster.read
     p, root, *, cluster.admin
     p, root, *, backup

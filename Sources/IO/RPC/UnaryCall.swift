@@ -44,6 +44,9 @@ package final class AsyncCall: ServerCallHandler {
   private var withdraw: (() -> Void)?
   /// Returns what a request is about, so that the rules are checked for that; see `ServerCall.refusal(on:)`.
   package var object: (UnsafeRawBufferPointer) -> String? = { _ in nil }
+  /// May take over a call whose task has succeeded, to end it later without counting as a task. It then returns what to call
+  /// if the call ends before.
+  package var respond: ((_ request: [UInt8], _ response: [UInt8], ServerCall) -> (() -> Void)?)?
 
   /// - Parameter doubt: statuses for a call that ends before its change is completed. nil: the call changes nothing.
   package init(_ doubt: UnknownOutcomeStatuses? = nil, serialized answer: @escaping Answer) {
@@ -88,14 +91,20 @@ package final class AsyncCall: ServerCallHandler {
   }
 
   private func start(_ request: [UInt8], on call: ServerCall, then done: @escaping () -> Void) {
-    let bound = NIOLoopBound((call: call, done: done), eventLoop: call.eventLoop)
+    let bound = NIOLoopBound((handler: self, call: call, done: done), eventLoop: call.eventLoop)
     work = Task { [answer] in
       // Many calls can end before their task begins.
       let result = Task.isCancelled ? nil : await answer(request)
       bound.eventLoop.execute {
-        let (call, done) = bound.value
-        // `finish` has no effect if the call has already ended.
-        if let result { call.finish(with: result) }
+        let (handler, call, done) = bound.value
+        if case .success(let response)? = result, call.isOpen,
+          let cancel = handler.respond?(request, response, call)
+        {
+          handler.withdraw = cancel
+        } else if let result {
+          // `finish` has no effect if the call has already ended.
+          call.finish(with: result)
+        }
         call.runFairly(done)
       }
     }

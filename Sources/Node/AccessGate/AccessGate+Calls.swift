@@ -20,6 +20,17 @@ extension AccessGate {
     }
   }
 
+  /// The access check for calls about consumer groups, whose objects are names of groups. The operations check the rights
+  /// on logs.
+  @Sendable package func groupRefusal(of call: ServerCall) -> Status? {
+    let (rights, action) = (rights(of: call), RequiredAction(.group))
+    guard rights.refusal(of: action) != nil else {
+      return rights.refusal(of: action, on: call.objects)
+    }
+    return rights.refusal(of: nil)
+      ?? .aclDenied(subject: rights.subject, action: Action.group.rawValue, object: "*")
+  }
+
   /// The caller that the call's access token identifies. If the call has no token: that of the client's certificate.
   private func rights(of call: ServerCall) -> CallerRights {
     if let own = call.tokenAuthorization as? CallerRights { return own }

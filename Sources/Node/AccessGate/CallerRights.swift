@@ -161,6 +161,8 @@ struct RequiredAction {
   /// The bits of these actions.
   let bits: UInt32
 
+  init(_ action: Action) { (actions, bits) = ([action], Self.bit(of: action)) }
+
   /// Returns nil if every caller may call the method.
   init?(of method: LogMethod) {
     guard !method.actions.isEmpty else { return nil }

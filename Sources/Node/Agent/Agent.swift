@@ -46,6 +46,9 @@ package final class Agent: Sendable {
   private let coldReads = DiskThread()
   private let scans = DiskThread()
   private let running = Mutex(Running())
+  private var groupService: GroupService {
+    GroupService(refusal: gate.groupRefusal, permits: gate.permits(_:action:on:))
+  }
   /// The pages of the HTTP ports.
   private var frontend: HTTPFrontend {
     let slow = configuration.slowRequest.map { TimeAmount($0) }
@@ -162,7 +165,8 @@ package final class Agent: Sendable {
   /// Opens the ports for clients and other servers. Returns the advertised address.
   private func listen(_ certificates: Certificates, segments: Int) async throws -> PeerAddress {
     let methods =
-      GRPCService.methods(of: slot, refusal: gate.refusal) + gate.methods + endpoint.methods
+      GRPCService.methods(of: slot, groups: groupService, refusal: gate.refusal) + gate.methods
+      + endpoint.methods
       + readiness.methods
       + (configuration.reflection ? try GRPCService.reflection() : [])
     try await ports.openForClients(certificates, methods, segments: segments, frontend.forClients)
@@ -170,7 +174,10 @@ package final class Agent: Sendable {
   }
 
   private func metricsText() async -> String {
-    await metrics.text(ports.rpc, running.withLock { $0.runner }, version: configuration.version)
+    let (runner, service) = running.withLock { ($0.runner, $0.service) }
+    let groups = await service?.core.groups.summaries(limit: GroupHealth.maxSeries) ?? []
+    return await metrics.text(ports.rpc, runner, version: configuration.version)
+      + GroupHealth.metrics(groups, at: wallClock())
   }
 
   private func serve(_ runner: GroupRunner) async {
@@ -191,7 +198,10 @@ package final class Agent: Sendable {
     endpoint.introduce(by: runner.answer)
     endpoint.offer(
       RaftEndpoint.Services(
-        run: { [gate] in await GRPCService.run($0, on: core, permits: gate.permits) },
+        run: { [gate, groupService] call in
+          if let result = await groupService.run(call, on: core) { return result }
+          return await GRPCService.run(call, on: core, permits: gate.permits)
+        },
         join: { await administrator.change($0).map { Status($0) } }))
     endpoint.attach(runner)
     runner.start(

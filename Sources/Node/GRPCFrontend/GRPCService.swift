@@ -31,12 +31,15 @@ package final class GRPCService: Sendable {
   }
 
   /// The methods to register with the RPC server.
-  /// - Parameter refusal: returns the access check for calls to a method; see `RPCMethod.refusal`.
+  /// - Parameters:
+  ///   - groups: without it, consumer groups are not served.
+  ///   - refusal: returns the access check for calls to a method; see `RPCMethod.refusal`.
   package static func methods(
-    of operations: LogServiceSlot, refusal: (LogMethod) -> @Sendable (ServerCall) -> Status?
+    of operations: LogServiceSlot, groups: GroupService? = nil,
+    refusal: (LogMethod) -> @Sendable (ServerCall) -> Status?
   ) -> [RPCMethod] {
     let slot = Slot(operations)
-    return LogMethod.allCases.filter { !$0.isAboutAccess }.map { method in
+    let ofLogs = LogMethod.allCases.filter { !$0.isAboutAccess }.map { method in
       let refusal = refusal(method)
       return RPCMethod(
         path: method.path, shape: method.shape,
@@ -49,6 +52,31 @@ package final class GRPCService: Sendable {
         return service.start(method, call)
       }
     }
+    guard let groups else { return ofLogs }
+    return ofLogs
+      + GroupMethod.allCases.map { method in
+        RPCMethod(
+          path: method.path, shape: .unary, maxMessageBytes: method == .commit ? nil : 64 << 10,
+          refusal: groups.refusal
+        ) { call in
+          slot.service?.start(method, call, groups)
+            ?? RejectedCall(Status(OperationError.notReady), call)
+        }
+      }
+  }
+
+  private func start(_ method: GroupMethod, _ call: ServerCall, _ groups: GroupService)
+    -> any ServerCallHandler
+  {
+    if let tracer = core.tracer, method != .heartbeat {
+      call.beginSpan(tracer, server: core.about.advertisedAddress)
+    }
+    if let refusal = clusterRefusal(call) ?? core.memberRefusal.map({ Status($0) }) {
+      return RejectedCall(refusal, call)
+    }
+    let loop = loop(of: call)
+    return loop.operations.isDraining
+      ? RejectedCall(.stopping, call) : groups.start(method, loop, call)
   }
 
   /// The methods that describe the API to clients such as grpcurl.

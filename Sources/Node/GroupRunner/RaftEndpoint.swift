@@ -101,7 +101,7 @@ package final class RaftEndpoint: Sendable {
           ForwardedAppendsCall(runner, call, self, permits)
         }
       },
-      method(.call, maxBytes: 128 << 10) { [self] call in
+      method(.call, maxBytes: 5 << 20) { [self] call in
         services.withLock { $0 }.map { services in
           admit(call) { runner, _ in
             AsyncCall(

@@ -93,6 +93,7 @@ package struct ReplicaOpener: Sendable {
     settings.freeSpace = configuration.freeSpace
     settings.retainsForCursors = configuration.retainsForCursors
     settings.maxBytesForCursors = UInt64(configuration.maxBytesForCursors)
+    settings.groupLimits = configuration.groupLimits
     settings.mayCreate = configuration.createsLogs ? mayCreate : nil
     settings.promotionDelay = configuration.promotionDelay.nanoseconds
     settings.maxUncommittedBytes = min(settings.maxUncommittedBytes, configuration.memoryBytes / 4)

@@ -14,6 +14,7 @@ package final class LogService: Sendable {
 
   /// Wakes the consumers that wait for new records. Call on the thread that applies entries, after `logsChanged`.
   package func committed() {
+    core.assignments.committed()
     for loop in loops { loop.logWaiters.committed() }
     core.sourceWatch.committed()
   }
@@ -31,6 +32,7 @@ package final class LogService: Sendable {
 
   /// Ends the open streams. Requests that were accepted before still get their responses. Any thread.
   package func drain() {
+    core.assignments.drain()
     for loop in loops { loop.eventLoop.execute { loop.drain() } }
   }
 

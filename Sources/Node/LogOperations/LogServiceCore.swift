@@ -24,6 +24,9 @@ package final class LogServiceCore: Sendable {
   /// Nil if tracing is off.
   package let tracer: Tracer?
   let cursorRate = CursorRateLimit()
+  /// For changes of groups without records.
+  let groupRate = CursorRateLimit()
+  package let assignments: AssignmentWatch
   /// Called with the times that a batch of write requests took, when its outcome is known. Runs on the event loop that
   /// received the batch.
   let onWrite: @Sendable (WriteTimes) -> Void
@@ -40,6 +43,7 @@ package final class LogServiceCore: Sendable {
   ) {
     self.onWrite = onWrite
     self.runner = runner
+    assignments = AssignmentWatch(runner)
     tracer = runner.tracer
     sourceWatch = SourceWatch(runner)
     self.limits = limits

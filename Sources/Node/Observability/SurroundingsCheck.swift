@@ -3,7 +3,7 @@ import GroupAccess
 package import GroupRunner
 import Synchronization
 
-/// Raises an alarm if the access rules differ between servers. Checks at the start and every 10 s.
+/// Raises an alarm if the access rules differ between servers, or a record blocks a group. Checks at the start and every 10 s.
 package struct SurroundingsCheck {
   private static let interval = Duration.seconds(10)
 
@@ -32,6 +32,8 @@ package struct SurroundingsCheck {
       let alarm = rulesAlarm(now.intersection(differing))
       differing = now
       alarms.replace(.otherServers, with: alarm.map { [$0] } ?? [])
+      let blocked = runner.isLeader ? GroupHealth.alarm(runner.logs.groups) : nil
+      alarms.replace(.groups, with: blocked.map { [$0] } ?? [])
       try? await Task.sleep(for: Self.interval)
     }
   }

@@ -94,6 +94,7 @@ package struct AgentConfiguration: Sendable {
   package var httpOrigins: [String]
   package var streamsPerConnection = 256
   package var consumerStall: Duration
+  package var groupLimits = GroupLimits()
   package var reflection: Bool
   package var logLevel: Logger.Level
   /// Time after which a finished call is logged as slow; nil: never.
@@ -194,6 +195,8 @@ package struct AgentConfiguration: Sendable {
       values["limits.memoryBytes"].text.isEmpty
       ? MachineMemory.share : try read.size("limits.memoryBytes", (64 << 20)...(1 << 40))
     connections = try read.integer("limits.connections", 1...1_000_000)
+    groupLimits.groupsPerSubject = try read.integer("limits.groupsPerSubject", 0...10_000)
+    groupLimits.membersPerSubject = try read.integer("limits.membersPerSubject", 0...100_000)
     consumerStall = try read.duration("limits.consumerStall", .seconds(1))
     reflection = try read.choice("rpc.reflection", Switch.self) == .on
     logLevel = try read.choice("log.level", Logger.Level.self)

@@ -77,6 +77,8 @@ extension Setting {
     limits.connections          | 10000          | Maximum number of client connections.
     limits.httpConnections      | 4096           | Maximum number of connections to listen.http; at most a quarter of the limit of open files.
     limits.streamsPerConnection | 256            | Deprecated. Maximum open calls per connection.
+    limits.groupsPerSubject     | 0              | Most consumer groups that one subject may create; 0 = no limit.
+    limits.membersPerSubject    | 0              | Most members that one subject may have in all consumer groups; 0 = no limit.
     limits.consumerStall        | 10min          | Close a stream whose client reads nothing for this long.
     rpc.reflection              | on             | gRPC server reflection, on or off.
     log.level                   | info           | Log only messages of at least this level: trace, debug, info, notice, warning, error or critical.

@@ -106,6 +106,10 @@ struct ServerOptions: ParsableArguments {
   var limitsMemoryBytes: String?
   @Option(name: .long, help: help("limits.connections"))
   var limitsConnections: String?
+  @Option(name: .long, help: help("limits.groupsPerSubject"))
+  var limitsGroupsPerSubject: String?
+  @Option(name: .long, help: help("limits.membersPerSubject"))
+  var limitsMembersPerSubject: String?
   @Option(name: .long, help: help("limits.consumerStall"))
   var limitsConsumerStall: String?
   @Option(name: .long, help: help("rpc.reflection"))
@@ -150,6 +154,8 @@ struct ServerOptions: ParsableArguments {
       "raft.heartbeat": raftHeartbeat, "limits.messageBytes": limitsMessageBytes,
       "limits.streamsPerConnection": limitsStreamsPerConnection,
       "limits.memoryBytes": limitsMemoryBytes, "limits.connections": limitsConnections,
+      "limits.groupsPerSubject": limitsGroupsPerSubject,
+      "limits.membersPerSubject": limitsMembersPerSubject,
       "limits.consumerStall": limitsConsumerStall, "rpc.reflection": rpcReflection,
       "log.level": logLevel,
       "listen.http": listenHttp, "listen.health": listenHealth, "tls.clientAuth": tlsClientAuth,

@@ -17,7 +17,9 @@ package struct LogCommands: Sendable {
     let rights = requester.rights(Request.method, on: command.object)
     try rights.check()
     try checkImplied(command, requester)
-    return try await anywhere(Request.method, command.serialized(), requester, rights) {
+    return try await anywhere(
+      Request.method.path, command.serialized(), mayForward: requester.mayForward, rights
+    ) {
       () throws(OperationError) in
       try await command.run(on: core, by: rights)
     } decode: { response throws(OperationError) in
@@ -33,7 +35,8 @@ package struct LogCommands: Sendable {
   ) async throws(OperationError) -> [UInt8] {
     if method == .updateLog { try checkImplied(decode(request) as UpdateLogRequest, requester) }
     let rights = requester.rights(method, on: request.withUnsafeBytes(method.log))
-    return try await anywhere(method, request, requester, rights) { () throws(OperationError) in
+    return try await anywhere(method.path, request, mayForward: requester.mayForward, rights) {
+      () throws(OperationError) in
       try await runHere(method, request, by: rights)
     } decode: {
       $0
@@ -62,8 +65,8 @@ package struct LogCommands: Sendable {
     try requester.rights(method, on: command.object).check()
   }
 
-  private func anywhere<Response>(
-    _ method: LogMethod, _ request: @autoclosure () -> [UInt8], _ requester: Requester,
+  func anywhere<Response>(
+    _ path: String, _ request: @autoclosure () -> [UInt8], mayForward: Bool,
     _ rights: CallRights, here: () async throws(OperationError) -> Response,
     decode: ([UInt8]) throws(OperationError) -> Response
   ) async throws(OperationError) -> Response {
@@ -71,14 +74,14 @@ package struct LogCommands: Sendable {
     while true {
       let refusal: OperationError
       do { return try await here() } catch { refusal = error }
-      guard requester.mayForward, refusal.report.isFromNonLeader, .now < end, !Task.isCancelled
+      guard mayForward, refusal.report.isFromNonLeader, .now < end, !Task.isCancelled
       else { throw refusal }
       let rest = ContinuousClock.now.duration(to: end)
       await core.runner.wait(within: TimeAmount(rest)) { $0.leader != nil }
       // The caller may have lost its rights while it waited.
       try rights.check()
       switch await core.runner.runOnLeader(
-        ForwardedCall(method.path, request(), by: rights.subject))
+        ForwardedCall(path, request(), by: rights.subject))
       {
       case .success(let response)?: return try decode(response)
       // An older version runs no calls for other servers. The client has to ask it itself.
@@ -126,8 +129,7 @@ package struct LogCommands: Sendable {
     return core.servers(includeLearners: true).serialized()
   }
 
-  private func decode<Request: ProtobufMessage>(_ bytes: [UInt8]) throws(OperationError) -> Request
-  {
+  func decode<Request: ProtobufMessage>(_ bytes: [UInt8]) throws(OperationError) -> Request {
     do { return try Request(serialized: bytes) } catch {
       throw .undecodable(Request.descriptorName, error)
     }

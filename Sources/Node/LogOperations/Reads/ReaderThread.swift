@@ -46,9 +46,24 @@ package final class ReaderThread: Sendable {
       let value = UncheckedBox(work(job))
       eventLoop.execute { box.value(value.value) }
     }
+    enqueue(job, for: client)
+    return job
+  }
+
+  /// Runs `work` on this thread, and returns its result.
+  func run<Value: Sendable>(for client: String, _ work: @escaping @Sendable () -> Value) async
+    -> Value
+  {
+    await withCheckedContinuation { caller in
+      let job = Job()
+      job.put { caller.resume(returning: work()) }
+      enqueue(job, for: client)
+    }
+  }
+
+  private func enqueue(_ job: Job, for client: String) {
     waiting.withLock { $0.append(job, of: Array(client.utf8)) }
     thread.run { [self] in waiting.withLock { $0.popFirst() }?.run() }
-    return job
   }
 }
 

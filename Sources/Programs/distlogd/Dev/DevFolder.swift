@@ -206,6 +206,7 @@ final class DevFolder {
     p, root, *, truncate
     p, root, *, delete
     p, root, *, cursor
+    p, root, *, group
     p, root, *, cluster.read
     p, root, *, cluster.admin
     p, root, *, backup

@@ -236,11 +236,3 @@ package final class SlotSource: ReadSource {
     subscription?.stopWaiting()
   }
 }
-
-extension OperationError {
-  package static func noSuchGroup(_ name: String) -> Self {
-    OperationError(
-      .notFound, "no group \"\(name)\": its first member creates it", reason: "GROUP_NOT_FOUND",
-      metadata: [("group", name)])
-  }
-}

@@ -1,0 +1,297 @@
+import ClusterProtocol
+import CommitLog
+import GroupAccess
+import LogAPI
+import LogGroup
+import LogState
+import Protobuf
+
+/// One request about a group, on the leader: checks the caller's rights, reads what the coordinator needs from the disk, and
+/// submits the command.
+struct GroupChanges {
+  /// A commit takes no further dead letters after this many bytes. The others fail once more.
+  private static let maxLetterBytes = 4 << 20
+
+  let core: LogServiceCore
+  /// A valid name, for which the caller has the action `group`.
+  let name: String
+  let caller: GroupCaller
+
+  func run(_ method: GroupMethod, _ request: [UInt8]) async throws(OperationError) -> [UInt8] {
+    guard core.runner.isLeader else { throw OperationError(core.runner.changeRefusal) }
+    let commands = core.commands
+    switch method {
+    case .join: return try await join(commands.decode(request)).serialized()
+    case .heartbeat:
+      let beat: HeartbeatGroupRequest = try commands.decode(request)
+      // Without rights to check, it does not wait behind queued commands while its session runs out.
+      return try await assignment(
+        submit(.heartbeat(member: beat.memberID, busyMs: beat.busyMs), by: nil)
+      ).serialized()
+    case .commit:
+      let parsed = request.withUnsafeBytes { bytes in
+        Result { () throws(OperationError) in try ParsedCommit(bytes, core.validator) }
+      }
+      return try await commit(parsed.get()).serialized()
+    case .leave:
+      let leave: LeaveGroupRequest = try commands.decode(request)
+      _ = try await submit(.leave(member: leave.memberID), by: caller.require([], in: name))
+      return LeaveGroupResponse().serialized()
+    case .create:
+      let create: CreateGroupRequest = try commands.decode(request)
+      let outcome = try await define(create.config, create.start, existing: find()) {
+        .create($0, ifNotExists: create.ifNotExists)
+      }
+      return try await info(outcome).serialized()
+    case .reset: return try await info(reset(commands.decode(request))).serialized()
+    case .skip: return try await info(skip(commands.decode(request))).serialized()
+    case .delete:
+      let group = try await existing()
+      let rights = try caller.require(group.source.patterns.map { ("cursor", $0) }, in: name)
+      _ = try await submit(.delete, to: group, by: rights)
+      return DeleteGroupResponse().serialized()
+    case .read, .describe, .list:
+      throw OperationError(.unimplemented, "\(method.path) changes nothing")
+    }
+  }
+
+  // MARK: Creating and joining
+
+  private func join(_ request: JoinGroupRequest) async throws(OperationError) -> GroupAssignment {
+    guard request.memberName.isEmpty || LogName.isValid(request.memberName) else {
+      throw .invalid("member_name", "a member name has \(LogName.rule)")
+    }
+    let group = try await find()
+    guard request.groupID == 0 || request.groupID == group?.id else { throw .noSuchGroup(name) }
+    let outcome = try await define(request.config, request.start, existing: group) {
+      var join = GroupJoin($0, memberName: request.memberName)
+      if request.maxUncommitted > 0 { join.maxUncommitted = request.maxUncommitted }
+      return .join(join)
+    }
+    return try assignment(outcome)
+  }
+
+  /// Submits an action that creates the group if it does not exist.
+  private func define(
+    _ config: GroupConfig?, _ start: GroupStart?, existing: ConsumerGroup?,
+    _ action: (GroupDefinition) -> GroupRequest.Action
+  ) async throws(OperationError) -> GroupOutcome {
+    var definition = try GroupDefinition(config ?? GroupConfig(), existing: existing)
+    let logs = core.runner.logs.named
+    var origin = definition.origin
+    origin.log = logs[origin.logs[0]]?.id ?? 0
+    let source = GroupSource(origin)
+    let letters = [definition.settings.deadLetterLog, existing?.settings.deadLetterLog ?? ""].first
+    { !$0.isEmpty }
+    let rights = try caller.require(
+      source.rights + (letters.map { [("produce", $0)] } ?? []), in: name)
+    func isMissing(_ log: String) -> Bool { !LogName.isDefault(log) && logs[log] == nil }
+    if let letters, isMissing(letters),
+      LogName.isReserved(letters) || !caller.permits("create", letters)
+    {
+      throw .noSuchLog(letters, field: "config.dead_letter_log")
+    }
+    if existing == nil {
+      try caller.require(source.rights(toHold: logs), in: name)
+      if let log = source.names.sorted().first(where: isMissing) {
+        throw .noSuchLog(log, field: "config.logs")
+      }
+      (definition.position, definition.asOf) = try await position(of: start, in: source)
+    }
+    let outcome = try await submit(action(definition), to: existing, by: rights)
+    if let letters, isMissing(letters), letters == outcome.group?.settings.deadLetterLog {
+      var create = CreateLogRequest()
+      (create.name, create.ifNotExists) = (letters, true)
+      // Only now, so that a refused request leaves no log behind.
+      _ = try await create.run(on: core, by: caller.require([("create", letters)], in: name))
+    }
+    return outcome
+  }
+
+  private func position(
+    of start: GroupStart?, in source: GroupSource
+  ) async throws(OperationError) -> (UInt64, asOf: UInt64) {
+    let start = start ?? GroupStart()
+    guard [.offset, .earliest, .next, .timestamp].contains(start.start) else {
+      throw .invalid(
+        "start.start", "must be START_OFFSET, START_EARLIEST, START_NEXT or START_TIMESTAMP")
+    }
+    guard start.offset == 0 || start.start == .offset && source.log != nil else {
+      throw .invalid("start.offset", "needs START_OFFSET, and a source of one log")
+    }
+    guard start.timestampUnixNano == 0 || start.start == .timestamp else {
+      throw .invalid("start.timestamp_unix_nano", "needs START_TIMESTAMP")
+    }
+    let (position, index) = try await core.lookUp(in: source, for: caller.subject) {
+      (lookup) throws(CommitLogError) -> (UInt64, UInt64) in
+      let index = lookup.state.index
+      if start.start == .timestamp {
+        return (try lookup.position(at: start.timestampUnixNano), index)
+      }
+      return (start.start == .next ? lookup.end : try lookup.start(), index)
+    }
+    guard start.offset == 0 || start.offset >= position else {
+      throw .offsetTruncated(offset: start.offset, start: position)
+    }
+    return (max(position, start.offset), index)
+  }
+
+  // MARK: Commits
+
+  private func commit(_ parsed: ParsedCommit) async throws(OperationError) -> GroupAssignment {
+    var commit = parsed.commit
+    let group = try await group(of: commit.member)
+    var needed = group.source.rights + parsed.logs.map { ("produce", $0) }
+    var rights = try caller.require(needed, in: name)
+    var letterBytes = 0
+    for (place, step) in commit.steps.enumerated() where step.error != nil || step.isAttempt {
+      guard let found = try await record(of: step, place, in: group) else { continue }
+      var record = StepRecord(log: found.log, offset: found.record.offset)
+      needed.append(("consume", found.log))
+      let (settings, slot) = (group.settings, group.slots[Int(found.slot)])
+      let attempts = Int(step.from == step.to ? slot.attempts : 0) + (step.isAttempt ? 0 : 1)
+      if !settings.deadLetterLog.isEmpty, attempts >= settings.maxAttempts,
+        letterBytes < Self.maxLetterBytes
+      {
+        record.letter = found.letter(to: settings.deadLetterLog)
+        letterBytes += record.letter?.bytes ?? 0
+        needed.append(("produce", settings.deadLetterLog))
+      }
+      commit.steps[place].record = record
+    }
+    if commit.steps.contains(where: { $0.record != nil }) {
+      rights = try caller.require(needed, in: name)
+    }
+    return try await assignment(submit(.commit(commit), to: group, by: rights))
+  }
+
+  /// The record that has failed or is attempted; nil if it has been deleted.
+  private func record(
+    of step: SlotStep, _ place: Int, in group: ConsumerGroup
+  ) async throws(OperationError) -> SourceLookup.Found? {
+    var end: UInt64 {
+      SourceLookup(source: group.source, runner: core.runner, state: core.runner.logs).end
+    }
+    // A follower can serve a record before it is on this server's disk.
+    if step.to >= end { _ = try await existing() }
+    let found = try await core.lookUp(in: group.source, for: caller.subject) {
+      (lookup) throws(CommitLogError) in try lookup.record(at: step.to)
+    }
+    guard step.to < end, found?.slot ?? step.slot == step.slot else {
+      throw .invalid(
+        "progress[\(place)].to_position",
+        "with `error` or `attempt`, it must be the position of a record of slot \(step.slot)")
+    }
+    return found
+  }
+
+  // MARK: Operators
+
+  private func reset(_ request: ResetGroupRequest) async throws(OperationError) -> GroupOutcome {
+    let group = try await existing()
+    try caller.require(group.source.rights(toHold: core.runner.logs.named), in: name)
+    let (position, asOf) = try await position(of: request.start, in: group.source)
+    return try await submit(
+      .reset(position: position, asOf: asOf), to: group,
+      by: caller.require(group.source.rights, in: name))
+  }
+
+  private func skip(_ request: SkipGroupRecordRequest) async throws(OperationError) -> GroupOutcome
+  {
+    let group = try await existing()
+    try caller.require(group.source.rights, in: name)
+    guard request.slot < group.slots.count else {
+      throw OperationError(.noSuchSlot(request.slot, count: group.slots.count), of: name)
+    }
+    let slot = group.slots[Int(request.slot)]
+    guard slot.position == request.position else {
+      throw OperationError(.slotMoved(position: slot.position), of: name)
+    }
+    // If the blocking record has been deleted, the next one is not what the operator means.
+    let found = try await core.lookUp(in: group.source, for: caller.subject) {
+      (lookup) throws(CommitLogError) in
+      try slot.attempts > 0
+        ? lookup.record(at: slot.position) : lookup.next(in: slot.slot, from: slot.position)
+    }
+    guard let found else {
+      throw OperationError(
+        .failedPrecondition,
+        "no record blocks slot \(slot.slot), and it has none among the next \(SourceLookup.maxScanned) of the source",
+        reason: "NOTHING_TO_SKIP")
+    }
+    return try await submit(
+      .skip(slot: slot.slot, from: slot.position, to: found.position + 1), to: group,
+      by: caller.require(group.source.rights + [("cursor", found.log)], in: name))
+  }
+
+  // MARK: The coordinator
+
+  /// The group with all acknowledged changes, which a new or deposed leader may not have applied.
+  private func find() async throws(OperationError) -> ConsumerGroup? {
+    guard await core.runner.linearizableEnd() != nil else { throw OperationError(.noLeader) }
+    return core.runner.logs.groups[name]
+  }
+
+  private func existing() async throws(OperationError) -> ConsumerGroup {
+    guard let group = try await find() else { throw .noSuchGroup(name) }
+    return group
+  }
+
+  private func group(of member: UInt64) async throws(OperationError) -> ConsumerGroup {
+    if let group = core.runner.logs.groups[name], group.member(member) != nil { return group }
+    let group = try await existing()
+    guard group.member(member) != nil else { throw OperationError(.fenced(nil), of: name) }
+    return group
+  }
+
+  /// - Parameter group: the one for whose source the rights were checked.
+  private func submit(
+    _ action: GroupRequest.Action, to group: ConsumerGroup? = nil, by rights: CallRights?
+  ) async throws(OperationError) -> GroupOutcome {
+    let request = GroupRequest(name, subject: caller.subject, action, groupID: group?.id)
+    if let bytes = action.limitedBytes {
+      await core.groupRate.wait(caller.subject)
+      core.groupRate.count(caller.subject, textBytes: name.utf8.count + bytes, entry: nil)
+    }
+    let outcome = await core.runner.request(.group(request), by: rights)
+    switch outcome {
+    case .group(let result): return result
+    case .refused(.group(let refusal)): throw OperationError(refusal, of: name)
+    default:
+      throw OperationError(
+        core.runner.failure(of: outcome) ?? .noLeader, isIdempotent: action.mayBeRepeated)
+    }
+  }
+
+  private func assignment(_ outcome: GroupOutcome) throws(OperationError) -> GroupAssignment {
+    guard let group = outcome.group else { throw .noSuchGroup(name) }
+    var assignment = GroupAssignment(of: outcome.member, in: group)
+    assignment.duplicate = outcome.isDuplicate
+    return assignment
+  }
+
+  private func info(_ outcome: GroupOutcome) async throws(OperationError) -> GroupInfo {
+    guard let group = outcome.group else { throw .noSuchGroup(name) }
+    return await core.groups.details(of: group, for: caller)
+  }
+}
+
+extension GroupRequest.Action {
+  /// About what the action adds to the log, if the rate of that is limited: it needs no right to produce.
+  fileprivate var limitedBytes: Int? {
+    switch self {
+    case .heartbeat, .leave, .delete: nil
+    case .commit(let commit):
+      commit.outputs == nil ? commit.steps.reduce(0) { $0 + 4 + ($1.error?.utf8.count ?? 0) } : nil
+    case .create, .join, .reset, .skip: 512
+    }
+  }
+
+  fileprivate var mayBeRepeated: Bool {
+    switch self {
+    case .join, .heartbeat, .commit, .leave, .skip: true
+    case .create(_, let ifNotExists): ifNotExists
+    case .reset, .delete: false
+    }
+  }
+}

@@ -1,0 +1,65 @@
+import ClusterProtocol
+import LogAPI
+import LogGroup
+import LogState
+
+extension GroupDefinition {
+  /// Validates a client's description of a group.
+  /// - Parameter existing: gives the source, if the client leaves it out.
+  init(_ config: GroupConfig, existing: ConsumerGroup?) throws(OperationError) {
+    _ = try LogSelection(config.logs)
+    self.init(logs: config.logs.isEmpty ? existing?.source.patterns ?? [] : config.logs)
+    guard !logs.isEmpty else {
+      throw .invalid("config.logs", "the group does not exist yet: name the logs that it reads")
+    }
+    let ranges: [(field: String, value: UInt32, valid: ClosedRange<UInt32>)] = [
+      ("slots", config.slots, 1...ConsumerGroup.maxSlots),
+      ("session_ms", config.sessionMs, 100...3_600_000),
+      ("processing_limit_ms", config.processingLimitMs, 100...UInt32.max),
+    ]
+    for (field, value, valid) in ranges where value != 0 && !valid.contains(value) {
+      throw .invalid(
+        "config.\(field)", "must be \(valid.lowerBound) to \(valid.upperBound), not \(value)")
+    }
+    (slots, isByLog) = (config.slots, config.byLog)
+    (settings.sessionMs, settings.processingLimitMs) = (config.sessionMs, config.processingLimitMs)
+    (settings.maxAttempts, settings.retryMs) = (config.maxAttempts, config.retryMs)
+    let (letters, field) = (config.deadLetterLog, "config.dead_letter_log")
+    guard !letters.isEmpty else { return }
+    guard LogName.isValid(letters) else { throw .invalid(field, "a log name has \(LogName.rule)") }
+    guard !GroupSource(origin).contains(letters) else {
+      throw .invalid(
+        field, "\"\(letters)\" is part of the source, so the group would read its own dead letters")
+    }
+    settings.deadLetterLog = letters
+  }
+}
+
+extension GroupConfig {
+  init(of group: ConsumerGroup) {
+    self.init()
+    let (origin, settings) = (group.source.origin, group.settings)
+    (logs, slots, byLog) = (origin.logs, origin.slots, origin.byLog)
+    (sessionMs, processingLimitMs) = (settings.sessionMs, settings.processingLimitMs)
+    (deadLetterLog, maxAttempts, retryMs) = (
+      settings.deadLetterLog, settings.maxAttempts, settings.retryMs
+    )
+  }
+}
+
+extension GroupAssignment {
+  init(of member: UInt64, in group: ConsumerGroup) {
+    self.init()
+    (groupID, memberID, generation) = (group.id, member, group.generation)
+    slots = group.slots.filter { $0.owner == member }.map { GroupSlot($0) }
+    sessionMs = group.member(member)?.sessionMs ?? 0
+  }
+}
+
+extension GroupSlot {
+  init(_ state: GroupSlotState) {
+    self.init()
+    (slot, epoch, position, attempts) = (state.slot, state.epoch, state.position, state.attempts)
+    (release, paused, isolated) = (state.mustRelease, state.isPaused, state.isIsolated)
+  }
+}

@@ -1,0 +1,179 @@
+import ClusterProtocol
+import CommitLog
+import GroupAccess
+package import LogAPI
+import LogGroup
+import LogState
+import Protobuf
+
+/// The operations on consumer groups, except for reads of their records. Any thread.
+package struct GroupOperations: Sendable {
+  /// Default and maximum number of groups in a response.
+  private static let groupsPerPage = 100
+  /// A description includes no further records after this many bytes.
+  private static let maxShownBytes = 2 << 20
+
+  let core: LogServiceCore
+
+  /// Runs a serialized request: here if this server leads or nothing changes, and otherwise on the leader.
+  package func run(
+    _ method: GroupMethod, _ request: [UInt8], by caller: GroupCaller, mayForward: Bool
+  ) async throws(OperationError) -> [UInt8] {
+    let commands = core.commands
+    if method == .describe {
+      return try await describe(commands.decode(request), by: caller).serialized()
+    }
+    if method == .list { return try await list(commands.decode(request), by: caller).serialized() }
+    if method == .commit { try ParsedCommit.checkSize(request.count) }
+    let name = request.withUnsafeBytes(Self.name) ?? ""
+    try Self.check(name)
+    let rights = try caller.require([], in: name)
+    try await requireLevel()
+    return try await commands.anywhere(method.path, request, mayForward: mayForward, rights) {
+      () throws(OperationError) in
+      try await GroupChanges(core: core, name: name, caller: caller).run(method, request)
+    } decode: {
+      $0
+    }
+  }
+
+  /// The group that a serialized request is about. It is the first field of all but `ListGroupsRequest`.
+  private static func name(in request: UnsafeRawBufferPointer) -> String? {
+    (try? DeleteGroupRequest(reading: request))?.group
+  }
+
+  /// Sees all changes that were acknowledged before the call.
+  package func describe(
+    _ request: DescribeGroupRequest, by caller: GroupCaller
+  ) async throws(OperationError) -> GroupInfo {
+    try Self.check(request.group)
+    try caller.require([], in: request.group)
+    guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
+    guard let group = core.runner.logs.groups[request.group] else {
+      throw .noSuchGroup(request.group)
+    }
+    var info = await details(of: group, for: caller)
+    var bytes = 0
+    for slot in group.slots where request.withRecords && slot.attempts > 0 {
+      let found = try await core.lookUp(in: group.source, for: caller.subject) {
+        (lookup) throws(CommitLogError) in try lookup.record(at: slot.position)
+      }
+      guard let found, caller.permits("consume", found.log) else { continue }
+      let size = found.letter(to: "").bytes
+      guard bytes == 0 || bytes + size <= Self.maxShownBytes else { break }
+      bytes += size
+      info.slots[Int(slot.slot)].record = LogAPI.Record(found)
+    }
+    return info
+  }
+
+  /// Without a leader, lists the groups as this server knows them.
+  package func list(
+    _ request: ListGroupsRequest, by caller: GroupCaller
+  ) async throws(OperationError) -> ListGroupsResponse {
+    for (field, text) in [("prefix", request.prefix), ("after", request.after)]
+    where !LogName.isPrefix(text) {
+      throw .invalid(field, "a group name has \(LogName.rule)")
+    }
+    if core.runner.status.leader != nil { _ = await core.runner.linearizableEnd() }
+    let limit =
+      request.limit == 0 ? Self.groupsPerPage : min(Self.groupsPerPage, Int(request.limit))
+    var found: [ConsumerGroup] = []
+    core.runner.logs.groups.forEach(request.prefix, after: request.after) { group in
+      if caller.permits("group", group.name) { found.append(group) }
+      return found.count <= limit
+    }
+    var response = ListGroupsResponse()
+    for group in found.prefix(limit) {
+      guard !Task.isCancelled else { throw .deadlineExceeded }
+      response.groups.append(await summary(of: group, for: caller.subject))
+    }
+    response.more = found.count > limit
+    return response
+  }
+
+  /// The first groups as this server knows them, for its metrics.
+  package func summaries(limit: Int) async -> [GroupInfo] {
+    var all: [GroupInfo] = []
+    for group in core.runner.logs.groups.all.prefix(limit) {
+      all.append(await summary(of: group, for: ""))
+    }
+    return all
+  }
+
+  func details(of group: ConsumerGroup, for caller: GroupCaller) async -> GroupInfo {
+    var info = await summary(of: group, for: caller.subject)
+    let owned = Dictionary(group.slots.map { ($0.owner, UInt32(1)) }, uniquingKeysWith: +)
+    info.members = group.members.map { state in
+      var member = GroupMemberInfo()
+      (member.memberID, member.name, member.subject) = (state.id, state.name, state.subject)
+      member.slots = owned[state.id] ?? 0
+      return member
+    }
+    info.slots = group.slots.map { state in
+      var slot = GroupSlotInfo()
+      (slot.state, slot.memberID) = (GroupSlot(state), state.owner)
+      guard state.attempts > 0, let suspect = group.suspects[state.slot] else { return slot }
+      (slot.log, slot.offset) = (suspect.log, suspect.offset)
+      // Errors often quote their record.
+      if caller.permits("consume", suspect.log) { slot.error = suspect.error }
+      return slot
+    }
+    return info
+  }
+
+  private func summary(of group: ConsumerGroup, for subject: String) async -> GroupInfo {
+    var info = GroupInfo()
+    (info.name, info.groupID, info.config) = (group.name, group.id, GroupConfig(of: group))
+    info.memberCount = UInt32(group.members.count)
+    info.blockedSlots = UInt32(group.slots.count { $0.attempts > 0 })
+    (info.deadLetters, info.skipped, info.updatedUnixNano) = (
+      group.deadLetters, group.skipped, group.updated
+    )
+    let (lowest, isOneLog) = (group.lowestPosition, group.source.log != nil)
+    let found = try? await core.lookUp(in: group.source, for: subject) {
+      (lookup) throws(CommitLogError) in
+      (backlog: try lookup.backlog(from: lowest), start: isOneLog ? try lookup.start() : 0)
+    }
+    info.endPosition =
+      SourceLookup(source: group.source, runner: core.runner, state: core.runner.logs).end
+    // Records that this server cannot read must not make the group look done.
+    (info.lag, info.oldestWaitingUnixNano) =
+      found?.backlog ?? (isOneLog ? max(lowest, info.endPosition) - lowest : 1, 0)
+    info.lost = max(lowest, found?.start ?? 0) - lowest
+    return info
+  }
+
+  /// A leader of an earlier version does not know the methods.
+  private func requireLevel() async throws(OperationError) {
+    var isSupported: Bool { core.runner.logs.featureLevel >= FeatureLevel.groups }
+    if isSupported { return }
+    guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
+    if isSupported { return }
+    // The data folder gets the new level before its entry is committed.
+    if core.runner.log.engine.featureLevel >= FeatureLevel.groups { throw .notReady }
+    throw core.needsLevel(FeatureLevel.groups, for: "consumer groups")
+  }
+
+  private static func check(_ name: String) throws(OperationError) {
+    guard LogName.isValid(name) else { throw .invalid("group", "a group name has \(LogName.rule)") }
+  }
+}
+
+extension LogServiceCore {
+  package var groups: GroupOperations { GroupOperations(core: self) }
+}
+
+extension LogAPI.Record {
+  fileprivate init(_ found: SourceLookup.Found) {
+    self.init()
+    let stored = found.record
+    (value, key, offset, term) = (stored.value, stored.key, stored.offset, stored.term)
+    (timestampUnixNano, crc32c) = (stored.timestamp, stored.crc32c)
+    headers = stored.headers.map { old in
+      var header = Header()
+      (header.name, header.value) = (old.name, old.value)
+      return header
+    }
+  }
+}

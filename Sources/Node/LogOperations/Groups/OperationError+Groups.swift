@@ -1,0 +1,57 @@
+import ClusterProtocol
+import LogAPI
+import LogGroup
+
+extension OperationError {
+  package static func noSuchGroup(_ name: String) -> Self {
+    Self(
+      .notFound, "no group \"\(name)\": it was deleted, alone or with its log, or never created",
+      reason: "GROUP_NOT_FOUND", metadata: [("group", name)])
+  }
+
+  init(_ refusal: GroupRefusal, of name: String) {
+    let group = "the group \"\(name)\""
+    switch refusal {
+    case .notFound: self = .noSuchGroup(name)
+    case .exists: self.init(.alreadyExists, "\(group) exists already", reason: "GROUP_EXISTS")
+    case .mismatch(let origin):
+      self.init(
+        .failedPrecondition,
+        "\(group) reads \(origin.logs.joined(separator: ", ")) in \(origin.slots) slots by \(origin.byLog ? "log" : "key"), "
+          + "which cannot change: use another group, or delete this one", reason: "GROUP_MISMATCH")
+    case .fenced(nil):
+      self.init(
+        .failedPrecondition,
+        "the caller is no member of \(group), or its session has ended: join again",
+        reason: "FENCED")
+    case .fenced(let slot?):
+      self.init(
+        .failedPrecondition,
+        "slot \(slot.slot) of \(group) has owner \(slot.owner), epoch \(slot.epoch) and position \(slot.position): "
+          + "drop uncommitted work, and go on from the committed positions",
+        reason: "FENCED", metadata: [("slot", "\(slot.slot)")])
+    case .slotMoved(let position):
+      self.init(
+        .failedPrecondition, "the slot is at position \(position): nothing was skipped",
+        reason: "SLOT_MOVED", metadata: [("position", "\(position)")])
+    case .noSuchSlot(let slot, let count):
+      self = .invalid("slot", "\(group) has the slots 0-\(count - 1), not \(slot)")
+    case .beyondEnd(let end):
+      self.init(
+        .outOfRange, "the source of \(group) ends at position \(end): a slot cannot be beyond it",
+        reason: "OFFSET_OUT_OF_RANGE", metadata: [("end", "\(end)")])
+    case .tooMany(let resource, let limit):
+      self.init(
+        .resourceExhausted, "\(group) would exceed the limit of \(limit) \(resource.rawValue)",
+        reason: resource == .members ? "TOO_MANY_MEMBERS" : "TOO_MANY_GROUPS",
+        metadata: [("limit", "\(limit)")])
+    case .subjectLimit(let subject, let resource, let limit):
+      self.init(
+        .resourceExhausted,
+        "\"\(subject)\" has reached its limit of \(limit) \(resource.rawValue) (limits.\(resource.rawValue)PerSubject)",
+        reason: "SUBJECT_LIMIT",
+        metadata: [("subject", subject), ("limit", "\(limit)"), ("resource", resource.rawValue)])
+    case .log(let failure): self.init(failure)
+    }
+  }
+}

@@ -1,0 +1,109 @@
+import LogAPI
+import LogGroup
+import LogState
+import Protobuf
+
+/// A valid `CommitGroupRequest`. Its records are copied once, and never decoded.
+struct ParsedCommit {
+  private static let maxBytes = 4 << 20
+  private static let maxErrorBytes = 1_024
+
+  private(set) var commit = GroupCommit(member: 0, steps: [])
+  /// The logs to which it appends.
+  private(set) var logs: [String] = []
+
+  static func checkSize(_ bytes: Int) throws(OperationError) {
+    guard bytes <= maxBytes else {
+      throw .invalid("appends", "\(bytes) bytes, the limit is \(maxBytes)")
+    }
+  }
+
+  init(_ message: UnsafeRawBufferPointer, _ validator: RequestValidator) throws(OperationError) {
+    var (progress, appends) = ([GroupProgress](), [UnsafeRawBufferPointer]())
+    let (maxSteps, maxLogs) = (Int(ConsumerGroup.maxSlots), AppendBatch.maxAtomicRequests)
+    var reader = WireReader(message)
+    do throws(ProtobufError) {
+      while progress.count <= maxSteps, appends.count <= maxLogs, let tag = try reader.next() {
+        switch tag {
+        case .varint(2): commit.member = try reader.varint()
+        case .length(3): try reader.message(appendingTo: &progress)
+        case .length(4): appends.append(try reader.content())
+        default: try reader.skip(tag)
+        }
+      }
+    } catch {
+      throw .undecodable(CommitGroupRequest.descriptorName, error)
+    }
+    guard appends.count <= maxLogs else { throw .invalid("appends", "more than \(maxLogs) logs") }
+    guard (1...maxSteps).contains(progress.count), Set(progress.map(\.slot)).count == progress.count
+    else { throw .invalid("progress", "there must be 1 to \(maxSteps), each for another slot") }
+    guard progress.count(where: \.attempt) <= 1 else {
+      throw .invalid("progress", "a member can attempt only one record at a time")
+    }
+    for (place, one) in progress.enumerated() { commit.steps.append(try Self.step(one, place)) }
+    if !appends.isEmpty { try add(appends, validator) }
+  }
+
+  private static func step(_ progress: GroupProgress, _ place: Int) throws(OperationError)
+    -> SlotStep
+  {
+    var step = SlotStep(
+      slot: progress.slot, epoch: progress.epoch, from: progress.fromPosition,
+      to: progress.toPosition)
+    guard step.from <= step.to else {
+      throw .invalid(
+        "progress[\(place)].to_position",
+        "it is before from_position: only ResetGroup moves a slot back")
+    }
+    guard !progress.attempt || !progress.release && progress.error.isEmpty else {
+      throw .invalid("progress[\(place)].attempt", "cannot be combined with `release` or `error`")
+    }
+    (step.releases, step.isAttempt) = (progress.release, progress.attempt)
+    guard !progress.error.isEmpty else { return step }
+    var bytes = 0
+    let kept = progress.error.unicodeScalars.prefix {
+      bytes += $0.utf8.count
+      return bytes <= maxErrorBytes
+    }
+    step.error = String(kept)
+    return step
+  }
+
+  private mutating func add(
+    _ appends: [UnsafeRawBufferPointer], _ validator: RequestValidator
+  ) throws(OperationError) {
+    guard commit.steps.contains(where: { $0.from < $0.to }) else {
+      throw .invalid(
+        "appends", "no slot advances, so a repeat of the request would append them again")
+    }
+    let (outputs, caller, limits) = (GroupOutputs(), GroupOutputs.caller(), validator.limits)
+    let reader = ProduceRequestReader(.init(records: limits.batchRecords, headers: limits.headers))
+    defer { withExtendedLifetime(reader) {} }
+    var records = 0
+    for (place, bytes) in appends.enumerated() {
+      let request = ParsedRequest(bytes, reader)
+      if let error = request.error { throw .undecodable("ProduceRequest", error) }
+      let name = LogName.meant(by: String(decoding: request.view.log.prefix(129), as: UTF8.self))
+      guard LogName.isValid(name) else { throw .noSuchLog(name, field: "appends[\(place)].log") }
+      guard !logs.contains(name) else {
+        throw .invalid(
+          "appends[\(place)].log", "an earlier request has the same log: join their records")
+      }
+      guard request.view.producerID == 0, !request.view.inlineFailures else {
+        throw .invalid(
+          "appends[\(place)]", "producer_id and inline_failures cannot be set in a commit")
+      }
+      records += max(1, request.view.recordCount)
+      guard records <= limits.batchRecords else {
+        throw .invalid("appends", "more than \(limits.batchRecords) records in all")
+      }
+      if let refusal = validator.add(
+        request, log: LogName.stored(name), to: outputs.batch, for: caller)
+      {
+        throw refusal
+      }
+      logs.append(name)
+    }
+    commit.outputs = outputs
+  }
+}
