@@ -17,6 +17,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/servers.sh
+policy=Tests/Python/policy-1.0.csv
 
 build=${1:?name the build to compare with}
 pairs=${DISTLOG_BENCH_PAIRS:-16}

@@ -62,7 +62,7 @@ launch() { # <folder of distlogd> <number> <port> <servers expected> <option>...
   : >"$work/node$number.log"
   "$programs/distlogd" serve --id "node$number" --data "$work/node$number" --listen "$host:$port" \
     --expect "$expected" "$@" --tls-peer-names 'node*' --tls-cert "certs/node$number.pem" \
-    --tls-key "certs/node$number-key.pem" --tls-ca certs/ca.pem --acl-policy certs/policy.csv </dev/null >>"$work/node$number.log" 2>&1 &
+    --tls-key "certs/node$number-key.pem" --tls-ca certs/ca.pem --acl-policy "${policy:-certs/policy.csv}" </dev/null >>"$work/node$number.log" 2>&1 &
   launched=$!
   running[$launched]=1
 }

@@ -384,6 +384,7 @@ def main():
     parser.add_argument("--old", type=os.path.abspath)
     parser.add_argument("--control", action="store_true")
     options = parser.parse_args()
+    servers.POLICY = servers.OLD_POLICY
     if not network.inside_own_network():
         raise SystemExit("this test needs network namespaces: run it as root, with iproute2 installed")
     print(f"seed {options.seed}", flush=True)

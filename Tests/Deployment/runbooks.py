@@ -39,7 +39,7 @@ class Machine(clusters.Node):
         self.data, etc = self.folder / "var/lib/distlog/data", self.folder / "etc/distlog"
         self.data.mkdir(parents=True)
         shutil.copytree(cluster.workspace.certificates, etc)
-        shutil.copy(servers.REPOSITORY / "certs/policy.csv", etc)
+        shutil.copy(servers.OLD_POLICY, etc / "policy.csv")
         settings = re.search(r"```yaml\n(.*?)```", SECTIONS["Start a cluster"], re.DOTALL)[1]
         settings = settings.replace("node1", self.id).replace("rpc: 10.77.0.1", f"rpc: {self.host}")
         (etc / "distlogd.yaml").write_text(self.local(settings) + "join.promoteAfter: 1s\n")

@@ -55,6 +55,7 @@ def produce(server, credentials, history):
 
 
 def use_programs(programs):
+    servers.POLICY = servers.OLD_POLICY
     os.environ["DISTLOG_BIN_DIR"] = str(programs)
 
 

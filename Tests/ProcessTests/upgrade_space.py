@@ -102,6 +102,7 @@ def main():
     parser.add_argument("--old", required=True)
     parser.add_argument("only", nargs="*")
     options = parser.parse_args()
+    servers.POLICY = servers.OLD_POLICY
     if not ext4.inside_own_mounts(as_root=False):
         print("NOT TRIED: no tmpfs can be mounted here")
         return 0

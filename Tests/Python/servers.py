@@ -14,6 +14,8 @@ import time
 import checks
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
+POLICY = REPOSITORY / "certs" / "policy.csv"
+OLD_POLICY = REPOSITORY / "Tests" / "Python" / "policy-1.0.csv"  # replaces POLICY where an earlier version runs
 READY = re.compile(r"^ready .*\brpc=(\S+):(\d+)")
 READY_WITHIN = checks.HANG  # seconds
 
@@ -91,11 +93,10 @@ class Server:
 
     def command(self):
         node = self.workspace.certificate("node1")
-        policy = REPOSITORY / "certs" / "policy.csv"
         command = [
             program("distlogd"), "serve", "--id", "node1", "--data", str(self.data),
             "--listen", f"{self.host}:0", "--expect", "1", "--tls-cert", node.certificate,
-            "--tls-key", node.key, "--tls-ca", node.ca, "--acl-policy", str(policy)]
+            "--tls-key", node.key, "--tls-ca", node.ca, "--acl-policy", str(POLICY)]
         # A stop that waits for this timeout hangs.
         command += ["--shutdown-drain", "1h"]
         # If a script is killed, its servers end, too.
