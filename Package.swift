@@ -95,8 +95,8 @@ let node: [Target] = [
     "RPC", "Settings"),
   layer(
     "Node", "Observability",
-    uses: "Metrics", "JSON", "Raft", "ClusterProtocol", "CommitLog", "Serving", "RPC", "LogState",
-    "LogGroup", "GroupAccess", "GroupRunner",
+    uses: "Metrics", "JSON", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "RPC",
+    "LogState", "LogGroup", "GroupAccess", "GroupRunner",
     products: nio + logging),
   layer(
     "Node", "HTTPFrontend",
