@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Checks that each target of Package.swift lists exactly the modules that its sources import.
 
-The compiler also accepts a module that only a dependency lists. The manifest's rules for the module graph would not see that import.
+The compiler also accepts a module that only a dependency lists. The manifest's rules would not see that import.
 """
 
 import argparse
