@@ -14,5 +14,7 @@ package enum FeatureLevel {
   package static let deletions: UInt32 = 6
   /// The level from which a mostly live segment becomes a pack as it is.
   package static let segmentPacks: UInt32 = 6
+  /// The level from which logs and cursors record the subject that has created them.
+  package static let creators: UInt32 = 6
   package static let groups: UInt32 = 6
 }

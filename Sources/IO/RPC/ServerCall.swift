@@ -373,7 +373,9 @@ package final class ServerCall {
   private func pass(
     _ message: UnsafeRawBufferPointer, isCompressed: Bool, kept: () -> ArraySlice<UInt8>
   ) {
-    guard backlog == nil, !isCompressed, owner?.hasTime(for: message.count) != false
+    guard backlog == nil, !isCompressed,
+      owner?.countsWithoutCheck(message.count) != false
+        || owner?.hasTimeByClock(for: message.count) != false
     else { return enqueue(kept(), isCompressed: isCompressed) }
     handle(message)
   }

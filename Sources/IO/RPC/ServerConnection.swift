@@ -166,9 +166,16 @@ final class ServerConnection: ChannelDuplexHandler {
 
   /// Counts a message of this size. Returns false if it has to wait for a later turn of the event loop.
   @inline(__always)
-  func hasTime(for bytes: Int) -> Bool {
+  func hasTime(for bytes: Int) -> Bool { countsWithoutCheck(bytes) || hasTimeByClock(for: bytes) }
+
+  /// The usual case of `hasTime`. It calls nothing, so a caller need not retain the connection.
+  @inline(__always)
+  func countsWithoutCheck(_ bytes: Int) -> Bool {
     uncheckedWork += bytes + Self.workOfMessage
-    guard uncheckedWork >= Self.workPerCheck else { return true }
+    return uncheckedWork < Self.workPerCheck
+  }
+
+  func hasTimeByClock(for bytes: Int) -> Bool {
     guard isPeer || !loop.turns.isInputOverdue() else { return false }
     uncheckedWork = bytes
     return true
