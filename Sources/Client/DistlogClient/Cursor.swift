@@ -51,13 +51,44 @@ extension DistlogClient {
     }
   }
 
-  /// Returns the cursors whose names start with `prefix`, sorted by name.
+  /// Returns the cursors whose names start with `prefix`, sorted by log and name.
+  ///
+  /// A `log` that ends with "*" stands for all logs whose names begin with the text before it, as far as the access rules
+  /// let this client see their cursors.
   public func cursors(
     in log: String = "", prefix: String = ""
   ) async throws(DistlogError) -> [Cursor] {
+    let request = ListCursorsRequest(log: log, prefix: prefix, after: "")
+    do {
+      return try await cursors(request)
+    } catch {
+      // A server of version 1.0 takes the pattern for the name of one log.
+      guard let logs = request.logPrefix,
+        error.reason == "INVALID_ARGUMENT" || error.reason == "ACL_DENIED"
+      else { throw error }
+      return try await cursors(inEachLog: logs, prefix: prefix)
+    }
+  }
+
+  private func cursors(inEachLog logPrefix: String, prefix: String) async throws(DistlogError)
+    -> [Cursor]
+  {
     var found: [Cursor] = []
+    for log in try await logs(prefix: logPrefix) {
+      do {
+        found += try await cursors(ListCursorsRequest(log: log.name, prefix: prefix, after: ""))
+      } catch {
+        // The log was deleted meanwhile.
+        guard error.reason == "LOG_NOT_FOUND" else { throw error }
+      }
+    }
+    return found
+  }
+
+  private func cursors(_ first: ListCursorsRequest) async throws(DistlogError) -> [Cursor] {
+    var (request, found) = (first, [Cursor]())
     while true {
-      let request = ListCursorsRequest(log: log, prefix: prefix, after: found.last?.name ?? "")
+      if let last = found.last { (request.afterLog, request.after) = (last.log, last.name) }
       let page: ListCursorsResponse = try await askLeaderFirst(
         .listCursors, request.serialized()
       ) { _ in true }

@@ -36,17 +36,7 @@ struct CursorListCommand: Verb {
   func run(_ context: VerbContext) async throws {
     let (client, name) = (try context.client(), try log.name(context))
     let isSeveral = name.hasSuffix("*")
-    var cursors: [Cursor] = []
-    for log in isSeveral
-      ? try await client.logs(prefix: String(name.dropLast())).map(\.name) : [name]
-    {
-      do {
-        cursors += try await client.cursors(in: log, prefix: prefix)
-      } catch {
-        // The log was deleted meanwhile.
-        guard isSeveral, error.reason == "LOG_NOT_FOUND" else { throw error }
-      }
-    }
+    let cursors = try await client.cursors(in: name, prefix: prefix)
     var object = JSONObject()
     object.set("cursors", cursors.map(\.json))
     var table = Table(
