@@ -33,6 +33,36 @@ package struct JSONSyntax {
     return found
   }
 
+  /// Where the names, with their quotes, and the values of an object are. Stops after `limit` + 1 members.
+  package static func members(
+    of bytes: UnsafeRawBufferPointer, limit: Int
+  ) throws(JSONValue.Malformed) -> [(name: Range<Int>, value: Range<Int>)] {
+    guard bytes.isUTF8 else { throw .init(position: 0, reason: "the text is not UTF-8") }
+    var syntax = JSONSyntax(bytes: bytes)
+    var found: [(name: Range<Int>, value: Range<Int>)] = []
+    guard syntax.take("{") else { throw .init(position: syntax.position, reason: "expected {") }
+    if !syntax.take("}") {
+      repeat {
+        guard let name = syntax.range(of: { $0.string() }), syntax.take(":"),
+          let value = syntax.range(of: { $0.value(depth: 0) })
+        else { throw syntax.failure }
+        found.append((name, value))
+        if found.count > limit { return found }
+      } while syntax.take(",")
+      guard syntax.take("}") else { throw syntax.failure }
+    }
+    guard syntax.isAtEnd() else {
+      throw .init(position: syntax.position, reason: "unexpected text after the object")
+    }
+    return found
+  }
+
+  private mutating func range(of part: (inout JSONSyntax) -> Bool) -> Range<Int>? {
+    skipBlanks()
+    let start = position
+    return part(&self) ? start..<position : nil
+  }
+
   private var failure: JSONValue.Malformed {
     .init(
       position: position,

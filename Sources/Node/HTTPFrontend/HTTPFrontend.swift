@@ -42,6 +42,7 @@ package final class HTTPFrontend: Sendable {
     HTTPServer.Handlers { [self] exchange in
       guard let reply = reply(to: exchange), let caller = caller(reply) else { return }
       if reply.request.streamPath != nil { return admitToStream(reply, caller) }
+      if let route = LogRoute(reply.request.path) { return admit(to: route, reply, caller) }
       guard reply.request.path == "/" else { return reply.fail(.noBody) }
       let method: LogMethod = reply.request.method == "GET" ? .consume : .produce
       if let refusal = gate.denial(of: method, to: caller) { reply.fail(refusal) }
@@ -114,6 +115,7 @@ package final class HTTPFrontend: Sendable {
   private func serve(_ reply: Reply, _ caller: Caller) {
     let request = reply.request
     if request.streamPath != nil { return serveStream(reply, caller) }
+    if let route = LogRoute(request.path) { return serve(route, reply, caller) }
     switch (request.method, request.path) {
     case (_, "/") where request.query.contains { $0.name == "log" && $0.value != "default" }:
       reply.fail(
@@ -128,7 +130,8 @@ package final class HTTPFrontend: Sendable {
     case ("GET", "/v1/logs"): logs(reply, caller)
     default:
       refuse(
-        reply, pages: "/", "/ui", "/v1/stream/<log>", "/v1/logs", "/v1/cluster", "/v1/whoami",
+        reply, pages: "/", "/ui", "/v1/stream/<log>", "/v1/records/<log>", "/v1/cursors/<log>",
+        "/v1/logs", "/v1/cluster", "/v1/whoami",
         "/livez", "/readyz", "/leader", "/version", "/metrics")
     }
   }

@@ -40,7 +40,9 @@ final class Reply {
   }
 
   /// The path without the name of a log.
-  private var route: String { request.streamPath == nil ? request.path : "/v1/stream/{log}" }
+  private var route: String {
+    request.streamPath == nil ? LogRoute(request.path)?.pattern ?? request.path : "/v1/stream/{log}"
+  }
 
   func send(_ response: HTTPResponse, _ failure: OperationError? = nil) {
     exchange.respond(noted(response, failure))
@@ -164,7 +166,9 @@ final class Reply {
 
   /// Responds with an error in the format of RFC 9457.
   func fail(_ status: OperationError, headers: Headers = []) {
-    let code = request.streamPath == nil ? status.httpStatus : status.httpStatusOfStream
+    let code =
+      request.streamPath == nil && LogRoute(request.path) == nil
+      ? status.httpStatus : status.httpStatusOfStream
     // An EventSource gives up for good after any error status, but connects again if the connection is closed.
     if code == 503, request.streamPath != nil, request.parameter("live") == "sse" {
       _ = noted(HTTPResponse(code), status)

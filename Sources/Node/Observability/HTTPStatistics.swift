@@ -21,7 +21,8 @@ package final class HTTPStatistics: Sendable {
   /// could invent any number of them.
   private static let pages = [
     "/", "/metrics", "/v1/whoami", "/v1/stream/{log}", "/v1/cluster", "/v1/logs", "/ui", "/livez",
-    "/readyz", "/leader", "/version",
+    "/readyz", "/leader", "/version", "/v1/records/{log}", "/v1/cursors/{log}",
+    "/v1/cursors/{log}/{name}",
   ]
   private static let methods = ["GET", "HEAD", "POST", "PUT", "DELETE"]
 

@@ -87,9 +87,13 @@ extension HTTPFrontend {
     look(at: name, try service(reply, caller, for: [action], on: name), reply)
   }
 
-  /// Responds with the state of a log.
-  private func look(at name: String, _ service: LogService, _ reply: Reply) {
-    var request = ReadRequest(name, from: .end)
+  /// Passes on the newest state of a log. Responds with the error if there is no such log, or `start` is not one of its places.
+  func look(
+    at name: String, from start: ReadRequest.Start, _ service: LogService, _ reply: Reply,
+    then done: @escaping (LogSource) -> Void
+  ) {
+    var request = ReadRequest(name, from: start)
+    request.onLoss = .skipToEarliest
     (request.consistency, request.extent) = (.linearizable, .nothing)
     let read: ReadSession<LogSource>
     do throws(OperationError) { read = try session(request, service, reply) } catch {
@@ -98,7 +102,14 @@ extension HTTPFrontend {
     read.open { event in
       read.close()
       if case .failed(let error) = event { return reply.fail(error) }
-      let (source, log) = (read.source, read.source.log)
+      done(read.source)
+    }
+  }
+
+  /// Responds with the state of a log.
+  private func look(at name: String, _ service: LogService, _ reply: Reply) {
+    look(at: name, from: .end, service, reply) { source in
+      let log = source.log
       var headers = StreamOffset.headers(
         source.withHistory(log.offsets.upperBound), isClosed: log.isClosed)
       headers.append(

@@ -1,0 +1,101 @@
+import GRPCWire
+import JSON
+import LogAPI
+import LogOperations
+
+/// Decodes NDJSON with one record on each line. What `?view=ndjson` returns is valid input.
+enum RecordLines {
+  private static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
+
+  static func records(in body: UnsafeRawBufferPointer, for core: LogServiceCore)
+    throws(OperationError) -> CheckedRecords
+  {
+    guard !body.starts(with: [0xFF, 0xFE]), !body.starts(with: [0xFE, 0xFF]),
+      !body.prefix(2).contains(0)
+    else {
+      throw .badRequest("the body looks like UTF-16 or UTF-32: send UTF-8")
+    }
+    var records = CheckedRecords(core.validator)
+    let lineEnd: UInt8 = body.contains(0x0A) ? 0x0A : 0x0D
+    var (rest, number) = (body[...], 0)
+    while !rest.isEmpty {
+      var line = rest.prefix { $0 != lineEnd }
+      (rest, number) = (rest.dropFirst(line.count + 1), number + 1)
+      // Files that were joined have one at the start of each.
+      if line.starts(with: byteOrderMark) { line = line.dropFirst(byteOrderMark.count) }
+      if line.allSatisfy({ $0 == 0x20 || $0 == 0x09 || $0 == 0x0D }) { continue }
+      do {
+        let text = JSONPart(bytes: UnsafeRawBufferPointer(rebasing: line), name: "the line")
+        try records.add(record(text, maxHeaders: core.limits.headers))
+      } catch {
+        var report = error.report
+        report.message = "line \(number): \(report.message)"
+        report.metadata.append(("line", "\(number)"))
+        throw .reported(report)
+      }
+    }
+    guard records.count > 0 else {
+      throw .badRequest(
+        "the body is empty: send a line such as {\"value\": \"text\"} for each record")
+    }
+    return records
+  }
+
+  private static func record(_ line: JSONPart, maxHeaders: Int) throws(OperationError) -> Record {
+    let members = try line.members("value", "key", "headers", "time", "encoding", "offset")
+    var record = Record()
+    record.value = try value(in: members, of: line)
+    if let key = members["key"]?.unlessNull { record.key = try bytes(key) }
+    if let list = members["headers"]?.unlessNull {
+      record.headers = try headers(list, limit: maxHeaders)
+    }
+    if let time = members["time"]?.unlessNull {
+      guard let nanoseconds = (try? time.string()).flatMap(CalendarTime.parse), nanoseconds > 0
+      else {
+        throw time.wrong(
+          "must be a time after 1970 with its zone, such as \"2026-12-26T06:00:00Z\"")
+      }
+      record.timestampUnixNano = nanoseconds
+    }
+    return record
+  }
+
+  private static func headers(_ list: JSONPart, limit: Int) throws(OperationError) -> [Header] {
+    func header(_ name: String, _ value: [UInt8]) -> Header {
+      var header = Header()
+      (header.name, header.value) = (name, value)
+      return header
+    }
+    guard list.isArray else {
+      return try list.members(limit: limit).map { member throws(OperationError) in
+        header(member.name, try member.value.unlessNull.map(bytes) ?? [])
+      }
+    }
+    return try list.elements(limit: limit).map { element throws(OperationError) in
+      let members = try element.members("name", "value", "encoding")
+      guard let name = members["name"] else { throw element.wrong("has no \"name\"") }
+      return try header(name.string(), value(in: members, of: element))
+    }
+  }
+
+  /// A key or the value of a header: by itself, or in an object with its encoding.
+  private static func bytes(_ part: JSONPart) throws(OperationError) -> [UInt8] {
+    try value(in: part.isObject ? part.members("value", "encoding") : ["value": part], of: part)
+  }
+
+  private static func value(in members: [String: JSONPart], of object: JSONPart)
+    throws(OperationError) -> [UInt8]
+  {
+    guard let value = members["value"] else { throw object.wrong("has no \"value\"") }
+    switch try members["encoding"]?.unlessNull?.string() ?? (value.isString ? "text" : "json") {
+    case "json": return Array(value.bytes)
+    case "text": return Array(try value.string().utf8)
+    case "base64":
+      guard let bytes = Base64.decode(try value.string()) else {
+        throw value.wrong("is not base64")
+      }
+      return bytes
+    default: throw .badRequest("\"encoding\" must be json, text or base64")
+    }
+  }
+}

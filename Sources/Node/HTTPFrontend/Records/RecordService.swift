@@ -1,0 +1,197 @@
+import AccessGate
+import HTTP1
+import JSON
+import LogAPI
+import LogOperations
+import NIOCore
+
+/// Appends on /v1/records, and cursors on /v1/cursors (docs/http.md).
+extension HTTPFrontend {
+  /// Refuses a request before its body is read, if the body could not change that.
+  func admit(to route: LogRoute, _ reply: Reply, _ caller: Caller) {
+    do throws(OperationError) {
+      let method = try authorize(route, reply, caller)
+      guard method == .produce || method == .commitCursor else { throw .noBody }
+    } catch {
+      reply.fail(error)
+    }
+  }
+
+  func serve(_ route: LogRoute, _ reply: Reply, _ caller: Caller) {
+    do throws(OperationError) {
+      let method = try authorize(route, reply, caller)
+      let service = try slot.current.get()
+      let core = service.core
+      reply.beginSpan(service)
+      if method.readsLog, let refusal = core.memberRefusal { throw refusal }
+      switch (route, method) {
+      case (.records(let log), _): try append(to: log, service, reply, caller)
+      case (.cursors(let log), _): listCursors(of: log, core, reply, caller)
+      case (.cursor(let log, let name), .commitCursor):
+        commit(name, of: log, service, reply, caller)
+      case (.cursor(let log, let name), .deleteCursor):
+        change(DeleteCursorRequest(log: log, name: name), core, reply, caller) { _ in
+          reply.send(HTTPResponse(204))
+        }
+      case (.cursor(let log, let name), _):
+        reply.run { [gate] () throws(OperationError) in
+          let cursor = try await core.cursors.get(GetCursorRequest(log: log, name: name))
+          try gate.check(method, on: log, caller)
+          return JSONObject(cursor: cursor).text
+        } then: {
+          reply.json($0)
+        }
+      }
+    } catch {
+      reply.fail(error)
+    }
+  }
+
+  /// Returns the operation that a request asks for, if its caller may use it.
+  private func authorize(_ route: LogRoute, _ reply: Reply, _ caller: Caller) throws(OperationError)
+    -> LogMethod
+  {
+    let request = reply.request
+    guard let method = route.methods[request.method] else {
+      let allowed = route.methods.keys.sorted().joined(separator: ", ")
+      reply.headers.append(("allow", allowed))
+      throw OperationError(
+        .unimplemented, "\(route.pattern) supports only \(allowed)", reason: "WRONG_METHOD")
+    }
+    if let log = route.log, !LogName.isValid(log) { throw .noSuchLog(log) }
+    try gate.check(method, on: route.log, caller)
+    if let unknown = request.query.first(where: { !route.parameters.contains($0.name) }) {
+      let known = route.parameters.isEmpty ? "none" : route.parameters.joined(separator: ", ")
+      throw .badRequest("unknown parameter \"\(unknown.name)\"; \(route.pattern) has \(known)")
+    }
+    return method
+  }
+
+  private func append(to log: String, _ service: LogService, _ reply: Reply, _ caller: Caller)
+    throws(OperationError)
+  {
+    let expected = try reply.request.number("expectedOffset", 0...UInt64.max)
+    // A client that relies on these would repeat records.
+    if let header = reply.request.headers.first(where: {
+      $0.name.hasPrefix("producer-") || $0.name.hasPrefix("stream-")
+    }) {
+      throw .badRequest(
+        "the header \(header.name) works only on /v1/stream; here ?expectedOffset= makes a request safe to repeat"
+      )
+    }
+    reply.examineBody { [gate] (parsed: Result<CheckedRecords, OperationError>) in
+      do throws(OperationError) {
+        // The rules may have changed while the body was parsed.
+        try gate.check(.produce, on: log, caller)
+        let records = try parsed.get()
+        let timer = reply.failLater(
+          .outcomeUnknown(after: Self.longestWait), after: Self.longestWait)
+        service.loop(on: reply.eventLoop).appender.append(
+          records, to: log, expectedOffset: expected, by: caller.subject, span: reply.span?.span
+        ) { [count = UInt64(records.count)] result in
+          timer.cancel()
+          switch result {
+          case .success(let first):
+            reply.json("{\"offset\":\(first),\"nextOffset\":\(first + count)}")
+          case .failure(let error): reply.fail(error)
+          }
+        }
+      } catch {
+        reply.fail(error)
+      }
+    } _: { bytes, _ throws(OperationError) in
+      try RecordLines.records(in: bytes, for: service.core)
+    }
+  }
+
+  private func listCursors(of log: String, _ core: LogServiceCore, _ reply: Reply, _ caller: Caller)
+  {
+    let query = reply.request
+    var request = ListCursorsRequest(
+      log: log, prefix: query.parameter("prefix") ?? "", after: query.parameter("after") ?? "")
+    request.afterLog = query.parameter("afterLog") ?? ""
+    reply.run { [gate, request] () throws(OperationError) in
+      let page = try await core.cursors.list(request) {
+        gate.permits(caller.subject, .listCursors, on: $0)
+      }
+      try gate.check(.listCursors, on: request.logPrefix == nil ? log : nil, caller)
+      var object = JSONObject()
+      object.set("cursors", page.cursors.map { JSONObject(cursor: $0) })
+      object.set("more", page.more)
+      return object.text
+    } then: {
+      reply.json($0)
+    }
+  }
+
+  private func commit(
+    _ name: String, of log: String, _ service: LogService, _ reply: Reply, _ caller: Caller
+  ) {
+    func commit(_ request: CommitCursorRequest) {
+      change(request, service.core, reply, caller) { reply.json(JSONObject(cursor: $0).text) }
+    }
+    reply.examineBody { (parsed: Result<(CommitCursorRequest, HistoryOffset), OperationError>) in
+      switch parsed {
+      case .failure(let error): reply.fail(error)
+      case .success(let (request, place)):
+        guard place.history != nil else { return commit(request) }
+        // An offset from a deleted log, or from before a restore, would make the consumer skip records.
+        self.look(at: log, from: .issued(place), service, reply) { _ in commit(request) }
+      }
+    } _: { bytes, _ throws(OperationError) in
+      try Self.commit(JSONPart(bytes: bytes, name: "the body"), to: name, of: log)
+    }
+  }
+
+  private static func commit(_ body: JSONPart, to name: String, of log: String)
+    throws(OperationError) -> (CommitCursorRequest, HistoryOffset)
+  {
+    let members = try body.members("nextOffset", "expectedRevision", "allowRewind", "metadata")
+    guard let next = members["nextOffset"] else { throw body.wrong("has no \"nextOffset\"") }
+    let issued = next.isString ? StreamOffset.place(try next.string()) : nil
+    let place = if let issued { issued } else { HistoryOffset(try next.number(), history: nil) }
+    var request = CommitCursorRequest()
+    (request.log, request.name, request.nextOffset) = (log, name, place.offset)
+    request.expectedRevision = try members["expectedRevision"]?.unlessNull?.number()
+    request.allowRewind = try members["allowRewind"]?.unlessNull?.bool() ?? false
+    request.metadata = try members["metadata"]?.unlessNull?.string() ?? ""
+    return (request, place)
+  }
+
+  private func change<Request: LogCommand>(
+    _ command: Request, _ core: LogServiceCore, _ reply: Reply, _ caller: Caller,
+    then done: @escaping (Request.Response) -> Void
+  ) {
+    reply.run(
+      { [gate] () throws(OperationError) in
+        try await core.commands.run(command, by: gate.requester(caller))
+      }, then: done)
+  }
+}
+
+extension AccessGate {
+  /// - Parameter log: nil stands for any one log.
+  fileprivate func check(_ method: LogMethod, on log: String?, _ caller: Caller)
+    throws(OperationError)
+  {
+    if let denial = denial(to: caller) { throw denial }
+    guard permits(caller.subject, method, on: log) else {
+      throw .aclDenied(subject: caller.subject, action: method.action ?? "", object: log ?? "*")
+    }
+  }
+}
+
+extension JSONObject {
+  /// The names are those of `distlog-client -o json`.
+  fileprivate init(cursor: CursorInfo) {
+    self.init()
+    set("log", cursor.log)
+    set("name", cursor.name)
+    set("nextOffset", cursor.nextOffset)
+    set("revision", cursor.revision)
+    set("lag", cursor.lag)
+    set("lost", cursor.lost)
+    set("updated", time: cursor.updatedUnixNano)
+    set("metadata", cursor.metadata)
+  }
+}
