@@ -5164,7 +5164,7 @@ const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor =
   (ProtobufCMessageInit) raft__v1__log_changes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[8] =
+static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[9] =
 {
   {
     "log",
@@ -5262,8 +5262,21 @@ static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[8]
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "creator",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogChange, creator),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_change__field_indices_by_name[] = {
+  8,   /* field[8] = creator */
   4,   /* field[4] = deletes */
   7,   /* field[7] = is_read */
   0,   /* field[0] = log */
@@ -5276,7 +5289,7 @@ static const unsigned raft__v1__log_change__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__log_change__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_change__descriptor =
 {
@@ -5286,7 +5299,7 @@ const ProtobufCMessageDescriptor raft__v1__log_change__descriptor =
   "Raft__V1__LogChange",
   "raft.v1",
   sizeof(Raft__V1__LogChange),
-  8,
+  9,
   raft__v1__log_change__field_descriptors,
   raft__v1__log_change__field_indices_by_name,
   1,  raft__v1__log_change__number_ranges,
@@ -5576,7 +5589,7 @@ const ProtobufCMessageDescriptor raft__v1__deleted_log__descriptor =
   (ProtobufCMessageInit) raft__v1__deleted_log__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descriptors[12] =
 {
   {
     "id",
@@ -5710,10 +5723,23 @@ static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "creator",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogState, creator),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__named_log_state__field_indices_by_name[] = {
   5,   /* field[5] = bytes */
   3,   /* field[3] = created */
+  11,   /* field[11] = creator */
   0,   /* field[0] = id */
   7,   /* field[7] = last_time */
   8,   /* field[8] = max_timestamp */
@@ -5727,7 +5753,7 @@ static const unsigned raft__v1__named_log_state__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__named_log_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor =
 {
@@ -5737,7 +5763,7 @@ const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor =
   "Raft__V1__NamedLogState",
   "raft.v1",
   sizeof(Raft__V1__NamedLogState),
-  11,
+  12,
   raft__v1__named_log_state__field_descriptors,
   raft__v1__named_log_state__field_indices_by_name,
   1,  raft__v1__named_log_state__number_ranges,
@@ -5782,7 +5808,7 @@ const ProtobufCMessageDescriptor raft__v1__cursors__descriptor =
   (ProtobufCMessageInit) raft__v1__cursors__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__cursor_state__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raft__v1__cursor_state__field_descriptors[7] =
 {
   {
     "name",
@@ -5856,8 +5882,21 @@ static const ProtobufCFieldDescriptor raft__v1__cursor_state__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "creator",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__CursorState, creator),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__cursor_state__field_indices_by_name[] = {
+  6,   /* field[6] = creator */
   5,   /* field[5] = log */
   4,   /* field[4] = metadata */
   0,   /* field[0] = name */
@@ -5868,7 +5907,7 @@ static const unsigned raft__v1__cursor_state__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__cursor_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raft__v1__cursor_state__descriptor =
 {
@@ -5878,7 +5917,7 @@ const ProtobufCMessageDescriptor raft__v1__cursor_state__descriptor =
   "Raft__V1__CursorState",
   "raft.v1",
   sizeof(Raft__V1__CursorState),
-  6,
+  7,
   raft__v1__cursor_state__field_descriptors,
   raft__v1__cursor_state__field_indices_by_name,
   1,  raft__v1__cursor_state__number_ranges,

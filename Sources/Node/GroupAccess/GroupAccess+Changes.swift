@@ -10,7 +10,7 @@ extension GroupAccess {
     -> CommandOutcome
   {
     guard LogName.isDefault(name) else {
-      return await request(.changeLog(LogRequest(name, action)), by: rights)
+      return await request(.changeLog(LogRequest(name, action, by: rights.subject)), by: rights)
     }
     switch action {
     case .create(_, let ifNotExists): return ifNotExists ? .done : .refused(.log(.exists(name)))

@@ -51,6 +51,7 @@ struct EntryBuilder {
   private(set) var entries: [PendingEntry] = []
   /// Whether a client, given by its subject, creates a log by appending to it.
   var mayCreate: (_ subject: String, _ log: String) -> Bool = { _, _ in false }
+  var limits = SubjectLimits()
   /// Finds an entry before this batch.
   var earlierEntry: (_ index: UInt64) -> PendingEntry? = { _ in nil }
   /// A deliberate bug, set only by the simulator.
@@ -86,7 +87,9 @@ struct EntryBuilder {
     _ request: AppendBatch.Request, of requests: AppendBatch, _ condition: AppendBatch.Condition?,
     _ subject: String, _ records: BatchRecords
   ) -> AppendBatch.Placement {
-    if let stream = request.stream { return place(stream: stream, request, of: requests, records) }
+    if let stream = request.stream {
+      return place(stream: stream, request, of: requests, subject, records)
+    }
     // The usual case: a plain request continues the open entry.
     if condition == nil, let lastTarget, lastTarget.place == request.log,
       open == Open(isNamed: lastTarget.log != 0, stamp: nil, log: 0),
@@ -117,7 +120,7 @@ struct EntryBuilder {
     if let failure = failure(of: target, expecting: condition?.expectedOffset) {
       return .refused(failure)
     }
-    if target.isMissing { target = create(requests.log(of: request) ?? "") }
+    if target.isMissing { target = create(requests.log(of: request) ?? "", by: subject) }
     let next = Open(isNamed: target.log != 0, stamp: stamp, log: stamp == nil ? 0 : target.log)
     if open != next || batch.openBodyBytes + request.bytes > Self.maxBytes { end() }
     if open == nil { begin(next) }
@@ -133,13 +136,16 @@ struct EntryBuilder {
   /// which has both the change and the records.
   @inline(never)
   private mutating func place(
-    stream: Int32, _ request: AppendBatch.Request, of requests: AppendBatch, _ records: BatchRecords
+    stream: Int32, _ request: AppendBatch.Request, of requests: AppendBatch, _ subject: String,
+    _ records: BatchRecords
   ) -> AppendBatch.Placement {
     let (write, name) = (requests.streams[Int(stream)], requests.log(of: request) ?? "")
     let offset = unexpired(name).map { nextOffset(of: $0.id) } ?? 0
     let change: LogChange
     do throws(LogRefusal) {
-      change = try write.change(of: name, endingAt: offset, in: logs, hasRecords: records.count > 0)
+      change = try limits.admitting(
+        write.change(of: name, endingAt: offset, in: logs, hasRecords: records.count > 0), to: logs,
+        by: subject)
     } catch {
       // Clients do not repeat a refused request. A commit proves that this server still leads, and so knows the current state.
       if entries.isEmpty, open == nil { append(LogChanges()) }
@@ -177,7 +183,7 @@ struct EntryBuilder {
       guard case .duplicate = known else { return requests.map { _ in known } }
       return repeated(requests, targets, stamp)
     }
-    if let failure = prepare(&targets, for: requests) {
+    if let failure = prepare(&targets, for: requests, by: subject) {
       return requests.map { _ in .refused(failure) }
     }
     end()
@@ -200,18 +206,19 @@ struct EntryBuilder {
 
   /// Checks requests that are appended together. If none is refused, creates their missing logs.
   private mutating func prepare(
-    _ targets: inout [Target], for requests: [AppendBatch.AtomicRequest]
+    _ targets: inout [Target], for requests: [AppendBatch.AtomicRequest], by subject: String
   ) -> LogFailure? {
     var failures = zip(targets, requests).compactMap {
       failure(of: $0, expecting: $1.condition?.expectedOffset)?.naming($1.log)
     }
-    if logs.count + targets.count(where: \.isMissing) > LogTable.limit {
-      failures.append(.log(.tooMany))
+    let missing = Set(zip(targets, requests).compactMap { $0.isMissing ? $1.log : nil })
+    if let refusal = limits.refusal(ofLogs: missing.count, in: logs, by: subject) {
+      failures.append(.log(refusal))
     }
     if let failure = failures.first { return failure }
     for place in targets.indices where targets[place].isMissing {
       let name = requests[place].log ?? ""
-      targets[place] = logs[name].map { Target(log: $0.id) } ?? create(name)
+      targets[place] = logs[name].map { Target(log: $0.id) } ?? create(name, by: subject)
     }
     return nil
   }
@@ -257,7 +264,7 @@ struct EntryBuilder {
       return nil
     }
     var targets = requests.map { target($0.log, for: subject) }
-    if let failure = prepare(&targets, for: requests) { return failure }
+    if let failure = prepare(&targets, for: requests, by: subject) { return failure }
     end()
     begin(Open(isNamed: true, stamp: nil, log: 0))
     for request in requests where request.log == nil { _ = append(request.records, to: 0) }
@@ -287,7 +294,8 @@ struct EntryBuilder {
     guard let name else { return Target(log: 0, refusal: defaultRefusal) }
     guard let log = unexpired(name) else {
       let refusal: LogRefusal? =
-        !mayCreate(subject, name) ? .notFound(name) : logs.count < LogTable.limit ? nil : .tooMany
+        !mayCreate(subject, name)
+        ? .notFound(name) : limits.refusal(ofLogs: 1, in: logs, by: subject)
       return Target(log: logs.lastID + 1, refusal: refusal, isMissing: true)
     }
     return Target(log: log.id, refusal: log.settings.appendRefusal(name))
@@ -353,8 +361,9 @@ struct EntryBuilder {
   }
 
   /// Appends the entry that creates a log.
-  private mutating func create(_ name: String) -> Target {
-    let change = logs.creation(of: name)
+  private mutating func create(_ name: String, by subject: String) -> Target {
+    var change = logs.creation(of: name)
+    change.creator = limits.creator(subject)
     append(LogChanges([change]))
     return Target(log: change.log)
   }

@@ -84,6 +84,7 @@ extension Replica {
       frames, after: latest, term: core.hard.term, committed: committedIndex,
       clock: time(at: now) ?? 0)
     if let mayCreate = settings.mayCreate, supports(.logs) { builder.mayCreate = mayCreate }
+    builder.limits = settings.subjectLimits.at(featureLevel: latest.featureLevel)
     builder.earlierEntry = entry
     builder.mutant = core.mutant
     return builder

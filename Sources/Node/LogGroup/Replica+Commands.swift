@@ -115,7 +115,8 @@ extension Replica {
 
   func writeLogChanges() {
     guard !logQueue.isEmpty, mayWriteQueue(orRefuse: { logQueue.takeAll() }) else { return }
-    let (entry, outcomes) = logQueue.takeEntry(after: latest, clock: time(at: now) ?? 0)
+    let (entry, outcomes) = logQueue.takeEntry(
+      after: latest, clock: time(at: now) ?? 0, limits: settings.subjectLimits)
     // Even refusals get an entry. Its commit proves that they rest on the current state, and not on a deposed leader's.
     propose(.logs, entry)
     answerWhenCommitted(outcomes)
@@ -125,7 +126,8 @@ extension Replica {
     guard !cursorQueue.isEmpty, mayWriteQueue(orRefuse: { cursorQueue.takeAll() }) else { return }
     let (entry, outcomes) = cursorQueue.takeEntry(
       after: latest,
-      table: core.mutant == .cursorsJudgedByApplied ? applied.cursors : latest.cursors)
+      table: core.mutant == .cursorsJudgedByApplied ? applied.cursors : latest.cursors,
+      limits: settings.subjectLimits)
     if !entry.cursors.isEmpty { propose(.cursors, entry) }
     // A refusal waits, too: the earlier change on which it rests may still be uncommitted.
     answerWhenCommitted(

@@ -108,6 +108,16 @@ extension ErrorReport {
       reason: "LOG_NOT_FOUND", metadata: [("log", name)])
   }
 
+  private static func subjectLimit(_ subject: String, _ resource: String, _ limit: Int)
+    -> ErrorReport
+  {
+    ErrorReport(
+      .resourceExhausted,
+      "\"\(subject)\" would have more \(resource) than its limit of \(limit): delete some, or raise limits.\(resource)PerSubject",
+      reason: "SUBJECT_LIMIT",
+      metadata: [("subject", subject), ("resource", resource), ("limit", "\(limit)")])
+  }
+
   fileprivate static func logDeleted(_ name: String) -> ErrorReport {
     ErrorReport(
       .notFound, "the log \"\(name)\" was deleted", reason: "LOG_NOT_FOUND",
@@ -221,6 +231,7 @@ extension ErrorReport {
         .resourceExhausted,
         "the cluster has \(LogTable.limit) named logs, which is the limit: delete some",
         reason: "TOO_MANY_LOGS", metadata: [("limit", "\(LogTable.limit)")])
+    case .subjectLimit(let subject, let limit): self = .subjectLimit(subject, "logs", limit)
     case .readOnly(let name):
       self.init(
         .failedPrecondition, "the log \"\(name)\" is read-only: nothing was written",
@@ -363,6 +374,7 @@ extension ErrorReport {
         .failedPrecondition,
         "the cursor \"\(name)\" is at offset \(cursor.nextOffset) already, and moves back only with allow_rewind",
         reason: "CURSOR_REWIND", metadata: [("next_offset", "\(cursor.nextOffset)")])
+    case .subjectLimit(let subject, let limit): self = .subjectLimit(subject, "cursors", limit)
     case .abandoned:
       self.init(
         .failedPrecondition,

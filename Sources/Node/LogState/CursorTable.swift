@@ -9,6 +9,7 @@ package struct CursorTable: Equatable, Sendable {
   private var cursors: [String: CursorState] = [:]
   /// The keys in order, for lists in pages.
   private var names: [String] = []
+  package private(set) var creators = SubjectCounts()
 
   package init() {}
 
@@ -16,6 +17,7 @@ package struct CursorTable: Equatable, Sendable {
     self.cursors = Dictionary(
       cursors.map { (Self.key($0.name, $0.log), $0) }, uniquingKeysWith: { $1 })
     names = self.cursors.keys.sorted()
+    for cursor in self.cursors.values { creators.add(1, to: cursor.creator) }
   }
 
   /// What identifies a cursor. "~" comes after all characters of names, so the cursors of each log are neighbours.
@@ -76,7 +78,9 @@ package struct CursorTable: Equatable, Sendable {
   mutating func removeAll(of log: UInt64) {
     let own = place(of: Self.key("", log))..<place(of: Self.key("~", log))
     guard !own.isEmpty else { return }
-    for name in names[own] { cursors[name] = nil }
+    for name in names[own] {
+      creators.add(-1, to: cursors.removeValue(forKey: name)?.creator ?? "")
+    }
     names.removeSubrange(own)
   }
 
@@ -86,9 +90,12 @@ package struct CursorTable: Equatable, Sendable {
       cursor.updated = time
       let key = Self.key(cursor.name, cursor.log)
       let before = cursors[key]
+      if let before { cursor.creator = before.creator }
       if before == nil, cursor.revision > 0 {
+        creators.add(1, to: cursor.creator)
         names.insert(key, at: place(of: key))
       } else if before != nil, cursor.revision == 0 {
+        creators.add(-1, to: cursor.creator)
         names.remove(at: place(of: key))
       }
       cursors[key] = cursor.revision == 0 ? nil : cursor
@@ -109,6 +116,8 @@ package struct CursorChange: Sendable {
   package var history: UInt64?
   package var allowsRewind = false
   package var metadata = ""
+  /// Who asks for the change.
+  package var subject = ""
 
   package init(name: String, nextOffset: UInt64? = nil) {
     self.name = name
@@ -164,4 +173,6 @@ package enum CursorRefusal: Error, Equatable, Sendable {
   /// The consumer has read records that a restore or a recovery has given up.
   case abandoned
   case tooMany(limit: Int)
+  /// This subject has created as many cursors as it may.
+  case subjectLimit(String, limit: Int)
 }

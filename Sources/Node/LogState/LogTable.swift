@@ -27,6 +27,7 @@ package struct LogTable: Sendable, Equatable {
   private var limitedCount = 0
   /// The sum of `NamedLog.producerCount`.
   private var producerCount = 0
+  package private(set) var creators = SubjectCounts()
 
   package init() {}
 
@@ -95,13 +96,15 @@ package struct LogTable: Sendable, Equatable {
   package mutating func apply(_ change: LogChange, in index: UInt64, at time: UInt64) {
     if !change.name.isEmpty {
       var log = NamedLog(
-        id: change.log, name: change.name, settings: change.settings ?? LogSettings(), at: time)
+        id: change.log, name: change.name, settings: change.settings ?? LogSettings(), at: time,
+        creator: change.creator)
       log.noteStream(change, in: index, at: time, room: 1)
       insert(log)
     } else if change.deletes {
       settle()
       guard let log = logs[change.log] else { return }
       producerCount -= log.producerCount
+      creators.add(-1, to: log.creator)
       names.remove(log.name)
       logs.remove(log.id)
       bytes -= log.bytes
@@ -166,6 +169,7 @@ package struct LogTable: Sendable, Equatable {
     bytes += log.bytes
     producerCount += log.producerCount
     if log.isLimited { limitedCount += 1 }
+    creators.add(1, to: log.creator)
     logs.insert(log)
     names.insert(Name(key: log.name, id: log.id))
     lastID = max(lastID, log.id)

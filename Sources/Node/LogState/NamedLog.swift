@@ -8,16 +8,19 @@ package struct NamedLog: Keyed, Equatable {
   private final class Facts: Sendable, Equatable {
     let name: String
     let created: UInt64
+    let creator: String
     let settings: LogSettings
 
-    init(_ name: String, _ created: UInt64, _ settings: LogSettings) {
+    init(_ name: String, _ created: UInt64, _ creator: String, _ settings: LogSettings) {
       self.name = name
       self.created = created
+      self.creator = creator
       self.settings = settings
     }
 
     static func == (left: Facts, right: Facts) -> Bool {
       (left.name, left.created, left.settings) == (right.name, right.created, right.settings)
+        && left.creator == right.creator
     }
   }
 
@@ -43,8 +46,8 @@ package struct NamedLog: Keyed, Equatable {
   package private(set) var lastTime: UInt64 = 0
   package private(set) var maxTimestamp: UInt64 = 0
 
-  init(id: UInt64, name: String, settings: LogSettings, at time: UInt64) {
-    facts = Facts(name, time, settings)
+  init(id: UInt64, name: String, settings: LogSettings, at time: UInt64, creator: String = "") {
+    facts = Facts(name, time, creator, settings)
     hasLimits = settings.hasLimits
     parts = PartTree(log: id)
   }
@@ -55,6 +58,8 @@ package struct NamedLog: Keyed, Equatable {
   package var name: String { facts.name }
   /// Log time of the creation, in nanoseconds since 1970.
   package var created: UInt64 { facts.created }
+  /// The subject for whose limit the log counts; empty if unknown.
+  var creator: String { facts.creator }
   @inlinable package var offsets: Range<UInt64> { start.offset..<parts.endOffset }
   package var isClosed: Bool { facts.settings.isClosed }
   /// As in `settings`, which are slow to copy.
@@ -67,7 +72,7 @@ package struct NamedLog: Keyed, Equatable {
   package var settings: LogSettings {
     get { facts.settings }
     set {
-      facts = Facts(name, created, newValue)
+      facts = Facts(name, created, creator, newValue)
       hasLimits = newValue.hasLimits
     }
   }
@@ -141,7 +146,7 @@ extension NamedLogStart {
 
 extension NamedLog {
   init(_ state: NamedLogState) {
-    facts = Facts(state.name, state.created, state.settings ?? LogSettings())
+    facts = Facts(state.name, state.created, state.creator, state.settings ?? LogSettings())
     hasLimits = facts.settings.hasLimits
     let numbers = state.roots
     parts = PartTree(
@@ -179,5 +184,6 @@ extension NamedLog {
       writer.rawVarint(UInt64(root.length))
     }
     if let streamBox { writer.message(11, streamBox.state) }
+    writer.string(12, facts.creator)
   }
 }

@@ -983,10 +983,14 @@ struct  Raft__V1__LogChange
   Raft__V1__StreamProducer *producer;
   char *order;
   protobuf_c_boolean is_read;
+  /*
+   * subject that has created it; needs feature level 6
+   */
+  char *creator;
 };
 #define RAFT__V1__LOG_CHANGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_change__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, NULL, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0 }
+    , 0, (char *)protobuf_c_empty_string, NULL, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1110,10 +1114,14 @@ struct  Raft__V1__NamedLogState
   size_t n_roots;
   uint64_t *roots;
   Raft__V1__StreamState *stream;
+  /*
+   * subject that has created it; needs feature level 6
+   */
+  char *creator;
 };
 #define RAFT__V1__NAMED_LOG_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__named_log_state__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, NULL, 0, NULL, 0, 0, 0, 0, 0,NULL, NULL }
+    , 0, (char *)protobuf_c_empty_string, NULL, 0, NULL, 0, 0, 0, 0, 0,NULL, NULL, (char *)protobuf_c_empty_string }
 
 
 /*
@@ -1154,10 +1162,14 @@ struct  Raft__V1__CursorState
    * id of a named log; 0 = the default log
    */
   uint64_t log;
+  /*
+   * subject that has created it; needs feature level 6
+   */
+  char *creator;
 };
 #define RAFT__V1__CURSOR_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__cursor_state__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Raft__V1__ProducerState

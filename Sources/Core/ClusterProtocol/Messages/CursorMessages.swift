@@ -12,6 +12,8 @@ package struct CursorState: ProtobufMessage, Equatable {
   package var metadata = ""
   /// Id of a named log; 0 for the default log.
   package var log: UInt64 = 0
+  /// The subject that has created it; empty below feature level 6. In an entry, set only if it creates the cursor.
+  package var creator = ""
 
   package init() {}
 
@@ -30,6 +32,7 @@ package struct CursorState: ProtobufMessage, Equatable {
     FieldDescription(1, "name", .string), FieldDescription(2, "next_offset", .uint64),
     FieldDescription(3, "revision", .uint64), FieldDescription(4, "updated", .fixed64),
     FieldDescription(5, "metadata", .string), FieldDescription(6, "log", .uint64),
+    FieldDescription(7, "creator", .string),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -41,6 +44,7 @@ package struct CursorState: ProtobufMessage, Equatable {
       case .fixed64(4): updated = try reader.fixed64()
       case .length(5): metadata = try reader.string(field: 5)
       case .varint(6): log = try reader.varint()
+      case .length(7): creator = try reader.string(field: 7)
       default: try reader.skip(tag)
       }
     }
@@ -53,6 +57,7 @@ package struct CursorState: ProtobufMessage, Equatable {
     writer.fixed64(4, updated)
     writer.string(5, metadata)
     writer.varint(6, log)
+    writer.string(7, creator)
   }
 }
 

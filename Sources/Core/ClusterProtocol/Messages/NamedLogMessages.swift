@@ -46,6 +46,8 @@ package struct LogChange: ProtobufMessage, Equatable {
   package var producer: StreamProducer?
   package var order = ""
   package var isRead = false
+  /// The subject that has created it; empty below feature level 6. Set only with `name`.
+  package var creator = ""
 
   package init() {}
 
@@ -61,6 +63,7 @@ package struct LogChange: ProtobufMessage, Equatable {
     FieldDescription(6, "producer", .message, of: "raft.v1.StreamProducer"),
     FieldDescription(7, "order", .string),
     FieldDescription(8, "is_read", .bool),
+    FieldDescription(9, "creator", .string),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -74,6 +77,7 @@ package struct LogChange: ProtobufMessage, Equatable {
       case .length(6): try reader.message(into: &producer)
       case .length(7): order = try reader.string(field: 7)
       case .varint(8): isRead = try reader.bool()
+      case .length(9): creator = try reader.string(field: 9)
       default: try reader.skip(tag)
       }
     }
@@ -88,6 +92,7 @@ package struct LogChange: ProtobufMessage, Equatable {
     writer.message(6, producer)
     writer.string(7, order)
     writer.bool(8, isRead)
+    writer.string(9, creator)
   }
 }
 
@@ -157,6 +162,8 @@ package struct NamedLogState: ProtobufMessage, Equatable {
   /// Index, end offset, position and length of each part to which no other one links.
   package var roots: [UInt64] = []
   package var stream: StreamState?
+  /// The subject that has created it; empty below feature level 6.
+  package var creator = ""
 
   package init() {}
 
@@ -173,6 +180,7 @@ package struct NamedLogState: ProtobufMessage, Equatable {
     FieldDescription(9, "max_timestamp", .fixed64),
     FieldDescription(10, "roots", .uint64, repeated: true),
     FieldDescription(11, "stream", .message, of: "raft.v1.StreamState"),
+    FieldDescription(12, "creator", .string),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -191,6 +199,7 @@ package struct NamedLogState: ProtobufMessage, Equatable {
       case .varint(10): roots.append(try reader.varint())
       case .length(10):
         try reader.packed { number throws(ProtobufError) in roots.append(try number.varint()) }
+      case .length(12): creator = try reader.string(field: 12)
       default: try reader.skip(tag)
       }
     }
@@ -208,5 +217,6 @@ package struct NamedLogState: ProtobufMessage, Equatable {
     writer.fixed64(9, maxTimestamp)
     writer.packed(10, roots) { $0.rawVarint($1) }
     writer.message(11, stream)
+    writer.string(12, creator)
   }
 }

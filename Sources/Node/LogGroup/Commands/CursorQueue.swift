@@ -17,12 +17,15 @@ struct CursorQueue {
   }
 
   /// Removes the changes that can share the next entry, validates them against `table`, and returns that entry.
-  mutating func takeEntry(after latest: ReplicatedState, table: CursorTable) -> (
+  mutating func takeEntry(
+    after latest: ReplicatedState, table: CursorTable, limits: SubjectLimits = SubjectLimits()
+  ) -> (
     entry: CursorsEntry, outcomes: [(id: UInt64, outcome: CommandOutcome)]
   ) {
     let revision = latest.histories.number(of: latest.tail.nextIndex)
     var entry = CursorsEntry()
-    var created = 0
+    let limits = limits.at(featureLevel: latest.featureLevel)
+    var (created, creators) = (0, table.creators)
     var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
     for (id, change) in takeFirstOfEachName() {
       let log = change.log.flatMap { latest.logs[$0] }
@@ -38,12 +41,19 @@ struct CursorQueue {
       }
       do throws(CursorRefusal) {
         let current = table[change.name, of: log?.id ?? 0]
-        let new = try change.applied(
+        var new = try change.applied(
           to: current, revision: revision, log: log?.id ?? 0,
           end: log?.offsets.upperBound ?? latest.tail.nextOffset,
           isTableFull: table.count + created >= CursorTable.limit)
+        if current == nil {
+          guard limits.cursors == 0 || creators[change.subject] < limits.cursors else {
+            throw .subjectLimit(change.subject, limit: limits.cursors)
+          }
+          new.creator = limits.creator(change.subject)
+          creators.add(1, to: new.creator)
+          created += 1
+        }
         if new != current { entry.cursors.append(new) }
-        if current == nil { created += 1 }
         outcomes.append((id, change.nextOffset == nil ? .done : .cursor(new)))
       } catch {
         outcomes.append((id, .refused(.cursor(error))))

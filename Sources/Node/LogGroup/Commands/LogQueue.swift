@@ -17,17 +17,20 @@ struct LogQueue {
   }
 
   /// Removes all requests, and returns the entry for them. Each is validated against the result of those before it.
-  mutating func takeEntry(after latest: ReplicatedState, clock: UInt64) -> (
+  mutating func takeEntry(
+    after latest: ReplicatedState, clock: UInt64, limits: SubjectLimits = SubjectLimits()
+  ) -> (
     entry: LogChanges, outcomes: [(id: UInt64, outcome: CommandOutcome)]
   ) {
     defer { requests = [] }
+    let limits = limits.at(featureLevel: latest.featureLevel)
     var logs = latest.logs
     let time = max(clock, latest.tail.lastLogTime)
     var entry = LogChanges()
     var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
     for (id, request) in requests {
       do throws(LogRefusal) {
-        let change = try request.change(of: logs)
+        let change = try limits.admitting(request.change(of: logs), to: logs, by: request.subject)
         logs.apply(change, in: latest.tail.nextIndex, at: time)
         entry.changes.append(change)
         outcomes.append((id, logs[id: change.log].map { .log($0) } ?? .done))

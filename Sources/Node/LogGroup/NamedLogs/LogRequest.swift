@@ -17,10 +17,12 @@ package struct LogRequest: Sendable {
 
   package let name: String
   package let action: Action
+  let subject: String
 
-  package init(_ name: String, _ action: Action) {
+  package init(_ name: String, _ action: Action, by subject: String = "") {
     self.name = name
     self.action = action
+    self.subject = subject
   }
 
   /// Whether the request needs the feature level `FeatureLevel.streams`.
@@ -35,7 +37,6 @@ package struct LogRequest: Sendable {
   func change(of logs: LogTable) throws(LogRefusal) -> LogChange {
     guard let log = logs[name] else {
       guard case .create(let settings, _) = action else { throw .notFound(name) }
-      guard logs.count < LogTable.limit else { throw .tooMany }
       var initial = LogSettings()
       try initial.merge(settings)
       initial.contentType = settings.contentType
@@ -64,6 +65,8 @@ package enum LogRefusal: Error, Hashable, Sendable {
   case notFound(String)
   case exists(String)
   case tooMany
+  /// This subject has created as many logs as it may.
+  case subjectLimit(String, limit: Int)
   case readOnly(String)
   case closed(String)
   case beyondEnd(offset: UInt64, offsets: Range<UInt64>)

@@ -50,7 +50,6 @@ extension StreamWrite {
   ) throws(LogRefusal) -> LogChange {
     guard let log = logs[name] else {
       guard var settings = creates else { throw .notFound(name) }
-      guard logs.count < LogTable.limit else { throw .tooMany }
       settings.isClosed = closes
       return logs.creation(of: name, settings)
     }

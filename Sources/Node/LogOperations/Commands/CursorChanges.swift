@@ -27,6 +27,7 @@ extension CommitCursorRequest: LogCommand {
     change.history = history
     change.allowsRewind = allowRewind
     change.metadata = metadata
+    change.subject = rights.subject
     let outcome = await core.change(change, by: rights)
     guard case .cursor(let cursor) = outcome else {
       throw core.failure(of: outcome, name, mayRepeat: isIdempotent)

@@ -1,0 +1,43 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+import Raft
+
+/// How many logs and cursors one subject may have created. 0: no limit. The leader's values decide.
+package struct SubjectLimits: Sendable {
+  package var logs = 0
+  package var cursors = 0
+  private var recordsCreators = false
+
+  package init() {}
+
+  /// The limits in force. Below `FeatureLevel.creators` there are none, because nothing is counted.
+  func at(featureLevel: UInt32) -> SubjectLimits {
+    guard featureLevel >= FeatureLevel.creators else { return SubjectLimits() }
+    var limits = self
+    limits.recordsCreators = true
+    return limits
+  }
+
+  /// What a new log or cursor records as its creator.
+  func creator(_ subject: String) -> String { recordsCreators ? subject : "" }
+
+  /// Why a subject cannot add so many logs to `table`; nil if it can.
+  func refusal(ofLogs count: Int, in table: LogTable, by subject: String) -> LogRefusal? {
+    guard count > 0 else { return nil }
+    guard table.count + count <= LogTable.limit else { return .tooMany }
+    guard logs > 0, table.creators[subject] + count > logs else { return nil }
+    return .subjectLimit(subject, limit: logs)
+  }
+
+  /// If a change creates a log, checks the limits and records its creator.
+  func admitting(_ change: LogChange, to table: LogTable, by subject: String) throws(LogRefusal)
+    -> LogChange
+  {
+    guard !change.name.isEmpty else { return change }
+    if let refusal = refusal(ofLogs: 1, in: table, by: subject) { throw refusal }
+    var change = change
+    change.creator = creator(subject)
+    return change
+  }
+}
