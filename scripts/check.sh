@@ -35,6 +35,8 @@ cores_use_no_clock_or_chance() {
   finds_nothing -rnE '\.random\(|\.shuffled\(\)|\.randomElement\(\)|Clock\(\)|Task[ .{(]' Sources/Core
 }
 
+operations_use_no_status() { finds_nothing -rnwE 'Status|StatusCode' Sources/Node/LogOperations Sources/Node/GroupAccess; }
+
 manifest_is_usable_by_others() { finds_nothing -n 'unsafeFlags' Package.swift; }
 
 mutants_can_be_left_out() { finds_nothing -rnw MutantName --exclude=RaftMutant.swift Sources/Core Sources/Node; }
@@ -68,6 +70,7 @@ scripts_parse() {
 check 'sources are formatted' sources_are_formatted
 check 'cores import neither Foundation, Glibc, Dispatch nor Synchronization' cores_import_no_system
 check 'cores use no clock, no randomness, no task' cores_use_no_clock_or_chance
+check 'operations use no gRPC status' operations_use_no_status
 check 'the manifest has no unsafe flags' manifest_is_usable_by_others
 check 'the manifest lists what each target imports' python3 scripts/imports.py
 check 'the server holds mutants only as RaftMutant, which is empty in a release' mutants_can_be_left_out

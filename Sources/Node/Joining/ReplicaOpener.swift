@@ -95,6 +95,7 @@ package struct ReplicaOpener: Sendable {
     settings.maxBytesForCursors = UInt64(configuration.maxBytesForCursors)
     settings.groupLimits = configuration.groupLimits
     settings.mayCreate = configuration.createsLogs ? mayCreate : nil
+    settings.subjectLimits = configuration.subjectLimits
     settings.promotionDelay = configuration.promotionDelay.nanoseconds
     settings.maxUncommittedBytes = min(settings.maxUncommittedBytes, configuration.memoryBytes / 4)
     let replica = try Replica(

@@ -90,6 +90,7 @@ package struct AgentConfiguration: Sendable {
   package var memoryBytes: Int
   package var connections: Int
   package var httpConnections: Int
+  package var subjectLimits = SubjectLimits()
   /// The origins of other sites whose pages may use the HTTP port, in lower case.
   package var httpOrigins: [String]
   package var streamsPerConnection = 256
@@ -133,6 +134,8 @@ package struct AgentConfiguration: Sendable {
       "http.origins",
       httpOrigins.allSatisfy { $0.wholeMatch(of: /https?:\/\/[a-z0-9.:\[\]-]+/) != nil },
       "each must be like https://app.example.com or http://localhost:3000, without a path or *")
+    subjectLimits.logs = try read.integer("limits.logsPerSubject", 0...100_000)
+    subjectLimits.cursors = try read.integer("limits.cursorsPerSubject", 0...10_000)
     httpConnections = try read.integer("limits.httpConnections", 1...100_000)
     listenHealth = try read.optionalAddress("listen.health")
     advertise = values["advertise.rpc"].text.isEmpty ? nil : try read.address("advertise.rpc")

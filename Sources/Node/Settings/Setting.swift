@@ -76,6 +76,8 @@ extension Setting {
     limits.memoryBytes          |                | Memory for requests and responses in progress (default: a quarter of the machine's or cgroup's, 1GiB at most).
     limits.connections          | 10000          | Maximum number of client connections.
     limits.httpConnections      | 4096           | Maximum number of connections to listen.http; at most a quarter of the limit of open files.
+    limits.logsPerSubject       | 0              | Maximum number of logs that one subject has created; 0 = no limit.
+    limits.cursorsPerSubject    | 0              | Maximum number of cursors that one subject has created; 0 = no limit.
     limits.streamsPerConnection | 256            | Deprecated. Maximum open calls per connection.
     limits.groupsPerSubject     | 0              | Most consumer groups that one subject may create; 0 = no limit.
     limits.membersPerSubject    | 0              | Most members that one subject may have in all consumer groups; 0 = no limit.

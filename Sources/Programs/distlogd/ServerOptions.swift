@@ -56,6 +56,10 @@ struct ServerOptions: ParsableArguments {
   var httpOrigins: String?
   @Option(name: .long, help: help("limits.httpConnections"))
   var limitsHttpConnections: String?
+  @Option(name: .long, help: help("limits.logsPerSubject"))
+  var limitsLogsPerSubject: String?
+  @Option(name: .long, help: help("limits.cursorsPerSubject"))
+  var limitsCursorsPerSubject: String?
   @Option(name: .long, help: help("auth.subject"))
   var authSubject: String?
   @Option(name: .long, help: help("auth.jwt.jwks"))
@@ -160,6 +164,8 @@ struct ServerOptions: ParsableArguments {
       "log.level": logLevel,
       "listen.http": listenHttp, "listen.health": listenHealth, "tls.clientAuth": tlsClientAuth,
       "http.tls": httpTls, "http.origins": httpOrigins,
+      "limits.logsPerSubject": limitsLogsPerSubject,
+      "limits.cursorsPerSubject": limitsCursorsPerSubject,
       "limits.httpConnections": limitsHttpConnections, "auth.jwt.jwks": authJwtJwks,
       "auth.jwt.issuer": authJwtIssuer, "auth.jwt.ca": authJwtCa,
       "tls.partialChain": tlsPartialChain,
