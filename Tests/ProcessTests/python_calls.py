@@ -65,6 +65,7 @@ def fifty_logs_share_one_connection(_, client):
     client.commit("same", 1, log=names[2])
     client.delete_cursor("same", log=names[3])
     equal([[cursor.next_offset for cursor in client.cursors(log=name)] for name in names[:4]], [[0], [1], [1], []])
+    equal([cursor.log for cursor in client.cursors(log="many-*")], names[:3] + names[4:])
     equal((client.cursor("same"), [log.name for log in client.logs("many-")]), (None, names))
 
 

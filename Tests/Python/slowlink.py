@@ -19,7 +19,10 @@ class SlowLink:
     async def _accepted(self, reader, writer):
         self._tasks.append(asyncio.current_task())
         await asyncio.sleep(2 * self._delay)  # the handshake of TCP
-        behind = await asyncio.open_connection(self._server.host, self._server.port)
+        try:
+            behind = await asyncio.open_connection(self._server.host, self._server.port)
+        except OSError:
+            return writer.close()
         await asyncio.gather(self._pass(reader, behind[1], False), self._pass(behind[0], writer, True), return_exceptions=True)
 
     async def _pass(self, reader, writer, is_response):

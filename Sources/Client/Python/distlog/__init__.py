@@ -2,10 +2,13 @@
 
 from . import aio
 from .client import Client, Producer
+from .groups.blocking_member import Member
+from .groups.calls import GroupInfo
+from .groups.work import Work
 from .logs import LogInfo
 from .reading import Batch
 from .status import AccessDecision, Checksum, ClusterStatus, Identity
 from .types import Append, Cursor, DistlogError, Gap, Record, Server, Tail
 
 __all__ = ["AccessDecision", "Append", "Batch", "Checksum", "Client", "ClusterStatus", "Cursor", "DistlogError", "Gap",
-           "Identity", "LogInfo", "Producer", "Record", "Server", "Tail", "aio"]
+           "GroupInfo", "Identity", "LogInfo", "Member", "Producer", "Record", "Server", "Tail", "Work", "aio"]

@@ -14,19 +14,22 @@ import logging
 import os
 import secrets
 import socket
-from collections.abc import AsyncGenerator, AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator, Sequence
 from contextlib import AsyncExitStack, ExitStack, aclosing, asynccontextmanager
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal
 
 from . import forks
 from .administration import AdministrationCalls
 from .cluster import Cluster, is_temporary, trace_metadata
+from .groups.calls import GroupCalls, GroupOptions, config_of, start_of
+from .groups.member import Member as Member
+from .groups.session import Session
 from .logs import LogCalls
 from .messages import method
 from .producing import Producer as Producer, Writer
 from .reading import Batch, Read, ReadOptions, follow, locate
 from .settings import Settings
-from .types import Append, Cursor, DistlogError, OnLost, Record, Server as Server, Start, Stop, message_of
+from .types import Append, Cursor, DistlogError, Gap, OnLost, Record, Server as Server, Start, Stop, message_of
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -35,7 +38,7 @@ _MAX_PRODUCE_CALLS = 64  # at the same time; each needs a producer id
 _log = logging.getLogger("distlog")
 
 
-class Client(LogCalls, AdministrationCalls):
+class Client(LogCalls, GroupCalls, AdministrationCalls):
     """A client of one cluster. Goes on at another server when one fails. Can be shared by any number of tasks.
 
     `servers` is a list of host:port, separated by commas, or its parts; others are learned from them. What is not given
@@ -58,7 +61,7 @@ class Client(LogCalls, AdministrationCalls):
         self._cluster = Cluster(settings)
         self._call = self._cluster.call
         self._tracing = importlib.import_module(".tracing", __package__) if tracing else None
-        self._open: set[Producer | CursorKeeper] = set()
+        self._open: set[Producer | CursorKeeper | Session] = set()
         self._writers: asyncio.LifoQueue[Writer] = asyncio.LifoQueue()
         for _ in range(_MAX_PRODUCE_CALLS):
             self._writers.put_nowait(Writer(self._cluster))
@@ -172,6 +175,18 @@ class Client(LogCalls, AdministrationCalls):
         """The offset that a start position means now."""
         return start if isinstance(start, int) else (await locate(self._cluster, self._cluster.log(log), start)).next_offset
 
+    def group(self, name: str, logs: str | Sequence[str], *, start: Start = "earliest", stop: Literal["end"] | None = None,
+              on_gap: Callable[[Gap], None] | None = None, **options: Unpack[GroupOptions]) -> Member:
+        """A worker that shares `logs` with the other members of a group: one log, or names and prefixes such as `orders-*`.
+
+        The first member creates the group, at `start`. With `stop="end"`, the worker ends when the whole group has passed what
+        the source has now. `on_gap` is called, in the client's event loop, before the worker passes records that were deleted
+        unread; by default a warning is logged. `GroupOptions` has the other arguments.
+        """
+        if stop not in (None, "end"):
+            raise ValueError('`stop` must be "end" or None')
+        return Member(Session(self, name, {"config": config_of(logs, options), "start": start_of(start)}, stop == "end", on_gap))
+
     # Cursors
 
     async def cursor(self, name: str, *, log: str | None = None) -> Cursor | None:
@@ -203,7 +218,7 @@ class Client(LogCalls, AdministrationCalls):
         found: list[Cursor] = []
         while True:
             page = await self._call("/log.v1.Cursors/ListCursors", log=self._cluster.log(log), prefix=prefix,
-                                    **({"after": found[-1].name, "after_log": found[-1].log} if found else {}))
+                                    after=found[-1].name if found else "", after_log=found[-1].log if found else "")
             found += map(_cursor, page.cursors)
             if not page.more:
                 return found

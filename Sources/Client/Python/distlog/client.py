@@ -17,12 +17,14 @@ import threading
 import weakref
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Generator, Sequence
 from contextlib import ExitStack, closing, suppress
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, TypeVar
 
 from . import aio, blocking, forks
 from .futures import OffsetFuture
+from .groups.blocking_member import Member
+from .groups.calls import GroupOptions
 from .reading import Batch, Read, ReadOptions
-from .types import Cursor, OnLost, Record, Start, Stop
+from .types import Cursor, Gap, OnLost, Record, Start, Stop
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -146,6 +148,11 @@ class Client:
         finally:
             self._start(lambda: _close(responses))
 
+    def group(self, name: str, logs: str | Sequence[str], *, start: Start = "earliest", stop: Literal["end"] | None = None,
+              on_gap: Callable[[Gap], None] | None = None, **options: Unpack[GroupOptions]) -> Member:
+        """A worker that shares `logs` with the other members of a group; see `aio.Client.group`."""
+        return Member(self, self._client.group(name, logs, start=start, stop=stop, on_gap=on_gap, **options)._session)
+
     def commit(self, name: str, next_offset: int, **options: Unpack[blocking.CommitOptions]) -> Cursor:
         """Moves a cursor, or creates it; see `aio.Client.commit`."""
         return self._run(self._client.commit(name, next_offset, **options))
@@ -164,6 +171,13 @@ class Client:
     delete_log = blocking.call(aio.Client.delete_log)
     describe_log = blocking.call(aio.Client.describe_log)
     logs = blocking.call(aio.Client.logs)
+
+    create_group = blocking.call(aio.Client.create_group)
+    describe_group = blocking.call(aio.Client.describe_group)
+    groups = blocking.call(aio.Client.groups)
+    reset_group = blocking.call(aio.Client.reset_group)
+    skip_group_record = blocking.call(aio.Client.skip_group_record)
+    delete_group = blocking.call(aio.Client.delete_group)
 
     servers = blocking.call(aio.Client.servers)
     watch_servers = blocking.stream(aio.Client.watch_servers)

@@ -67,6 +67,7 @@ class Cluster:
         self._instance = ""  # tells apart copies that were restored with the same cluster id
         self._leader = ""  # empty: asked for before the next call
         self._last_leader = ""
+        self._reader = ""
         self._call_pace, self._question_pace = Pace(_FIRST_ATTEMPT), Pace(_FIRST_QUESTION)
         self.read_pace = Pace(SILENCE)
         self._next_read = random.randrange(1024)
@@ -96,7 +97,7 @@ class Cluster:
             self._channels[server] = grpc.aio.secure_channel(server, self.settings.credentials, options)
         return self._channels[server]
 
-    async def _attempt(self, server: str, path: str, request: Any, connect: float, timeout: float, pace: Pace) -> Any:
+    async def _attempt(self, server: str, path: str, request: Any, connect: float, timeout: float, pace: Pace | None) -> Any:
         """One unary call. It starts when there is a connection, so that a timeout before that leaves no doubt."""
         limit = time.monotonic() + connect
         while self._channel(server).get_state(try_to_connect=True) in _CONNECTING:
@@ -108,7 +109,8 @@ class Cluster:
             response = await self.start(server, path, request, timeout)
         except grpc.aio.AioRpcError as error:
             raise DistlogError.of(error, server) from None
-        pace.took(min(time.monotonic() - began, connect))
+        if pace:
+            pace.took(min(time.monotonic() - began, connect))
         return response
 
     def start(self, server: str, path: str, request: Any, timeout: float | None = None) -> Any:
@@ -124,9 +126,9 @@ class Cluster:
         call = make(path, request_serializer=type(request).SerializeToString, response_deserializer=method(path)[1].FromString)
         return call(request, timeout=timeout, metadata=tuple(metadata))
 
-    async def call(self, path: str, request: Any = None, *, repeats: bool = True, **fields: Any) -> Any:
+    async def call(self, path: str, request: Any = None, *, repeats: bool = True, wait: float = 0, **fields: Any) -> Any:
         """Calls the leader, or another server, which asks the leader. Repeats the call until the timeout: if `repeats`,
-        after all temporary errors, else only if nothing was changed."""
+        after all temporary errors, else only if nothing was changed. `wait`: how long the server may hold the call."""
         request = request or method(path)[0](**fields)
         began, attempt, is_in_doubt, server = time.monotonic(), self._call_pace.limit, False, ""
         while True:
@@ -138,19 +140,20 @@ class Cluster:
                     raise _in_doubt(error) from error
                 raise
             # Until a server has answered, a wrong setting is more likely than an outage.
-            limit = began + (self.settings.timeout if self._id else min(self.settings.timeout, _FIRST_CONTACT))
+            limit = began + wait + (self.settings.timeout if self._id else min(self.settings.timeout, _FIRST_CONTACT))
             sent = time.monotonic()
             rest = max(limit - sent, 0.1)
             brief = min(rest, attempt)
             try:
-                return await self._attempt(server, path, request, brief, brief if repeats else rest, self._call_pace)
+                return await self._attempt(server, path, request, brief, wait + (brief if repeats else rest),
+                                           None if wait else self._call_pace)
             except DistlogError as error:
                 failure = error
             except Exception as error:
                 if is_in_doubt:
                     raise _in_doubt(error) from error
                 raise
-            attempt = max(attempt, 2 * (time.monotonic() - sent))
+            attempt = max(attempt, 2 * (time.monotonic() - sent - wait))
             if is_temporary(failure):
                 self._leader = ""
             is_certain = failure.reason in _NOTHING_CHANGED
@@ -160,6 +163,25 @@ class Cluster:
             is_harmless = repeats and is_temporary(failure) or is_certain
             if not is_harmless or time.monotonic() + 0.1 > limit:
                 raise failure
+            await asyncio.sleep(0.05)
+
+    async def call_reader(self, path: str, *, wait: float, **fields: Any) -> Any:
+        """Like `call`, for a read that any server can answer. Stays with one server until that fails."""
+        request, attempt = method(path)[0](**fields), self.read_pace.limit
+        limit = time.monotonic() + wait + self.settings.timeout
+        while True:
+            server = self._reader = self._reader or await self.reader(failed="")
+            sent = time.monotonic()
+            try:
+                response = await self._attempt(server, path, request, attempt, wait + attempt, None)
+            except DistlogError as error:
+                if not is_temporary(error) or time.monotonic() > limit:
+                    raise
+            else:
+                self.read_pace.took(min(time.monotonic() - sent - wait, attempt))
+                return response
+            attempt = max(min(max(attempt, 2 * (time.monotonic() - sent - wait)), limit - time.monotonic()), SILENCE)
+            self._reader = await self.reader(failed=server)
             await asyncio.sleep(0.05)
 
     async def reader(self, failed: str) -> str:

@@ -66,7 +66,7 @@ class Append:
 
 @dataclass(frozen=True)
 class Gap:
-    """A read of several logs goes on without `log`; if that is empty, without unknown ones.
+    """A group, or a read of several logs, goes on without records of `log`. That is empty if it is unknown.
 
     `reason` is LOG_DELETED, ACCESS_CHANGED or OFFSET_TRUNCATED. `has_loss` is false if a deleted log was read to its end.
     """
@@ -74,6 +74,7 @@ class Gap:
     log: str
     reason: str
     has_loss: bool
+    records: int = 0  # how many are lost; 0 if unknown
 
 
 @dataclass(frozen=True)

@@ -1,0 +1,120 @@
+"""The bookkeeping of a group's member in the Python library, under random orders of reads, handlers, commits and epochs."""
+
+import pathlib
+import random
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Sources" / "Client" / "Python"))
+
+import checks
+from checks import equal, true
+from distlog.groups.ledger import Ledger
+from distlog.messages import message
+from distlog.types import message_of
+
+check = checks.Checks()
+GroupSlot, Response = message("log.v1.GroupSlot"), message("log.v1.ReadGroupResponse")
+SLOTS, END = 4, 80
+
+
+class World:
+    """The servers' side of one member. Each record's output is its offset; a failed record is passed or retried by chance."""
+
+    def __init__(self, seed):
+        self.random, self.ledger = random.Random(seed), Ledger(message_of)
+        self.slot_of = [self.random.randrange(SLOTS) for _ in range(END)]
+        self.refused = set(self.random.sample(range(END), 3))
+        self.slots = [GroupSlot(slot=number, epoch=1) for number in range(SLOTS)]
+        self.passed, self.running, self.failed = [], [], set(self.refused)
+        self.reading = self.committing = self.attempt = None
+
+    def heartbeat(self):
+        self.ledger.assign([GroupSlot.FromString(slot.SerializeToString()) for slot in self.slots])
+
+    def disturb(self):
+        slot = self.random.choice(self.slots)
+        if self.random.random() < 0.5:
+            slot.release = True
+        else:
+            slot.epoch, slot.isolated = slot.epoch + 1, self.random.random() < 0.3
+
+    def read(self):
+        if self.reading:
+            self.ledger.add(*self.reading)
+        self.reading, slots = None, self.ledger.to_read(True)
+        ends = [min(END, slot.read + self.random.randrange(30)) for slot in slots]
+        passed = [(at, slot.state.slot) for slot, end in zip(slots, ends, strict=True) for at in range(slot.read, end)]
+        own = [at for at, number in passed if self.slot_of[at] == number]
+        batch = {"slots": [self.slot_of[at] for at in own], "positions": own, "records": [{"offset": at} for at in own]}
+        if passed:
+            self.reading = slots, Response(batches=[batch], positions=ends, should_commit=True)
+
+    def start(self):
+        if work := self.ledger.take(0):
+            true(all(other.slot != work.slot for other in self.running), "a slot has one handler")
+            if self.ledger.slots[work.slot].state.isolated:
+                equal((self.running, self.attempt), ([], work.offset), "others beside an isolated record, and its attempt")
+            work.produce("out", str(work.offset))
+            self.running.append(work)
+
+    def finish(self):
+        if self.running:
+            work = self.running.pop(self.random.randrange(len(self.running)))
+            if self.random.random() < 0.05:
+                work.fail("by chance")
+                self.failed.add(work.offset)
+            work.done()
+            self.ledger.finish(work)
+
+    def commit(self):
+        commit, self.committing = self.committing, None
+        if not (commit and commit.progress):
+            self.committing = self.ledger.is_commit_due and self.ledger.next_commit()
+            return
+        outputs = [int(record.value) for append in commit.appends for record in append["records"]]
+        steps = [(self.slots[step["slot"]], step) for step in commit.progress.values()]
+        if self.refused & set(outputs):
+            return self.ledger.refused(commit, "too large")
+        if all(slot.epoch == step["epoch"] for slot, step in steps):
+            self.store(steps, outputs)
+            if self.random.random() < 0.5:  # its response overtakes that of the commit
+                self.heartbeat()
+            self.ledger.committed(commit)
+        else:
+            self.ledger.assign([])
+        self.heartbeat()
+
+    def store(self, steps, outputs):
+        self.passed, self.attempt = self.passed + outputs, None
+        for slot, step in steps:
+            equal(step["from_position"], slot.position)
+            slot.position = step["to_position"]
+            if "attempt" in step:
+                self.attempt = slot.position
+            if "error" in step or "release" in step:
+                true(all(work.slot != slot.slot for work in self.running), "a slot is given up after its handler")
+                slot.epoch, slot.release = slot.epoch + 1, False
+            if "error" in step and self.random.random() < 0.5:
+                true(slot.position in self.failed, "only a record that has failed is blamed")
+                self.passed.append(slot.position)
+                slot.position += 1
+
+
+@check
+def each_record_is_passed_once_and_in_its_slots_order():
+    for seed in range(60):
+        world = World(seed)
+        events = [world.disturb, world.heartbeat, world.read, world.start, world.finish, world.commit]
+        try:
+            for turn in range(20_000):
+                # A new epoch would free a member that is stuck, so the disturbances end.
+                world.random.choices(events, [turn < 500, 3, 8, 30, 20, 5 + seed % 20])[0]()
+                if all(slot.position == END for slot in world.slots):
+                    break
+            equal(sorted(world.passed, key=world.slot_of.__getitem__), sorted(range(END), key=world.slot_of.__getitem__))
+        except Exception as error:
+            raise AssertionError(f"seed {seed}: {error!r}") from error
+
+
+if __name__ == "__main__":
+    sys.exit(check.run())
