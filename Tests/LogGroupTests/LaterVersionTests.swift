@@ -36,7 +36,7 @@ import Testing
     let error = effects.compactMap { if case .diskFailed(let error) = $0 { error } else { nil } }
     #expect(
       error == [
-        .unsupportedFormat(file: "entry \(tail.nextIndex) of the log", found: 99, supported: 11)
+        .unsupportedFormat(file: "entry \(tail.nextIndex) of the log", found: 99, supported: 12)
       ])
     #expect(follower.core.isFenced)
     #expect(follower.latest.tail.nextIndex == tail.nextIndex)

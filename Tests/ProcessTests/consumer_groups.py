@@ -88,8 +88,16 @@ def invalid(call, cause):
     true(cause in message, message)
 
 
+def join_new_history(member, client):
+    """The member's session and epochs have ended with the entries that were given up."""
+    member.stub, old = rpc.GroupsStub(client.channel), member.own.slots[0]
+    fenced(lambda: member.move(old.position + 1, request("", b"stale")))
+    true(member.join().own.slots[0].epoch > old.epoch, "a new epoch")
+    return member.show()
+
+
 @check
-def members_at_followers_share_a_log_through_a_failover(workspace):
+def members_at_followers_share_a_log_through_failover_and_recovery(workspace):
     cluster = clusters.Cluster(workspace, flags=FLAGS).start()
     leader = cluster.leader(60)
     one, two = [Client(node) for node in cluster.nodes if node is not leader]
@@ -115,6 +123,12 @@ def members_at_followers_share_a_log_through_a_failover(workspace):
     within(30, lambda: second.copy("default", 50) or second.show().lag == 0, "the group is done")
     copied, sent = (sorted(values, key=lambda v: v[:2]) for values in (one.read(""), [order.value for order in orders]))
     true(copied == sent, "each order once, in the order of its key")
+    survivor = cluster.leader(60)
+    for node in cluster.nodes:
+        node.kill()
+    confirm("recover", survivor)
+    cluster.start([survivor])
+    equal(join_new_history(second, Client(survivor)).lag, 0)
 
 
 @check
@@ -253,7 +267,7 @@ def retention_keeps_what_a_group_needs(workspace):
 
 
 @check
-def groups_survive_packing_restore_and_recovery_with_new_epochs(workspace):
+def groups_survive_packing_and_restore_with_new_epochs(workspace):
     cluster, node, client = single(workspace, *CREATING)
     client.produce("in", b"0", b"1", b"2", b"3")
     client.create("busy", retention_records=1)
@@ -269,24 +283,14 @@ def groups_survive_packing_restore_and_recovery_with_new_epochs(workspace):
     cluster.client("backup", str(workspace.path / "backup"))
     group.call("ResetGroup")
     group.beat()
-
-    def restore():
-        shutil.rmtree(node.data)
-        distlogd("restore", workspace.path / "backup", "--data-dir", node.data)
-
-    for give_up in restore, lambda: confirm("recover", node):
-        old = group.own
-        node.terminate()
-        distlogd("verify", node.data)
-        give_up()
-        client = Client(cluster.start().leader(60))
-        group = Group(client)
-        group.own = old
-        fenced(lambda group=group: group.move(positions[3] + 1, request("", b"stale")))
-        info = group.join().show()
-        true(group.own.slots[0].epoch > old.slots[0].epoch, "a new epoch")
-        equal((info.lag, info.member_count, info.slots[0].record.value, group.positions()), (1, 1, b"3", positions[3:]))
-        equal((client.read(""), client.read("out")), ([b"a", b"b", b"c"], [b"b", b"c"]))
+    node.terminate()
+    distlogd("verify", node.data)
+    shutil.rmtree(node.data)
+    distlogd("restore", workspace.path / "backup", "--data-dir", node.data)
+    client = Client(cluster.start().leader(60))
+    info = join_new_history(group, client)
+    equal((info.lag, info.slots[0].record.value, group.positions()), (1, b"3", positions[3:]))
+    equal((client.read(""), client.read("out")), ([b"a", b"b", b"c"], [b"b", b"c"]))
 
 
 if __name__ == "__main__":

@@ -39,6 +39,9 @@ extension Replica {
 
   func updateClusterSpace() { space.update(core.membership, isExhausted: isExhausted, at: now) }
 
+  /// The larger of the next write of appends and the next commit of a group.
+  private var waitingBytes: UInt64 { max(appends.nextBytes, coordinator.nextBytes) }
+
   var admitsNextWrite: Bool { space.admits(records: appends.nextBytes, own: room) }
 
   var nextWriteWaits: Bool {
@@ -61,7 +64,7 @@ extension Replica {
   /// Called at the end of each turn.
   func checkSpace() {
     if core.role == .leader {
-      if !room.takes(records: appends.nextBytes) { handOver() }
+      if !room.takes(records: waitingBytes) { handOver() }
     } else if room.commands == 0 || packing.awaitsSpace {
       askForDeletions()
     }
@@ -70,7 +73,7 @@ extension Replica {
   private func handOver() {
     guard core.canPropose else { return }
     let step = space.handOver(
-      nextBytes: appends.nextBytes, isBlocked: diskQueue.isBlocked, at: now,
+      nextBytes: waitingBytes, isBlocked: diskQueue.isBlocked, at: now,
       hasCaughtUp: hasCaughtUp)
     switch step {
     case nil: break

@@ -24,6 +24,7 @@ struct GroupChanges {
     case .join: return try await join(commands.decode(request)).serialized()
     case .heartbeat:
       let beat: HeartbeatGroupRequest = try commands.decode(request)
+      _ = try await group(of: beat.memberID)
       // Without rights to check, it does not wait behind queued commands while its session runs out.
       return try await assignment(
         submit(.heartbeat(member: beat.memberID, busyMs: beat.busyMs), by: nil)
@@ -35,7 +36,9 @@ struct GroupChanges {
       return try await commit(parsed.get()).serialized()
     case .leave:
       let leave: LeaveGroupRequest = try commands.decode(request)
-      _ = try await submit(.leave(member: leave.memberID), by: caller.require([], in: name))
+      if try await isMember(leave.memberID, of: find()) {
+        _ = try await submit(.leave(member: leave.memberID), by: caller.require([], in: name))
+      }
       return LeaveGroupResponse().serialized()
     case .create:
       let create: CreateGroupRequest = try commands.decode(request)
@@ -103,7 +106,13 @@ struct GroupChanges {
       var create = CreateLogRequest()
       (create.name, create.ifNotExists) = (letters, true)
       // Only now, so that a refused request leaves no log behind.
-      _ = try await create.run(on: core, by: caller.require([("create", letters)], in: name))
+      do throws(OperationError) {
+        _ = try await create.run(on: core, by: caller.require([("create", letters)], in: name))
+      } catch {
+        // The caller never learns of its member, which would hold slots for a session.
+        _ = try? await submit(.leave(member: outcome.member), by: nil)
+        throw error
+      }
     }
     return outcome
   }
@@ -237,10 +246,15 @@ struct GroupChanges {
     return group
   }
 
+  /// The coordinator checks this, too. But its refusals cost an entry, which a caller who may only look must not cause.
+  private func isMember(_ id: UInt64, of group: ConsumerGroup?) -> Bool {
+    group?.member(id)?.subject.isExactly(caller.subject) == true
+  }
+
   private func group(of member: UInt64) async throws(OperationError) -> ConsumerGroup {
-    if let group = core.runner.logs.groups[name], group.member(member) != nil { return group }
+    if let group = core.runner.logs.groups[name], isMember(member, of: group) { return group }
     let group = try await existing()
-    guard group.member(member) != nil else { throw OperationError(.fenced(nil), of: name) }
+    guard isMember(member, of: group) else { throw OperationError(.fenced(nil), of: name) }
     return group
   }
 
