@@ -21,7 +21,9 @@ import faults
 import servers
 import web
 from checks import equal, within
+from logclient import Client
 from manifests import RULES
+from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 check = checks.Checks()
 
@@ -143,6 +145,22 @@ def a_certificate_that_expires(cluster, prometheus):
 def a_consumer_that_is_too_slow(cluster, prometheus):
     prometheus.prove("ConsumerLostRecords", lambda: cluster.client("log", "truncate", "--before", "5", "--yes"),
                      lambda: cluster.client("cursor", "set", "billing", "--to", "earliest", "--yes"))
+
+
+@check
+def a_record_that_fails_in_a_group(cluster, prometheus):
+    client = Client(cluster.leader())
+    client.produce("", b"bad")
+    groups = rpc.GroupsStub(client.channel)
+    config = pb.GroupConfig(logs=["default"], slots=1, dead_letter_log="dead", max_attempts=2)
+
+    def fail():
+        own = groups.JoinGroup(pb.JoinGroupRequest(group="g", config=config, member_name="worker"), timeout=30)
+        slot = own.slots[0]
+        failure = pb.GroupProgress(epoch=slot.epoch, from_position=slot.position, to_position=slot.position, error="bad")
+        groups.CommitGroup(pb.CommitGroupRequest(group="g", member_id=own.member_id, progress=[failure]), timeout=30)
+    prometheus.prove("GroupBlocked", fail, lambda: groups.ResetGroup(pb.ResetGroupRequest(group="g"), timeout=30))
+    prometheus.prove("GroupDeadLetters", lambda: [fail(), fail()])
 
 
 @check

@@ -98,6 +98,30 @@ tests:
       - {expr: 'count(ALERTS{alertname="DistlogCertificateExpires", alertstate="firing"})', eval_time: 16m, exp_samples: [{value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'distlog_group_blocked_slots{job="distlog", instance="a", group="g"}', values: 1x6 0}
+    alert_rule_test:
+      - {alertname: DistlogGroupBlocked, eval_time: 4m, exp_alerts: []}
+      - {alertname: DistlogGroupBlocked, eval_time: 7m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogGroupBlocked", alertstate="firing"})', eval_time: 5m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_group_dead_letters_total{job="distlog", instance="a", group="g"}', values: 0x2 1x20}
+    alert_rule_test:
+      - {alertname: DistlogGroupDeadLetters, eval_time: 2m, exp_alerts: []}
+      - {alertname: DistlogGroupDeadLetters, eval_time: 20m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogGroupDeadLetters", alertstate="firing"})', eval_time: 3m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_group_lost_records{job="distlog", instance="a", group="g"}', values: 0x2 5x2 0}
+    alert_rule_test:
+      - {alertname: DistlogConsumerLostRecords, eval_time: 3m, exp_alerts: []}
+      - {alertname: DistlogConsumerLostRecords, eval_time: 6m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogConsumerLostRecords", alertstate="firing"})', eval_time: 4m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
       - {series: 'distlog_cursor_lost_records{job="distlog", instance="a", cursor="c"}', values: 0x2 5x2 0}
     alert_rule_test:
       - {alertname: DistlogConsumerLostRecords, eval_time: 3m, exp_alerts: []}

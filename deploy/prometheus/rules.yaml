@@ -87,15 +87,30 @@ groups:
           runbook: docs/operations.md#certificates
 
       - alert: DistlogConsumerLostRecords
-        expr: max by (namespace, job, log, cursor) (distlog_cursor_lost_records) > 0
+        expr: max by (namespace, job, log, cursor) (distlog_cursor_lost_records) > 0 or max by (namespace, job, group) (distlog_group_lost_records) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Records of {{ $labels.log }} were deleted before the consumer {{ $labels.cursor }} read them."
+          summary: "Records{{ with $labels.log }} of {{ . }}{{ end }} were deleted before the consumer {{ $labels.cursor }}{{ $labels.group }} read them."
           runbook: docs/operations.md#limit-what-is-kept
 
+      - alert: DistlogGroupBlocked
+        expr: max by (namespace, job, group) (distlog_group_blocked_slots) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Failing records block {{ $value }} slots of the group {{ $labels.group }}."
+          runbook: docs/operations.md#a-group-is-blocked
+
+      - alert: DistlogGroupDeadLetters
+        expr: max by (namespace, job, group) (increase(distlog_group_dead_letters_total[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The group {{ $labels.group }} has moved records to its dead-letter log."
+          runbook: docs/operations.md#a-group-is-blocked
+
       - alert: DistlogAlarm
-        expr: distlog_alarm{kind!~"DISK_LOW|DISK_FULL|STORAGE_FAILED|CERTIFICATE_EXPIRES"} == 1
+        expr: distlog_alarm{kind!~"DISK_LOW|DISK_FULL|STORAGE_FAILED|CERTIFICATE_EXPIRES|GROUP_BLOCKED"} == 1
         for: 2m
         labels: {severity: warning}
         annotations:
