@@ -103,7 +103,8 @@ let node: [Target] = [
     uses: "Protobuf", "GRPCWire", "JSON", "LogAPI", "Serving", "HTTP1", "LogGroup", "LogOperations",
     "AccessGate", "Observability",
     products: nio + logging,
-    embedding: "Page/page.html", "Page/page.css", "Page/page.js", "Page/records.js"),
+    embedding: "Page/page.html", "Page/page.css", "Page/page.js", "Page/records.js",
+    "Page/record.js", "Page/lists.js", "Page/consumers.js", "Page/server.js", "Page/view.js"),
   layer(
     "Node", "Ports",
     uses: "CommitLog", "TLS", "Serving", "RPC", "HTTP1", "GroupRunner", "Settings",

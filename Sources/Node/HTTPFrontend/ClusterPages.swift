@@ -18,8 +18,12 @@ extension HTTPFrontend {
   func logs(_ reply: Reply, _ caller: Caller) {
     var request = ListLogsRequest(prefix: reply.request.parameter("prefix") ?? "")
     request.after = reply.request.parameter("after") ?? ""
+    let places: Range<Int>
+    let order: LogOrder?
     do throws(OperationError) {
-      request.limit = UInt32(try reply.request.number("limit", 1...1_000) ?? 100)
+      places = try reply.request.places()
+      order = try reply.request.logOrder()
+      request.limit = UInt32(places.count)
       guard gate.permits(caller.subject, .listLogs, on: nil) else {
         throw .aclDenied(subject: caller.subject, action: "describe", object: "*")
       }
@@ -27,18 +31,55 @@ extension HTTPFrontend {
       return reply.fail(error)
     }
     guard let service = service(reply) else { return }
-    reply.later { [gate, request, eventLoop = reply.eventLoop] in
-      await service.logs(request, cursors: Self.cursorsPerLog, for: caller.subject, on: eventLoop) {
-        gate.permits(caller.subject, .describeLog, on: $0)
-      }.map { page, cursors in
-        var object = JSONObject()
-        object.set("logs", zip(page.logs, cursors).map(JSONObject.init))
-        object.set("more", page.more)
-        return object.text
+    let permits = { @Sendable [gate] (log: String) in
+      gate.permits(caller.subject, .describeLog, on: log)
+    }
+    reply.run { [request, eventLoop = reply.eventLoop] () async throws(OperationError) in
+      var (page, total) = (ListLogsResponse(), Int?.none)
+      if let order {
+        let ranking = try await service.logs(
+          request.prefix, by: order, places: places, for: caller.subject, on: eventLoop,
+          permits: permits)
+        (page.logs, page.more, total) = (
+          ranking.items, places.upperBound < ranking.total, ranking.total
+        )
+      } else {
+        page = try await service.logs(request, for: caller.subject, on: eventLoop, permits: permits)
       }
+      let cursors = await service.cursors(of: page.logs, limit: Self.cursorsPerLog)
+      var object = JSONObject()
+      object.set("logs", zip(page.logs, cursors).map(JSONObject.init))
+      object.set("more", page.more)
+      if let total { object.set("total", total) }
+      return object.text
     } then: {
       reply.json($0)
     }
+  }
+}
+
+extension HTTPRequest {
+  /// The part of a list that the parameters `skip` and `limit` select.
+  func places() throws(OperationError) -> Range<Int> {
+    let skip = Int(try number("skip", 0...1_000_000_000) ?? 0)
+    let limit = Int(try number("limit", 1...1_000) ?? 100)
+    return skip..<skip + limit
+  }
+
+  /// Nil for a request that pages by name, which does not look at the logs of other pages.
+  fileprivate func logOrder() throws(OperationError) -> LogOrder? {
+    let order = try choice(
+      "sort", "name, records, bytes or written, after a - for descending order"
+    ) { text in
+      LogOrder.Key(rawValue: String(text.trimmingPrefix("-"))).map {
+        LogOrder($0, isDescending: text.hasPrefix("-"))
+      }
+    }
+    guard order != nil || parameter("skip") != nil else { return nil }
+    guard parameter("after") == nil else {
+      throw .badRequest("use after, or sort and skip, not both")
+    }
+    return order ?? LogOrder(.name, isDescending: false)
   }
 }
 

@@ -128,10 +128,12 @@ package final class HTTPFrontend: Sendable {
     case ("GET", "/v1/whoami"): reply.json(CallerText(gate.describe(caller)))
     case ("GET", "/v1/cluster"): cluster(reply, caller)
     case ("GET", "/v1/logs"): logs(reply, caller)
+    case ("GET", "/v1/consumers"): consumers(reply, caller)
+    case ("GET", "/v1/group"): group(reply, caller)
     default:
       refuse(
         reply, pages: "/", "/ui", "/v1/stream/<log>", "/v1/records/<log>", "/v1/cursors/<log>",
-        "/v1/logs", "/v1/cluster", "/v1/whoami",
+        "/v1/logs", "/v1/consumers", "/v1/group", "/v1/cluster", "/v1/whoami",
         "/livez", "/readyz", "/leader", "/version", "/metrics")
     }
   }

@@ -18,6 +18,11 @@ struct StaticFile {
     case "/ui/page.css": (type, bytes) = ("text/css", PackageResources.page_css)
     case "/ui/page.js": (type, bytes) = ("text/javascript", PackageResources.page_js)
     case "/ui/records.js": (type, bytes) = ("text/javascript", PackageResources.records_js)
+    case "/ui/record.js": (type, bytes) = ("text/javascript", PackageResources.record_js)
+    case "/ui/lists.js": (type, bytes) = ("text/javascript", PackageResources.lists_js)
+    case "/ui/consumers.js": (type, bytes) = ("text/javascript", PackageResources.consumers_js)
+    case "/ui/server.js": (type, bytes) = ("text/javascript", PackageResources.server_js)
+    case "/ui/view.js": (type, bytes) = ("text/javascript", PackageResources.view_js)
     default: return nil
     }
   }

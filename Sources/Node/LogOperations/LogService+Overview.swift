@@ -1,3 +1,4 @@
+import ClusterProtocol
 import GroupAccess
 package import LogAPI
 package import NIOCore
@@ -11,18 +12,74 @@ extension LogService {
     await core.clusterStatus(GetStatusRequest()).map { ($0, core.servers(includeLearners: true)) }
   }
 
-  /// A page of the logs that `permits` accepts, as this server knows them, each with its first cursors.
+  /// A page of the logs that `permits` accepts, as this server knows them.
   package func logs(
-    _ request: ListLogsRequest, cursors limit: Int, for subject: String,
+    _ request: ListLogsRequest, for subject: String, on eventLoop: any EventLoop,
+    permits: @escaping @Sendable (_ log: String) -> Bool
+  ) async throws(OperationError) -> ListLogsResponse {
+    try await inTurn(of: subject, on: eventLoop) { [core] () throws(OperationError) in
+      try core.listLogs(request, permits: permits)
+    }
+  }
+
+  /// The same in any order. Takes time for each log whose name begins with `prefix`.
+  package func logs(
+    _ prefix: String, by order: LogOrder, places: Range<Int>, for subject: String,
     on eventLoop: any EventLoop, permits: @escaping @Sendable (_ log: String) -> Bool
-  ) async -> Result<(logs: ListLogsResponse, cursors: [[CursorInfo]]), OperationError> {
+  ) async throws(OperationError) -> Ranking<LogInfo> {
+    guard LogName.isPrefix(prefix) else { return Ranking(items: [], total: 0) }
+    return try await inTurn(of: subject, on: eventLoop) { [core] in
+      let all = core.logs(prefix, after: "", limit: .max, permits: permits)
+      return Ranking(all, by: order, places: places, in: core)
+    }
+  }
+
+  /// The first cursors of each log.
+  package func cursors(of listed: [LogInfo], limit: Int) async -> [[CursorInfo]] {
+    // A log that was deleted meanwhile gets an id without cursors.
+    let logs = listed.map { try? core.log(named: $0.name) }
+    let states = await core.runner.cursors(of: logs.map { $0?.id ?? .max }, limit: limit)
+    return zip(logs, states).map { log, states in
+      log.map { log in states.map { CursorInfo($0, of: log.name, offsets: log.offsets) } } ?? []
+    }
+  }
+
+  /// The groups that `caller` may list and the cursors of the logs that `permits` accepts, the most urgent first.
+  package func consumers(
+    _ prefix: String, places: Range<Int>, for caller: GroupCaller, on eventLoop: any EventLoop,
+    permits: @escaping @Sendable (_ log: String) -> Bool
+  ) async throws(OperationError) -> Ranking<ConsumerSummary> {
+    guard LogName.isPrefix(prefix) else { return Ranking(items: [], total: 0) }
+    var (request, groups) = (ListGroupsRequest(), [ConsumerSummary]())
+    request.prefix = prefix
+    while true {
+      let page = try await core.groups.list(request, by: caller)
+      groups += page.groups.map(ConsumerSummary.group)
+      guard page.more, let last = page.groups.last else { break }
+      request.after = last.name
+    }
+    let states = await core.runner.cursors()
+    return try await inTurn(of: caller.subject, on: eventLoop) { [core, groups] in
+      let cursors = states.compactMap { state -> ConsumerSummary? in
+        guard state.name.hasPrefix(prefix), let log = core.log(id: state.log), permits(log.name)
+        else { return nil }
+        return .cursor(CursorInfo(state, of: log.name, offsets: log.offsets))
+      }
+      return Ranking(groups + cursors, places: places)
+    }
+  }
+
+  /// Runs long work beside the event loops, where subjects take turns. Drops it if the task is cancelled before.
+  private func inTurn<Value: Sendable>(
+    of subject: String, on eventLoop: any EventLoop,
+    _ work: @escaping @Sendable () throws(OperationError) -> Value
+  ) async throws(OperationError) -> Value {
     let isCancelled = CancelFlag()
-    let listed: Result<ListLogsResponse, OperationError> = await withTaskCancellationHandler {
+    let result: Result<Value, OperationError> = await withTaskCancellationHandler {
       await withCheckedContinuation { continuation in
-        _ = core.coldReads.run(for: subject, on: eventLoop) { [core] _ in
+        _ = core.coldReads.run(for: subject, on: eventLoop) { _ in
           isCancelled.value.load(ordering: .relaxed)
-            ? .failure(.deadlineExceeded)
-            : Result { () throws(OperationError) in try core.listLogs(request, permits: permits) }
+            ? .failure(.deadlineExceeded) : Result(catching: work)
         } then: {
           continuation.resume(returning: $0)
         }
@@ -30,15 +87,8 @@ extension LogService {
     } onCancel: {
       isCancelled.value.store(true, ordering: .relaxed)
     }
-    guard !Task.isCancelled else { return .failure(.deadlineExceeded) }
-    guard case .success(let page) = listed else { return listed.map { ($0, []) } }
-    // A log that was deleted meanwhile gets an id without cursors.
-    let logs = page.logs.map { try? core.log(named: $0.name) }
-    let states = await core.runner.cursors(of: logs.map { $0?.id ?? .max }, limit: limit)
-    let cursors = zip(logs, states).map { log, states in
-      log.map { log in states.map { CursorInfo($0, of: log.name, offsets: log.offsets) } } ?? []
-    }
-    return .success((page, cursors))
+    guard !Task.isCancelled else { throw .deadlineExceeded }
+    return try result.get()
   }
 }
 

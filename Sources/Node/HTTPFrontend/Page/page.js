@@ -1,5 +1,9 @@
-// The state of the cluster, from /v1/cluster and /v1/logs. All text from the server is set as text, never as HTML.
-import { $, ask, fill, interrupt, number, pause, put, setToken, show } from "./records.js";
+// Starts the page, and shows the state of the cluster from /v1/cluster.
+import { watchConsumers } from "./consumers.js";
+import { watchLogs } from "./lists.js";
+import { interrupt, show } from "./records.js";
+import { poll, setToken, token } from "./server.js";
+import { $, bytes, fill, number, plural, put, range } from "./view.js";
 
 const POLL_MS = 500;
 /** When each server last answered. */
@@ -8,16 +12,6 @@ const lastSeen = new Map();
 const samples = [];
 let lastCounts = null;
 let lastUpdate = null;
-/** For each listed log, its end offset at the last polls. */
-let ends = new Map();
-
-function bytes(count) {
-  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, count)) / 10));
-  return `${(count / 1024 ** power).toFixed(power ? 1 : 0)} ${["B", "KiB", "MiB", "GiB", "TiB"][power]}`;
-}
-
-const range = (start, end) => (end > start ? `${number(start)} – ${number(end - 1)}` : "empty");
-const plural = (count, word) => `${number(count)} ${word}${count === 1 ? "" : "s"}`;
 
 /** The cluster in one sentence, and whether all is well. */
 function summary({ servers, alarms, state, serverId }) {
@@ -116,41 +110,7 @@ function drawCharts() {
   }
 }
 
-// Logs
-
-function showLogs({ logs, more }) {
-  const time = Date.now();
-  ends = new Map(logs.map((log) => [log.name, [...(ends.get(log.name) ?? []).slice(-4), { time, end: log.endOffset }]]));
-  put($("logs-note"), more ? `the first ${logs.length}` : plural(logs.length, "log"));
-  fill($("logs"), logs.map((log) => {
-    const [first] = ends.get(log.name);
-    const rate = first.time === time ? "" : number(Math.round((Math.max(0, log.endOffset - first.end) * 1000) / (time - first.time)));
-    const cursors = log.cursors.map((cursor) => `${cursor.name} ${number(cursor.lag)}${cursor.lost ? ` (${number(cursor.lost)} lost)` : ""}`).join(", ");
-    return [
-      { text: log.name, isButton: true }, range(log.startOffset, log.endOffset) + (log.closed ? ", closed" : ""), bytes(log.bytes), rate,
-      { text: cursors, title: cursors, kind: log.cursors.some((cursor) => cursor.lost) ? "bad" : "" },
-    ];
-  }));
-}
-
 // Polling
-
-let credentials = 0;
-
-/** Asks for a page again and again. After a refusal, only when the viewer has entered a token. */
-async function poll(path, every, onAnswer, onError, patience = 3000) {
-  for (;;) {
-    const used = credentials;
-    try {
-      const response = await ask(path(), { signal: AbortSignal.timeout(patience) });
-      onAnswer(await (response.headers.get("content-type") === "application/json" ? response.json() : response.text()));
-    } catch (error) {
-      onError(error);
-      for (let waits = 0; error.isRefusal && used === credentials && waits < 100; waits++) await pause(100);
-    }
-    await pause(every);
-  }
-}
 
 function showSilence(error) {
   document.body.classList.add("stale");
@@ -159,17 +119,20 @@ function showSilence(error) {
   put($("summary"), { text: `${since}: ${error.message}.`, kind: "bad" });
 }
 
-function useToken(token) {
-  setToken(token);
-  credentials++;
+function useToken(value) {
+  setToken(value);
+  $("sign-out").disabled = !value;
+  for (const name of ["servers", "consumers", "logs"]) fill($(name), []);
+  $("alarms").replaceChildren();
+  lastUpdate = null;
   show();
 }
 
 function takeTokenFromLink() {
-  const token = new URLSearchParams(location.hash.slice(1)).get("token");
+  const linked = new URLSearchParams(location.hash.slice(1)).get("token");
   // The token must not stay in the history of the browser.
-  if (token) history.replaceState(null, "", location.pathname + location.search);
-  return token;
+  if (linked) history.replaceState(null, "", location.pathname + location.search);
+  return linked || token;
 }
 
 $("sign-in").onsubmit = (event) => {
@@ -178,11 +141,7 @@ $("sign-in").onsubmit = (event) => {
   $("token").value = "";
 };
 $("range").onchange = drawCharts;
-$("logs").onclick = ({ target }) => {
-  if (target.tagName !== "BUTTON") return;
-  [$("log").value, $("from").value, $("follow").checked] = [target.textContent, "", true];
-  show();
-};
+$("sign-out").onclick = () => useToken(null);
 onhashchange = () => useToken(takeTokenFromLink());
 
 $("log").value = new URLSearchParams(location.search).get("log") ?? "default";
@@ -194,6 +153,5 @@ poll(() => "/v1/cluster", POLL_MS, (cluster) => {
   document.body.classList.remove("stale");
   showCluster(cluster);
 }, showSilence);
-poll(() => `/v1/logs?prefix=${encodeURIComponent($("prefix").value)}`, 2 * POLL_MS, showLogs, (error) => {
-  put($("logs-note"), { text: error.message, title: error.message, kind: "note bad" });
-});
+watchConsumers();
+watchLogs();

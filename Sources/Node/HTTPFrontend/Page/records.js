@@ -1,79 +1,28 @@
-// Requests to the server, helpers for the document, and the records of one log.
-
-export const $ = (id) => document.getElementById(id);
-export const number = (value) => value.toLocaleString("en-US");
-export const pause = (milliseconds) => new Promise((done) => setTimeout(done, milliseconds));
-
-/** Stays in memory. Without one, the browser's client certificate counts. */
-let token = null;
-export const setToken = (value) => (token = value);
-
-/** Returns a successful response. Errors have a `message` for the viewer; `isRefusal` if asking again would not help. */
-export async function ask(path, options = {}) {
-  if (/[^!-~]/.test(token ?? "")) throw Object.assign(new Error("the access token has a space or another invalid character"), { isRefusal: true });
-  let response;
-  try {
-    response = await fetch(new URL(`..${path}`, import.meta.url), { ...options, cache: "no-store", headers: token ? { authorization: `Bearer ${token}` } : {} });
-  } catch {
-    throw Object.assign(new Error(`${location.host} does not answer`), { isSilence: true });
-  }
-  if (response.ok) return response;
-  const problem = await response.json().catch(() => ({ detail: response.statusText }));
-  const message = problem.detail + (response.status === 401 ? "; enter a token, or open the link of `distlogd dev` again" : "");
-  throw Object.assign(new Error(message), { isRefusal: response.status < 500 });
-}
-
-/** Sets the content of an element: a string, or {text, kind, title, isButton}. Touches only what has changed. */
-export function put(element, content) {
-  const { text, kind = element.classList.contains("note") ? "note" : "", title = "", isButton } = typeof content === "string" ? { text: content } : content;
-  const holder = isButton ? (element.firstElementChild ?? element.appendChild(document.createElement("button"))) : element;
-  if (holder.textContent !== text) holder.textContent = text;
-  if (element.className !== kind) element.className = kind;
-  if (element.title !== title) element.title = title;
-  return element;
-}
-
-/** Sets the rows of a table. They stay in place, and so does the keyboard's focus. */
-export function fill(table, rows) {
-  const body = table.tBodies[0];
-  while (body.rows.length > rows.length) body.deleteRow(-1);
-  rows.forEach((cells, place) => {
-    const row = body.rows[place] ?? body.insertRow();
-    cells.forEach((cell, column) => put(row.cells[column] ?? row.insertCell(), cell));
-  });
-}
-
-// Records
+// The records of one log: following, reading pages, and searching.
+import { bytesOf, openRecord, preview } from "./record.js";
+import { ask, pause, stream } from "./server.js";
+import { $, fill, number, plural, put } from "./view.js";
 
 const PAGE = 100;
-/** A longer value is cut. */
-const SHOWN_BYTES = 4096;
+/** Records in one request of a search. */
+const SEARCH_PAGE = 2000;
 /** The last records that were read, oldest first. */
 let records = [];
 let reading = new AbortController();
 /** The log that is shown. The form may already name another. */
 let log = "";
 let connection = null;
-let isAtEnd = false;
+/** The offset at which "Next records" goes on; null at the end of the log. */
+let next = null;
+let isFromTyped = false;
 let isDrawDue = false;
 
-const stream = () => `/v1/stream/${encodeURIComponent(log)}`;
+const isSearch = () => $("key").value !== "" || $("text").value !== "";
 const say = (text, kind = "") => put($("following"), { text, kind, title: text });
 
-function decode({ value }, format = "text") {
-  const all = Math.floor((value.replace(/=+$/, "").length * 3) / 4);
-  const bytes = Uint8Array.from(atob(value.slice(0, Math.ceil(SHOWN_BYTES / 3) * 4)), (character) => character.charCodeAt(0));
-  const rest = all > bytes.length ? ` … (${number(all)} bytes)` : "";
-  if (format === "hex") return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(" ") + rest;
-  let text = new TextDecoder().decode(bytes);
-  try {
-    // Large numbers keep their digits where the browser can do that.
-    const exact = (_, parsed, context) => (typeof parsed === "number" && JSON.rawJSON ? JSON.rawJSON(context.source) : parsed);
-    if (format === "JSON") text = JSON.stringify(JSON.parse(text, exact), null, 2);
-  } catch {
-    // No JSON: it is shown as text.
-  }
-  return ($("follow").checked ? text.replace(/\s*\n\s*/g, " ") : text) + rest;
+function decode(field, format) {
+  const text = preview(field, format);
+  return $("follow").checked ? text.replace(/\s*\n\s*/g, " ") : text;
 }
 
 /** While following, the newest record is first, and each takes one line. */
@@ -81,7 +30,7 @@ function draw() {
   isDrawDue = false;
   $("records").classList.toggle("still", !$("follow").checked);
   const rows = records.map((record) => [
-    String(record.offset), record.time.slice(0, 23).replace("T", " "),
+    { text: String(record.offset), action: () => openRecord(log, record) }, record.time.slice(0, 23).replace("T", " "),
     [record.key && decode(record.key), ...(record.headers ?? []).map((header) => `${header.name}: ${decode(header)}`)].filter(Boolean).join(", "),
     decode(record, $("format").value),
   ]);
@@ -94,6 +43,9 @@ function add(more) {
   isDrawDue = true;
 }
 
+/** The response to HEAD has no sentence that explains an error, so a GET asks for it. */
+const head = (signal) => ask(stream(log), { method: "HEAD", signal }).catch(() => ask(`${stream(log)}?offset=now`, { signal }));
+
 /** The query for the first record to show. */
 async function start(signal) {
   const from = $("from").value.trim();
@@ -103,15 +55,15 @@ async function start(signal) {
     if (!/^\d{4}-/.test(from) || Number.isNaN(+time)) throw Object.assign(new Error("“From” must be an offset, or a time in UTC like 2030-01-31 12:00"), { isRefusal: true });
     return `time=${time.toISOString()}`;
   }
-  // The response to HEAD has no sentence that explains an error.
-  const { headers } = await ask(stream(), { method: "HEAD", signal }).catch(() => ask(`${stream()}?offset=now`, { signal }));
+  if (isSearch()) return "offset=-1";
+  const { headers } = await head(signal);
   const first = parseInt(headers.get("stream-next-offset")) - PAGE;
   return `offset=${first > parseInt(headers.get("distlog-start-offset")) ? first : -1}`;
 }
 
 /** Shows records as they arrive. Returns when the log is closed; throws when the connection ends before. */
 async function follow(place, signal) {
-  const response = await ask(`${stream()}?view=records&encoding=base64&live=sse&${place.query}`, { signal });
+  const response = await ask(`${stream(log)}?view=records&encoding=base64&live=sse&${place.query}`, { signal });
   const reader = (connection = response.body.pipeThrough(new TextDecoderStream()).getReader());
   say(`Following ${log}, newest first.`, "good");
   for (let rest = ""; ; ) {
@@ -133,11 +85,41 @@ async function follow(place, signal) {
 }
 
 async function readPage(place, signal) {
-  const response = await ask(`${stream()}?view=records&encoding=base64&limit=${PAGE}&${place.query}`, { signal });
+  const response = await ask(`${stream(log)}?view=records&encoding=base64&limit=${PAGE}&${place.query}`, { signal });
   add(await response.json());
   const shown = records.length ? `Offsets ${number(records[0].offset)} to ${number(records.at(-1).offset)}` : "No records";
-  isAtEnd = response.headers.has("stream-up-to-date");
+  const isAtEnd = response.headers.has("stream-up-to-date");
+  next = isAtEnd ? null : parseInt(response.headers.get("stream-next-offset"));
   say(`${shown}${isAtEnd ? ", up to the end of the log" : ""}. Not following.`);
+}
+
+/** Whether a record has exactly the key of the form, and its text in the value or a header, in whatever case. */
+function matcher() {
+  const key = btoa(String.fromCharCode(...new TextEncoder().encode($("key").value)));
+  const [text, decoder] = [$("text").value.toLowerCase(), new TextDecoder()];
+  const hasText = (field) => decoder.decode(bytesOf(field)).toLowerCase().includes(text);
+  return (record) => (!key || record.key?.value === key) && (!text || [record, ...(record.headers ?? [])].some(hasText));
+}
+
+const found = (place) => `${number(records.length)} found in ${plural(place.searched, "record")}`;
+
+/** Reads until a page is full of matches, or up to where the log ended when the search began. */
+async function search(place, signal) {
+  place.end ??= parseInt((await head(signal)).headers.get("stream-next-offset"));
+  do {
+    say(`Searching ${log}: ${found(place)}…`);
+    const response = await ask(`${stream(log)}?view=records&encoding=base64&limit=${SEARCH_PAGE}&${place.query}`, { signal });
+    const batch = await response.json();
+    signal.throwIfAborted();
+    const after = response.headers.get("stream-next-offset");
+    add(batch.filter(place.matches).slice(0, PAGE - records.length));
+    next = records.length === PAGE ? records.at(-1).offset + 1 : parseInt(after);
+    place.searched += batch.filter((record) => record.offset < next).length;
+    place.query = `offset=${after}`;
+    $("progress").value = next >= place.end ? 1 : place.searched / (place.searched + place.end - next);
+  } while (next < place.end && records.length < PAGE);
+  if (next >= place.end) next = null;
+  say(found(place) + (next === null ? ", up to the end of the log." : ". Next records searches on."));
 }
 
 /** Gives up the connection, because the server does not answer other requests. */
@@ -147,7 +129,15 @@ export const interrupt = () => connection?.cancel().catch(() => {});
 export async function show() {
   reading.abort();
   const { signal } = (reading = new AbortController());
-  const place = {};
+  const place = { searched: 0, matches: matcher() };
+  const read = isSearch() ? search : $("follow").checked ? follow : readPage;
+  if (isSearch()) $("follow").checked = false;
+  [$("stop").disabled, $("progress").value, next] = [!isSearch(), 0, $("from").value];
+  $("stop").onclick = () => {
+    reading.abort();
+    $("stop").disabled = true;
+    say(`Stopped: ${found(place)}. Next records searches on.`);
+  };
   log = $("log").value.trim();
   history.replaceState(null, "", `?log=${encodeURIComponent(log)}`);
   records = [];
@@ -155,14 +145,23 @@ export async function show() {
   while (!signal.aborted) {
     try {
       place.query ??= await start(signal);
-      return await ($("follow").checked ? follow : readPage)(place, signal);
+      await read(place, signal);
+      break;
     } catch (error) {
       if (signal.aborted) return;
-      say(`Not following: ${error.message}.${error.isRefusal ? "" : " Trying again."}`, "bad");
-      if (error.isRefusal) return;
+      say(`Not ${read === search ? "searching" : "following"}: ${error.message}.${error.isRefusal ? "" : " Trying again."}`, "bad");
+      if (error.isRefusal) break;
       await pause(500);
     }
   }
+  if (!signal.aborted) $("stop").disabled = true;
+}
+
+/** Follows a log. */
+export function openLog(name) {
+  [$("log").value, $("from").value, $("key").value, $("text").value, $("follow").checked] = [name, "", "", "", true];
+  $("tail").scrollIntoView();
+  show();
 }
 
 $("search").onsubmit = (event) => {
@@ -172,14 +171,21 @@ $("search").onsubmit = (event) => {
   show();
 };
 $("follow").onchange = () => {
+  if ($("follow").checked) $("key").value = $("text").value = "";
   $("from").value = $("follow").checked ? "" : (records[0]?.offset ?? "");
+  isFromTyped = false;
   show();
 };
 $("more").onclick = () => {
   if ($("follow").checked) return;
-  if (isAtEnd) return say("There were no more records. Show looks again.");
-  if (records.length) $("from").value = records.at(-1).offset + 1;
+  if (next === null) return say("There were no more records. Show looks again.");
+  [$("from").value, isFromTyped] = [next, false];
   $("search").requestSubmit();
+};
+// Another search starts over, unless the viewer has typed where.
+$("from").oninput = () => (isFromTyped = true);
+$("log").oninput = $("key").oninput = $("text").oninput = () => {
+  if (!isFromTyped) $("from").value = "";
 };
 $("format").onchange = draw;
 $("copy").onclick = async () => {

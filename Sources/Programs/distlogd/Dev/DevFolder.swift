@@ -138,7 +138,9 @@ final class DevFolder {
     let (subject, now) = ("dev-viewer", Int64(Date().timeIntervalSince1970))
     let policy = try String(contentsOfFile: file("policy.csv"), encoding: .utf8)
     if !policy.contains("token:\(subject)") {
-      let rules = ["consume", "describe", "cluster.read"].map { "p, token:\(subject), *, \($0)\n" }
+      let rules = ["consume", "describe", "cluster.read", "group"].map {
+        "p, token:\(subject), *, \($0)\n"
+      }
       let comment = "\n# The link to the page /ui that `distlogd dev` prints:\n"
       try replace(file("policy.csv"), with: policy + comment + rules.joined(), mode: 0o644)
     }

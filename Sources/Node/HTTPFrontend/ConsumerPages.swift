@@ -1,0 +1,111 @@
+import AccessGate
+import HTTP1
+import JSON
+import LogAPI
+import LogOperations
+
+/// Groups and cursors as JSON, for the page /ui and for scripts.
+extension HTTPFrontend {
+  func consumers(_ reply: Reply, _ caller: Caller) {
+    let (prefix, viewer) = (reply.request.parameter("prefix") ?? "", viewer(caller))
+    let places: Range<Int>
+    do { places = try reply.request.places() } catch { return reply.fail(error) }
+    guard let service = service(reply) else { return }
+    reply.run { [gate, eventLoop = reply.eventLoop] () async throws(OperationError) in
+      let page = try await service.consumers(prefix, places: places, for: viewer, on: eventLoop) {
+        gate.permits(caller.subject, .listCursors, on: $0)
+      }
+      // An empty list would tell a caller without rights that nothing is stuck.
+      guard page.total > 0 || gate.permits(caller.subject, .listCursors, on: nil) else {
+        throw .aclDenied(subject: caller.subject, action: "describe", object: "*")
+      }
+      var object = JSONObject()
+      object.set("consumers", page.items.map(JSONObject.init(consumer:)))
+      object.set("more", places.upperBound < page.total)
+      object.set("total", page.total)
+      return object.text
+    } then: {
+      reply.json($0)
+    }
+  }
+
+  func group(_ reply: Reply, _ caller: Caller) {
+    var request = DescribeGroupRequest()
+    request.group = reply.request.parameter("name") ?? ""
+    guard LogName.isValid(request.group) else {
+      return reply.fail(.badRequest("name must be that of a group, which has \(LogName.rule)"))
+    }
+    guard let service = service(reply) else { return }
+    reply.run { [request, viewer = viewer(caller)] () async throws(OperationError) in
+      JSONObject(details: try await service.core.groups.describe(request, by: viewer)).text
+    } then: {
+      reply.json($0)
+    }
+  }
+
+  private func viewer(_ caller: Caller) -> GroupCaller {
+    GroupCaller(subject: caller.subject) { [gate] in
+      gate.permits(caller.subject, action: $0, on: $1)
+    }
+  }
+}
+
+extension JSONObject {
+  fileprivate init(consumer: ConsumerSummary) {
+    self.init()
+    switch consumer {
+    case .cursor(let cursor):
+      set("kind", "cursor")
+      set("name", cursor.name)
+      set("logs", [cursor.log])
+      set("lag", cursor.lag)
+      set("lost", cursor.lost)
+      set("updated", time: cursor.updatedUnixNano)
+      set("nextOffset", cursor.nextOffset)
+    case .group(let group):
+      set("kind", "group")
+      set("name", group.name)
+      set("logs", group.config?.logs ?? [])
+      set("lag", group.lag)
+      set("lost", group.lost)
+      set("updated", time: group.updatedUnixNano)
+      set("oldestWaiting", time: group.oldestWaitingUnixNano)
+      set("memberCount", group.memberCount)
+      set("blockedSlots", group.blockedSlots)
+      set("deadLetters", group.deadLetters)
+      set("deadLetterLog", group.config?.deadLetterLog ?? "")
+    }
+  }
+
+  fileprivate init(details group: GroupInfo) {
+    self.init(consumer: .group(group))
+    // Positions are offsets only if the source is one log.
+    if let logs = group.config?.logs, logs.count == 1, LogName.isValid(logs[0]) {
+      set("nextOffset", group.slots.compactMap { $0.state?.position }.min() ?? 0)
+    }
+    set(
+      "members",
+      group.members.map { member in
+        var entry = JSONObject()
+        entry.set("id", String(member.memberID))
+        entry.set("name", member.name)
+        entry.set("subject", member.subject)
+        entry.set("slots", member.slots)
+        return entry
+      })
+    let names = Dictionary(group.members.map { ($0.memberID, $0.name) }, uniquingKeysWith: { $1 })
+    set(
+      "blocked",
+      group.slots.compactMap { slot -> JSONObject? in
+        guard let state = slot.state, state.attempts > 0 else { return nil }
+        var entry = JSONObject()
+        entry.set("slot", state.slot)
+        entry.set("attempts", state.attempts)
+        entry.set("member", names[slot.memberID] ?? "")
+        entry.set("log", slot.log)
+        entry.set("offset", slot.offset)
+        entry.set("error", slot.error)
+        return entry
+      })
+  }
+}

@@ -1,0 +1,69 @@
+// Tables that the server sorts and cuts into pages, and that of the logs.
+import { openLog } from "./records.js";
+import { poll } from "./server.js";
+import { $, ago, bytes, fill, number, put, range } from "./view.js";
+
+const ROWS = 50;
+const POLL_MS = 1000;
+const PATIENCE_MS = 60000;
+
+/** Keeps the table `name` filled from /v1/`name`, with the parameters in `query`. Returns a function that turns to a page. */
+export function pagedTable(name, query, rowsOf, order = "") {
+  const part = (suffix) => $(`${name}-${suffix}`);
+  let [page, pages] = [1, 1];
+  const path = () => `/v1/${name}?${new URLSearchParams({ ...query, prefix: part("prefix").value.trim(), skip: (page - 1) * ROWS, limit: ROWS })}`;
+  const refresh = poll(path, POLL_MS, ({ [name]: items, total }) => {
+    pages = Math.max(1, Math.ceil(total / ROWS));
+    if (page > pages) return turnTo(pages);
+    const first = (page - 1) * ROWS + 1;
+    put(part("note"), total ? `${range(first, first + items.length)} of ${number(total)}${order}` : "none");
+    [part("previous").disabled, part("next").disabled] = [page === 1, page === pages];
+    fill($(name), rowsOf(items));
+  }, (error) => {
+    if (error.isRefusal) fill($(name), []);
+    put(part("note"), { text: error.message, title: error.message, kind: "note bad" });
+  }, PATIENCE_MS);
+
+  function turnTo(wanted) {
+    part("page").value = page = Math.max(1, Math.min(pages, Math.floor(wanted)));
+    $(name).parentElement.scrollTop = 0;
+    refresh();
+  }
+  part("prefix").oninput = () => turnTo(1);
+  part("previous").onclick = () => turnTo(page - 1);
+  part("next").onclick = () => turnTo(page + 1);
+  part("page").onchange = () => turnTo(+part("page").value);
+  return turnTo;
+}
+
+/** For each listed log, its end offset at the last polls. */
+let ends = new Map();
+
+function logRows(logs) {
+  const time = Date.now();
+  ends = new Map(logs.map((log) => [log.name, [...(ends.get(log.name) ?? []).slice(-4), { time, end: log.endOffset }]]));
+  return logs.map((log) => {
+    const [first] = ends.get(log.name);
+    const rate = first.time === time ? "" : number(Math.round((Math.max(0, log.endOffset - first.end) * 1000) / (time - first.time)));
+    const cursors = log.cursors.map((cursor) => `${cursor.name} ${number(cursor.lag)}${cursor.lost ? ` (${number(cursor.lost)} lost)` : ""}`).join(", ");
+    return [
+      { text: log.name, title: log.name, action: () => openLog(log.name) }, range(log.startOffset, log.endOffset) + (log.closed ? ", closed" : ""),
+      number(log.endOffset - log.startOffset), bytes(log.bytes), ago(log.lastTimestamp), rate,
+      { text: cursors, title: cursors, kind: log.cursors.some((cursor) => cursor.lost) ? "bad" : "" },
+    ];
+  });
+}
+
+export function watchLogs() {
+  const query = { sort: "name" };
+  const turnTo = pagedTable("logs", query, logRows);
+  $("logs").tHead.onclick = ({ target }) => {
+    if (!target.value) return;
+    // The first click shows the largest or newest first, the second the opposite.
+    const [usual, opposite] = target.value === "name" ? ["name", "-name"] : [`-${target.value}`, target.value];
+    query.sort = query.sort === usual ? opposite : usual;
+    $("logs").querySelector("[aria-sort]").removeAttribute("aria-sort");
+    target.parentElement.setAttribute("aria-sort", query.sort.startsWith("-") ? "descending" : "ascending");
+    turnTo(1);
+  };
+}
