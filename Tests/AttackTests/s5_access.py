@@ -46,6 +46,8 @@ RULES = {PRODUCE: b"produce", PRODUCE_STREAM: b"produce", CONSUME: b"consume", C
          COMMIT: b"cursor", DELETE_CURSOR: b"cursor", GET_CURSOR: (b"cursor", b"describe"), LIST_CURSORS: (b"cursor", b"describe"),
          PRODUCE_ALL: b"produce", CREATE: b"create", CLOSE: b"configure", DELETE: b"delete",
          **dict.fromkeys((*CHANGES, FINISH), b"cluster.admin")}
+# These need the action `group` for the name in their first field. ProcessTests/consumer_groups.py has their rights on logs.
+GROUPS = {f"/log.v1.Groups/{method.name}" for method in log_pb2.DESCRIPTOR.services_by_name["Groups"].methods}
 ACTIONS = sorted({one for action in RULES.values() if action for one in (action if isinstance(action, tuple) else (action,))})
 ODD_NAMES = ["other", "Default", "DEFAULT", "default ", " default", "default.", ".default", "default\0", "default/", "/default",
              "../default", "..", ".", "*", "def*", "d\u0435fault", "\uff44efault", "default\u200b", "defaul\u0074\u0301", "log:default",
@@ -123,7 +125,7 @@ def random_policy(rng):
 def the_tested_access_rules_cover_every_method(target):
     found = {f"/{service.full_name}/{method.name}" for service in log_pb2.DESCRIPTOR.services_by_name.values()
              for method in service.methods}
-    equal(found, set(RULES), "methods")
+    equal(found, set(RULES) | GROUPS, "methods")
     health = {method.name for service in health_pb2.DESCRIPTOR.services_by_name.values() for method in service.methods}
     equal(health <= {"Check", "Watch", "List"}, True, f"methods of health, {health},")
 
@@ -166,6 +168,22 @@ def access_decisions_agree_with_a_second_implementation(target):
     true(not wrong, f"seed {SEED}: {len(wrong)} wrong: {wrong[:5]}")
     true(min(kinds.values()) > 10, f"{kinds}")
     attack.figure(f"seed {SEED}: {POLICIES} policies, {kinds[True]} allowed and {kinds[False]} refused")
+
+
+@check
+def only_the_action_group_opens_a_group(target):
+    policy = b"".join(b"p, %s, *, %s\n" % (subject, action) for subject in (b"root", b"nobody") for action in ACTIONS)
+    server = server_with(target, policy + b"p, root, own, group\n", "groups")
+    for subject, name in ("nobody", "own"), ("root", "other"), ("root", "own"):
+        with connect(server, target, subject) as connection:
+            for path in GROUPS:
+                slots = {"slots": [0], "positions": [0]} if path.endswith("ReadGroup") else {}
+                stream = connection.start(path, log_pb2.ReadGroupRequest(group=name, **slots).SerializeToString())
+                reply = connection.replies[stream]
+                connection.reply(stream)
+                is_allowed = subject == "root" and (name == "own" or path.endswith("ListGroups"))
+                equal(reply.status != PERMISSION_DENIED, is_allowed, f"whether {subject} may call {path} for {name}")
+    server.kill()
 
 
 @check
