@@ -90,7 +90,7 @@ tests:
       - {expr: 'count(ALERTS{alertname="DistlogLogDamaged", alertstate="firing"})', eval_time: 1m, exp_samples: [{value: 1}]}
   - interval: 1m
     input_series:
-      - {series: 'distlog_tls_certificate_not_after_seconds{job="distlog", instance="a"}', values: 1210200x19 9000000}
+      - {series: 'distlog_alarm{job="distlog", instance="a", kind="CERTIFICATE_EXPIRES"}', values: _x11 1x8 stale}
     alert_rule_test:
       - {alertname: DistlogCertificateExpires, eval_time: 15m, exp_alerts: []}
       - {alertname: DistlogCertificateExpires, eval_time: 20m, exp_alerts: []}
