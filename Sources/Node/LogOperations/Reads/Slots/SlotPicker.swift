@@ -101,9 +101,10 @@ struct SlotPicker {
   private mutating func pick(_ places: Range<Int>, of chunk: SlotChunk) -> Int {
     var lastLog = UInt32.max
     return chunk.bytes.withUnsafeBufferPointer { bytes in
-      for place in places {
+      var next = places.lowerBound
+      while let place = firstWanted(next..<places.upperBound, of: chunk) {
+        next = place + 1
         let record = chunk.records[place]
-        guard record.position >= wanted[Int(record.slot)] else { continue }
         let range = Int(record.bytes.lowerBound)..<Int(record.bytes.upperBound)
         if share.isSpent { return place }
         guard range.count <= left.bytes || page.slots.isEmpty else {
@@ -116,6 +117,17 @@ struct SlotPicker {
       }
       return places.upperBound
     }
+  }
+
+  /// The only work that each member does for the records of the others.
+  private func firstWanted(_ places: Range<Int>, of chunk: SlotChunk) -> Int? {
+    var place = places.lowerBound
+    while place < places.upperBound {
+      let record = chunk.records[place]
+      if record.position >= wanted[Int(record.slot)] { return place }
+      place += 1
+    }
+    return nil
   }
 
   private mutating func beginRun(of log: String) {

@@ -19,7 +19,7 @@ package final class SlotSource: ReadSource {
   private static let maxEmptyScans = 8
   /// A member at the end of a busy source gets a page at most once in this time for each other member, and the limit of
   /// that pause. Otherwise each commit would cost a read and a commit of every member.
-  private static let pauseMs = (perMember: 2, limit: 50)
+  private static let pauseMs = (perMember: 4, limit: 60)
 
   package let context: ReadContext
   private let core: LogServiceCore
