@@ -7,6 +7,7 @@ DISTLOG_SCREENSHOTS=docs writes the pictures of the README. The times are printe
 
 # bench:
 
+import contextlib
 import json
 import os
 import pathlib
@@ -57,7 +58,7 @@ class Dev:
         self.certificates, self.folder = workspace.path / "dev" / "certs", workspace.path / "dev"
         self.process = subprocess.Popen(
             [servers.program("distlogd"), "dev", "--data", self.folder, "--port", str(free_range())],
-            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, env=os.environ | {"DISTLOG_RAFT_ELECTION_TIMEOUT": clusters.CALM[1]})
+            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, env=os.environ | {"DISTLOG_RAFT_ELECTION_TIMEOUT": clusters.CALM[1], "DISTLOG_RAFT_SLOW_DISK_TIMEOUT": "1h"})
         text = ""
         while "\nready " not in text:
             text += self.process.stdout.readline() or sys.exit(f"dev has ended: {text}")
@@ -70,6 +71,16 @@ class Dev:
     def client(self, *words, check=True):
         return subprocess.run(["bash", "-c", f'source {self.folder}/context.sh; "$@"', "-", servers.program("distlog-client"), *words],
                               check=check, capture_output=True, timeout=60).stdout
+
+    @contextlib.contextmanager
+    def without(self, node):
+        """Kills a server, and keeps `dev` from starting it again before the block ends."""
+        self.process.send_signal(signal.SIGSTOP)
+        try:
+            node.signal(signal.SIGKILL)
+            yield
+        finally:
+            self.process.send_signal(signal.SIGCONT)
 
     def lead(self, node):
         def leader():
@@ -157,10 +168,10 @@ def the_page_shows_records_and_a_new_leader_in_time(dev, context):
     until(page, "#p99", r"highest [\d.]+ ms")
     until(page, "#servers", r"node1\s+leader\s+\d+\s+empty\s+\d+ ms\s+[\d.]+ .iB\s+\d+\.\d+\.\d+\s+[\d,]+ days\s+now")
     check_contrast(page)
-    first.signal(signal.SIGKILL)
-    elected = until(page, "#summary", r"node[23] leads, node1 is down", seconds=2)
-    until(page, "#servers", r"node1\s+down\s+\d+ s ago")
-    check_contrast(page)
+    with dev.without(first):
+        elected = until(page, "#summary", r"node[23] leads, node1 is down", seconds=2)
+        until(page, "#servers", r"node1\s+down\s+\d+ s ago")
+        check_contrast(page)
     client.produce("orders", b'"after the kill"')
     until(page, "#records", "after the kill")
     until(page, "#summary", "3 of 3 servers up", seconds=20)
@@ -231,10 +242,10 @@ def the_page_says_when_it_no_longer_follows_and_shows_alarms(dev, context):
     if os.environ.get("DISTLOG_SCREENSHOTS"):
         show_traffic(page, client)
     page.fill("#log", "payments")  # not submitted
-    own.signal(signal.SIGKILL)
-    until(page, "#following", "Not following", seconds=1)
-    until(page, "#summary", "Not updated since", seconds=1)
-    check_contrast(page)
+    with dev.without(own):
+        until(page, "#following", "Not following", seconds=1)
+        until(page, "#summary", "Not updated since", seconds=1)
+        check_contrast(page)
     client.produce("orders", b'"meanwhile"')
     until(page, "#records", "meanwhile", seconds=20)
     offsets = [int(text) for text in page.locator("#records td:first-child").all_inner_texts()]
@@ -276,7 +287,7 @@ def show_traffic(page, client):
 
 if __name__ == "__main__":
     checks.give_up_after(400)
-    with servers.Workspace() as workspace, browser.opened(viewport={"width": 1360, "height": 860}) as context:
+    with servers.Workspace() as workspace, browser.opened(viewport={"width": 1360, "height": 1200}) as context:
         dev = Dev(workspace)
         try:
             code = check.run(dev, context, only=sys.argv[1:])

@@ -124,6 +124,7 @@ def a_search_shows_its_progress_stops_and_goes_on(dev, context):
     until(page, "#following", "Searching hay: 2 found in 2,000 records")
     within(10, lambda: page.wait_for_timeout(10) or held, "the second request is held")
     equal(page.get_attribute("#progress", "value"), "0.4")
+    true(page.locator("#records").bounding_box()["y"] < 400, "the results are out of sight")
     screenshot(page, "search")
     with page.expect_event("requestfailed", lambda failed: "limit=2000" in failed.url):
         page.click("#stop")

@@ -133,6 +133,7 @@ export async function show() {
   const read = isSearch() ? search : $("follow").checked ? follow : readPage;
   if (isSearch()) $("follow").checked = false;
   [$("stop").disabled, $("progress").value, next] = [!isSearch(), 0, $("from").value];
+  $("copy").disabled = isSearch(); // its command would print other records
   $("stop").onclick = () => {
     reading.abort();
     $("stop").disabled = true;
@@ -168,6 +169,7 @@ $("search").onsubmit = (event) => {
   event.preventDefault();
   // Following would push the record that was searched for out of sight.
   if ($("from").value.trim()) $("follow").checked = false;
+  $("tail").scrollIntoView();
   show();
 };
 $("follow").onchange = () => {

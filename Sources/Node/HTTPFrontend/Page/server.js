@@ -41,12 +41,13 @@ export async function ask(path, options = {}) {
 
 /** Asks for a path again and again; seldom after a refusal. Returns a function that drops the pending answer and asks now. */
 export function poll(path, every, onAnswer, onError, patience = 3000) {
-  let latest = 0;
+  let latest = null;
   async function refresh() {
-    for (const own = ++latest; own === latest; ) {
+    latest?.abort();
+    for (const own = (latest = new AbortController()); own === latest; ) {
       const began = Date.now();
       try {
-        const response = await ask(path(), { signal: AbortSignal.timeout(patience) });
+        const response = await ask(path(), { signal: AbortSignal.any([own.signal, AbortSignal.timeout(patience)]) });
         const answer = await (response.headers.get("content-type") === "application/json" ? response.json() : response.text());
         if (own === latest) onAnswer(answer);
         // A costly answer is asked for less often.
