@@ -53,7 +53,7 @@ enum RecordLines {
       guard let nanoseconds = (try? time.string()).flatMap(CalendarTime.parse), nanoseconds > 0
       else {
         throw time.wrong(
-          "must be a time after 1970 with its zone, such as \"2026-12-26T06:00:00Z\"")
+          "must be a time after 1970 with its zone, such as \"2026-12-26T06:00:00+01:00\"")
       }
       record.timestampUnixNano = nanoseconds
     }
