@@ -342,6 +342,21 @@ def a_new_follower_names_its_old_leader(old, new):
                 checks.true(leader.address in error.details(), f"{error.code()}: {error.details()}")
 
 
+@check
+def a_new_client_lists_the_cursors_of_all_logs_of_an_old_server(old, new):
+    if highest_level(old) < 3:
+        return
+    with servers.Workspace() as workspace:
+        use_programs(old)
+        cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1).start()
+        use_programs(new)
+        cluster.client("log", "create", "orders")
+        for log in "orders", "default":
+            cluster.client("cursor", "set", "billing", "--log", log, "--to", "0")
+        listed = json.loads(cluster.client("cursor", "list", "--log", "*", "-o", "json"))["cursors"]
+        checks.equal([cursor["log"] for cursor in listed], ["default", "orders"])
+
+
 if __name__ == "__main__":
     options = argparse.ArgumentParser()
     options.add_argument("--old", required=True, type=pathlib.Path)
