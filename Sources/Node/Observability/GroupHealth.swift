@@ -17,7 +17,7 @@ package enum GroupHealth {
       for group in groups { text.add(name, [("group", group.name)], value(group)) }
     }
     write("distlog_group_members", "Workers in a group.") { UInt64($0.memberCount) }
-    write("distlog_group_lag_records", "Records from a group's lowest position on.", \.lag)
+    write("distlog_group_lag_records", "Records that a group has not handled.", \.lag)
     write("distlog_group_oldest_waiting_seconds", "Age of the first of those records.") {
       $0.oldestWaitingUnixNano == 0 ? 0 : (now - min(now, $0.oldestWaitingUnixNano)) / 1_000_000_000
     }

@@ -25,7 +25,7 @@ extension GroupDescription {
     object.set("deadLetters", deadLetters)
     object.set("skipped", skipped)
     object.set("lost", lost)
-    object.set("updated", time: updated)
+    if updated > 0 { object.set("updated", time: updated) }
     if let log = options.deadLetterLog { object.set("deadLetterLog", log) }
     object.set("maxAttempts", options.maxAttempts ?? 0)
     for each in durations { object.set(each.key, Int((each.value / .milliseconds(1)).rounded())) }
@@ -47,7 +47,7 @@ extension GroupDescription {
     where count > 0 {
       table.add([title, DecimalText.grouped(count)])
     }
-    table.add(["committed", CalendarTime.format(updated)])
+    table.add(["committed", updated > 0 ? CalendarTime.format(updated) : "never"])
     table.add(["dead-letter log", options.deadLetterLog ?? "none"])
     table.add(["max attempts", "\(options.maxAttempts ?? 0)"])
     for each in durations { table.add([each.title, DurationText.exact(each.value)]) }

@@ -1811,7 +1811,7 @@ struct  Log__V1__GroupInfo
   Log__V1__GroupConfig *config;
   uint32_t member_count;
   /*
-   * records of the source from the lowest position on; other slots may have passed some
+   * records that are not handled; an estimate above 0 if the slots are far apart
    */
   uint64_t lag;
   /*

@@ -50,7 +50,7 @@ public struct GroupDescription: Sendable, Equatable {
   public var options = GroupOptions()
   /// Number of members.
   public var memberCount: Int
-  /// Number of records from the position of the slowest slot on. Other slots may have passed some of them.
+  /// Number of unhandled records. If the slots are far apart, it is an estimate above 0.
   public var lag: UInt64
   /// The timestamp of the first of these records, in nanoseconds since 1970; nil if there is none.
   public var oldestWaiting: UInt64?
@@ -62,7 +62,7 @@ public struct GroupDescription: Sendable, Equatable {
   public var skipped: UInt64
   /// If the source is one log: number of records that were deleted before the slowest slot passed them.
   public var lost: UInt64
-  /// When a position last changed, in nanoseconds since 1970.
+  /// When a position last changed, in nanoseconds since 1970; 0 if none has.
   public var updated: UInt64
   /// The members; empty in a list of groups.
   public var members: [Member]

@@ -133,7 +133,8 @@ package struct GroupOperations: Sendable {
     let (lowest, isOneLog) = (group.lowestPosition, group.source.log != nil)
     let found = try? await core.lookUp(in: group.source, for: subject) {
       (lookup) throws(CommitLogError) in
-      (backlog: try lookup.backlog(from: lowest), start: isOneLog ? try lookup.start() : 0)
+      let lag = try GroupLag(of: group.slots.map(\.position), in: lookup)
+      return (backlog: (lag.records, lag.oldest), start: isOneLog ? try lookup.start() : 0)
     }
     info.endPosition =
       SourceLookup(source: group.source, runner: core.runner, state: core.runner.logs).end

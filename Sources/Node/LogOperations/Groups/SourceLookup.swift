@@ -112,7 +112,7 @@ struct SourceLookup {
   }
 
   /// Some records from a position before the end on: at most those of one entry. Without a limit, `next` follows them.
-  private func records(
+  func records(
     from position: UInt64, limit: Int
   ) throws(CommitLogError) -> (found: [Found], next: UInt64) {
     var found: [Found] = []

@@ -1,0 +1,59 @@
+import CommitLog
+import LogGroup
+
+/// The records that a group has not handled: all from its highest position on, and before that, those of the slots that are behind.
+///
+/// Only a record's key says which slot it has. So the oldest records between the positions are read, and if there are more, the
+/// slots are taken to have the same shares of those. An estimate is never 0, because 0 means that the group is done.
+struct GroupLag {
+  /// Limits of the sample. Lists and metrics take one for each group whose slots are apart.
+  private static let maxRecords = 2_048
+  private static let maxBytes = 1 << 20
+  private static let maxReads = 256
+
+  private(set) var records: UInt64
+  /// The timestamp of the first record; 0 without one.
+  private(set) var oldest: UInt64
+
+  /// - Parameter positions: of each slot.
+  init(of positions: [UInt64], in lookup: SourceLookup) throws(CommitLogError) {
+    let (lowest, highest) = (positions.min() ?? 0, min(lookup.end, positions.max() ?? 0))
+    (records, oldest) = try lookup.backlog(from: lowest)
+    guard records > 0, lowest < highest else { return }
+    let ahead = try lookup.backlog(from: highest)
+    guard records > ahead.records else { return }
+
+    let between = records - ahead.records
+    let (sample, next) = try Self.sample(lowest..<highest, of: between, in: lookup)
+    guard !sample.isEmpty else { return }
+    let waiting = sample.filter { $0.position >= positions[Int($0.slot)] }
+    let unread = between - min(between, UInt64(sample.count))
+    records = ahead.records + UInt64(waiting.count)
+    oldest = waiting.first?.record.timestamp ?? (unread > 0 ? oldest : ahead.oldest)
+    guard unread > 0, next < highest else { return }
+
+    let distances = sample.reduce(0.0) { sum, found in
+      sum + Double(highest - min(highest, max(next, positions[Int(found.slot)])))
+    }
+    let share = distances / Double(highest - next) / Double(sample.count)
+    records += max(1, UInt64(share * Double(unread)))
+  }
+
+  /// The first of the `count` records in a range, and the position after them.
+  private static func sample(
+    _ range: Range<UInt64>, of count: UInt64, in lookup: SourceLookup
+  ) throws(CommitLogError) -> (records: [SourceLookup.Found], next: UInt64) {
+    let wanted = Int(min(count, UInt64(maxRecords)))
+    var (sample, bytes) = ([SourceLookup.Found](), 0)
+    var next = max(range.lowerBound, try lookup.start())
+    for _ in 0..<maxReads {
+      guard next < range.upperBound, sample.count < wanted, bytes < maxBytes else { break }
+      let limit = wanted - sample.count
+      let (found, after) = try lookup.records(from: next, limit: limit)
+      next = found.count < limit ? after : found[limit - 1].position + 1
+      sample += found.prefix(limit).filter { $0.position < range.upperBound }
+      bytes += found.reduce(0) { $0 + $1.letter(to: "").bytes }
+    }
+    return (sample, next)
+  }
+}
