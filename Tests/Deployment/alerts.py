@@ -84,6 +84,8 @@ def follower(cluster):
 def each_query_of_the_dashboard_has_data(cluster, prometheus):
     cluster.client("produce", text=b"%0200d\n" % 0 * 12_000)
     cluster.client("cursor", "set", "billing", "--to", "0")
+    cluster.client("log", "create", "jobs")
+    cluster.client("group", "create", "workers", "jobs")
     for panel in json.loads((servers.REPOSITORY / "deploy/grafana/dashboard.json").read_text())["panels"]:
         for target in panel["targets"]:
             query = target["expr"].replace("$namespace", "").replace("$job", "distlog").replace("$__rate_interval", "1m")
@@ -152,7 +154,7 @@ def a_record_that_fails_in_a_group(cluster, prometheus):
     client = Client(cluster.leader())
     client.produce("", b"bad")
     groups = rpc.GroupsStub(client.channel)
-    config = pb.GroupConfig(logs=["default"], slots=1, dead_letter_log="dead", max_attempts=2)
+    config = pb.GroupConfig(logs=["default"], slots=1, dead_letter_log="dead", max_attempts=2, session_ms=600_000)
 
     def fail():
         own = groups.JoinGroup(pb.JoinGroupRequest(group="g", config=config, member_name="worker"), timeout=30)
@@ -161,6 +163,12 @@ def a_record_that_fails_in_a_group(cluster, prometheus):
         groups.CommitGroup(pb.CommitGroupRequest(group="g", member_id=own.member_id, progress=[failure]), timeout=30)
     prometheus.prove("GroupBlocked", fail, lambda: groups.ResetGroup(pb.ResetGroupRequest(group="g"), timeout=30))
     prometheus.prove("GroupDeadLetters", lambda: [fail(), fail()])
+
+
+@check
+def a_group_whose_workers_are_gone(cluster, prometheus):
+    prometheus.prove("GroupWithoutMembers", lambda: cluster.client("produce", "--log", "jobs", "one"),
+                     lambda: cluster.client("consume", "jobs", "--group", "workers"))
 
 
 @check

@@ -98,6 +98,15 @@ tests:
       - {expr: 'count(ALERTS{alertname="DistlogCertificateExpires", alertstate="firing"})', eval_time: 16m, exp_samples: [{value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'distlog_group_lag_records{job="distlog", instance="a", group="g"}', values: 3x20}
+      - {series: 'distlog_group_members{job="distlog", instance="a", group="g"}', values: 0x16 1}
+    alert_rule_test:
+      - {alertname: DistlogGroupWithoutMembers, eval_time: 14m, exp_alerts: []}
+      - {alertname: DistlogGroupWithoutMembers, eval_time: 17m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count(ALERTS{alertname="DistlogGroupWithoutMembers", alertstate="firing"})', eval_time: 15m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
       - {series: 'distlog_group_blocked_slots{job="distlog", instance="a", group="g"}', values: 1x6 0}
     alert_rule_test:
       - {alertname: DistlogGroupBlocked, eval_time: 4m, exp_alerts: []}

@@ -29,6 +29,7 @@ data:
     p, root, *, truncate
     p, root, *, delete
     p, root, *, cursor
+    # Version 1.0 does not start with the next rule: in an upgrade, add it last.
     p, root, *, group
     p, root, *, cluster.read
     p, root, *, cluster.admin

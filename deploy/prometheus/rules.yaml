@@ -102,6 +102,14 @@ groups:
           summary: "Failing records block {{ $value }} slots of the group {{ $labels.group }}."
           runbook: docs/operations.md#a-group-is-blocked
 
+      - alert: DistlogGroupWithoutMembers
+        expr: min by (namespace, job, group) (distlog_group_lag_records) > 0 and max by (namespace, job, group) (distlog_group_members) == 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The group {{ $labels.group }} has no members, and {{ $value }} records wait."
+          runbook: docs/operations.md#a-group-is-blocked
+
       - alert: DistlogGroupDeadLetters
         expr: max by (namespace, job, group) (increase(distlog_group_dead_letters_total[15m])) > 0
         labels: {severity: warning}
