@@ -80,9 +80,14 @@ async function openConsumer(listed) {
   }
 }
 
+function remark({ total, groupsHidden }) {
+  if (groupsHidden) return '; groups are hidden: you need the action "group"';
+  return total ? ": blocked ones first, then by lag" : "";
+}
+
 export function watchConsumers() {
   pagedTable("consumers", {}, (consumers) => consumers.map((consumer) => [
     { text: consumer.name, title: consumer.name, action: () => openConsumer(consumer) }, consumer.kind,
     { text: consumer.logs.join(", "), title: consumer.logs.join(", ") }, number(consumer.lag), ago(consumer.updated), state(consumer), deadLetters(consumer),
-  ]), ": blocked ones first, then by lag");
+  ]), remark);
 }

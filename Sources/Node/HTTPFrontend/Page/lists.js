@@ -8,15 +8,16 @@ const POLL_MS = 1000;
 const PATIENCE_MS = 60000;
 
 /** Keeps the table `name` filled from /v1/`name`, with the parameters in `query`. Returns a function that turns to a page. */
-export function pagedTable(name, query, rowsOf, order = "") {
+export function pagedTable(name, query, rowsOf, remark = () => "") {
   const part = (suffix) => $(`${name}-${suffix}`);
   let [page, pages] = [1, 1];
   const path = () => `/v1/${name}?${new URLSearchParams({ ...query, prefix: part("prefix").value.trim(), skip: (page - 1) * ROWS, limit: ROWS })}`;
-  const refresh = poll(path, POLL_MS, ({ [name]: items, total }) => {
+  const refresh = poll(path, POLL_MS, (response) => {
+    const { [name]: items, total } = response;
     pages = Math.max(1, Math.ceil(total / ROWS));
     if (page > pages) return turnTo(pages);
     const first = (page - 1) * ROWS + 1;
-    put(part("note"), total ? `${range(first, first + items.length)} of ${number(total)}${order}` : "none");
+    put(part("note"), (total ? `${range(first, first + items.length)} of ${number(total)}` : "none") + remark(response));
     [part("previous").disabled, part("next").disabled] = [page === 1, page === pages];
     fill($(name), rowsOf(items));
   }, (error) => {
