@@ -117,6 +117,8 @@ def one_command_starts_a_cluster(work):
         equal(dev.ready(), dev.ready_line("node1", "node2", "node3"))
         dev.paste("distlog-client cluster health --wait && seq 1 1000 | distlog-client produce")
         dev.paste("distlog-client --cert \"${DISTLOG_CERT/root/nobody}\" --key \"${DISTLOG_KEY/root/nobody}\" cat", code=77)
+        denied = dev.paste('distlog-client --cert "${DISTLOG_CERT/root/nobody}" --key "${DISTLOG_KEY/root/nobody}" group list 2>&1', code=77)
+        true('"nobody" may not use consumer groups' in denied, denied)
 
         # A server that is killed is started again, and catches up.
         os.kill(dev.ids()[0], signal.SIGKILL)

@@ -18,6 +18,7 @@ struct AccessDenial {
       case "configure": ("change the settings of log \"\(object)\"", object)
       case "truncate": ("delete records of log \"\(object)\"", object)
       case "cursor": ("use cursors of log \"\(object)\"", object)
+      case "group": (object == "*" ? "use consumer groups" : "use the group \"\(object)\"", object)
       case "backup": ("back up log \"\(object)\"", object)
       default: ("\(action) log \"\(object)\"", object)
       }

@@ -364,7 +364,7 @@ extension ErrorReport {
         .failedPrecondition,
         cursor == nil
           ? "the cursor \"\(name)\" was deleted"
-          : "the cursor \"\(name)\" was moved to offset \(cursor?.nextOffset ?? 0) by another consumer or by hand",
+          : "the cursor \"\(name)\" was moved to offset \(cursor?.nextOffset ?? 0) by another consumer or by hand; workers that share a log need a consumer group",
         reason: "REVISION_MISMATCH",
         metadata: [
           ("revision", "\(cursor?.revision ?? 0)"), ("next_offset", "\(cursor?.nextOffset ?? 0)"),

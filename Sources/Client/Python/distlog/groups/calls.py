@@ -66,7 +66,7 @@ class SlotInfo:
 
 @dataclass(frozen=True)
 class GroupInfo:
-    """The state of a group. `lag` counts the records from its lowest position on."""
+    """The state of a group. `lag` counts the unhandled records; it is an estimate if the slots are far apart."""
 
     name: str
     group_id: int
@@ -114,6 +114,8 @@ class GroupCalls:
 
     async def skip_group_record(self, name: str, slot: SlotInfo) -> GroupInfo:
         """Passes a slot's next record unhandled. Fails with SLOT_MOVED if the slot has moved since `describe_group`."""
+        if not isinstance(slot, SlotInfo):
+            raise TypeError(f"`slot` is one of `describe_group(name).slots`, not {type(slot).__name__}")
         return _info(await self._cluster.call(
             "/log.v1.Groups/SkipGroupRecord", group=name, slot=slot.slot, position=slot.position, repeats=False))
 
