@@ -177,14 +177,13 @@ package struct ClusterFolder<D: Disk> {
   ) throws(CommitLogError) -> ReplicatedState {
     let initial = engine.initialState(members: members)
     guard let bytes = try LogEngine.restoredState(in: engine.folder, disk) else { return initial }
-    guard var state = try? ReplicatedState(serialized: bytes), state.position == initial.position
+    guard let state = try? ReplicatedState(serialized: bytes), state.position == initial.position
     else {
       throw .corrupt(
         file: engine.folder + "/restored", position: 0, offset: 0,
         what: "the state from the backup does not fit the log; restore the backup again")
     }
-    state.members = members
-    return state
+    return state.restored(for: members)
   }
 
   /// Appends the entries for the members and the feature level, which are the same on all initial members. In the log

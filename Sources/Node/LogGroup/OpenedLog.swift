@@ -84,14 +84,12 @@ extension LogEngine {
     first.nextIndex = firstIndex
     first.lastTerm = termBefore
     first.nextOffset = firstOffset
-    var state = ReplicatedState(tail: first, members: members)
     // A log of an earlier version or from a backup may start after offset 0, even in the middle of its first segment.
     // Without a start, the earlier records would count as missing.
     let served = offsets.lowerBound
-    if served > 0 {
-      state.start = LogStart(offset: served, index: firstIndex - 1, cause: .request)
-    }
-    return state
+    let start =
+      served > 0 ? LogStart(offset: served, index: firstIndex - 1, cause: .request) : LogStart()
+    return ReplicatedState(tail: first, members: members, start: start)
   }
 
   /// Updates `state` with the log's entries after it, up to the entry `index`.

@@ -24,7 +24,7 @@ struct ReplicaStates {
   mutating func append(_ entry: PendingEntry, _ mutant: RaftMutant? = nil) {
     latest.apply(entry, mutant)
     pending.append(entry)
-    if mutant == .logStartBeforeCommit { applied.start = latest.start }
+    if mutant == .logStartBeforeCommit { applied.damage(by: mutant, latest: latest) }
   }
 
   mutating func truncate(from index: UInt64, _ mutant: RaftMutant? = nil) {
@@ -58,14 +58,7 @@ struct ReplicaStates {
       count += 1
     }
     pending.removeFirst(count)
-    // Equal tables share their memory.
-    if catchesUp {
-      applied.logs = latest.logs
-      applied.deletions = latest.deletions
-    } else if pending.isEmpty {
-      latest.logs = applied.logs
-    }
-    if pending.isEmpty, !applied.groups.isEmpty { latest.groups = applied.groups }
+    if pending.isEmpty { applied.shareTables(with: &latest, hasSkippedParts: catchesUp) }
     effects.append(.committed(index: index, end: applied.tail.nextOffset))
     if !changed.isEmpty { effects.append(.logsChanged(changed)) }
     if applied.start.offset > defaultStart { oldStarts[0] = defaultStart }

@@ -6,27 +6,35 @@ package import Raft
 /// The state that every server computes from the log: it follows from all entries up to a certain one.
 package struct ReplicatedState: Sendable {
   package internal(set) var tail: LogTail
-  package var producers = ProducerTable()
+  package internal(set) var producers = ProducerTable()
   package internal(set) var cursors = CursorTable()
-  package var logs = LogTable()
+  package internal(set) var logs = LogTable()
   package internal(set) var histories = Histories()
-  package var deletions = DeletionTable()
-  package var groups = GroupTable()
+  package internal(set) var deletions = DeletionTable()
+  package internal(set) var groups = GroupTable()
   /// Where the default log starts, as set by retention or a request. No log needs the entries up to its `index`.
-  package var start = LogStart()
+  package internal(set) var start = LogStart()
   package internal(set) var settings = LogSettings()
   /// The group's feature level (`FeatureLevel`), which all members support.
   package internal(set) var featureLevel: UInt32 = 0
   /// The group's members, according to the last configuration entry.
-  package var members: [Member]
+  package internal(set) var members: [Member]
 
   /// Whether the entries that the state includes may have live records, which have to be fetched. Has a meaning only in a
   /// state from another server, which sets it with `ReplicaDisk.forOtherServer`.
   package var isPacked = false
 
-  package init(tail: LogTail, members: [Member]) {
+  package init(tail: LogTail, members: [Member], start: LogStart = LogStart()) {
     self.tail = tail
     self.members = members
+    self.start = start
+  }
+
+  /// This state from a backup, as the first one of a new cluster.
+  package func restored(for members: [Member]) -> ReplicatedState {
+    var state = self
+    state.members = members
+    return state
   }
 
   /// How a log goes on that this state from another server replaces.
@@ -40,7 +48,7 @@ package struct ReplicatedState: Sendable {
   }
 
   /// Updates the state with the next entry. `mutant` is a deliberate bug, set only by the simulator.
-  /// - Parameter skipsParts: whether the caller brings `logs` and `deletions` up to date by itself.
+  /// - Parameter skipsParts: whether the caller brings `logs` and `deletions` up to date with `shareTables`.
   package mutating func apply(
     _ entry: PendingEntry, _ mutant: RaftMutant? = nil, skipsParts: Bool = false
   ) {
@@ -99,6 +107,24 @@ package struct ReplicatedState: Sendable {
     case .logs, .groups: applyChanges(in: entry, skipsLogs: false)
     default: break
     }
+  }
+
+  /// Makes two states as of the same entry share the memory of their largest tables.
+  /// - Parameter hasSkippedParts: whether this one was applied with `skipsParts`.
+  package mutating func shareTables(with other: inout ReplicatedState, hasSkippedParts: Bool) {
+    if hasSkippedParts {
+      logs = other.logs
+      deletions = other.deletions
+    } else {
+      other.logs = logs
+    }
+    if !groups.isEmpty { other.groups = groups }
+  }
+
+  /// Does what a deliberate bug does to a state outside of `apply`.
+  package mutating func damage(by mutant: RaftMutant?, latest: ReplicatedState) {
+    if mutant == .snapshotWithoutProducers { producers = ProducerTable() }
+    if mutant == .logStartBeforeCommit { start = latest.start }
   }
 
   private mutating func applyChanges(in entry: PendingEntry, skipsLogs: Bool) {
