@@ -78,7 +78,8 @@ import Testing
     let reader = OrderReader(node.engine)
     let logs = OrderReader<SimulatedDisk>.Logs(
       node.applied.logs, index: node.applied.position.index, default: node.engine.offsets)
-    let isWanted: (NamedLog?) -> Bool = { names.contains($0?.name ?? "") }
+    func name(_ log: LogLabel) -> String { log.id == 0 ? "" : log.name }
+    let isWanted: (LogLabel) -> Bool = { names.contains(name($0)) }
     var (place, found) = (try position ?? reader.earliest(logs, isWanted), [String]())
     defer { position = place }
     var before: OrderPosition?
@@ -87,7 +88,7 @@ import Testing
       guard try !reader.skipRemoved(&place, logs, isWanted) else { return nil }
       try reader.read(&place, through: .max, logs, isWanted) { next in
         guard found.count < most else { return nil }
-        found.append("\(next.log?.name ?? "")\(next.run.firstOffset)")
+        found.append("\(name(next.log))\(next.run.firstOffset)")
         return next.run.count
       }
     }

@@ -354,7 +354,7 @@ extension Simulation {
     let logs = OrderReader<SimulatedDisk>.Logs(
       replica.applied.logs, index: replica.applied.position.index,
       default: start..<max(start, replica.committedEnd))
-    var found: [(log: NamedLog?, lost: UInt64, first: UInt64, records: [Record], index: UInt64)] =
+    var found: [(log: LogLabel, lost: UInt64, first: UInt64, records: [Record], index: UInt64)] =
       []
     do throws(CommitLogError) {
       var position =
@@ -375,7 +375,7 @@ extension Simulation {
       failedToRead(node, error)
     }
     for each in found {
-      let id = each.log?.id ?? 0
+      let id = each.log.id
       if let next = named.next[id], next + each.lost != each.first {
         oracle.fail(
           "the consumer of all logs gets offset \(each.first) of log \(id) after \(each.lost) lost, not \(next)"
@@ -383,14 +383,14 @@ extension Simulation {
       }
       named.next[id] = each.first + UInt64(each.records.count)
       verdict.consumed += each.records.count
-      guard let log = each.log, let record = each.records.first else { continue }
+      guard let log = logs.named[id: id], let record = each.records.first else { continue }
       check(each.records, from: each.first, of: log)
       let append = named.appends[record.value.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }]
-      let logs =
+      let stored =
         (oracle.parts[each.index]?.count ?? 0)
         + (oracle.committed[Int(each.index - 1)].count > 0 ? 1 : 0)
-      if let count = append?.requests.count, count > 1, logs != count {
-        oracle.fail("entry \(each.index) has \(logs) of the \(count) logs of an atomic append")
+      if let count = append?.requests.count, count > 1, stored != count {
+        oracle.fail("entry \(each.index) has \(stored) of the \(count) logs of an atomic append")
       }
     }
   }

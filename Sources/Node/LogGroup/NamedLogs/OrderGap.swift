@@ -12,8 +12,6 @@ package struct OrderGap: Sendable, Equatable {
     case accessChanged = "ACCESS_CHANGED"
   }
 
-  package static let defaultLog = "default"
-
   package let cause: Cause
   /// The log's name; empty if it may be any log.
   package let log: String
@@ -65,7 +63,7 @@ extension OrderReader {
     var gaps: [OrderGap] = []
     for id in deletions.logs(trimmedAfter: position.reportedAsOf) {
       let log = logs.named[id: id]
-      let name = log?.name ?? OrderGap.defaultLog
+      let name = LogLabel(log).name
       guard isWanted(name), !position.starts.contains(where: { $0.log == id }) else { continue }
       let start = (log?.offsets ?? logs.offsets).lowerBound
       let last = try index(before: start, of: log)

@@ -63,8 +63,7 @@ package final class OrderReader<D: Disk> {
 
   /// Consecutive records of one log.
   package struct Found {
-    /// Nil for the default log.
-    package let log: NamedLog?
+    package let log: LogLabel
     /// The offsets that the log has.
     package let offsets: Range<UInt64>
     /// Number of records before `run` that were deleted before the consumer reached them.
@@ -99,9 +98,8 @@ package final class OrderReader<D: Disk> {
   }
 
   /// The place before the oldest record of the wanted logs.
-  /// - Parameter isWanted: gets nil for the default log.
   package func earliest(
-    _ logs: Logs, _ isWanted: (NamedLog?) -> Bool
+    _ logs: Logs, _ isWanted: (LogLabel) -> Bool
   ) throws(CommitLogError) -> OrderPosition {
     var position = OrderPosition(index: logs.index + 1)
     try forEachStart(logs, isWanted) { _, offsets, index in
@@ -116,7 +114,7 @@ package final class OrderReader<D: Disk> {
 
   /// Notes where the wanted logs start now: from here on, the records before do not count as lost.
   private func noteStarts(
-    in position: inout OrderPosition, _ logs: Logs, _ isWanted: (NamedLog?) -> Bool
+    in position: inout OrderPosition, _ logs: Logs, _ isWanted: (LogLabel) -> Bool
   ) throws(CommitLogError) {
     var trimmed: [(start: OrderPosition.Start, index: UInt64)] = []
     try forEachStart(logs, trimmedFrom: position.index, isWanted) { log, offsets, index in
@@ -133,13 +131,13 @@ package final class OrderReader<D: Disk> {
   /// Passes each wanted log and its offsets to `body`, and an entry after which it has no deleted records.
   /// - Parameter first: unless nil, only the logs that may have deleted records in this entry or a later one.
   private func forEachStart(
-    _ logs: Logs, trimmedFrom first: UInt64? = nil, _ isWanted: (NamedLog?) -> Bool,
+    _ logs: Logs, trimmedFrom first: UInt64? = nil, _ isWanted: (LogLabel) -> Bool,
     _ body: (NamedLog?, Range<UInt64>, _ index: UInt64) throws(CommitLogError) -> Void
   ) throws(CommitLogError) {
     func counts(_ offsets: Range<UInt64>, _ index: UInt64) -> Bool {
       first.map { offsets.lowerBound > 0 && index >= $0 } ?? true
     }
-    if isWanted(nil) {
+    if isWanted(.default) {
       // A start that retention has moved since `logs` was taken is as good.
       let start = max(logs.offsets.lowerBound, engine.offsets.lowerBound)
       let index = min(logs.index, try engine.lastIndex(before: start)) + 1
@@ -151,7 +149,7 @@ package final class OrderReader<D: Disk> {
       // A start that is not looked up yet may be in any later entry. Segments still have the records before it; packs do not.
       let isVague = isEmptied || log.start.isRough && first != nil && isPacked
       let index = isVague ? log.parts.roots.last?.index ?? 0 : log.start.index
-      if counts(log.offsets, index), isWanted(log) { try body(log, log.offsets, index) }
+      if counts(log.offsets, index), isWanted(LogLabel(log)) { try body(log, log.offsets, index) }
     }
   }
 
@@ -159,7 +157,7 @@ package final class OrderReader<D: Disk> {
   /// all deleted records: packs may lack them, so they cannot be counted.
   /// - Returns: whether records of a wanted log may have been skipped.
   package func skipRemoved(
-    _ position: inout OrderPosition, _ logs: Logs, _ isWanted: (NamedLog?) -> Bool
+    _ position: inout OrderPosition, _ logs: Logs, _ isWanted: (LogLabel) -> Bool
   ) throws(CommitLogError) -> Bool {
     checked = nil
     guard position.index < engine.firstIndex else { return false }
@@ -193,6 +191,12 @@ package final class OrderReader<D: Disk> {
     if mayHaveLost { try noteStarts(in: &position, logs, isWanted) }
     checked = (position, logs.index)
     return mayHaveLost
+  }
+
+  /// The entry with the last deleted record of an existing log, or a later one.
+  package func lastDeletedIndex(of id: UInt64, _ logs: Logs) throws(CommitLogError) -> UInt64 {
+    let log = logs.named[id: id]
+    return try index(before: (log?.offsets ?? logs.offsets).lowerBound, of: log)
   }
 
   /// The entry with the last deleted record of a log that starts at `start`, or a later one.
@@ -240,7 +244,7 @@ package final class OrderReader<D: Disk> {
   /// - Parameter passDeleted: gets the parts of deleted logs in segments, with the numbers of their records in the entry.
   package func read(
     _ position: inout OrderPosition, through last: UInt64, _ logs: Logs,
-    _ isWanted: (NamedLog?) -> Bool, take: (Found) -> Int?,
+    _ isWanted: (LogLabel) -> Bool, take: (Found) -> Int?,
     passDeleted: (_ log: UInt64, _ index: UInt64, _ records: Range<Int>) -> Void = { _, _, _ in }
   ) throws(CommitLogError) {
     guard position.neededIndex <= logs.index else { return }
@@ -249,7 +253,7 @@ package final class OrderReader<D: Disk> {
     {
       return try readPacked(&position, through: end, logs, isWanted, take)
     }
-    let wantsDefault = isWanted(nil)
+    let wantsDefault = isWanted(.default)
     var bytes = 0
     try entries.read(from: position.index, through: min(last, logs.index)) {
       $0.kind == .parts || $0.kind == .data && wantsDefault
@@ -262,7 +266,7 @@ package final class OrderReader<D: Disk> {
       var before = Int(header.recordCount)
       for part in header.kind == .parts ? header.parts(in: body) ?? [] : [] {
         if let log = logs.named[id: part.log] {
-          if isWanted(log),
+          if isWanted(LogLabel(log)),
             !position.offer(
               part.records(in: body), of: log, at: part.position, after: before, logs, take)
           {
@@ -283,10 +287,11 @@ package final class OrderReader<D: Disk> {
 
   private func readPacked(
     _ position: inout OrderPosition, through last: UInt64, _ logs: Logs,
-    _ isWanted: (NamedLog?) -> Bool, _ take: (Found) -> Int?
+    _ isWanted: (LogLabel) -> Bool, _ take: (Found) -> Int?
   ) throws(CommitLogError) {
     let pieces = try PieceReader(engine).read(position.index...last, maxBytes: 128 << 10) { part in
-      part.log == 0 ? isWanted(nil) : logs.named[id: part.log].map(isWanted) ?? false
+      part.log == 0
+        ? isWanted(.default) : logs.named[id: part.log].map { isWanted(LogLabel($0)) } ?? false
     }
     guard engine.lastPacked > 0 else {
       throw .offsetTruncated(offset: position.index, start: engine.firstIndex)
@@ -332,7 +337,7 @@ extension OrderPosition {
     guard skipped < whole.count || lost > 0 else { return true }
     let run = whole.dropFirst(skipped)
     let found = OrderReader<D>.Found(
-      log: log, offsets: offsets, lost: lost, run: run, position: place, part: part)
+      log: LogLabel(log), offsets: offsets, lost: lost, run: run, position: place, part: part)
     guard let taken = take(found) else { return false }
     self = found.position(after: taken)
     return taken == run.count

@@ -58,7 +58,7 @@ extension LogService {
     _ offset: UInt64, of name: String, on eventLoop: any EventLoop,
     _ done: @escaping (HistoryOffset) -> Void
   ) {
-    if offset == 0 || LogName.isDefault(name) || core.runner.status.role == .leader {
+    if offset == 0 || LogName.isPermanent(name) || core.runner.status.role == .leader {
       return done(withHistory(offset, of: name))
     }
     loop(on: eventLoop).catchUp { refusal in
@@ -73,7 +73,7 @@ extension LogService {
     if offset > 0, logs[name] == nil, deletions.names.contains(name) {
       return HistoryOffset(offset, history: Histories.unknown)
     }
-    let id = LogName.isDefault(name) ? 0 : logs[name]?.id ?? logs.nextID
+    let id = logs.id(of: LogName.meant(by: name)) ?? logs.nextID
     return HistoryOffset(offset, history: core.history(before: offset, of: id))
       .marked(by: deletions.successors.contains(id) ? id : nil)
   }

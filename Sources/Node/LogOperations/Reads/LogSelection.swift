@@ -28,7 +28,7 @@ package struct LogSelection: Sendable {
   }
 
   /// Whether it has the full name of a log that can be deleted and created again.
-  var hasExactName: Bool { names.contains { !LogName.isDefault($0) } }
+  var hasExactName: Bool { names.contains { !LogName.isPermanent($0) } }
 
   /// The ids of the logs that it has by their full names.
   func ids(in logs: LogTable) -> [UInt64] { names.compactMap { logs[$0]?.id } }

@@ -23,7 +23,7 @@ struct OrderScan: Sendable {
   let limits: BatchLimits
   let subject: String
   let address: String
-  /// The named logs that the consumer has asked for by their full names.
+  /// The logs that the consumer has asked for by their full names.
   var required: [(id: UInt64, name: String)] = []
   /// The position in the request, if it has one.
   var resumed: OrderPosition?
@@ -58,15 +58,14 @@ struct OrderScan: Sendable {
 
   private func committed() -> (OrderReader<LinuxDisk>.Logs, index: UInt64, DeletionTable) {
     let logs = core.runner.logs
-    return (.init(logs, core.runner), logs.index, logs.deletions)
+    return (core.runner.readable(logs), logs.index, logs.deletions)
   }
 
   /// Returns a function that tells whether the consumer gets a log's records. It remembers its last answer.
-  private func wanted(_ permitted: PermittedLogs) -> (NamedLog?) -> Bool {
+  private func wanted(_ permitted: PermittedLogs) -> (LogLabel) -> Bool {
     var last: (id: UInt64, isWanted: Bool)?
     return { log in
-      let (id, name) = (log?.id ?? 0, log?.name ?? LogName.default)
-      if last?.id != id { last = (id, permitted.contains(name)) }
+      if last?.id != log.id { last = (log.id, permitted.contains(log.name)) }
       return last?.isWanted == true
     }
   }
@@ -82,7 +81,7 @@ struct OrderScan: Sendable {
     var bytes = 0
     let ((logs, _, deletions), isWanted) = (committed(), wanted(permitted))
     if !request.skipsLoss,
-      let deleted = required.first(where: { logs.named[id: $0.id] == nil })
+      let deleted = required.first(where: { logs.named.name(of: $0.id) == nil })
     {
       step.failure = .logDeleted(deleted.name)
       return step
@@ -107,7 +106,7 @@ struct OrderScan: Sendable {
         guard found.lost == 0 || request.skipsLoss else {
           step.failure = .offsetTruncated(
             offset: found.run.firstOffset - found.lost, start: found.offsets.lowerBound,
-            of: found.log?.name ?? LogName.default)
+            of: found.log.name)
           return nil
         }
         var taken = 0
@@ -161,19 +160,11 @@ struct OrderScan: Sendable {
   private func batch(
     _ run: RecordRun, of found: OrderReader<LinuxDisk>.Found, after before: Int
   ) -> OrderBatch {
-    let name = found.log?.name ?? LogName.default
+    let name = found.log.name
     DeliveryTracer(core.tracer, of: name, to: subject, at: address)?.sent(run)
     return OrderBatch(
-      records: [UInt8](run.bytes), log: name, logID: found.log?.id ?? 0, offsets: found.offsets,
+      records: [UInt8](run.bytes), log: name, logID: found.log.id, offsets: found.offsets,
       nextOffset: run.firstOffset + UInt64(run.count), lost: before == 0 ? found.lost : 0,
       position: found.position(after: before + run.count).token(core.runner))
-  }
-}
-
-extension OrderReader.Logs {
-  /// Without the records of the default log that this server lacks.
-  init(_ logs: CommittedLogs, _ group: any GroupAccess) {
-    let start = max(logs.defaultStart, group.log.offsets.lowerBound)
-    self.init(logs.named, index: logs.index, default: start..<max(start, logs.defaultEnd))
   }
 }

@@ -62,9 +62,9 @@ package final class OrderSource: ReadSource {
   package func begin(doubt: OperationError?) throws(OperationError) -> ReadStep {
     let logs = core.runner.logs
     try checkHistory(in: logs)
-    for name in scan.selection.names.sorted() where !LogName.isDefault(name) {
-      if let log = logs.named[name] {
-        scan.required.append((log.id, name))
+    for name in scan.selection.names.sorted() {
+      if let id = logs.named.id(of: name) {
+        scan.required.append((id, name))
       } else if !skips {
         throw .noSuchLog(name, field: "logs")
       }

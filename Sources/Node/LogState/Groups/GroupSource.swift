@@ -12,7 +12,7 @@ package final class GroupSource: Sendable, Equatable {
   package let slotCount: UInt32
   private let isByLog: Bool
 
-  package static let defaultLog = "default"
+  package static var defaultLog: String { LogLabel.default.name }
 
   package init(_ origin: GroupOrigin) {
     self.origin = origin

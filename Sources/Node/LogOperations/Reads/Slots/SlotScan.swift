@@ -63,7 +63,7 @@ struct SlotScan: Sendable {
     -> SlotChunk?
   {
     let committed = core.runner.logs
-    let logs = OrderReader<LinuxDisk>.Logs(committed, core.runner)
+    let logs = core.runner.readable(committed)
     let first = max(1, GroupPosition.index(position))
     let start = min(position, Self.position(first))
     var place = OrderPosition(index: first)
@@ -72,14 +72,14 @@ struct SlotScan: Sendable {
     func pass(_ count: UInt64, of log: UInt64, before end: UInt64) {
       if count > 0 { passed.append((log, end - count..<end)) }
     }
-    func isWanted(_ log: NamedLog?) -> Bool { source.contains(log?.name ?? LogName.default) }
+    func isWanted(_ log: LogLabel) -> Bool { source.contains(log.name) }
     do throws(CommitLogError) {
       _ = try reader.skipRemoved(&place, logs, isWanted)
       try reader.read(&place, through: .max, logs, isWanted) { found in
-        let (before, id) = (found.position(after: 0), found.log?.id ?? 0)
+        let (before, id) = (found.position(after: 0), found.log.id)
         let position = Self.position(before.index) + UInt64(before.record)
         pass(found.lost, of: id, before: position)
-        chunk.add(found.run, at: position, of: (id, found.log?.name ?? LogName.default), source)
+        chunk.add(found.run, at: position, of: (id, found.log.name), source)
         return found.run.count
       } passDeleted: { log, index, records in
         pass(
@@ -118,7 +118,7 @@ struct SlotScan: Sendable {
       logs.deletions.logs(deletedAfter: key.startedAsOf).map { ($0.id, $0.name) }
     ) { $1 }
     return passed.compactMap { id, positions in
-      if let name = logs.name(of: id) {
+      if let name = logs.named.name(of: id) {
         return trimmed.contains(id)
           ? .init(positions: positions, log: name, cause: .truncated) : nil
       }
@@ -149,26 +149,14 @@ struct SlotScan: Sendable {
       add(log.name, .logDeleted, through: log.lastIndex)
     }
     for id in deletions.logs(trimmedAfter: since) {
-      guard let name = logs.name(of: id), source.contains(name) else { continue }
-      let log = logs.named[id: id]
-      let start = log?.offsets.lowerBound ?? logs.defaultStart
-      add(name, .truncated, through: try reader.index(before: start, of: log))
+      guard let name = logs.named.name(of: id), source.contains(name) else { continue }
+      add(name, .truncated, through: try reader.lastDeletedIndex(of: id, .init(logs)))
     }
     // After a snapshot, this server may lack records of whose deletion it does not know yet.
     guard case let kept = engine.firstKeptIndex, first < kept else { return losses }
-    if engine.offsets.lowerBound > logs.defaultStart {
-      add(LogName.default, .truncated, through: kept - 1)
-    }
-    for log in logs.named.all
-    where source.contains(log.name) && core.runner.available(log) != log.offsets {
-      add(log.name, .truncated, through: kept - 1)
+    for name in core.runner.incompleteLogs(in: logs, where: source.contains) {
+      add(name, .truncated, through: kept - 1)
     }
     return losses
-  }
-}
-
-extension CommittedLogs {
-  fileprivate func name(of id: UInt64) -> String? {
-    id == 0 ? LogName.default : named[id: id]?.name
   }
 }

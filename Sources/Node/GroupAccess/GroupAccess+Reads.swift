@@ -1,0 +1,38 @@
+package import CommitLog
+package import LogGroup
+import LogState
+
+/// What readers ask about any log. Hides that the default log is stored differently.
+extension GroupAccess {
+  /// The offset of a log's next record; nil if it is closed or deleted.
+  package func nextOffset(of id: UInt64) -> UInt64? {
+    guard id != 0 else { return committedEnd }
+    guard let log = log(id: id), !log.isClosed else { return nil }
+    return log.offsets.upperBound
+  }
+
+  /// What a scan may read of `logs` on this server.
+  package func readable(_ logs: CommittedLogs) -> OrderReader<LinuxDisk>.Logs {
+    .init(logs, firstStored: log.offsets.lowerBound)
+  }
+
+  /// The names of the logs whose oldest records this server lacks. May wait for the disk.
+  package func incompleteLogs(in logs: CommittedLogs, where isWanted: (String) -> Bool) -> [String]
+  {
+    var names =
+      log.engine.offsets.lowerBound > logs.defaultStart
+      ? [LogLabel.default.name].filter(isWanted) : []
+    for log in logs.named.all where isWanted(log.name) && available(log) != log.offsets {
+      names.append(log.name)
+    }
+    return names
+  }
+}
+
+extension OrderReader.Logs {
+  /// - Parameter firstStored: the default log's records before this offset are left out.
+  package init(_ logs: CommittedLogs, firstStored: UInt64 = 0) {
+    let start = max(logs.defaultStart, firstStored)
+    self.init(logs.named, index: logs.index, default: start..<max(start, logs.defaultEnd))
+  }
+}
