@@ -154,7 +154,9 @@ final class Node {
     }
     server = try await Self.listen(port: port, endpoint.methods + methods, group)
     endpoint.attach(runner)
-    runner.start(onCommit: service.committed, onServersChange: service.serversChanged)
+    runner.start(
+      onCommit: service.committed, onLogsChange: service.logsChanged,
+      onServersChange: service.serversChanged)
   }
 
   /// The log.v1 service of this server. Every client may produce and consume.

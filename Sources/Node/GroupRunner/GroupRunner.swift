@@ -40,7 +40,7 @@ package final class GroupRunner: @unchecked Sendable {
   let replica: Replica<LinuxDisk>
   let writeTracer: WriteTracer?
   let notice: @Sendable (RaftEvent) -> Void
-  /// Called after a commit has changed the named logs with these ids; nil: any may have changed.
+  /// Called after a commit has changed the logs with these ids; nil: any may have changed.
   private(set) var onLogsChange: @Sendable ([UInt64]?) -> Void = { _ in }
   /// Called after each commit, when `committedEnd` has its new value.
   private(set) var onCommit: @Sendable () -> Void = {}
@@ -148,7 +148,8 @@ package final class GroupRunner: @unchecked Sendable {
   }
 
   func committed(end: UInt64) {
-    view.publish(CommittedLogs(replica.applied), end: end)
+    // The replica reports only changes of named logs.
+    if view.publish(CommittedLogs(replica.applied), end: end) { onLogsChange([0]) }
   }
 
   /// Returns when `status` meets the condition, after `limit`, or when this server stops. Any thread.

@@ -12,14 +12,14 @@ package final class LogService: Sendable {
     loops = eventLoops.map { ServiceLoop($0, core) }
   }
 
-  /// Wakes the consumers that wait for new records. Call on the thread that applies entries, after `logsChanged`.
+  /// Wakes the consumers that wait for any entry. Call on the thread that applies entries, after `logsChanged`.
   package func committed() {
     core.assignments.committed()
     for loop in loops { loop.logWaiters.committed() }
     core.sourceWatch.committed()
   }
 
-  /// Wakes the consumers that wait for records of the named logs with these ids; nil: of any. Call on the same thread.
+  /// Wakes the consumers that wait for records of the logs with these ids; nil: of any. Call on the same thread.
   package func logsChanged(_ logs: [UInt64]?) {
     for loop in loops { loop.logWaiters.changed(logs) }
     core.sourceWatch.changed(logs)

@@ -24,13 +24,15 @@ struct CommittedView: ~Copyable, Sendable {
 
   func log(id: UInt64) -> NamedLog? { current.withLock { $0.named[id: id] } }
 
-  func publish(_ new: CommittedLogs, end: UInt64) {
+  /// Returns whether the default log has changed.
+  func publish(_ new: CommittedLogs, end: UInt64) -> Bool {
     // The old value is freed outside the lock.
-    _ = current.withLock {
+    let old = current.withLock {
       changes.add(1, ordering: .sequentiallyConsistent)
       return exchange(&$0, with: new)
     }
     defaultStart.store(new.defaultStart, ordering: .releasing)
-    defaultEnd.store(end, ordering: .sequentiallyConsistent)
+    let oldEnd = defaultEnd.exchange(end, ordering: .sequentiallyConsistent)
+    return (oldEnd, old.defaultStart, old.defaultEnd) != (end, new.defaultStart, new.defaultEnd)
   }
 }

@@ -88,7 +88,6 @@ final class SourceWatch: Sendable {
     var lengths: [Int] = []
     /// The changes of all entries up to this one are noted.
     var checked: UInt64 = 0
-    var defaultOffsets: (UInt64, UInt64) = (0, 0)
     var woken: [Sleeper] = []
 
     func lastTouch(of keys: [Key]) -> UInt64 {
@@ -120,12 +119,12 @@ final class SourceWatch: Sendable {
 
   init(_ group: any GroupAccess) { self.group = group }
 
-  /// Notes that the named logs with these ids have changed; nil: any may have. Call on the thread that applies entries.
+  /// Notes that the logs with these ids have changed; nil: any may have. Call on the thread that applies entries.
   func changed(_ ids: [UInt64]?) {
     update { state, logs in
       var unknown = Set<UInt64>()
       for id in ids ?? [] {
-        if let name = logs.named[id: id]?.name {
+        if let name = logs.named.name(of: id) {
           state.touch(log: name, by: logs.index)
         } else {
           unknown.insert(id)
@@ -143,11 +142,7 @@ final class SourceWatch: Sendable {
 
   /// Call on the same thread, when `changed` was called for all entries that the group's `logs` show.
   func committed() {
-    update { state, logs in
-      let offsets = (logs.defaultStart, logs.defaultEnd)
-      if offsets != state.defaultOffsets { state.touch(log: LogName.default, by: logs.index) }
-      (state.defaultOffsets, state.checked) = (offsets, logs.index)
-    }
+    update { state, logs in state.checked = logs.index }
   }
 
   private func update(_ body: @Sendable (inout State, CommittedLogs) -> Void) {
