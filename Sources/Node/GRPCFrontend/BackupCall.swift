@@ -1,10 +1,8 @@
-import GroupAccess
 import CommitLog
 import GRPCWire
 import LogAPI
 import LogGroup
 import LogOperations
-import LogState
 import NIOCore
 import RPC
 
@@ -56,21 +54,19 @@ final class BackupCall: ServerCallHandler, OpenCall {
       return finish(refusal)
     }
     read = service.coldReads.run(for: call.subject, on: call.eventLoop) {
-      [runner = service.runner] _ in
-      Result { () throws(CommitLogError) in try runner.backupStream(salvages: salvages) }
+      [service] _ in
+      Result { () throws(CommitLogError) in try service.openBackup(salvages: salvages) }
     } then: { [weak self] result in
       self?.begin(result)
     }
   }
 
   private var missingLog: Status? {
-    let logs = service.runner.logs.named
-    return required.first { !LogName.isDefault($0) && logs[$0] == nil }
-      .map { Status(.noSuchLog($0, field: "logs")) }
+    service.missingLog(among: required).map { Status($0) }
   }
 
   private var namedLogsRefusal: Status? {
-    service.runner.logs.named.wasUsed ? call.refusal(on: ["*"]) : nil
+    service.backupNeedsAllLogs ? call.refusal(on: ["*"]) : nil
   }
 
   private func begin(_ result: Result<BackupStream, CommitLogError>) {

@@ -1,0 +1,59 @@
+import CommitLog
+import GroupAccess
+package import LogAPI
+
+/// A CRC-32C over a log's stored records. It grows in steps, so that other calls can read in between.
+package struct LogChecksum: Sendable {
+  /// Approximate number of bytes that one request covers (`maxBytes`) and that are read at a time (`stepBytes`).
+  private static let maxBytes = 64 << 20
+  private static let stepBytes = 1 << 20
+
+  package private(set) var response = ChecksumResponse()
+  private let core: LogServiceCore
+  private let log: LogHandle
+  private var cursor: LogCursor
+  private var end: UInt64
+  private var bytes = 0
+
+  /// The caller checks the access rules.
+  package init(_ request: ChecksumRequest, _ core: LogServiceCore) throws(OperationError) {
+    let log = try core.log(named: request.log)
+    let (start, available) = (request.fromOffset, log.offsets)
+    let end = request.toOffset == 0 ? available.upperBound : request.toOffset
+    guard start >= available.lowerBound else {
+      throw .offsetTruncated(offset: start, start: available.lowerBound)
+    }
+    guard start <= end, end <= available.upperBound else {
+      throw .offsetOutOfRange(offset: max(start, end), available: available)
+    }
+    (self.core, self.log, self.end) = (core, log, end)
+    cursor = LogCursor(nextOffset: start)
+    response.fromOffset = start
+  }
+
+  package var isDone: Bool { cursor.nextOffset >= end || bytes >= Self.maxBytes }
+
+  /// The checksum after one more step. Waits for the disk.
+  package func advanced() throws(OperationError) -> LogChecksum {
+    var sum = self
+    let reader = LogReader(log: core.runner.log)
+    do throws(CommitLogError) {
+      while !sum.isDone, sum.bytes < bytes + Self.stepBytes {
+        let outcome = try reader.read(
+          &sum.cursor, of: log.parts, limit: end, maxRecords: .max, maxBytes: Self.stepBytes,
+          mayBlock: true
+        ) { run throws(CommitLogError) in
+          sum.response.crc32c = CRC32C.checksum(run.bytes, continuing: sum.response.crc32c)
+          sum.response.records += UInt64(run.count)
+          sum.bytes += run.bytes.count
+        }
+        // If no more records can be read, the checksum ends at the current position.
+        if outcome != .run { sum.end = sum.cursor.nextOffset }
+      }
+    } catch {
+      throw core.failure(of: error)
+    }
+    sum.response.toOffset = sum.cursor.nextOffset
+    return sum
+  }
+}
