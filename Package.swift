@@ -83,7 +83,7 @@ let node: [Target] = [
   layer(
     "Node", "GRPCFrontend",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving",
-    "RPC", "LogState", "LogGroup", "GroupAccess", "LogOperations",
+    "RPC", "LogGroup", "LogOperations",
     products: nio),
   layer(
     "Node", "Settings",
