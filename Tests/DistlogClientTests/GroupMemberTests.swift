@@ -23,6 +23,7 @@ extension RealServerTests {
     var options = GroupMember.Options()
     options.follows = false
     options.group.retryDelay = .milliseconds(1)
+    options.group.session = .seconds(3600)
     return (client, options)
   }
 
@@ -63,7 +64,7 @@ extension RealServerTests {
   }
 
   @Test
-  func `a record at which a loop breaks or a handler is cancelled comes again as a first attempt`()
+  func `a loop that breaks after done and a cancelled handler or loop count no attempt`()
     async throws
   {
     let server = try await RealServer()
@@ -72,7 +73,8 @@ extension RealServerTests {
       let first = try client.group("copy", logs: ["in"], options)
       for try await work in first {
         work.produce(work.record, to: "out")
-        if work.record.offset == 3 { break }
+        work.done()
+        if work.record.offset == 2 { break }
       }
       try await first.leave()
       #expect(try await Self.values(client, in: "out") == [0, 1, 2])
@@ -89,12 +91,73 @@ extension RealServerTests {
       second.cancel()
       await #expect(throws: DistlogError.self) { try await second.value }
       #expect(try await Self.values(client, in: "out") == Array(0..<6))
+      let third = try client.group("copy", logs: [], options)
+      try await Task {
+        for try await work in third {
+          work.produce(work.record, to: "out")
+          withUnsafeCurrentTask { $0?.cancel() }
+          break
+        }
+      }.value
+      try await third.leave()
       for try await work in try client.group("copy", logs: ["in"], options) {
         #expect(work.attempt == 1)
         work.produce(work.record, to: "out")
       }
     }
     #expect(try await Self.values(client, in: "out") == Array(0..<10))
+    withExtendedLifetime(server) {}
+  }
+
+  @Test func `a record at which each run of a loop throws becomes a dead letter`() async throws {
+    let server = try await RealServer()
+    var (client, options) = try await Self.prepare(server, records: 3)
+    (options.group.deadLetterLog, options.group.maxAttempts, options.group.slots) = ("dead", 2, 1)
+    try await bounded { [client, options] in
+      var attempts: [Int] = []
+      for _ in 0..<3 {
+        let member = try client.group("copy", logs: ["in"], options)
+        do {
+          for try await work in member {
+            work.produce(work.record, to: "out")
+            guard work.record.offset == 1 else { continue }
+            attempts.append(work.attempt)
+            throw Rejected()
+          }
+        } catch is Rejected {
+          try await member.leave()
+        }
+      }
+      #expect(attempts == [1, 2])
+    }
+    #expect(try await Self.values(client, in: "out") == [0, 2])
+    #expect(try await Self.values(client, in: "dead") == [1])
+    withExtendedLifetime(server) {}
+  }
+
+  @Test func `the outputs of one record have the same limits, whatever came before it`()
+    async throws
+  {
+    let server = try await RealServer()
+    var (client, options) = try await Self.prepare(server, records: 7)
+    (options.group.deadLetterLog, options.group.maxAttempts, options.group.slots) = ("dead", 1, 1)
+    for number in 0...50 { try await client.createLog("out-\(number)") }
+    // With its framing, such a value has 1 MiB.
+    let large = (1 << 20) - 8
+    let shapes = [
+      (1, 1, 0), (51, 51, 0), (50, 50, 0), (5001, 1, 0), (5000, 1, 0), (3, 1, large + 1),
+      (3, 1, large),
+    ]
+    let member = try client.group("copy", logs: ["in"], options)
+    try await bounded {
+      try await member.run { work in
+        let (records, logs, bytes) = shapes[Int(work.record.offset)]
+        for number in 0..<records {
+          work.produce(Record(value: .init(repeating: 0, count: bytes)), to: "out-\(number % logs)")
+        }
+      }
+    }
+    #expect(try await Self.values(client, in: "dead") == [1, 3, 5])
     withExtendedLifetime(server) {}
   }
 

@@ -125,6 +125,23 @@ import Testing
     #expect(throws: denial) { try world.core.result?.get() }
   }
 
+  @Test(arguments: [false, true])
+  func `a member whose last output is refused leaves only if it can blame the record`(
+    isIsolated: Bool
+  ) throws {
+    var world = MemberWorld(records: 4)
+    world.invalidOutput = 1
+    world.change(1) { $0.isolated = isIsolated }
+    try world.complete(.join, .read, .commit)
+    try #require(world.beginTurn() != nil)
+    world.send(.stop(awaitsTurns: true, nil))
+    world.endTurn()
+    try world.complete(.commit, .commit)
+    #expect(world.failures == (isIsolated ? [1] : []))
+    #expect((world.requests[.leave] != nil) == isIsolated)
+    #expect((world.core.result == nil) == isIsolated)
+  }
+
   @Test(arguments: [[], [4], [5, 5]] as [[UInt64]])
   func `a response whose positions do not fit its request is an error`(positions: [UInt64]) {
     var (request, response) = (ReadGroupRequest(), ReadGroupResponse())

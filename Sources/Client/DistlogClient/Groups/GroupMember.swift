@@ -11,7 +11,8 @@
 /// Swift's threads.
 ///
 /// A member is also a sequence. There, a record counts as handled when the loop asks for the next one, unless the loop has
-/// called `GroupWork.fail`. If the loop ends early, its current record is neither handled nor failed; call `leave()` then.
+/// called `GroupWork.fail`. An iterator cannot tell `break` from an error, so a loop that ends early counts a failed attempt
+/// at its current record, unless it has called `GroupWork.done` or its task is cancelled. Call `leave()` after such a loop.
 /// Run or iterate a member only once.
 public struct GroupMember: AsyncSequence, Sendable {
   public typealias Element = GroupWork
@@ -68,7 +69,7 @@ public struct GroupMember: AsyncSequence, Sendable {
     deinit {
       guard let worker else { return }
       member.stop()
-      worker.endTurn()
+      worker.endLoop()
     }
   }
 

@@ -10,6 +10,7 @@ struct GroupOutputs: Sendable {
 
     /// A turn ends once it has more outputs than this.
     static let turn = Size(records: 5_000, logs: 50, bytes: 512 << 10)
+    /// The same in the Python library.
     static let record = Size(records: 5_000, logs: 50, bytes: 3 << 20)
     /// What a server takes in one commit. So each turn fits in one.
     static let commit = turn + record
@@ -45,6 +46,13 @@ struct GroupOutputs: Sendable {
     let start = encoded.bytes
     encoded.append(record)
     outputs.append(Output(slot: slot, log: place, bytes: start..<encoded.bytes))
+  }
+
+  /// The number of logs appended to since `size` had this value, including those that were used before.
+  func logCount(since size: Size) -> Int {
+    var isUsed = [Bool](repeating: false, count: logs.count)
+    for output in outputs[size.records...] { isUsed[output.log] = true }
+    return isUsed.count { $0 }
   }
 
   /// Drops what was appended since `size` had this value.

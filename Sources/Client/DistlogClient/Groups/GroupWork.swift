@@ -1,6 +1,6 @@
 /// A record that a member of a group is to handle.
 ///
-/// Call `produce` and `fail` before the handler returns, or before the loop asks for the next record. A later call is a
+/// Call `produce`, `done` and `fail` before the handler returns, or before the loop asks for the next record. A later call is a
 /// programming error, and stops the process. To involve other tasks, pass them `record`.
 public struct GroupWork {
   /// The record.
@@ -23,6 +23,9 @@ public struct GroupWork {
   public func produce(_ output: Record, to log: String) {
     worker.produce(output, to: log, for: self)
   }
+
+  /// Makes the record count as handled if the loop is left now, unless it fails. Needed only before `break` or `return`.
+  public func done() { worker.done(self) }
 
   /// Counts this attempt as failed, and drops its outputs. The record is retried after a pause, in which only its slot
   /// waits, or becomes a dead letter. Operators see the description of `error`.

@@ -17,6 +17,8 @@ package final class GroupWorker {
   private var states: [GroupSlot] = []
   /// Identifies the current record.
   private var serial = 0
+  /// That of the latest record that the application has marked as done.
+  private var doneSerial: Int?
 
   init(_ driver: MemberDriver, _ mark: MemberDriver.BusyMark) {
     self.driver = driver
@@ -69,6 +71,19 @@ package final class GroupWorker {
     }
   }
 
+  /// Ends the turn of a loop that was left. Without a failed attempt, a record at which the loop throws would end every run.
+  func endLoop() {
+    if doneSerial == serial {
+      _ = settle()
+    } else if !Task.isCancelled, let work = try? currentWork() {
+      fail(
+        work,
+        "the loop was left while it had this record, by an error or by `break` without `work.done()`"
+      )
+    }
+    endTurn()
+  }
+
   /// Returns whether the turn goes on with another record.
   private func settle() -> Bool {
     guard let grant, report.failure == nil else { return false }
@@ -100,12 +115,21 @@ package final class GroupWorker {
     report.outputs.append(
       addsTraceHeaders ? record.withTraceContext() : record, to: log, slot: UInt32(work.slot))
     let limit = GroupOutputs.Size.record
-    if !report.outputs.size.fits(in: settled + limit) {
+    let size = report.outputs.size
+    if !size.fits(in: settled + limit)
+      || (size.logs > limit.logs && report.outputs.logCount(since: settled) > limit.logs)
+    {
       fail(
         work,
         "the outputs of one record exceed \(limit.records) records, \(limit.logs) logs or \(limit.bytes) bytes"
       )
     }
+  }
+
+  func done(_ work: GroupWork) {
+    precondition(
+      work.serial == serial, "done() after the end of the work on offset \(work.record.offset)")
+    doneSerial = serial
   }
 
   func fail(_ work: GroupWork, _ cause: String) {

@@ -45,7 +45,7 @@ struct MemberCore {
   static let commitInterval = TimeAmount.milliseconds(100)
   private static let readWaitMs: UInt32 = 1000
   /// Refusals of a commit that one record can cause. Ending the member would end each successor, too.
-  private static let outputFaults = ["RECORD_TOO_LARGE", "INVALID_ARGUMENT"]
+  private static let outputFaults = ["RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "INVALID_ARGUMENT"]
 
   private var join: JoinGroupRequest
   private let options: GroupMember.Options
@@ -166,10 +166,8 @@ struct MemberCore {
       actions.append(.report(.sessionLost))
       endSession()
     case .commit where error.reason == "FENCED": dropUncommitted()
-    case .commit
-    where Self.outputFaults.contains(error.reason) && !commit.outputs.isEmpty && !isStopping:
-      actions.append(.report(.outputRefused(error)))
-      if !owned.refused(commit, because: "an output was refused: \(error)") { dropUncommitted() }
+    case .commit where Self.outputFaults.contains(error.reason) && !commit.outputs.isEmpty:
+      outputRefused(error)
     case .commit:
       // Later progress must not be committed: it would pass the records whose outputs were refused.
       dropUncommitted()
@@ -183,6 +181,15 @@ struct MemberCore {
       stop(error)
       if error.isTransient { endSession() }
     }
+  }
+
+  private mutating func outputRefused(_ error: DistlogError) {
+    actions.append(.report(.outputRefused(error)))
+    if owned.refused(commit, because: "an output was refused: \(error)") { return }
+    guard isStopping else { return dropUncommitted() }
+    // No handler is left to find the cause. After a leave, each successor could end the same way; lost sessions isolate it.
+    stop(error)
+    endSession()
   }
 
   private mutating func dropUncommitted() {
