@@ -5,6 +5,7 @@
 
 import asyncio
 import concurrent.futures
+import contextlib
 import pathlib
 import sys
 import threading
@@ -27,12 +28,16 @@ check = checks.Checks()
 LONG = 120  # seconds
 
 
+class Panic(BaseException):
+    """As extensions in Rust raise it."""
+
+
 def prepare(client, name, records, **options):
     """A log and a group of this name, and the log for `copy`."""
     client.create_log(name)
     client.create_log(f"out-{name}")
     client.produce(*records, log=name)
-    client.create_group(name, name, **{"slots": 1, "retry": 0.01, "session": 60, **options})
+    client.create_group(name, name, **{"slots": 1, "retry": 0.01, "session": 3600, **options})
 
 
 def copy(work):
@@ -71,6 +76,10 @@ def a_loop_that_is_left_commits_only_what_it_has_handled(server, client):
 
     async def async_loop(member, how):
         async for work in member:
+            if work.value == b"b" and how is asyncio.CancelledError:
+                copy(work)
+                asyncio.current_task().cancel()
+                await asyncio.Event().wait()
             if leave(work, how):
                 break
 
@@ -83,14 +92,15 @@ def a_loop_that_is_left_commits_only_what_it_has_handled(server, client):
 
     cases = [("break", True, ("a", 1, 0)), ("break", False, ("a", 1, 1)), ("done", True, ("ab", 2, 0)),
              ("done", False, ("ab", 2, 0)), (KeyError, True, ("a", 1, 1)), (KeyError, False, ("a", 1, 1)),
-             (asyncio.CancelledError, True, ("a", 1, 0))]
-    for kind, run in (("blocking", blocking), ("asyncio", lambda *arguments: asyncio.run(asynchronous(*arguments)))):
-        for number, (how, has_with, expected) in enumerate(cases):
+             (Panic, True, ("a", 1, 1))]
+    for kind, run, interruption in (("blocking", blocking, KeyboardInterrupt),
+                                    ("asyncio", lambda *given: asyncio.run(asynchronous(*given)), asyncio.CancelledError)):
+        for number, (how, has_with, expected) in enumerate([*cases, (interruption, True, ("a", 1, 0))]):
             name, raised = f"{kind}-{number}", None
             prepare(client, name, "abc")
             try:
                 run(name, how, has_with)
-            except (KeyError, asyncio.CancelledError) as error:
+            except (KeyError, Panic, interruption) as error:
                 raised = type(error)
             equal((raised, state(client, name)), (None if isinstance(how, str) else how, expected), name)
 
@@ -106,6 +116,56 @@ def a_record_that_ends_each_run_of_a_loop_becomes_a_dead_letter(_, client):
     raises(KeyError, run)
     run()
     equal((state(client, "crash"), values(client, "dead-crash")), (("ac", 3, 0), ["b"]))
+
+
+@check
+def a_handler_that_exits_with_an_error_or_panics_has_failed(_, client):
+    for number, (error, attempts) in enumerate([(SystemExit("bad"), 1), (Panic(), 1), (SystemExit(143), 0)]):
+        name = f"exits-{number}"
+        prepare(client, name, "abc")
+        with contextlib.suppress(type(error)):
+            client.group(name, name).run(lambda work, error=error: leave(work, lambda: error))
+        equal(state(client, name), ("a", 1, attempts), repr(error))
+
+
+@check
+def a_record_that_ends_an_event_loop_has_failed(server, client):
+    loop = "async for work in member: handle(work)"
+    cases = [(loop, "KeyError"), ("await member.run(handle)", "SystemExit(1)"),
+             ("await member.run(handle)", "asyncio.CancelledError")]
+    for number, (body, error) in enumerate(cases):
+        name = f"event-loop-{number}"
+        prepare(client, name, "abc")
+        python_outcomes.run(server, f"unused-{number}", f"""
+            import asyncio, contextlib, logging
+            logging.disable()
+            def handle(work):
+                work.produce("out-{name}", work)
+                if work.value == b"b":
+                    raise {error}
+            async def main():
+                member = distlog.aio.Client().group("{name}", "{name}")
+                {body}
+            with contextlib.suppress(BaseException):
+                asyncio.run(main())
+        """)
+        equal(state(client, name), ("a", 1, 1), f"{body} with {error}")
+
+
+@check
+def the_outputs_of_one_record_have_the_limits_of_the_swift_library(_, client):
+    prepare(client, "limits", "0123456", dead_letter_log="dead-limits", max_attempts=1)
+    names = [client.create_log(f"limited-{number}").name for number in range(51)]
+    large = (1 << 20) - 8  # with its framing, 1 MiB
+    shapes = [(1, ["\udc80"], 0), (1, names, 0), (1, names[:50], 0), (5001, names[:1], 0), (5000, names[:1], 0),
+              (3, names[:1], large + 1), (3, names[:1], large)]
+
+    def handle(work):
+        records, logs, size = shapes[work.offset]
+        for log in logs:
+            work.produce(log, *[bytes(size)] * records)
+    client.group("limits", "limits", stop="end").run(handle)
+    equal(values(client, "dead-limits"), list("0135"))
 
 
 @check
@@ -169,7 +229,7 @@ def members_of_both_kinds_share_logs_and_keep_each_keys_order(server, client):
         async with connect(server, kind=distlog.aio.Client) as other:
             await other.group("shared", "shared-*", stop="end").run(second, concurrency=8)
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        ended = pool.submit(client.group("shared", "shared-*", stop="end", session=60).run, first, concurrency=4)
+        ended = pool.submit(client.group("shared", "shared-*", stop="end", session=3600).run, first, concurrency=4)
         has_begun.wait(LONG)
         asyncio.run(join())
         ended.result()

@@ -85,7 +85,7 @@ class Member:
         while work := self._next(work):
             try:
                 result = handler(work)
-            except Exception as error:
+            except BaseException as error:
                 report_failure(self._session, work, error)
                 continue
             if inspect.iscoroutine(result):  # it has not run

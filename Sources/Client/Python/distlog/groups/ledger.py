@@ -9,8 +9,10 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from ..types import Record
-from .work import MAX_BYTES, MAX_LOGS, MAX_RECORDS, Work
+from .work import Work
 
+# Of one commit. Its request may have 4 MiB, with the progress of 1,024 slots.
+MAX_LOGS, MAX_RECORDS, MAX_BYTES = 100, 10_000, 7 << 19
 MAX_UNCOMMITTED = 100  # records of one slot; after two crashes, so many are handled one at a time
 _MAX_STEPS = 2000
 _LOW_RECORDS, _LOW_BYTES = 500, 2 << 20  # below these, all slots are read ahead

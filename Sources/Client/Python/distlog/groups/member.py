@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import inspect
 import logging
+import signal
+import sys
 from collections.abc import AsyncGenerator, Awaitable, Callable
 
 from .session import Session
@@ -64,7 +66,7 @@ class Member:
             try:
                 if inspect.isawaitable(result := handler(work)):
                     await result
-            except Exception as error:
+            except BaseException as error:
                 report_failure(self._session, work, error)
             work.done()
 
@@ -94,13 +96,32 @@ def check_run(handler: object, concurrency: int) -> None:
         raise ValueError(f"`concurrency` is {concurrency}, not 1 to 1024")
 
 
+def _is_interruption(error: BaseException) -> bool:
+    """Whether the worker was told to end. All else counts against the record, which could otherwise end every run."""
+    if isinstance(error, SystemExit):
+        return error.code in (None, 0, 128 + signal.SIGINT, 128 + signal.SIGTERM)
+    if not isinstance(error, asyncio.CancelledError):
+        return isinstance(error, (KeyboardInterrupt, GeneratorExit))
+    # A handler also gets this error from something that it awaits.
+    try:
+        task = asyncio.current_task()
+    except RuntimeError:  # no event loop
+        return False
+    return task is not None and (sys.version_info < (3, 11) or task.cancelling() > 0)
+
+
 def settle_loop(session: Session, error: BaseException | None) -> None:
     work, session.lent = session.lent, None
-    if work and isinstance(error, Exception):
+    if work and error is not None and not _is_interruption(error):
         work.fail(error)
 
 
-def report_failure(session: Session, work: Work, error: Exception) -> None:
+def report_failure(session: Session, work: Work, error: BaseException) -> None:
+    """Takes what a handler has raised. Raises it again if it is no `Exception`, and so is meant to end the worker."""
+    if not isinstance(error, Exception):
+        if not _is_interruption(error):
+            work.fail(error)
+        raise error
     logging.getLogger("distlog").warning('group "%s": attempt %d at offset %d of "%s" has failed',
                                          session.group, work.attempt, work.offset, work.log, exc_info=error)
     work.fail(error)

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from .. import forks
 from ..cluster import is_temporary
 from ..types import DistlogError, Gap
-from .ledger import MAX_UNCOMMITTED, Ledger, Slot
+from .ledger import MAX_UNCOMMITTED, Commit, Ledger, Slot
 from .work import Work, text_of
 
 if TYPE_CHECKING:
@@ -45,7 +45,8 @@ class Session:
         self._waiters: dict[asyncio.Future[None], Callable[[], object]] = {}
         self._tasks: list[asyncio.Task[None]] = []
         self._closing: asyncio.Task[None] | None = None
-        self._is_stopping = self._is_committing = False
+        self._is_stopping = False
+        self._sent: tuple[Commit, int] | None = None  # the commit without a response, and its member
         self._failure: BaseException | None = None
 
     async def open(self) -> None:
@@ -95,7 +96,10 @@ class Session:
         self.stop()
         try:
             if self._tasks:
-                await self._until(lambda: self._tasks[0].done() or not (self._ledger.is_commit_due or self._is_committing))
+                await self._await_commits()
+                if self._tasks[0].cancelled():  # at its end, `asyncio.run` cancels all tasks
+                    self._tasks[0] = self._spawn(self._commit())
+                    await self._await_commits()
             for task in self._tasks:
                 task.cancel()
             await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -104,6 +108,9 @@ class Session:
                     await asyncio.wait_for(self._call("LeaveGroup", member_id=self._member), self._duration)
         finally:
             self._client._open.discard(self)
+
+    async def _await_commits(self) -> None:
+        await self._until(lambda: self._tasks[0].done() or not (self._ledger.is_commit_due or self._sent))
 
     # Tasks
 
@@ -191,13 +198,12 @@ class Session:
 
     async def _commit(self) -> None:
         while True:
-            self._is_committing = False
             self._changed()
-            await self._until(lambda: self._ledger.is_commit_due)
-            commit, member, sent = self._ledger.next_commit(), self._member, time.monotonic()
+            await self._until(lambda: self._sent or self._ledger.is_commit_due)
+            commit, member = self._sent or (self._ledger.next_commit(), self._member)
             if not commit.progress:
                 continue
-            self._is_committing = True
+            self._sent, sent = (commit, member), time.monotonic()
             try:
                 assignment = await self._call(
                     "CommitGroup", member_id=member, progress=list(commit.progress.values()), appends=commit.appends)
@@ -213,6 +219,7 @@ class Session:
             else:
                 self._ledger.committed(commit)
                 self._adopt(assignment, sent)
+            self._sent = None
 
     async def _read(self) -> None:
         while True:

@@ -7,8 +7,8 @@ from typing import Any
 
 from ..types import Record
 
-# Of one commit. Its request may have 4 MiB, with the progress of 1,024 slots.
-MAX_LOGS, MAX_RECORDS, MAX_BYTES = 100, 10_000, 7 << 19
+# Of the outputs of one record, as in the Swift library.
+_MAX_LOGS, _MAX_RECORDS, _MAX_BYTES = 50, 5000, 3 << 20
 _MAX_ERROR_BYTES = 1024
 
 
@@ -33,13 +33,13 @@ class Work(Record):
         """Adds outputs. They are stored in the commit that passes this record, or not at all. Does not wait."""
         if self._has_ended:
             raise ValueError("the work has ended, so it takes no more outputs")
-        if not (log and isinstance(log, str) and records):
+        if not (log and isinstance(log, str) and log.isascii() and records):
             raise ValueError("`produce` takes the name of a log, and then at least one record")
         messages = [self._encode(record) for record in records]
-        count, size = self._count + len(messages), self._bytes + sum(message.ByteSize() for message in messages)
-        if count > MAX_RECORDS or size > MAX_BYTES or len({log, *self._outputs}) > MAX_LOGS:
-            raise ValueError(f"the outputs of one record are limited to {MAX_RECORDS} records, {MAX_BYTES} bytes "
-                             f"and {MAX_LOGS} logs")
+        count, size = self._count + len(messages), self._bytes + sum(map(_framed_size, messages))
+        if count > _MAX_RECORDS or size > _MAX_BYTES or len({log, *self._outputs}) > _MAX_LOGS:
+            raise ValueError(f"the outputs of one record are limited to {_MAX_RECORDS} records, {_MAX_BYTES} bytes "
+                             f"and {_MAX_LOGS} logs")
         self._outputs.setdefault(log, []).extend(messages)
         self._count, self._bytes = count, size
 
@@ -52,6 +52,12 @@ class Work(Record):
         if not self._has_ended:
             self._error = text_of(error)
             self._has_ended = True
+
+
+def _framed_size(message: Any) -> int:
+    """The bytes of a record in a request: tag, length and content."""
+    size: int = message.ByteSize()
+    return 1 + ((size | 1).bit_length() + 6) // 7 + size
 
 
 def text_of(error: BaseException | str) -> str:
