@@ -5,6 +5,7 @@
 
 import contextlib
 import json
+import os
 import pathlib
 import resource
 import shlex
@@ -118,6 +119,28 @@ def records_that_fail_or_kill_their_worker_become_dead_letters(cluster):
 
 
 @check
+def a_signal_to_a_member_and_its_commands_counts_against_no_record(cluster):
+    fill(cluster, "ended", range(8))
+    run(cluster, "group create ended ended --dead-letter-log dead-ended --max-attempts 1 --session 1h")
+    for number in (signal.SIGTERM, signal.SIGINT) * 4:
+        with member(cluster, "--group ended --concurrency 8 --exec", "echo; exec sleep 60", stdout=subprocess.PIPE,
+                    start_new_session=True) as one:
+            equal(one.stdout.read(8), b"\n" * 8, "commands that have started")
+            os.killpg(one.pid, number)
+            equal((one.wait(120), run(cluster, "consume dead-ended")), (130, ""))
+    run(cluster, "consume --group ended --exec", '[ "$RECORD_OFFSET" != 3 ] || kill $$')
+    equal(run(cluster, "consume dead-ended"), "3\n")
+
+
+@check
+def a_member_that_gets_sigterm_twice_as_from_timeout_hands_over(cluster):
+    fill(cluster, "twice", [1])
+    with member(cluster, "twice --group twice --follow --session 1h --exec", "kill $PPID; sleep 0.02; kill $PPID") as one:
+        equal(one.wait(120), 130, "exit code")
+    equal([show(cluster, "twice")[name] for name in ("lag", "memberCount")], [0, 0])
+
+
+@check
 def a_prefix_is_a_source_and_deleted_records_are_reported(cluster):
     fill(cluster, "shop-a", [1])
     client = fill(cluster, "shop-b", [2, 3])
@@ -159,7 +182,7 @@ def members_hand_over_and_outlast_the_leader(cluster):
         within(20, lambda: [each["slotCount"] for each in show(cluster, "shared")["members"]] == counts, f"slots are {counts}")
 
     write(0)
-    run(cluster, "group create shared shared --session 1m")
+    run(cluster, "group create shared shared --session 1h")
     path, words = cluster.workspace.path / "shared", ("--group shared --follow --concurrency 4 --exec", 'echo "$RECORD_OFFSET"')
     with path.open("a") as out, member(cluster, *words, stdout=out) as first, member(cluster, *words, stdout=out):
         await_slots([32, 32])

@@ -56,8 +56,15 @@ package final class Interrupt: Sendable {
   /// Runs on its own thread: waits for signals, and aborts a write that is blocked after the first signal.
   private func watch() {
     guard let pipe = state.withLock({ $0.pipe }) else { return }
+    // `timeout` sends SIGTERM to its command and then to the whole process group. That is one request to end.
+    var repeatsEnd = ContinuousClock.now
     while true {
-      if pipe.next(timeoutMilliseconds: isRaised ? Self.checkMilliseconds : nil) != nil { raise() }
+      if let number = pipe.next(timeoutMilliseconds: isRaised ? Self.checkMilliseconds : nil),
+        number != SIGTERM || .now >= repeatsEnd
+      {
+        raise()
+        repeatsEnd = .now + .seconds(2)
+      }
       abortStalledWrite()
     }
   }

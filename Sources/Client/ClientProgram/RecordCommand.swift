@@ -8,6 +8,10 @@ struct RecordCommand: Sendable {
     let description: String
   }
 
+  /// Ctrl-C and supervisors signal the commands together with this program, and a command may end first. So a failure waits
+  /// this long for the task's cancellation, after which it does not count: if the status names such a signal, and otherwise.
+  private static let (signalGrace, failureGrace) = (Duration.seconds(2), Duration.milliseconds(20))
+
   let text: String
 
   /// Throws `ProgramFailure` if the command cannot be started, which is not the record's fault.
@@ -28,15 +32,18 @@ struct RecordCommand: Sendable {
     guard let status else {
       throw ProgramFailure.io("the result of --exec is unknown", errno: ECHILD)
     }
-    switch (signal: status & 0x7F, code: status >> 8) {
-    case (0, 0): return
+    guard status != 0 else { return }
+    let (signal, code) = (status & 0x7F, status >> 8)
+    let wasSignalled = [SIGINT, SIGTERM].contains { signal == $0 || code == 128 + $0 }
+    try await Task.sleep(for: wasSignalled ? Self.signalGrace : Self.failureGrace)
+    switch (signal, code) {
     // POSIX, Shell Command Language, 2.8.2.
     case (0, 126), (0, 127):
       throw ProgramFailure(
         .configuration, code: "EXEC_FAILED",
-        "the command of --exec was not found or is not executable (exit code \(status >> 8))")
-    case (0, let code): throw Failure(description: "the command exited with code \(code)")
-    case (let signal, _): throw Failure(description: "the command was ended by signal \(signal)")
+        "the command of --exec was not found or is not executable (exit code \(code))")
+    case (0, _): throw Failure(description: "the command exited with code \(code)")
+    default: throw Failure(description: "the command was ended by signal \(signal)")
     }
   }
 
