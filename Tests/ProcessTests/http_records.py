@@ -58,6 +58,16 @@ def each_line_is_a_record_in_any_log(node):
 
 
 @check
+def a_zone_needs_no_colon(node):
+    stream = Stream(node).having()
+    for time in "04:00:00+01:00", "04:00:00+0100", "04:00:00.0+01", "00:30:00-0230":
+        ask(node, "POST", f"records/{stream.name}", {"value": 1, "time": f"2020-01-02T{time}"})
+    for time in "04:00:00", "04:00", "0400", "04:00:00+100", "04:00:00+0160", "04:00:00+01:", "04:00:00+1":
+        ask(node, "POST", f"records/{stream.name}", {"value": 1, "time": f"2020-01-02T{time}"}, 400)
+    equal(stream.get("view=ndjson&time=2020-01-02T02:00:00-0100").body.count(b"2020-01-02T03:00:00.000000000Z"), 4)
+
+
+@check
 def line_ends_and_byte_order_marks_change_nothing(node):
     log = Stream(node).having().name
     bodies = [LINES.strip(), ("\ufeff" + LINES) * 100, *(LINES.replace("\n", end) for end in ("\r\n", "\r", "\n \n"))]

@@ -50,7 +50,8 @@ enum RecordLines {
       record.headers = try headers(list, limit: maxHeaders)
     }
     if let time = members["time"]?.unlessNull {
-      guard let nanoseconds = (try? time.string()).flatMap(CalendarTime.parse), nanoseconds > 0
+      guard let nanoseconds = (try? time.string()).flatMap(CalendarTime.parseAnyZone),
+        nanoseconds > 0
       else {
         throw time.wrong(
           "must be a time after 1970 with its zone, such as \"2026-12-26T06:00:00+01:00\"")

@@ -56,7 +56,8 @@ struct StreamQuery {
       text == "-1"
         ? .oldestKept : text == "now" ? .end : StreamOffset.place(text).map { .issued($0) }
     }
-    let time = try request.choice("time", "a time like 2030-01-31T12:00:00Z", CalendarTime.parse)
+    let time = try request.choice(
+      "time", "a time like 2030-01-31T12:00:00Z", CalendarTime.parseAnyZone)
     guard offset == nil || time == nil else { throw .badRequest("use offset or time, not both") }
     let resumed = mode == .sse && view != nil ? try Self.resumption(request) : nil
     isResumed = resumed != nil
