@@ -85,6 +85,14 @@ package struct Authorizer: Sendable {
     return Decision(allowed: rule != nil, rule: rule)
   }
 
+  /// The names, and prefixes with their stars, for which a rule denies a subject an action.
+  package func deniedObjects(of subject: String, _ action: Action) -> [String] {
+    guard let number = numbers[ExactName(subject)] else { return [] }
+    return subjectAndGroups(of: number).flatMap { name -> [String] in
+      denials[Scope(name: name, action: action)]?.all.map(\.object.text) ?? []
+    }
+  }
+
   /// The rules about an action that apply to a subject, in no particular order.
   func rules(of subject: String, _ action: Action) -> [PolicyRule] {
     guard !subject.isEmpty, let number = numbers[ExactName(subject)] else { return [] }

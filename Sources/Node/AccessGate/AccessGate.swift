@@ -205,6 +205,14 @@ package final class AccessGate: Sendable {
     Action(exactly: action).map { permits(subject, $0, on: log) } ?? false
   }
 
+  /// The names, and prefixes with their stars, for which a rule denies a client the action `cursor`.
+  @Sendable package func cursorDenials(of subject: String) -> [String] {
+    currentRules.deniedObjects(of: subject, .cursor)
+  }
+
+  /// Whether a client has a right to any consumer group.
+  package func mayListGroups(_ subject: String) -> Bool { reach(subject, .group) != .none }
+
   /// Whether a client may create a log by appending to it.
   @Sendable package func mayCreate(_ subject: String, _ log: String) -> Bool {
     LogName.isValid(log) && !LogName.isReserved(log) && permits(subject, .create, on: log)

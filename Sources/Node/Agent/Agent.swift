@@ -47,7 +47,9 @@ package final class Agent: Sendable {
   private let scans = DiskThread()
   private let running = Mutex(Running())
   private var groupService: GroupService {
-    GroupService(refusal: gate.groupRefusal, permits: gate.permits(_:action:on:))
+    GroupService(
+      refusal: gate.groupRefusal, permits: gate.permits(_:action:on:),
+      cursorDenials: gate.cursorDenials)
   }
   /// The pages of the HTTP ports.
   private var frontend: HTTPFrontend {
@@ -176,8 +178,9 @@ package final class Agent: Sendable {
   private func metricsText() async -> String {
     let (runner, service) = running.withLock { ($0.runner, $0.service) }
     let groups = await service?.core.groups.summaries(limit: GroupHealth.maxSeries) ?? []
+    let rest = service?.core.groups.total(after: GroupHealth.maxSeries).map { [$0] } ?? []
     return await metrics.text(ports.rpc, runner, version: configuration.version)
-      + GroupHealth.metrics(groups, at: wallClock())
+      + GroupHealth.metrics(groups + rest, at: wallClock())
   }
 
   private func serve(_ runner: GroupRunner) async {

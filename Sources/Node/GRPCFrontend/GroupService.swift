@@ -13,10 +13,15 @@ package struct GroupService: Sendable {
   /// See `RPCMethod.refusal`.
   let refusal: @Sendable (ServerCall) -> Status?
   private let permits: Rules
+  private let cursorDenials: @Sendable (_ subject: String) -> [String]
 
-  package init(refusal: @escaping @Sendable (ServerCall) -> Status?, permits: @escaping Rules) {
+  package init(
+    refusal: @escaping @Sendable (ServerCall) -> Status?, permits: @escaping Rules,
+    cursorDenials: @escaping @Sendable (_ subject: String) -> [String]
+  ) {
     self.refusal = refusal
     self.permits = permits
+    self.cursorDenials = cursorDenials
   }
 
   /// Runs a call that another server has forwarded for its client. Returns nil if it is for another service.
@@ -28,17 +33,28 @@ package struct GroupService: Sendable {
     }
   }
 
-  private func caller(_ subject: String) -> GroupCaller {
-    GroupCaller(subject: subject) { permits(subject, $0, $1) }
+  /// - Parameter isValid: whether the caller's access token is still accepted.
+  private func caller(_ subject: String, isValid: (@Sendable (String?) -> Bool)? = nil)
+    -> GroupCaller
+  {
+    GroupCaller(subject: subject) {
+      isValid?(nil) != false && permits(subject, $0, $1)
+    } cursorDenials: {
+      cursorDenials(subject)
+    }
   }
 
   func start(_ method: GroupMethod, _ loop: GRPCLoop, _ call: ServerCall) -> any ServerCallHandler {
     if method == .read { return ConsumeCall<ReadGroupRequest>(loop, call) }
-    let (core, caller, mayForward) = (loop.core, caller(call.subject), call.mayForward)
+    let changes = ![.heartbeat, .describe, .list].contains(method)
+    // Other calls end with their token. A change goes on, as it may be stored already. WhoAmI needs only the token.
+    let isValid = changes ? call.authorization?.laterCheck(of: LogMethod.whoAmI.path) : nil
+    let (core, mayForward) = (loop.core, call.mayForward)
+    let caller = caller(call.subject, isValid: isValid)
     let doubt = UnknownOutcomeStatuses(
       atDeadline: .outcomeUnknownAtDeadline, whenStopping: .outcomeUnknownWhenStopping)
     let handler = AsyncCall(
-      [.heartbeat, .describe, .list].contains(method) ? nil : doubt,
+      changes ? doubt : nil,
       serialized: { request in
         await result { () throws(OperationError) in
           try await core.groups.run(method, request, by: caller, mayForward: mayForward)

@@ -15,14 +15,16 @@ extension HTTPFrontend {
       let page = try await service.consumers(prefix, places: places, for: viewer, on: eventLoop) {
         gate.permits(caller.subject, .listCursors, on: $0)
       }
+      let seesGroups = gate.mayListGroups(caller.subject)
       // An empty list would tell a caller without rights that nothing is stuck.
-      guard page.total > 0 || gate.permits(caller.subject, .listCursors, on: nil) else {
+      guard seesGroups || gate.permits(caller.subject, .listCursors, on: nil) else {
         throw .aclDenied(subject: caller.subject, action: "describe", object: "*")
       }
       var object = JSONObject()
       object.set("consumers", page.items.map(JSONObject.init(consumer:)))
       object.set("more", places.upperBound < page.total)
       object.set("total", page.total)
+      object.set("groupsHidden", !seesGroups)
       return object.text
     } then: {
       reply.json($0)
@@ -46,6 +48,8 @@ extension HTTPFrontend {
   private func viewer(_ caller: Caller) -> GroupCaller {
     GroupCaller(subject: caller.subject) { [gate] in
       gate.permits(caller.subject, action: $0, on: $1)
+    } cursorDenials: { [gate] in
+      gate.cursorDenials(of: caller.subject)
     }
   }
 }

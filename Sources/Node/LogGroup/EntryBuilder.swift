@@ -253,6 +253,13 @@ struct EntryBuilder {
     (name == GroupSource.defaultLog ? 0 : logs[name]?.id).map { ($0, nextOffset(of: $0)) }
   }
 
+  func refusalOfNewLog(by subject: String) -> LogRefusal? {
+    limits.refusal(ofLogs: 1, in: logs, by: subject)
+  }
+
+  /// The log must be missing, and `refusalOfNewLog` nil.
+  mutating func createLog(_ name: String, by subject: String) { _ = create(name, by: subject) }
+
   /// Appends changes of groups and the records of these requests as one entry, or returns why it appends neither.
   mutating func place(
     _ groups: [GroupChange], with requests: [AppendBatch.AtomicRequest], by subject: String

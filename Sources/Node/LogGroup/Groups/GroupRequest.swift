@@ -39,6 +39,15 @@ package struct GroupRequest: Sendable {
     }
   }
 
+  /// Of a request that creates the group if it does not exist.
+  var definition: GroupDefinition? {
+    switch action {
+    case .create(let definition, _): definition
+    case .join(let join): join.definition
+    case .heartbeat, .commit, .leave, .reset, .skip, .delete: nil
+    }
+  }
+
   /// The most disk space that its records take.
   var recordBytes: UInt64 {
     guard case .commit(let commit) = action else { return 0 }
@@ -58,6 +67,8 @@ package struct GroupDefinition: Sendable {
   package var position: UInt64 = 0
   /// The entry as of which `position` was looked up; 0: the latest.
   package var asOf: UInt64 = 0
+  /// A log that the caller may create. That happens if it is missing and is the group's dead-letter log.
+  package var creatableLog: String?
 
   package init(logs: [String]) { self.logs = Set(logs).sorted() }
 

@@ -63,7 +63,13 @@ struct GroupWriter {
       _ = append(change, [], by: request.subject)
       return outcome
     }
+    let letters = edit.group.settings.deadLetterLog
+    let createsLog = letters == request.definition?.creatableLog && builder.find(letters) == nil
+    if createsLog, let refusal = builder.refusalOfNewLog(by: request.subject) {
+      throw .log(.log(refusal))
+    }
     if let failure = store(edit, outputs, by: request.subject) { throw .log(failure) }
+    if createsLog { builder.createLog(letters, by: request.subject) }
     outcome.group = groups[request.name]
     return outcome
   }
@@ -95,12 +101,7 @@ struct GroupWriter {
   }
 
   private func create(_ request: GroupRequest) throws(GroupRefusal) -> GroupEdit {
-    let definition: GroupDefinition
-    switch request.action {
-    case .create(let given, _): definition = given
-    case .join(let join): definition = join.definition
-    default: throw .notFound
-    }
+    guard let definition = request.definition else { throw .notFound }
     var origin = definition.origin
     (origin.id, origin.subject) = (number, request.subject)
     for name in origin.logs where !name.hasSuffix("*") {

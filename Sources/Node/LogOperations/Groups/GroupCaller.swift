@@ -8,13 +8,17 @@ package struct GroupCaller: Sendable {
 
   let subject: String
   let permits: @Sendable (_ action: String, _ object: String) -> Bool
+  private let cursorDenials: @Sendable () -> [String]
 
-  /// - Parameter permits: asks the current access rules. Any thread.
+  /// Both functions ask the current access rules, on any thread.
+  /// - Parameter cursorDenials: the names, and prefixes with their stars, for which a rule denies the action `cursor`.
   package init(
-    subject: String, permits: @escaping @Sendable (_ action: String, _ object: String) -> Bool
+    subject: String, permits: @escaping @Sendable (_ action: String, _ object: String) -> Bool,
+    cursorDenials: @escaping @Sendable () -> [String]
   ) {
     self.subject = subject
     self.permits = permits
+    self.cursorDenials = cursorDenials
   }
 
   /// Checks rights now. The result checks them again when a queued command starts.
@@ -28,15 +32,26 @@ package struct GroupCaller: Sendable {
     try rights.check()
     return rights
   }
-}
 
-extension GroupSource {
-  /// What it takes to move a group with this source. Only a rule for all of its logs matches a prefix with its star.
-  var rights: [GroupCaller.Right] { patterns.flatMap { [("consume", $0), ("cursor", $0)] } }
+  /// What it takes to create or move a group with this source.
+  func rights(toMove source: GroupSource, in table: LogTable) -> [Right] {
+    source.patterns.map { ("consume", $0) } + rights(toHold: source, in: table)
+  }
 
-  /// The same, and what it takes to begin to hold the records of its logs: a rule may deny that for some of a prefix.
-  func rights(toHold table: LogTable) -> [GroupCaller.Right] {
-    let names = logs(in: table).map(\.name) + (contains(Self.defaultLog) ? [Self.defaultLog] : [])
-    return rights + names.map { ("cursor", $0) }
+  /// A group is a cursor on each log of its source. Only a rule for a whole prefix matches it with its star, but others
+  /// may deny some of its logs. Takes time for each denial, not for each log.
+  func rights(toHold source: GroupSource, in table: LogTable) -> [Right] {
+    var objects = source.patterns
+    guard !source.prefixes.isEmpty else { return objects.map { ("cursor", $0) } }
+    if source.contains(GroupSource.defaultLog) { objects.append(GroupSource.defaultLog) }
+    for denied in cursorDenials() where source.contains(denied) {
+      if table[denied] != nil { objects.append(denied) }
+      guard denied.hasSuffix("*") else { continue }
+      table.forEach(String(denied.dropLast())) { log in
+        objects.append(log.name)
+        return false
+      }
+    }
+    return objects.map { ("cursor", $0) }
   }
 }

@@ -50,12 +50,17 @@ struct GroupChanges {
     case .skip: return try await info(skip(commands.decode(request))).serialized()
     case .delete:
       let group = try await existing()
-      let rights = try caller.require(group.source.patterns.map { ("cursor", $0) }, in: name)
+      let rights = try caller.require(
+        caller.rights(toHold: group.source, in: core.runner.logs.named), in: name)
       _ = try await submit(.delete, to: group, by: rights)
       return DeleteGroupResponse().serialized()
     case .read, .describe, .list:
       throw OperationError(.unimplemented, "\(method.path) changes nothing")
     }
+  }
+
+  private func needs(toMove source: GroupSource) -> [GroupCaller.Right] {
+    caller.rights(toMove: source, in: core.runner.logs.named)
   }
 
   // MARK: Creating and joining
@@ -86,35 +91,23 @@ struct GroupChanges {
     let source = GroupSource(origin)
     let letters = [definition.settings.deadLetterLog, existing?.settings.deadLetterLog ?? ""].first
     { !$0.isEmpty }
-    let rights = try caller.require(
-      source.rights + (letters.map { [("produce", $0)] } ?? []), in: name)
+    var needed = needs(toMove: source) + (letters.map { [("produce", $0)] } ?? [])
+    try caller.require(needed, in: name)
     func isMissing(_ log: String) -> Bool { !LogName.isDefault(log) && logs[log] == nil }
-    if let letters, isMissing(letters),
-      LogName.isReserved(letters) || !caller.permits("create", letters)
-    {
-      throw .noSuchLog(letters, field: "config.dead_letter_log")
+    if let letters, isMissing(letters) {
+      guard !LogName.isReserved(letters), caller.permits("create", letters) else {
+        throw .noSuchLog(letters, field: "config.dead_letter_log")
+      }
+      definition.creatableLog = letters
+      needed.append(("create", letters))
     }
     if existing == nil {
-      try caller.require(source.rights(toHold: logs), in: name)
       if let log = source.names.sorted().first(where: isMissing) {
         throw .noSuchLog(log, field: "config.logs")
       }
       (definition.position, definition.asOf) = try await position(of: start, in: source)
     }
-    let outcome = try await submit(action(definition), to: existing, by: rights)
-    if let letters, isMissing(letters), letters == outcome.group?.settings.deadLetterLog {
-      var create = CreateLogRequest()
-      (create.name, create.ifNotExists) = (letters, true)
-      // Only now, so that a refused request leaves no log behind.
-      do throws(OperationError) {
-        _ = try await create.run(on: core, by: caller.require([("create", letters)], in: name))
-      } catch {
-        // The caller never learns of its member, which would hold slots for a session.
-        _ = try? await submit(.leave(member: outcome.member), by: nil)
-        throw error
-      }
-    }
-    return outcome
+    return try await submit(action(definition), to: existing, by: caller.require(needed, in: name))
   }
 
   private func position(
@@ -150,10 +143,11 @@ struct GroupChanges {
   private func commit(_ parsed: ParsedCommit) async throws(OperationError) -> GroupAssignment {
     var commit = parsed.commit
     let group = try await group(of: commit.member)
-    var needed = group.source.rights + parsed.logs.map { ("produce", $0) }
+    var needed = needs(toMove: group.source) + parsed.logs.map { ("produce", $0) }
     var rights = try caller.require(needed, in: name)
     var letterBytes = 0
     for (place, step) in commit.steps.enumerated() where step.error != nil || step.isAttempt {
+      guard !Task.isCancelled else { throw .deadlineExceeded }
       guard let found = try await record(of: step, place, in: group) else { continue }
       var record = StepRecord(log: found.log, offset: found.record.offset)
       needed.append(("consume", found.log))
@@ -198,17 +192,16 @@ struct GroupChanges {
 
   private func reset(_ request: ResetGroupRequest) async throws(OperationError) -> GroupOutcome {
     let group = try await existing()
-    try caller.require(group.source.rights(toHold: core.runner.logs.named), in: name)
+    let rights = try caller.require(needs(toMove: group.source), in: name)
     let (position, asOf) = try await position(of: request.start, in: group.source)
     return try await submit(
-      .reset(position: position, asOf: asOf), to: group,
-      by: caller.require(group.source.rights, in: name))
+      .reset(position: position, asOf: asOf), to: group, by: rights)
   }
 
   private func skip(_ request: SkipGroupRecordRequest) async throws(OperationError) -> GroupOutcome
   {
     let group = try await existing()
-    try caller.require(group.source.rights, in: name)
+    try caller.require(needs(toMove: group.source), in: name)
     guard request.slot < group.slots.count else {
       throw OperationError(.noSuchSlot(request.slot, count: group.slots.count), of: name)
     }
@@ -230,7 +223,7 @@ struct GroupChanges {
     }
     return try await submit(
       .skip(slot: slot.slot, from: slot.position, to: found.position + 1), to: group,
-      by: caller.require(group.source.rights + [("cursor", found.log)], in: name))
+      by: caller.require(needs(toMove: group.source) + [("cursor", found.log)], in: name))
   }
 
   // MARK: The coordinator
@@ -263,8 +256,10 @@ struct GroupChanges {
     _ action: GroupRequest.Action, to group: ConsumerGroup? = nil, by rights: CallRights?
   ) async throws(OperationError) -> GroupOutcome {
     let request = GroupRequest(name, subject: caller.subject, action, groupID: group?.id)
-    if let bytes = action.limitedBytes {
+    if let bytes = action.limitedBytes(in: group) {
       await core.groupRate.wait(caller.subject)
+      // If calls counted that end while they wait, each repeat would lengthen the wait.
+      guard !Task.isCancelled else { throw .deadlineExceeded }
       core.groupRate.count(caller.subject, textBytes: name.utf8.count + bytes, entry: nil)
     }
     let outcome = await core.runner.request(.group(request), by: rights)
@@ -292,12 +287,19 @@ struct GroupChanges {
 
 extension GroupRequest.Action {
   /// About what the action adds to the log, if the rate of that is limited: it needs no right to produce.
-  fileprivate var limitedBytes: Int? {
-    switch self {
+  fileprivate func limitedBytes(in group: ConsumerGroup?) -> Int? {
+    func bytes(ofSlots count: Int) -> Int { max(512, 10 * count) }
+    let slots = group?.slots.count
+    return switch self {
     case .heartbeat, .leave, .delete: nil
     case .commit(let commit):
       commit.outputs == nil ? commit.steps.reduce(0) { $0 + 4 + ($1.error?.utf8.count ?? 0) } : nil
-    case .create, .join, .reset, .skip: 512
+    case .create(let definition, _): bytes(ofSlots: slots == nil ? Int(definition.origin.slots) : 0)
+    case .join(let join):
+      bytes(
+        ofSlots: (slots ?? Int(join.definition.origin.slots)) / max(1, group?.members.count ?? 0))
+    case .reset: bytes(ofSlots: slots ?? 0)
+    case .skip: bytes(ofSlots: 1)
     }
   }
 
