@@ -83,7 +83,10 @@ struct GroupWriter {
     _ = store(edit, nil, by: "")
   }
 
-  private var number: UInt64 { histories.number(of: builder.nextIndex) }
+  /// An earlier leader may have counted from a history that the checkpoint of this server does not name.
+  private var number: UInt64 {
+    max(histories.number(of: builder.nextIndex), groups.newestGeneration + 1)
+  }
 
   private func entry(_ asOf: UInt64) -> UInt64 { asOf == 0 ? builder.nextIndex - 1 : asOf }
 
