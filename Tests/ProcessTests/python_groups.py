@@ -198,6 +198,7 @@ def mistakes_and_interruptions_count_against_no_record(_, client):
     raises(DistlogError, lambda: client.group("wrong", "wrong").run(lambda work: work.produce("none", "x")), "LOG_NOT_FOUND")
     raises(DistlogError, lambda: list(client.group("wrong", "default")), "GROUP_MISMATCH")
     raises(TypeError, lambda: client.group("wrong", "wrong", sessions=1), "session")
+    raises(TypeError, lambda: client.skip_group_record("wrong", 0), "describe_group")
     equal(state(client, "wrong"), ("", 0, 0))
     raises(SystemExit, lambda: client.group("wrong", "wrong").run(lambda work: leave(work, SystemExit), concurrency=3))
     equal(state(client, "wrong"), ("a", 1, 0))
