@@ -209,6 +209,16 @@ def lists_have_only_what_the_viewer_may_see_and_refuse_wrong_parameters(dev, con
     page.close()
 
 
+@check
+def a_viewer_without_the_right_to_groups_is_told_so(dev, context):
+    page = visit(dev, context)
+    until(page, "#consumers-note", "blocked ones first")
+    rules = dev.folder / "policy.csv"
+    rules.write_text(rules.read_text().replace("p, token:dev-viewer, *, group\n", ""))
+    until(page, "#consumers-note", "of 3; groups are hidden")
+    finish(page)
+
+
 if __name__ == "__main__":
     checks.give_up_after(200)
     with servers.Workspace() as workspace, browser.opened(viewport={"width": 1360, "height": 960}) as context:
