@@ -11,12 +11,16 @@ tests=("$DISTLOG_BIN_DIR/distlogPackageTests.xctest" --testing-library swift-tes
 side=$1
 
 logs=$(mktemp -d)
-trap 'rm -rf "$logs"' EXIT
-chrt --idle 0 "${tests[@]}" --filter "$side" >"$logs/side" 2>&1 &
+# A background job does not get the terminal's interrupt.
+trap 'jobs -pr | xargs -r kill; rm -rf "$logs"' EXIT
+timeout 2h chrt --idle 0 "${tests[@]}" --filter "$side" >"$logs/side" 2>&1 &
 computing=$!
 code=0
 .tools/venv/bin/python -B Tests/Python/run.py --first "${tests[*]@Q} --no-parallel --skip ${side@Q}" 2>&1 | tee "$logs/lanes" || code=$?
-wait "$computing" || code=$?
+wait "$computing" || {
+  code=$?
+  echo "FAILED the tests that only compute: exit code $code" >>"$logs/side"
+}
 cat "$logs/side"
 if [ "$code" -ne 0 ]; then
   echo 'What failed, from all lanes:'
