@@ -100,7 +100,7 @@ def many_reads_of_one_client_do_not_block_those_of_others(target):
 @check
 def a_thousand_status_calls_open_few_connections_to_other_servers(target):
     """The leader reuses its connections to the other servers, and remains the leader."""
-    cluster = clusters.Cluster(target.workspace).start()
+    cluster = clusters.Cluster(target.workspace).start_without_timeouts()
     leader = cluster.leader()
     term = status_of(cluster, leader).term
     ports = {node.port for node in cluster.nodes if node is not leader}

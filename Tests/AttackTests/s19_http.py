@@ -3,6 +3,8 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s19_http.py [--strict] [NAME...]
 """
 
+# bench:
+
 import base64
 import json
 import pathlib
@@ -214,7 +216,7 @@ def text_from_clients_costs_little(target):
         body = b'{"record":{"value":""},"x":[' + filler * (4_100_000 // len(filler)) + b"0]}"
         before = server.cpu_seconds()
         equal(web.ask(port, "POST", body=body, tls=tls).status, 400)
-        true(server.cpu_seconds() - before < 3 * checks.PATIENCE, f"4 MB of {filler} cost {server.cpu_seconds() - before:.1f} s")
+        checks.in_time(server.cpu_seconds() - before, 3, f"parsing 4 MB of {filler}")
     server.kill()
 
 

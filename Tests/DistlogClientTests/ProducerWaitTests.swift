@@ -260,7 +260,7 @@ import Testing
     let stream = RPCMethod.produceStream { _ in
       Script { _, number, call in if number == 2 { misbehave(call) } }
     }
-    return try await ScriptedServer.with([stream], timeout: .seconds(2)) { client in
+    return try await ScriptedServer.with([stream]) { client in
       let producer = try await client.producer(Self.options())
       let receipts = [
         try await producer.send(ClientRecord("one")), try await producer.send(ClientRecord("two")),

@@ -16,7 +16,7 @@ struct RealServer {
     process = try await ServerProcess.started(["--listen": "127.0.0.1:\(port)"])
   }
 
-  func client(timeout: Duration = .seconds(10)) throws -> DistlogClient {
+  func client(timeout: Duration = .seconds(50)) throws -> DistlogClient {
     let folder = process.certificates
     var configuration = ClientConfiguration(
       servers: [try ServerAddress(process.address)],

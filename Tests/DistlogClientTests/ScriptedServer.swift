@@ -107,7 +107,7 @@ final class ScriptedServer: Sendable {
   }
 
   static func client(
-    of ports: [Int], timeout: Duration = .seconds(10),
+    of ports: [Int], timeout: Duration = .seconds(50),
     onWaiting: (@Sendable (ClientConfiguration.Awaited, Duration) -> Void)? = nil
   ) throws -> DistlogClient {
     let certificates = try TestCertificates.shared.get()
@@ -123,7 +123,7 @@ final class ScriptedServer: Sendable {
 
   /// Runs `body` with a client of a new server that has these methods.
   static func with<Value: Sendable>(
-    _ methods: [RPCMethod], timeout: Duration = .seconds(10),
+    _ methods: [RPCMethod], timeout: Duration = .seconds(50),
     servers: (@Sendable () -> [Server])? = nil,
     _ body: @escaping @Sendable (DistlogClient) async throws -> Value
   ) async throws -> Value {

@@ -295,7 +295,7 @@ def wait_ms_delays_an_empty_response_until_a_record_arrives(c):
     true(took >= 0.14, f"an empty answer after {took:.3f} s")
     equal((records(empty), empty.next_offset, empty.end_offset), ([], end, end))
     waiting = c.root.log.Consume.future(log_pb2.ConsumeRequest(offset=end, wait_ms=300_000), timeout=LONG)
-    time.sleep(0.05)  # gives the call time to wait; if it arrives later, it is answered just the same
+    c.root.consume(offset=end, wait_ms=50)  # a later call on the same connection has waited in vain
     true(not waiting.done(), "answered although nothing is there")
     c.root.produce(b"awaited")
     equal(waiting.result(timeout=LONG).record.value, b"awaited")

@@ -21,17 +21,17 @@ from checks import equal, true, within
 from proxies import Proxies
 
 check = checks.Checks()
-TIMEOUT = 8  # the clients' --timeout in seconds
+TIMEOUT = 8  # the clients' --timeout in seconds, where a check needs it to pass
 
 
 class Client:
     """A `distlog-client`, and the lines of its output."""
 
-    def __init__(self, cluster, *words):
+    def __init__(self, cluster, timeout, *words):
         root = cluster.root
         self.process = subprocess.Popen(
             [servers.program("distlog-client"), "--servers", ",".join(cluster.seen), "--ca", root.ca, "--cert",
-             root.certificate, "--key", root.key, "--timeout", f"{TIMEOUT}s", *words],
+             root.certificate, "--key", root.key, "--timeout", f"{timeout}s", *words],
             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         self.lines = []
         threading.Thread(target=self._read, daemon=True).start()
@@ -53,12 +53,12 @@ class Client:
             self.process.stdin.close()
         else:
             self.process.send_signal(signal.SIGINT)
-        equal(self.process.wait(20), code, f"exit code ({self.process.stderr.read().decode()})")
+        equal(self.process.wait(checks.HANG), code, f"exit code ({self.process.stderr.read().decode()})")
 
 
-def pair(cluster):
+def pair(cluster, timeout):
     """A producer and a consumer. Both have already transferred a record."""
-    producer, follower = Client(cluster, "produce", "--ack-output", "offsets"), Client(cluster, "consume", "--follow")
+    producer, follower = Client(cluster, timeout, "produce", "--ack-output", "offsets"), Client(cluster, timeout, "consume", "--follow")
     producer.write("first")
     producer.has(1, "written")
     # The consumer also reads what earlier checks have written.
@@ -78,23 +78,25 @@ def check_both_continue(producer, follower, what):
 
 
 @check
-def clients_reconnect_when_their_connection_falls_silent(cluster):
+@checks.stretching
+def clients_reconnect_when_their_connection_falls_silent(cluster, factor):
     """As behind a firewall that has forgotten the connection: neither side is notified, and new connections work."""
-    producer, follower = pair(cluster)
+    producer, follower = pair(cluster, TIMEOUT * factor)
     true(cluster.proxies.silence() >= 2, "both go through the proxy")
     check_both_continue(producer, follower, "silence")
 
 
 @check
-def clients_that_were_suspended_reconnect_and_continue(cluster):
+@checks.stretching
+def clients_that_were_suspended_reconnect_and_continue(cluster, factor):
     """The clients are stopped for longer than their timeout. When they continue, their connections are gone."""
-    producer, follower = pair(cluster)
+    producer, follower = pair(cluster, TIMEOUT * factor)
     for client in (producer, follower):
         client.process.send_signal(signal.SIGSTOP)
         # A client that still runs would notice the outage, and its timeout would begin before the pause.
         os.waitpid(client.process.pid, os.WUNTRACED)
     cluster.nodes[0].kill()
-    time.sleep(TIMEOUT * 1.5)  # how long the clients are stopped, not a wait for an event
+    time.sleep(TIMEOUT * factor * 1.5)  # how long the clients are stopped, not a wait for an event
     cluster.start()
     cluster.leader()
     for client in (producer, follower):
@@ -105,7 +107,7 @@ def clients_that_were_suspended_reconnect_and_continue(cluster):
 @check
 def clients_survive_another_program_on_the_port_of_their_server(cluster):
     """For example, a load balancer that answers 503."""
-    producer, follower = pair(cluster)
+    producer, follower = pair(cluster, 3600)
     node = cluster.nodes[0]
     node.kill()
     answered = threading.Semaphore(0)

@@ -50,7 +50,7 @@ class Reader:
 
     def end(self):
         self.process.send_signal(signal.SIGINT)
-        said = self.process.communicate(timeout=20)[1]
+        said = self.process.communicate(timeout=checks.HANG)[1]
         equal(self.process.returncode, 130, f"exit code after an interrupt ({said})")
         return said
 
@@ -197,7 +197,10 @@ def adding_a_server_that_refuses_the_leaders_certificate_names_the_cause(cluster
 
 
 @check
-def a_reader_continues_at_another_server_when_its_server_hangs(cluster):
+@checks.stretching
+def a_reader_continues_at_another_server_when_its_server_hangs(cluster, factor):
+    for node in cluster.up():
+        node.signal(signal.SIGCONT)  # an earlier attempt may have left one frozen
     for leads in (False, True):
         leader = cluster.leader()
         hangs = leader if leads else next(node for node in cluster.nodes if node is not leader)
@@ -207,7 +210,7 @@ def a_reader_continues_at_another_server_when_its_server_hangs(cluster):
         end = end_of(hangs)
         # One reader never ends, the other one ends after the next two records.
         reads = {2: ("tail", "--from", "tail:2"), 1: ("consume", "--from", "tail:1", "--to", str(end + 2))}
-        readers = {seen: Reader(cluster, *words, "--format", "%o", first=[hangs, *others], timeout="3s") for seen, words in reads.items()}
+        readers = {seen: Reader(cluster, *words, "--format", "%o", first=[hangs, *others], timeout=f"{3 * factor}s") for seen, words in reads.items()}
         for seen, reader in readers.items():
             reader.has([str(offset) for offset in range(end - seen, end)], "before")
         hangs.freeze()
@@ -216,7 +219,7 @@ def a_reader_continues_at_another_server_when_its_server_hangs(cluster):
         for seen, reader in readers.items():
             reader.has([str(offset) for offset in range(end - seen, end + 2)], f"after {hangs.id} hung")
         readers[2].end()
-        equal(readers[1].process.wait(20), 0, "exit code at the end")
+        equal(readers[1].process.wait(checks.HANG), 0, "exit code at the end")
         # A new client is not delayed if the first server in its list hangs.
         found = cluster.client("consume", "--from", "tail:1", "--to", "end",
                                servers_at=",".join(node.address for node in [hangs, *others]))

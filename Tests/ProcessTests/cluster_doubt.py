@@ -32,9 +32,9 @@ def tear(node):
     segment.store.write_bytes(octets)
 
 
-def two_of_three(workspace):
+def two_of_three(workspace, start=clusters.Cluster.start):
     """A cluster whose third server is down: its leader, its follower, and the records that were written."""
-    cluster = clusters.Cluster(workspace).start()
+    cluster = start(clusters.Cluster(workspace))
     leader = cluster.leader()
     follower, third = [node for node in cluster.nodes if node is not leader]
     history = History()
@@ -57,7 +57,7 @@ def alarms(node):
 
 @check
 def a_leader_and_a_follower_with_a_torn_write_accept_writes(workspace):
-    cluster, leader, follower, third, history, producer = two_of_three(workspace)
+    cluster, leader, follower, third, history, producer = two_of_three(workspace, clusters.Cluster.start_without_timeouts)
     follower.kill()
     tear(follower)
     follower.start()

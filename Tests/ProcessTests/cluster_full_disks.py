@@ -29,6 +29,7 @@ import grpc
 import checks
 import clusters
 import ext4
+import logclient
 import servers
 import stubs
 from checks import true, within
@@ -166,7 +167,7 @@ def check_limits_of_named_logs(workspace):
     client.create("kept", retention_bytes=-1)
     client.create("short", retention_bytes=-1)
     client.produce("short", b"not for long")
-    checks.stretching(lambda factor: client.update("short", expires_unix_nano=time.time_ns() + factor * 5 * 10**9))()
+    logclient.expiring(client.update, "short", 5)
     for number in range(100):
         client.produce("bulk", bytes(100_000))
         if number == 50:

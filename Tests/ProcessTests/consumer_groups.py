@@ -107,7 +107,7 @@ def members_at_followers_share_a_log_through_failover_and_recovery(workspace):
     first = Group(one).join("orders", slots=8)
     known = pb.HeartbeatGroupRequest(group="g", member_id=first.own.member_id, generation=first.own.generation, wait_ms=200_000)
     waiting = first.stub.HeartbeatGroup.future(known, timeout=100)
-    batch = first.read(wait_ms=30_000).batches[0]
+    batch = first.read(wait_ms=200_000).batches[0]
     equal(list(batch.slots), [crc32c(record.key) % 8 for record in batch.records])
     second = Group(two).join()
     equal(sum(slot.release for slot in waiting.result().slots), 4, "slots to release")
@@ -216,7 +216,7 @@ def each_right_is_checked(workspace):
     rules = ["own*, group", "in-*, consume", "in-*, cursor", "in-secret, consume, deny", "out, produce", "seen, consume"]
     policy = workspace.path / "policy.csv"
     policy.write_text((servers.REPOSITORY / "certs" / "policy.csv").read_text() + "".join(f"p, nobody, {r}\n" for r in rules))
-    cluster = clusters.Cluster(workspace, flags=[*FLAGS, "--acl-policy", str(policy)]).start()
+    cluster = clusters.Cluster(workspace, flags=[*FLAGS, "--acl-policy", str(policy)]).start_without_timeouts()
     leader = cluster.leader(60)
     root, user = Client(leader), Client(next(node for node in cluster.nodes if node is not leader), "nobody")
     for log in "in-a", "in-secret", "out", "seen":

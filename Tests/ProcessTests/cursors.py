@@ -59,7 +59,8 @@ class Load:
 def environment(cluster):
     root = cluster.root
     return dict(os.environ, DISTLOG_SERVERS=",".join(node.address for node in cluster.nodes), DISTLOG_CA=root.ca,
-                DISTLOG_CERT=root.certificate, DISTLOG_KEY=root.key, HOME=str(cluster.workspace.path))
+                DISTLOG_CERT=root.certificate, DISTLOG_KEY=root.key, DISTLOG_TIMEOUT=servers.CLIENT_TIMEOUT,
+                HOME=str(cluster.workspace.path))
 
 
 def client(cluster, *words):
@@ -97,10 +98,10 @@ class Consumer:
 
 
 COMMANDS = {
-    "swift": lambda name: [servers.program("distlog-client"), "consume", "--cursor", name, "--commit-every",
-                           f"{int(1000 * EVERY)}ms", "--follow", "--format", "%o %v"],
-    "python": lambda name: [sys.executable, str(servers.REPOSITORY / "Tests" / "Python" / "consumer_program.py"),
-                            "--cursor", name, "--commit-every", str(EVERY)],
+    "swift": lambda name, every=EVERY: [servers.program("distlog-client"), "consume", "--cursor", name, "--commit-every",
+                           f"{int(1000 * every)}ms", "--follow", "--format", "%o %v"],
+    "python": lambda name, every=EVERY: [sys.executable, str(servers.REPOSITORY / "Tests" / "Python" / "consumer_program.py"),
+                            "--cursor", name, "--commit-every", str(every)],
 }
 
 
@@ -110,7 +111,7 @@ def killed_consumers_skip_nothing_and_repeat_little(workspace, options):
     cluster.leader(60)
     load = Load(cluster)
     for language, command in COMMANDS.items():
-        kill_consumers(cluster, options, language, command(language))
+        kill_consumers(cluster, options, language, command)
     load.finish()
 
 
@@ -132,8 +133,11 @@ def kill_consumers(cluster, options, language, command):
     """Kills a consumer again and again, and the leader in every fifth round."""
     chance = random.Random(options.seed)
     before, moved, repeated, leaders, fastest = [], 0, 0, 0, float("inf")
+    # If the interval were ignored, this one would commit before a later one has done so twice.
+    rare = Consumer(cluster, command(f"rare-{language}", 3600))
+    within(30, lambda: rare.printed, f"the {language} consumer that commits rarely reads")
     for number in range(options.kills):
-        consumer = Consumer(cluster, command)
+        consumer = Consumer(cluster, command(language))
         within(30, lambda: consumer.printed or consumer.failure(), f"{language} consumer {number} reads")
         equal(consumer.failure(), None, f"{language} consumer {number}")
         if before:
@@ -146,6 +150,9 @@ def kill_consumers(cluster, options, language, command):
             mark, begun = consumer.printed[-1], time.monotonic()
             within(10 * EVERY, lambda: next_offset(cluster, language) > mark, f"{language} consumer {number} commits")
         fastest = min(fastest, time.monotonic() - begun)
+        if number == 0:
+            equal((rare.failure(), next_offset(cluster, f"rare-{language}")), (None, 0), "failure and cursor within the interval")
+            rare.kill()
         dies = number % 5 == 4
         if dies:
             node = cluster.leader(60)
@@ -167,7 +174,7 @@ def kill_consumers(cluster, options, language, command):
 
 @check
 def of_two_consumers_with_one_cursor_one_ends(workspace, options):
-    cluster = clusters.Cluster(workspace).start()
+    cluster = clusters.Cluster(workspace).start_without_timeouts()
     cluster.leader(60)
     equal(client(cluster, "produce", *map(str, range(100))).returncode, 0, "exit code")
 
@@ -201,8 +208,8 @@ def of_two_consumers_with_one_cursor_one_ends(workspace, options):
 def retention_waits_for_the_slowest_cursor_up_to_a_limit(workspace, options):
     cluster = clusters.Cluster(
         workspace, flags=["--storage-segment-bytes", "1MiB", "--logs-retention-bytes", "2MiB", "--logs-retain-for-cursors",
-                          "on", "--logs-retain-for-cursors-bytes", "6MiB", *clusters.CALM,
-                          "--storage-low", "100000GiB"]).start()  # a mere warning changes nothing
+                          "on", "--logs-retain-for-cursors-bytes", "6MiB",
+                          "--storage-low", "100000GiB"]).start_without_timeouts()  # a mere warning changes nothing
     leader = cluster.leader(60)
 
     def start(more=0):
@@ -216,8 +223,9 @@ def retention_waits_for_the_slowest_cursor_up_to_a_limit(workspace, options):
     start(1)
     equal(client(cluster, "cursor", "set", "slow", "--to", "5").returncode, 0, "exit code")
     start(5)
-    time.sleep(3)  # retention runs each second
     equal(start(), 0, "the log's start while the cursor needs its records")
+    equal(client(cluster, "cursor", "set", "slow", "--to", "15", "--yes").returncode, 0, "exit code")
+    true(within(10, start, "retention runs") <= 15, "retention stops at the cursor")
     equal(client(cluster, "cursor", "set", "slow", "--to", "45", "--yes").returncode, 0, "exit code")
     within(10, lambda: 20 < start() <= 45, "the records before the cursor go")
     warning = "deleted that a cursor had not passed"
@@ -252,7 +260,7 @@ def retention_waits_for_the_slowest_cursor_up_to_a_limit(workspace, options):
 
 @check
 def cursors_pass_records_that_are_filtered_out_or_deleted(workspace, options):
-    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    cluster = clusters.Cluster(workspace).start_without_timeouts()
     with library(cluster) as log:
         log.produce(distlog.Record(b"wanted", key=b"k"))
         log.produce(*"others")
@@ -298,7 +306,7 @@ def consumers_leave_a_server_that_is_cut_off(workspace, options):
         alone.start()
         with library(cluster) as log:
             log.produce("after")
-            equal(cluster.client("consume", "--to", "2", servers_at=alone.address), b"before\nafter\n", "records")
+            equal(cluster.client("consume", "--to", "2", "--timeout", "10s", servers_at=alone.address), b"before\nafter\n", "records")
             equal([len(list(log.consume(stop="end"))) for _ in range(3)], [2] * 3, "records from each server in turn")
             cluster.client("cursor", "set", "new", "--to", "latest")
             equal(log.cursor("new").next_offset, 2, "the end of the log")
@@ -315,14 +323,14 @@ def consumers_leave_a_server_whose_disk_hangs(workspace, options):
     disks[slow]["delay"] = 3600 * 10 ** 9
     with stubs.channel(slow.address, cluster.root) as channel:
         log = log_pb2_grpc.LogStub(channel)
-        log.Produce(log_pb2.ProduceRequest(record=log_pb2.Record(value=b"after")), timeout=30)
-        # It does not wait the 5 s for the record that this server has acknowledged.
-        # A server that did would miss this deadline each time.
-        def read():
-            call = log.Consume.future(log_pb2.ConsumeRequest(offset=0), timeout=4)
-            return call.code().name != "DEADLINE_EXCEEDED" and call.result()
-        equal(within(10, read, "the older record is served").record.value, b"before", "value")
-    equal(cluster.client("consume", "--to", "2", servers_at=slow.address), b"before\nafter\n", "records")
+
+        @checks.stretching
+        def write_and_read(_):
+            log.Produce(log_pb2.ProduceRequest(record=log_pb2.Record(value=b"after")), timeout=30)
+            # It does not wait the 5 s for the record that this server has acknowledged.
+            return log.Consume(log_pb2.ConsumeRequest(offset=0), timeout=4)
+        equal(write_and_read().record.value, b"before", "value")
+    equal(cluster.client("consume", "--to", "2", "--timeout", "10s", servers_at=slow.address), b"before\nafter\n", "records")
 
 
 def main():

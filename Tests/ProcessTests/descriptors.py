@@ -43,13 +43,6 @@ def open_sockets(server, count):
     return [socket.create_connection((server.host, server.port), timeout=LONG) for _ in range(count)]
 
 
-def cpu_share(server, seconds):
-    """The share of one core that the server uses."""
-    begun, used = time.monotonic(), server.cpu_seconds()
-    time.sleep(seconds)  # the interval of the measurement
-    return (server.cpu_seconds() - used) / (time.monotonic() - begun)
-
-
 def close_all(connections):
     for one in connections:
         one.close()
@@ -84,8 +77,7 @@ def connections_over_the_limit_are_closed_and_the_others_work(workspace):
         for _ in range(40):
             produce(log, size=100_000)
         true(len(list(server.data.glob("logs/*/*.store"))) >= before + 3, "no segment was started")
-        share = cpu_share(server, 1)
-        true(share < MOST_CPU, f"{share:.1%} of a core with nothing to do")
+        server.check_idle(1, MOST_CPU)
         close_all(crowd)
         within(10, lambda: answers(server, workspace), "a new connection is served")
         produce(log)
@@ -122,8 +114,7 @@ def accepting_backs_off_without_free_descriptors(workspace):
         resource.prlimit(server.pid, resource.RLIMIT_NOFILE, (now + 3, before[1]))
         crowd = open_sockets(server, 20)  # the kernel accepts all of them, the server only three
         within(10, lambda: server.open_descriptors() == now + 3, "the descriptors are used up")
-        share = cpu_share(server, 2)
-        true(share < MOST_CPU, f"{share:.1%} of a core while nothing can be accepted")
+        share = server.check_idle(2, MOST_CPU)
         begun = time.monotonic()
         for _ in range(50):
             produce(log)

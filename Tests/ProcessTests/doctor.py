@@ -162,8 +162,9 @@ def the_ca_file_is_missing(setup):
 @check
 @checks.stretching
 def the_servers_certificate_has_expired(setup, factor):
-    setup.files("old-node", setup.ca.leaf("node1", lasts=datetime.timedelta(seconds=3 * factor)))
-    server = setup.serve(f"old{factor}", node="old-node")
+    with checks.lifetime(3 * factor - 1):  # certificates count whole seconds
+        setup.files("old-node", setup.ca.leaf("node1", lasts=datetime.timedelta(seconds=3 * factor)))
+        server = setup.serve(f"old{factor}", node="old-node")
     checks.within(10, lambda: setup.run(address=f"localhost:{server.port}")[0] == 76, "it expires")
     setup.expect_failure("TLS, HTTP/2 and gRPC", ["has expired on"], 76, address=f"localhost:{server.port}")
     equal(server.terminate(), 0)

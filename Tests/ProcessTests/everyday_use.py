@@ -37,6 +37,8 @@ class CLI:
             "DISTLOG_CERT": root.certificate, "DISTLOG_KEY": root.key}
 
     def run(self, *words, code=0, text=None, program="distlog-client", **environment):
+        if code == 0 and program == "distlog-client":
+            environment.setdefault("DISTLOG_TIMEOUT", servers.CLIENT_TIMEOUT)
         done = subprocess.run(
             [servers.program(program), *map(str, words)], input=text, capture_output=True, timeout=60,
             cwd=self.workspace.path, env=self.environment | environment)
@@ -332,7 +334,8 @@ def a_consumer_waits_for_a_new_access_token(cli, factor):
         [servers.program("distlog-client"), "consume", "--follow", "--timeout", "1h"], env=cli.environment | alice,
         stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     try:
-        equal(reader.stdout.readline(), b"one\n")
+        with checks.lifetime(10 * factor - 2):
+            equal(reader.stdout.readline(), b"one\n")
         said = reader.stderr.readline().decode()
         true("the access token has expired; waiting up to " in said and said.endswith(f" in {token}\n"), said)
         token.write_text(short_token(workspace, 600))

@@ -35,7 +35,8 @@ class Reader:
 
     def begin(self, slots, **fields):
         fields = {"group": self.name, "positions": [self.positions.get(slot, 0) for slot in slots], **fields}
-        return self.stub.ReadGroup.future(pb.ReadGroupRequest(slots=slots, **fields), timeout=90)
+        # The deadline precedes the longest wait, so a read that nothing wakes fails.
+        return self.stub.ReadGroup.future(pb.ReadGroupRequest(slots=slots, **fields), timeout=55)
 
     def read(self, slots=None, **fields):
         slots = list(self.positions) if slots is None else slots
@@ -58,7 +59,7 @@ def values(page):
 
 @check
 def slots_at_any_positions_get_their_records_in_order_from_any_server(workspace):
-    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    cluster = clusters.Cluster(workspace).start_without_timeouts()
     client, dice = Client(follower_of(cluster)), random.Random(1)
     stubs = [rpc.GroupsStub(Client(node).channel) for node in cluster.nodes]
     logs, written = ["default", "o-1", "o-2", "other"], []

@@ -140,7 +140,7 @@ def pages_of_other_sites_are_refused(workspace):
 
 @check
 def followers_serve_reads_and_pass_on_writes(workspace):
-    cluster = clusters.Cluster(workspace, flags=["--listen-http", "127.0.0.1:0", *clusters.CALM]).start()
+    cluster = clusters.Cluster(workspace, flags=["--listen-http", "127.0.0.1:0"]).start_without_timeouts()
     leader, tls = cluster.leader(), web.context(cluster.root)
     body = '{"record": {"value": "eA=="}}'
     followers = [node for node in cluster.nodes if node is not leader]

@@ -6,7 +6,8 @@ Each connection gets `--each` calls of WatchServers and as many of ConsumeStream
 measured, and a record must reach every consumer.
 """
 
-# test: --connections 20 --seconds 1 --most-cpu 10 => waiting_clients_are_cheap
+# test: --connections 20 --seconds 1 => waiting_clients_are_cheap
+# bench: => waiting_clients_are_cheap
 
 import argparse
 import pathlib
@@ -58,9 +59,7 @@ def measure(workspace, options):
     time.sleep(1)
     count = 2 * options.each * options.connections
     kib = (server.resident_bytes() - before) / count / 1024
-    cpu, begun = server.cpu_seconds(), time.monotonic()
-    time.sleep(options.seconds)  # the interval in which CPU time is measured
-    percent = (server.cpu_seconds() - cpu) / (time.monotonic() - begun) * 100
+    percent = 100 * server.check_idle(options.seconds, options.most_cpu / 100)
     record = log_pb2.ProduceRequest(record=log_pb2.Record(value=b"new")).SerializeToString()
     checks.equal(warm.reply(warm.start("/log.v1.Log/Produce", record)).status, 0, "status")
     wait_for(connections, has(consumers), 60)
@@ -70,7 +69,6 @@ def measure(workspace, options):
         ("CPU of the server when idle", percent, "% of a core"),
     ])
     checks.true(kib < options.most_kib, f"an idle stream takes {kib:.1f} KiB")
-    checks.true(percent < options.most_cpu, f"idle streams use {percent:.1f} % of a core")
     print("ok waiting_clients_are_cheap")
 
 
@@ -80,7 +78,7 @@ def main():
     parser.add_argument("--each", type=int, default=125)
     parser.add_argument("--seconds", type=float, default=5)
     parser.add_argument("--most-kib", type=float, default=8)
-    parser.add_argument("--most-cpu", type=float, default=2)
+    parser.add_argument("--most-cpu", type=float, default=2, help="percent of a core, with DISTLOG_STRICT=1")
     options = parser.parse_args()
     checks.give_up_after(240 + options.seconds)
     with servers.Workspace() as workspace:

@@ -27,6 +27,7 @@ from grpc import StatusCode as Code
 import checks
 import clusters
 import rawgrpc
+import logclient
 import servers
 from checks import equal, true, within
 from logclient import Client, request
@@ -60,7 +61,7 @@ def distlogd(*words, code=0):
 
 @check
 def logs_are_created_changed_closed_and_deleted(workspace, _):
-    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    cluster = clusters.Cluster(workspace).start_without_timeouts()
     client = Client(follower_of(cluster))
     expect(lambda: client.produce("orders", b"a"), Code.NOT_FOUND, "LOG_NOT_FOUND", {"log": "orders"})
     first = client.create("orders", content_type="text/plain", labels={"team": "shop"})
@@ -105,7 +106,7 @@ def logs_are_created_changed_closed_and_deleted(workspace, _):
     equal(list(client.stream(logs=["orders"])), [], "a read of closed logs ends")
     client.delete("orders")
     expect(lambda: client.delete("default"), Code.INVALID_ARGUMENT)
-    checks.stretching(lambda factor: client.create("brief", expires_unix_nano=time.time_ns() + factor * 3 * 10**9))()
+    logclient.expiring(client.create, "brief", 3)
     for name in "z", "b-2", "b-1", "e":
         client.create(name)
     within(20, lambda: client.names() == (["b-1", "b-2", "default", "e", "z"], False), "the log has expired")
@@ -116,7 +117,7 @@ def logs_are_created_changed_closed_and_deleted(workspace, _):
 
 @check
 def atomic_appends_are_written_whole_and_once(workspace, _):
-    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    cluster = clusters.Cluster(workspace).start_without_timeouts()
     client = Client(follower_of(cluster))
     for name in "ab":
         client.create(name)
@@ -187,7 +188,7 @@ def rules_apply_to_each_log(workspace, _):
     everything = (servers.REPOSITORY / "certs" / "policy.csv").read_text()
     rules = "".join(f"p, nobody, mine-*, {action}\n" for action in "produce consume describe create configure truncate delete cursor".split())
     policy.write_text(everything + rules + "p, nobody, mine-secret, consume, deny\np, nobody, mine-secret, delete, deny\np, nobody, default, backup\n")
-    cluster = clusters.Cluster(workspace, flags=["--acl-policy", str(policy), "--logs-auto-create", "on", *clusters.CALM]).start()
+    cluster = clusters.Cluster(workspace, flags=["--acl-policy", str(policy), "--logs-auto-create", "on"]).start_without_timeouts()
     node = follower_of(cluster)
     root, guest = Client(node), Client(node, "nobody")
     for name in "theirs", "mine-secret":

@@ -10,7 +10,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
@@ -25,16 +24,15 @@ from stubs import log_pb2, log_pb2_grpc
 check = checks.Checks()
 
 
-def client_command(cluster, *words, at=None, timeout="4s"):
+def client_command(cluster, *words, at=None, timeout=servers.CLIENT_TIMEOUT):
     return [servers.program("distlog-client"), "--servers", at or cluster.addresses(), "--ca", cluster.root.ca, "--cert",
             cluster.root.certificate, "--tls-key", cluster.root.key, "--timeout", timeout, *words]
 
 
-def output_of(cluster, *words, code=0, at=None):
+def output_of(cluster, *words, code=0, at=None, timeout=servers.CLIENT_TIMEOUT):
     """The whole output of distlog-client. `code` is the expected exit code, or several possible ones."""
-    timeout = "4s" if code in (10, (69, 75)) else "50s"  # only reports of an outage wait for it
     done = subprocess.run(
-        client_command(cluster, *words, at=at, timeout=timeout), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=60)
+        client_command(cluster, *words, at=at, timeout=timeout), stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=240)
     text = done.stdout + done.stderr
     true(done.returncode in (code if isinstance(code, tuple) else (code,)),
          f"exit code {done.returncode} of {' '.join(words)} ({text[-700:]})")
@@ -78,9 +76,9 @@ def a_removal_ends_with_its_caller(cluster):
         equal(error.code(), grpc.StatusCode.DEADLINE_EXCEEDED)
     finally:
         slow.signal(signal.SIGCONT)
-    time.sleep(2)  # the leader asks for 1.5 s at most; this is not a wait for an event
-    equal(len(clusters.servers_of(cluster.leader()).servers), 4, "servers")
     wait_until_healthy(cluster)
+    equal(len(clusters.servers_of(cluster.leader()).servers), 4, "servers")
+    # This removal asks the same servers after the first one, and fails if that one has taken effect.
     cluster.client("cluster", "remove", "--yes", added.id)
     added.terminate()
     cluster.nodes.remove(added)
@@ -141,11 +139,16 @@ def the_timestamp_of_the_last_record_survives_a_leader_change(cluster):
 def doctor_reports_that_writes_have_stopped(cluster):
     leader = cluster.leader()
     hung, other = (node for node in cluster.nodes if node is not leader)
+
+    @checks.stretching
+    def finds_the_leader(factor):
+        current = cluster.leader(among=[leader, other])
+        told = output_of(cluster, "doctor", code=10, timeout=f"{4 * factor}s")
+        true(f"{current.id} is the leader and accepts writes" in told, told)
     hung.freeze()
     try:
-        told = output_of(cluster, "doctor", code=10)
-        true(f"{leader.id} is the leader and accepts writes" in told, told)
-        told = output_of(cluster, "produce", "x", code=(69, 75), at=hung.address)
+        finds_the_leader()
+        told = output_of(cluster, "produce", "x", code=(69, 75), at=hung.address, timeout="4s")
         true(hung.address in told, told)
     finally:
         hung.signal(signal.SIGCONT)

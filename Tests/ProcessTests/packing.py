@@ -347,7 +347,7 @@ def recover_deletes_what_precedes_records_that_the_old_cluster_has_deleted(works
 @check
 def a_follower_serves_no_record_whose_deletion_was_acknowledged(workspace):
     """The follower's disk moves its start a moment after the commit. Only some of the reads fall into that moment."""
-    cluster = clusters.Cluster(workspace, flags=FLAGS).start()
+    cluster = clusters.Cluster(workspace, flags=FLAGS).start_without_timeouts()
     leader = cluster.leader(60)
     writer, reader = Client(leader), Client(next(node for node in cluster.nodes if node is not leader))
     for start in range(1000):

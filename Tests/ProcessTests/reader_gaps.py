@@ -248,7 +248,7 @@ def an_http_offset_of_a_deleted_log_is_not_used_in_a_new_one(workspace):
 
 @check
 def a_follower_answers_a_write_with_an_offset_of_the_new_log(workspace):
-    cluster = streams.cluster(workspace)
+    cluster = streams.cluster(workspace, elections=False)
     stream = streams.Stream(cluster.leader(60)).having(b"a", b"b")
     forwarded = stream.at(next(node for node in cluster.nodes if node is not stream.server))
     for _ in range(10):

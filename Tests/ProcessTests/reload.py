@@ -293,7 +293,10 @@ def changed_access_rules_apply_to_open_streams(workspace):
         log.GetServers(log_pb2.GetServersRequest(), timeout=LONG)
         site.put(rules="p, root, *, nonsense\n")
         within(5, lambda: site.logs("access rules were not reloaded"), "an invalid line is reported")
-        time.sleep(1)  # five more checks of a file that has not changed
+        for _ in range(3):  # each new certificate marks a further check of the files
+            marker = site.ca.leaf("node1")
+            site.put(node=marker)
+            within(5, lambda: site.served_serial() == marker.serial, "the files are checked again")
         equal(site.logs("access rules were not reloaded"), 1, "messages")
         within(5, lambda: site.logs("policy.csv:1"), "the file and line are named")
         site.put(rules=RULES)

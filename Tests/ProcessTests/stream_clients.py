@@ -147,7 +147,7 @@ def a_server_that_is_not_ready_closes_the_connection_of_an_event_source(workspac
 def a_reader_keeps_a_log_alive_when_another_loses_its_right(workspace):
     rules, usual = workspace.path / "readers.csv", (servers.REPOSITORY / "certs" / "policy.csv").read_text()
     rules.write_text(usual + "p, nobody, *, consume\n")
-    cluster = streams.cluster(workspace, "--acl-policy", str(rules))
+    cluster = streams.cluster(workspace, "--acl-policy", str(rules), elections=False)
     leader = cluster.leader()
     stream = Stream(next(node for node in cluster.nodes if node is not leader))
     stream.put(stream_ttl=3)

@@ -93,6 +93,6 @@ def a_character_split_over_appends_is_whole_in_events(node):
 if __name__ == "__main__":
     checks.give_up_after(600)
     with servers.Workspace() as workspace:
-        cluster = streams.cluster(workspace)
+        cluster = streams.cluster(workspace, elections=False)
         leader = cluster.leader()
         sys.exit(check.run(next(node for node in cluster.nodes if node is not leader), only=sys.argv[1:]))

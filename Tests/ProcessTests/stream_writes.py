@@ -241,10 +241,11 @@ def the_default_log_is_a_stream_of_bytes(node):
 def a_stream_expires_unless_it_is_used(node, factor):
     client = logclient.Client(node)
     kept = Stream(node)
-    kept.put(stream_ttl=3 * factor)
-    reader = client.stream(log=kept.name, heartbeat_ms=1000)
-    true(b"after %d s without a read or write" % (3 * factor) in node.cluster.client("log", "show", kept.name), "the operator sees it")
-    node.cluster.client("log", "set", kept.name, "--expires-in", "none")
+    with checks.lifetime(3 * factor):
+        kept.put(stream_ttl=3 * factor)
+        reader = client.stream(log=kept.name, heartbeat_ms=1000)
+        true(b"after %d s without a read or write" % (3 * factor) in node.cluster.client("log", "show", kept.name), "the operator sees it")
+        node.cluster.client("log", "set", kept.name, "--expires-in", "none")
     reader.cancel()
     idle, written, read, followed, consumed, in_order = all_ = [Stream(node) for _ in range(6)]
     followed.put(stream_ttl=3 * factor)
@@ -310,6 +311,6 @@ def a_reader_keeps_a_log_that_begins_to_expire_later(node, factor):
 if __name__ == "__main__":
     checks.give_up_after(300)
     with servers.Workspace() as workspace:
-        cluster = streams.cluster(workspace)
+        cluster = streams.cluster(workspace, elections=False)
         leader = cluster.leader()
         sys.exit(check.run(next(node for node in cluster.nodes if node is not leader), only=sys.argv[1:]))

@@ -9,7 +9,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 import checks
 import clusters
 import servers
-from checks import equal, within
+from checks import equal, true, within
 from clusters import servers_of
 from history import History
 from logclient import Client
@@ -26,8 +26,16 @@ def started(workspace, *flags):
 
 
 @check
-def sigterm_transfers_leadership_and_keeps_the_membership(workspace):
+@checks.stretching
+def sigterm_transfers_leadership_and_keeps_the_membership(_workspace, _factor):
+    """A leader waits only a second for its successor, so a stall calls for a new cluster."""
+    with servers.Workspace() as workspace:
+        check_handover(workspace)
+
+
+def check_handover(workspace):
     cluster, leader, _ = started(workspace)
+    logged = len(leader.log())
     producer = clusters.Producer(cluster, "t", History())
     producer.produce()
     with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -35,6 +43,8 @@ def sigterm_transfers_leadership_and_keeps_the_membership(workspace):
         while not stopped.done():
             producer.produce()
     equal(stopped.result(), 0, "exit code")
+    # The others would also replace a leader that has just ended.
+    true("another server leads" in leader.log()[logged:], "the leader has seen its successor")
     for _ in range(20):
         producer.produce()
     producer.close()

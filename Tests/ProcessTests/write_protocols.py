@@ -104,7 +104,7 @@ def refused_stream_writes_report_the_state_of_the_log(node):
 if __name__ == "__main__":
     checks.give_up_after(300)
     with servers.Workspace() as workspace:
-        cluster = streams.cluster(workspace, "--logs-max-record-bytes", "1KiB")
+        cluster = streams.cluster(workspace, "--logs-max-record-bytes", "1KiB", elections=False)
         leader = cluster.leader()
         follower = next(node for node in cluster.nodes if node is not leader)
         sys.exit(max(check.run(node, only=sys.argv[1:]) for node in (leader, follower)))

@@ -4,6 +4,7 @@ import contextlib
 import datetime
 import ipaddress
 import json
+import os
 import random
 import shutil
 import socket
@@ -86,6 +87,7 @@ class Node(servers.Server):
             self.host, self.wrapper = place.host, place.wrapper
         issue(cluster.workspace, self.id, self.host)
         self.expect = None
+        self.is_cut_off = False  # set by a check that keeps it from following the leader
 
     def command(self):
         words = super().command()
@@ -163,7 +165,7 @@ class Cluster:
         first = self.nodes[0]
         for node in self.nodes:
             node.flags = node.flags + NO_TIMEOUTS
-        flags, first.flags = first.flags, first.flags + CALM
+        flags, first.flags = first.flags, first.flags + ["--raft-election-timeout", "400ms"]
         self.start()
 
         def has_handed_over():
@@ -219,9 +221,13 @@ class Cluster:
 
     def client(self, *words, servers_at=None, code=0, text=None, timeout=60, says=""):
         """Runs distlog-client, whose error or warnings must contain `says`. Returns what it printed."""
+        # A client spends parts of its timeout on servers that are frozen or cut off, and all of it without a majority.
+        running = [node for node in self.nodes if node.is_running() and not node.is_cut_off]
+        is_patient = code == 0 and running == self.up() and 2 * len(running) > len(self.nodes)
         found = subprocess.run(
             [servers.program("distlog-client"), "--servers", servers_at or self.addresses(), "--ca", self.root.ca,
              "--cert", self.root.certificate, "--key", self.root.key, *words],
+            env={"DISTLOG_TIMEOUT": servers.CLIENT_TIMEOUT, **os.environ} if is_patient else None,
             input=text, capture_output=True, timeout=timeout * checks.PATIENCE)
         checks.equal(found.returncode, code, f"exit code of {' '.join(words)} ({found.stderr.decode()[-300:]})")
         checks.true(says.encode() in found.stderr, f"{' '.join(words)} does not say {says!r}, but {found.stderr.decode()[-300:]!r}")

@@ -1,5 +1,8 @@
 """A stock gRPC client with short calls for named logs."""
 
+import time
+
+import checks
 import stubs
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
@@ -52,6 +55,13 @@ class Client:
         answers = list(self.stream(logs=logs, stop=pb.STOP_END, consistency=pb.READ_LINEARIZABLE, **fields))
         return [(answer.log, record.offset, record.value) for answer in answers
                 for record in ([answer.record] if answer.HasField("record") else answer.records)], answers
+
+
+@checks.stretching
+def expiring(call, name, seconds, factor):
+    """Creates or updates a log so that it expires soon. Servers refuse a time that has passed."""
+    with checks.lifetime(seconds * factor):
+        call(name, expires_unix_nano=time.time_ns() + seconds * factor * 10**9)
 
 
 def request(log, *values, **fields):

@@ -18,6 +18,8 @@ POLICY = REPOSITORY / "certs" / "policy.csv"
 OLD_POLICY = REPOSITORY / "Tests" / "Python" / "policy-1.0.csv"  # replaces POLICY where an earlier version runs
 READY = re.compile(r"^ready .*\brpc=(\S+):(\d+)")
 READY_WITHIN = checks.HANG  # seconds
+IDLE_WAKEUPS = 200  # at most in a second; timers cause them, so a slow machine has no more
+CLIENT_TIMEOUT = "50s"  # of a client that is to succeed; it reports its error before a test's wait counts as hanging
 
 
 def program(name):
@@ -147,6 +149,12 @@ class Server:
                 return
         raise AssertionError("distlogd did not stop on SIGSTOP")
 
+    def is_running(self):
+        """Whether it is neither ended nor frozen."""
+        with contextlib.suppress(OSError):
+            return self.process is not None and self._state(pathlib.Path(f"/proc/{self.pid}")) not in "TZ"
+        return False
+
     @staticmethod
     def _state(task):
         return (task / "stat").read_text().rpartition(")")[2].split()[0]
@@ -189,6 +197,31 @@ class Server:
         """CPU time of all threads, including those that have ended."""
         clock = (~self.pid << 3) | 2  # what clock_getcpuclockid(3) gives for a process
         return time.clock_gettime_ns(clock) / 1e9
+
+    def check_idle(self, seconds, most_cpu):
+        """Fails if a thread spins, or if the threads wake more often than their timers explain. Returns the share of a core
+        that they use in `seconds`, which a benchmark holds to `most_cpu`."""
+        def threads(read):
+            found = {}
+            for task in pathlib.Path(f"/proc/{self.pid}/task").iterdir():
+                with contextlib.suppress(OSError):
+                    found[task] = read(task)
+            return found
+
+        def wakeups(task):
+            return int(re.search(r"^voluntary_ctxt_switches:\s*(\d+)", (task / "status").read_text(), re.M)[1])
+
+        def await_sleep():
+            checks.within(10, lambda: set(threads(self._state).values()) == {"S"}, "all threads of an idle server sleep")
+        await_sleep()
+        begun, used, before = time.monotonic(), self.cpu_seconds(), threads(wakeups)
+        time.sleep(seconds)  # the interval of the measurement
+        await_sleep()
+        count = sum(now - before.get(task, 0) for task, now in threads(wakeups).items())
+        used, took = self.cpu_seconds() - used, time.monotonic() - begun
+        checks.true(count <= IDLE_WAKEUPS * took, f"an idle server woke {count} times in {took:.1f} s")
+        checks.in_time(used, most_cpu * took, "the work of an idle server")
+        return used / took
 
     def resident_bytes(self):
         for line in pathlib.Path(f"/proc/{self.pid}/status").read_text().splitlines():

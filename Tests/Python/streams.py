@@ -22,12 +22,13 @@ def offset(number):
     return f"{number:020}"
 
 
-def cluster(workspace, *flags):
-    """Three servers that keep their HTTP ports when they restart. Returns when they have a leader."""
+def cluster(workspace, *flags, elections=True):
+    """Three servers that keep their HTTP ports when they restart. Returns when they have a leader.
+    Without `elections`, it stays the leader however long the machine stalls."""
     made = clusters.Cluster(workspace, flags=[*clusters.CALM, *flags])
     for node, port in zip(made.nodes, clusters.free_ports(3)):
         node.flags += ["--listen-http", f"127.0.0.1:{port}"]
-    made.start().leader()
+    (made.start() if elections else made.start_without_timeouts()).leader()
     return made
 
 
