@@ -94,7 +94,7 @@ extension RealServerTests {
 
     @Test func `after a failure, buffered and new records fail with an error`() async throws {
       let server = try await RealServer()
-      let client = try server.client()
+      let client = try server.client(timeout: .seconds(10))  // the test waits for it
       var options = ProducerOptions()
       options.linger = .seconds(600)
       let producer = try await client.producer(options)

@@ -152,6 +152,6 @@ if __name__ == "__main__":
         rules = workspace.path / "rules.csv"
         rules.write_text((servers.REPOSITORY / "certs" / "policy.csv").read_text()
                          + "p, nobody, mine-*, cursor\np, nobody, mine-secret, cursor, deny\n")
-        cluster = streams.cluster(workspace, "--acl-policy", str(rules), "--logs-max-record-bytes", "1KiB")
+        cluster = streams.cluster(workspace, "--acl-policy", str(rules), "--logs-max-record-bytes", "1KiB", elections=False)
         leader = cluster.leader()
         sys.exit(check.run(next(node for node in cluster.nodes if node is not leader), only=sys.argv[1:]))
