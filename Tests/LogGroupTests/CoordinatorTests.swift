@@ -1,9 +1,11 @@
 import ClusterProtocol
 import CommitLog
-import LogGroup
 import LogState
+import Protobuf
 import Raft
 import Testing
+
+@testable import LogGroup
 
 /// The consumer group "g" on the default log of three replicas. The log has ten records.
 @Suite struct CoordinatorTests {
@@ -34,9 +36,9 @@ import Testing
     return try #require(result)
   }
 
-  private func join(slots: UInt32 = 1, name: String = "") throws -> UInt64 {
+  private func join(slots: UInt32 = 1, name: String = "", limitMs: UInt32 = 0) throws -> UInt64 {
     var definition = GroupDefinition(logs: ["default"])
-    definition.slots = slots
+    (definition.slots, definition.settings.processingLimitMs) = (slots, limitMs)
     (definition.settings.sessionMs, definition.settings.maxAttempts) = (2_000, 2)
     definition.settings.deadLetterLog = "out"
     var join = GroupJoin(definition, memberName: name)
@@ -197,6 +199,80 @@ import Testing
       if try ask(action).group == nil { _ = try join() }
       #expect(slots[0].epoch > old.epoch)
       #expect(throws: GroupRefusal.self) { try ask(commit(old, to: 5)) }
+    }
+  }
+
+  private func limitDisks(room: Int) {
+    for node in 1...3 { cluster.limit(node, room: room) }
+    cluster.run(milliseconds: 200)
+  }
+
+  private func isRefusedAsFull(_ action: GroupRequest.Action) -> Bool {
+    cluster.request(.group(GroupRequest("g", subject: "s", action)), of: cluster.leader ?? 1)
+      == .refused(.diskFull)
+  }
+
+  @Test func `an owner that cannot release because the disks are full does not count as hung`()
+    throws
+  {
+    let owner = try join(slots: 2, limitMs: 100)
+    try ask(commit(slots[1], to: 1) { $0.isAttempt = true })
+    let other = try join(slots: 2)
+    let release = commit(slots[1], to: 2, appendingTo: ["out"]) { $0.releases = true }
+    limitDisks(room: -1)
+    for _ in 0..<6 {
+      #expect(isRefusedAsFull(release))
+      try ask(.heartbeat(member: other, busyMs: 0))
+      cluster.run(milliseconds: 500)
+    }
+    #expect(slots[1].owner == owner && slots[1].attempts == 0)
+    // Once it stops trying, the limit applies.
+    for _ in 0..<4 {
+      for member in [owner, other] { try ask(.heartbeat(member: member, busyMs: 0)) }
+      cluster.run(milliseconds: 500)
+    }
+    #expect(slots[1].owner == other)
+  }
+
+  @Test func `a group can be deleted when there is no room for commands`() throws {
+    _ = try join()
+    limitDisks(room: -Group.fullBytes / 2)
+    #expect(isRefusedAsFull(.reset(position: 10)))
+    try ask(.delete)
+    #expect(state.groups.isEmpty)
+  }
+
+  @Test func `a member can end its attempt by leaving when there is no room for commands`() throws {
+    let (owner, idle) = (try join(), try join())
+    try ask(commit(slots[0], to: 0) { $0.isAttempt = true })
+    limitDisks(room: -Group.fullBytes / 2)
+    #expect(isRefusedAsFull(commit(slots[0], to: 1) { $0.record = nil }))
+    #expect(isRefusedAsFull(.leave(member: idle)))
+    #expect(!isRefusedAsFull(.leave(member: owner)))
+    limitDisks(room: 1 << 20)
+    cluster.run(milliseconds: 3_000)
+    #expect(slots[0].owner == 0 && slots[0].attempts == 0)
+  }
+
+  @Test func `ids and epochs grow under a leader whose checkpoint of version 1 lacks the history`()
+    throws
+  {
+    var (state, known) = (state, HistoryState())
+    (known.id, known.index) = (1_800_000_000_000_000, 1)
+    var epoch: UInt64 = 0
+    for histories in [[known], []] {
+      var checkpoint = try Checkpoint(serialized: state.serialized())
+      (checkpoint.term, checkpoint.histories) = (150_000, histories)
+      state = try ReplicatedState(serialized: checkpoint.serialized())
+      let builder = EntryBuilder(FrameBatch(), after: state, term: 150_000, committed: 0, clock: 0)
+      var writer = GroupWriter(builder, after: state, limits: GroupLimits())
+      let join = GroupJoin(GroupDefinition(logs: ["default"]), memberName: "restarted")
+      let member = try writer.write(GroupRequest("g", subject: "s", .join(join))).member
+      for entry in writer.finish(provingLeadership: false) { state.apply(entry) }
+      let group = try #require(state.groups["g"])
+      #expect(group.members.map(\.id) == [member])
+      #expect(group.slots[0].epoch > epoch)
+      epoch = group.slots[0].epoch
     }
   }
 }

@@ -108,6 +108,10 @@ struct GroupCoordinator {
       guard outcomes.isEmpty || sum + bytes <= min(maxBytes, Self.maxWriteBytes) else { break }
       guard bytes == 0 || admits(sum + bytes) else {
         outcomes.append((id, .refused(.diskFull)))
+        // The member cannot release its slots. If it counted as hung, its records would be blamed.
+        if let group = writer.groups[request.name], let member = request.member {
+          timers[group.name]?.slots.restartReleases(of: member, in: group, at: now)
+        }
         continue
       }
       sum += bytes

@@ -54,7 +54,17 @@ struct SlotTimers {
       max(first, min(Self.maxPauseMs, first << min(16, Int(slot.attempts) - 1)))
     }
     pauses.keep(group.slots.filter(\.isPaused).map { ($0.slot, pause($0)) }, at: now)
-    let limit = UInt64(group.settings.processingLimitMs) + UInt64(group.settings.sessionMs)
+    let limit = Self.releaseMs(group)
     releases.keep(group.slots.filter(\.mustRelease).map { ($0.slot, limit) }, at: now)
+  }
+
+  mutating func restartReleases(of member: UInt64, in group: ConsumerGroup, at now: Instant) {
+    for slot in group.slots where slot.mustRelease && slot.owner == member {
+      releases.restart(slot.slot, milliseconds: Self.releaseMs(group), at: now)
+    }
+  }
+
+  private static func releaseMs(_ group: ConsumerGroup) -> UInt64 {
+    UInt64(group.settings.processingLimitMs) + UInt64(group.settings.sessionMs)
   }
 }

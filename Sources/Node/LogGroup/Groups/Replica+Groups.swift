@@ -1,3 +1,4 @@
+import ClusterProtocol
 import CommitLog
 import LogState
 import Raft
@@ -12,8 +13,16 @@ extension Replica {
     }
     try requireWritable()
     guard supports(.groups) else { throw .featureLevel }
-    if Command.group(request).needsRoom { try requireRoom() }
+    if Command.group(request).needsRoom, !leavesAttempt(request) { try requireRoom() }
     coordinator.add(request, id: id)
+  }
+
+  /// Such a request may use the reserve. Otherwise the session would expire, which counts against the record.
+  private func leavesAttempt(_ request: GroupRequest) -> Bool {
+    guard case .leave(let member) = request.action, let group = latest.groups[request.name] else {
+      return false
+    }
+    return group.slots.contains { $0.owner == member && $0.isAttempting }
   }
 
   /// Time at which `writeGroups` has something to do.
