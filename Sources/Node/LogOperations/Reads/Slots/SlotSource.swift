@@ -65,7 +65,20 @@ package final class SlotSource: ReadSource {
   package var page: SlotPage {
     var page = picker.page
     (page.end, page.isClosed) = (end, isClosed && picker.lowest >= end)
+    if !page.shouldCommit, log == nil { page.shouldCommit = clearsDoubt(page.positions) }
     return page
+  }
+
+  /// Whether a slot leaves a position at which handled records would look lost once their entries are removed: inside an
+  /// entry, or before a truncation of the default log, whose deleted records leave no trace of their entries.
+  private func clearsDoubt(_ positions: [UInt64]) -> Bool {
+    let moves = zip(request.positions, positions).filter { $0 < $1 }
+    if moves.contains(where: { GroupPosition.record($0.0) > 0 }) { return true }
+    let logs = core.runner.logs
+    guard let first = moves.map(\.0).min(), logs.defaultStart > 0,
+      logs.groups[request.group]?.source.contains(LogName.default) == true
+    else { return false }
+    return logs.deletions.logs(trimmedAfter: max(1, GroupPosition.index(first)) - 1).contains(0)
   }
 
   /// Throws if the member should ask another server instead of getting an empty page.
@@ -77,7 +90,9 @@ package final class SlotSource: ReadSource {
   // MARK: - Beginning
 
   package var catchUp: CatchUp {
-    guard let known = core.runner.logs.groups[request.group], known.id >= groupID else {
+    // Without an id, this server may know an earlier group of the name, whose positions would skip records of the new one.
+    guard groupID != 0, let known = core.runner.logs.groups[request.group], known.id >= groupID
+    else {
       return .required
     }
     return core.runner.lacksAcknowledged ? .preferred : .needless
