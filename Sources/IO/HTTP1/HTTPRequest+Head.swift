@@ -13,7 +13,11 @@ extension HTTPRequest {
   init?(_ head: HTTPRequestHead) {
     guard head.uri.isASCII, head.headers.allSatisfy({ $0.name.isASCII && $0.value.isASCII }),
       head.uri.utf8.count(where: { $0 == UInt8(ascii: "&") }) < Self.maxParameters,
-      let uri = URLComponents(string: head.uri), uri.path.isASCII
+      let uri = URLComponents(string: head.uri), uri.path.isASCII,
+      // Foundation reads a part whose escapes are not UTF-8 as empty.
+      [uri.percentEncodedPath, uri.percentEncodedQuery ?? ""].allSatisfy({
+        $0.removingPercentEncoding != nil
+      })
     else { return nil }
     let query = (uri.queryItems ?? []).map { (name: $0.name, value: $0.value ?? "") }
     guard query.allSatisfy({ $0.name.isASCII && $0.value.isASCII }) else { return nil }
