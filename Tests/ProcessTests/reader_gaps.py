@@ -134,6 +134,15 @@ def a_right_that_is_gone_for_a_moment_is_reported(workspace):
     equal([next(live), next(live)], [("orders-eu", "ACCESS_CHANGED", 1), ("orders-eu", 3)])
     equal(after(guest, during, "orders-*"), [("", "ACCESS_CHANGED", 1), ("orders-eu", 3)])
     equal([each[1] for each in after(guest, before, "orders-*") if each[0] != "orders-us"], [1, 2, 3], "who was away gets all")
+    live = events(guest.stream(logs=["d*", "orders-us"]))
+    equal([next(live), next(live)], [("orders-us", 0), ("orders-us", 1)])
+    change("p, nobody, default, consume\n", "default", True)
+    root.produce("default", b"0")
+    equal(next(live), ("default", 0), "a log that joins without earlier records causes no report")
+    for offset, rule in (2, ""), (3, "p, nobody, default, consume\n"):
+        change(rule, "default", bool(rule))
+        root.produce("orders-us", b"x")
+        equal([next(live), next(live)], [("default", "ACCESS_CHANGED", 1), ("orders-us", offset)])
 
 
 @check

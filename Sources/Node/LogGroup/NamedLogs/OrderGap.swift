@@ -27,7 +27,23 @@ package struct OrderGap: Sendable, Equatable {
   }
 }
 
+extension OrderReader.Logs {
+  package var labels: [LogLabel] { [.default] + named.all.map { LogLabel($0) } }
+}
+
 extension OrderReader {
+  /// Whether a log has, or may have had, records before `position`.
+  package func hasRecords(of label: LogLabel, before position: OrderPosition, _ logs: Logs)
+    throws(CommitLogError) -> Bool
+  {
+    let log = logs.named[id: label.id]
+    let offsets = log?.offsets ?? logs.offsets
+    guard offsets.contains(0) else { return offsets.lowerBound > 0 }
+    let first = if let log { log.start.index } else { try index(before: 1, of: nil) }
+    // `.max`: the first record was deleted a moment ago.
+    return first == .max || (first, 0) < (position.index, position.record)
+  }
+
   /// The deletions that `skipRemoved` and `read` would pass without a report. Call this before them, with the same `logs`.
   /// Afterwards `position` knows these deletions.
   /// - Parameter isWanted: gets the name of a log.

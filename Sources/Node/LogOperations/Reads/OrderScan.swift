@@ -90,7 +90,7 @@ struct OrderScan: Sendable {
       var gaps = try reader.gaps(at: &position, logs, deletions) {
         permitted.contains($0) || former.contains($0)
       }
-      gaps += permitted.gaps(since: former, at: position, logs.named)
+      gaps += try permitted.gaps(since: former, at: position, logs, reader)
       position.rights = permitted.fingerprint
       guard gaps.isEmpty else { return report(gaps, from: step.position, to: position) }
       if try reader.skipRemoved(&position, logs, isWanted) {

@@ -1,5 +1,5 @@
 import ClusterProtocol
-import LogAPI
+import CommitLog
 import LogGroup
 import LogState
 import Serving
@@ -29,24 +29,18 @@ struct PermittedLogs: Sendable {
   /// The logs that leave the read at `position`, and those that join it without their earlier records. Names only logs that
   /// the consumer may read now, or could read under `former`.
   func gaps(
-    since former: PermittedLogs, at position: OrderPosition, _ logs: LogTable
-  ) -> [OrderGap] {
+    since former: PermittedLogs, at position: OrderPosition, _ logs: OrderReader<LinuxDisk>.Logs,
+    _ reader: OrderReader<LinuxDisk>
+  ) throws(CommitLogError) -> [OrderGap] {
     guard position.rights != fingerprint else { return [] }
     // The position is from an earlier call, whose rules are not known.
     guard position.rights == former.fingerprint else { return [OrderGap(.accessChanged)] }
     var gaps: [OrderGap] = []
-    if contains(LogName.default) != former.contains(LogName.default) {
-      gaps.append(OrderGap(.accessChanged, log: LogName.default))
-    }
-    for log in logs.all {
+    for log in logs.labels {
       let wasPermitted = former.contains(log.name)
       guard wasPermitted != contains(log.name) else { continue }
-      let hasEarlierRecords =
-        log.offsets.lowerBound > 0 || !log.offsets.isEmpty && log.start.index < position.index
-        || log.start.index == position.index && position.record > 0
-      if wasPermitted || hasEarlierRecords {
-        gaps.append(OrderGap(.accessChanged, log: log.name, logID: log.id))
-      }
+      if !wasPermitted, try !reader.hasRecords(of: log, before: position, logs) { continue }
+      gaps.append(OrderGap(.accessChanged, log: log.name, logID: log.id))
     }
     return gaps
   }
