@@ -74,7 +74,7 @@ struct LogCommandsTests {
     config.expireIdleMs = 3_600_000
     (update.name, update.config) = ("orders", config)
     let (commands, limited) = (
-      server.core.commands, Requester("ann") { method, _ in method == .updateLog }
+      server.core.commands, Requester("ann") { action, _ in action == "configure" }
     )
     #expect(await reason { try await commands.run(update, by: limited) } == "ACL_DENIED")
     #expect(

@@ -37,27 +37,44 @@ package final class UnaryCall<Request: ProtobufMessage, Response: ProtobufMessag
 package final class AsyncCall: ServerCallHandler {
   /// Creates the serialized response to a serialized request.
   package typealias Answer = @Sendable (_ request: [UInt8]) async -> Result<[UInt8], Status>
+  /// Ends a call, on its event loop. If it does so later, it returns what to call if the call ends before.
+  package typealias Ending = @Sendable (ServerCall) -> (() -> Void)?
 
   private let doubt: UnknownOutcomeStatuses?
-  private let answer: Answer
+  private let answer: @Sendable (_ request: [UInt8]) async -> Ending
   private var work: Task<Void, Never>?
   private var withdraw: (() -> Void)?
   /// Returns what a request is about, so that the rules are checked for that; see `ServerCall.refusal(on:)`.
   package var object: (UnsafeRawBufferPointer) -> String? = { _ in nil }
-  /// May take over a call whose task has succeeded, to end it later without counting as a task. It then returns what to call
-  /// if the call ends before.
-  package var respond: ((_ request: [UInt8], _ response: [UInt8], ServerCall) -> (() -> Void)?)?
 
-  /// - Parameter doubt: statuses for a call that ends before its change is completed. nil: the call changes nothing.
-  package init(_ doubt: UnknownOutcomeStatuses? = nil, serialized answer: @escaping Answer) {
+  /// - Parameters:
+  ///   - doubt: statuses for a call that ends before its change is completed. nil: the call changes nothing.
+  ///   - answer: the task. Its result may keep the call open without counting as a task.
+  package init(
+    _ doubt: UnknownOutcomeStatuses?,
+    ending answer: @escaping @Sendable (_ request: [UInt8]) async -> Ending
+  ) {
     self.doubt = doubt
     self.answer = answer
+  }
+
+  package convenience init(
+    _ doubt: UnknownOutcomeStatuses? = nil, serialized answer: @escaping Answer
+  ) {
+    self.init(doubt, ending: { Self.ending(with: await answer($0)) })
   }
 
   package convenience init<Request: ProtobufMessage, Response: ProtobufMessage>(
     _ answer: @escaping @Sendable (Request) async -> Result<Response, Status>
   ) {
     self.init(serialized: { request in await Self.answer(request, answer) })
+  }
+
+  package static func ending(with result: Result<[UInt8], Status>) -> Ending {
+    { call in
+      call.finish(with: result)
+      return nil
+    }
   }
 
   /// Decodes a request, and serializes the response that `body` returns.
@@ -94,17 +111,10 @@ package final class AsyncCall: ServerCallHandler {
     let bound = NIOLoopBound((handler: self, call: call, done: done), eventLoop: call.eventLoop)
     work = Task { [answer] in
       // Many calls can end before their task begins.
-      let result = Task.isCancelled ? nil : await answer(request)
+      let ending = Task.isCancelled ? nil : await answer(request)
       bound.eventLoop.execute {
         let (handler, call, done) = bound.value
-        if case .success(let response)? = result, call.isOpen,
-          let cancel = handler.respond?(request, response, call)
-        {
-          handler.withdraw = cancel
-        } else if let result {
-          // `finish` has no effect if the call has already ended.
-          call.finish(with: result)
-        }
+        if call.isOpen, let cancel = ending?(call) { handler.withdraw = cancel }
         call.runFairly(done)
       }
     }

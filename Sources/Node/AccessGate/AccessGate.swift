@@ -200,18 +200,16 @@ package final class AccessGate: Sendable {
     }
   }
 
-  /// Whether a client of another server may perform an action on a log.
-  @Sendable package func permits(_ subject: String, action: String, on log: String) -> Bool {
-    Action(exactly: action).map { permits(subject, $0, on: log) } ?? false
+  /// Whether a client of another server may perform an action on a log or group; nil: on any one.
+  @Sendable package func permits(_ subject: String, action: String, on object: String?) -> Bool {
+    guard let action = Action(exactly: action) else { return false }
+    return object.map { permits(subject, action, on: $0) } ?? (reach(subject, action) != .none)
   }
 
   /// The names, and prefixes with their stars, for which a rule denies a client the action `cursor`.
   @Sendable package func cursorDenials(of subject: String) -> [String] {
     currentRules.deniedObjects(of: subject, .cursor)
   }
-
-  /// Whether a client has a right to any consumer group.
-  package func mayListGroups(_ subject: String) -> Bool { reach(subject, .group) != .none }
 
   /// Whether a client may create a log by appending to it.
   @Sendable package func mayCreate(_ subject: String, _ log: String) -> Bool {

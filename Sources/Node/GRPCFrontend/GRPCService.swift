@@ -138,7 +138,7 @@ package final class GRPCService: Sendable {
     let mayDelete =
       method == .updateLog ? call.authorization?.laterCheck(of: LogMethod.deleteLog.path) : check
     let requester = Requester(call.subject, mayForward: call.mayForward) { asked, log in
-      (asked == method ? check : mayDelete)?(log) ?? true
+      (asked == method.action ? check : mayDelete)?(log) ?? true
     }
     return AsyncCall(
       UnknownOutcomeStatuses(

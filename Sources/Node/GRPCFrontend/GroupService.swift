@@ -8,7 +8,7 @@ package import RPC
 /// The handlers of the gRPC service `log.v1.Groups`.
 package struct GroupService: Sendable {
   package typealias Rules =
-    @Sendable (_ subject: String, _ action: String, _ object: String) -> Bool
+    @Sendable (_ subject: String, _ action: String, _ object: String?) -> Bool
 
   /// See `RPCMethod.refusal`.
   let refusal: @Sendable (ServerCall) -> Status?
@@ -29,15 +29,16 @@ package struct GroupService: Sendable {
   {
     guard let method = GroupMethod(rawValue: call.method) else { return nil }
     return await result { () throws(OperationError) in
-      try await core.groups.run(method, call.request, by: caller(call.subject), mayForward: false)
+      try await core.groups.run(
+        method, call.request, by: requester(call.subject, mayForward: false))
     }
   }
 
   /// - Parameter isValid: whether the caller's access token is still accepted.
-  private func caller(_ subject: String, isValid: (@Sendable (String?) -> Bool)? = nil)
-    -> GroupCaller
-  {
-    GroupCaller(subject: subject) {
+  private func requester(
+    _ subject: String, mayForward: Bool, isValid: (@Sendable (String?) -> Bool)? = nil
+  ) -> Requester {
+    Requester(subject, mayForward: mayForward) {
       isValid?(nil) != false && permits(subject, $0, $1)
     } cursorDenials: {
       cursorDenials(subject)
@@ -49,26 +50,35 @@ package struct GroupService: Sendable {
     let changes = ![.heartbeat, .describe, .list].contains(method)
     // Other calls end with their token. A change goes on, as it may be stored already. WhoAmI needs only the token.
     let isValid = changes ? call.authorization?.laterCheck(of: LogMethod.whoAmI.path) : nil
-    let (core, mayForward) = (loop.core, call.mayForward)
-    let caller = caller(call.subject, isValid: isValid)
+    let groups = loop.core.groups
+    let caller = requester(call.subject, mayForward: call.mayForward, isValid: isValid)
+    if method == .heartbeat {
+      return AsyncCall(nil, ending: { await Self.heartbeat($0, groups, caller) })
+    }
     let doubt = UnknownOutcomeStatuses(
       atDeadline: .outcomeUnknownAtDeadline, whenStopping: .outcomeUnknownWhenStopping)
-    let handler = AsyncCall(
+    return AsyncCall(
       changes ? doubt : nil,
       serialized: { request in
         await result { () throws(OperationError) in
-          try await core.groups.run(method, request, by: caller, mayForward: mayForward)
+          try await groups.run(method, request, by: caller)
         }
       })
-    guard method == .heartbeat else { return handler }
-    handler.respond = { request, response, call in
-      guard let request = try? HeartbeatGroupRequest(serialized: request),
-        let answer = try? GroupAssignment(serialized: response)
-      else { return nil }
-      return core.assignments.wait(request, answer: answer, on: call.eventLoop) {
-        call.finish(with: $0.mapError { Status($0) })
+  }
+
+  private static func heartbeat(_ bytes: [UInt8], _ groups: GroupOperations, _ caller: Requester)
+    async -> AsyncCall.Ending
+  {
+    do throws(Status) {
+      let request = try bytes.withUnsafeBytes(HeartbeatGroupRequest.decoded).get()
+      let pending = try await result { () throws(OperationError) in
+        try await groups.heartbeat(request, original: bytes, by: caller)
+      }.get()
+      return { call in
+        pending.deliver(on: call.eventLoop) { call.finish(with: $0.mapError { Status($0) }) }
       }
+    } catch {
+      return AsyncCall.ending(with: .failure(error))
     }
-    return handler
   }
 }

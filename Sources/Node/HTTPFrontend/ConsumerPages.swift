@@ -7,19 +7,13 @@ import LogOperations
 /// Groups and cursors as JSON, for the page /ui and for scripts.
 extension HTTPFrontend {
   func consumers(_ reply: Reply, _ caller: Caller) {
-    let (prefix, viewer) = (reply.request.parameter("prefix") ?? "", viewer(caller))
+    let (prefix, viewer) = (reply.request.parameter("prefix") ?? "", gate.viewer(caller))
     let places: Range<Int>
     do { places = try reply.request.places() } catch { return reply.fail(error) }
     guard let service = service(reply) else { return }
-    reply.run { [gate, eventLoop = reply.eventLoop] () async throws(OperationError) in
-      let page = try await service.consumers(prefix, places: places, for: viewer, on: eventLoop) {
-        gate.permits(caller.subject, .listCursors, on: $0)
-      }
-      let seesGroups = gate.mayListGroups(caller.subject)
-      // An empty list would tell a caller without rights that nothing is stuck.
-      guard seesGroups || gate.permits(caller.subject, .listCursors, on: nil) else {
-        throw .aclDenied(subject: caller.subject, action: "describe", object: "*")
-      }
+    reply.run { [eventLoop = reply.eventLoop] () async throws(OperationError) in
+      let (page, seesGroups) = try await service.consumers(
+        prefix, places: places, for: viewer, on: eventLoop)
       var object = JSONObject()
       object.set("consumers", page.items.map(JSONObject.init(consumer:)))
       object.set("more", places.upperBound < page.total)
@@ -38,18 +32,10 @@ extension HTTPFrontend {
       return reply.fail(.badRequest("name must be that of a group, which has \(LogName.rule)"))
     }
     guard let service = service(reply) else { return }
-    reply.run { [request, viewer = viewer(caller)] () async throws(OperationError) in
+    reply.run { [request, viewer = gate.viewer(caller)] () async throws(OperationError) in
       JSONObject(details: try await service.core.groups.describe(request, by: viewer)).text
     } then: {
       reply.json($0)
-    }
-  }
-
-  private func viewer(_ caller: Caller) -> GroupCaller {
-    GroupCaller(subject: caller.subject) { [gate] in
-      gate.permits(caller.subject, action: $0, on: $1)
-    } cursorDenials: { [gate] in
-      gate.cursorDenials(of: caller.subject)
     }
   }
 }

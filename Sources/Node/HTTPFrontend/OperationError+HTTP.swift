@@ -111,7 +111,12 @@ extension AccessGate {
 
   func requester(_ caller: Caller) -> Requester {
     Requester(caller.subject) { [self] in
-      recheck(caller) == nil && permits(caller.subject, $0, on: $1)
+      recheck(caller) == nil && permits(caller.subject, action: $0, on: $1)
     }
+  }
+
+  /// For requests that change nothing. Does not verify the token again for each item of a list.
+  func viewer(_ caller: Caller) -> Requester {
+    Requester(caller.subject) { [self] in permits(caller.subject, action: $0, on: $1) }
   }
 }

@@ -44,12 +44,16 @@ extension LogService {
     }
   }
 
-  /// The groups that `caller` may list and the cursors of the logs that `permits` accepts, the most urgent first.
+  /// The groups and cursors that `caller` may list, the most urgent first. Checks the access rules.
   package func consumers(
-    _ prefix: String, places: Range<Int>, for caller: GroupCaller, on eventLoop: any EventLoop,
-    permits: @escaping @Sendable (_ log: String) -> Bool
-  ) async throws(OperationError) -> Ranking<ConsumerSummary> {
-    guard LogName.isPrefix(prefix) else { return Ranking(items: [], total: 0) }
+    _ prefix: String, places: Range<Int>, for caller: Requester, on eventLoop: any EventLoop
+  ) async throws(OperationError) -> (page: Ranking<ConsumerSummary>, seesGroups: Bool) {
+    let seesGroups = caller.permits("group", nil)
+    // An empty list would tell a caller without rights that nothing is stuck.
+    guard seesGroups || caller.mayCall(.listCursors, on: nil) else {
+      throw .aclDenied(subject: caller.subject, action: "describe", object: "*")
+    }
+    guard LogName.isPrefix(prefix) else { return (Ranking(items: [], total: 0), seesGroups) }
     var (request, groups) = (ListGroupsRequest(), [ConsumerSummary]())
     request.prefix = prefix
     while true {
@@ -61,11 +65,12 @@ extension LogService {
     let states = await core.runner.cursors()
     return try await inTurn(of: caller.subject, on: eventLoop) { [core, groups] in
       let cursors = states.compactMap { state -> ConsumerSummary? in
-        guard state.name.hasPrefix(prefix), let log = core.log(id: state.log), permits(log.name)
+        guard state.name.hasPrefix(prefix), let log = core.log(id: state.log),
+          caller.mayCall(.listCursors, on: log.name)
         else { return nil }
         return .cursor(CursorInfo(state, of: log.name, offsets: log.offsets))
       }
-      return Ranking(groups + cursors, places: places)
+      return (Ranking(groups + cursors, places: places), seesGroups)
     }
   }
 

@@ -23,8 +23,7 @@ package struct LogCommands: Sendable {
       () throws(OperationError) in
       try await command.run(on: core, by: rights)
     } decode: { response throws(OperationError) in
-      if let response = try? Request.Response(serialized: response) { return response }
-      throw OperationError(.outcomeUnknown(reason: "the leader's response is malformed"))
+      try decode(response: response)
     }
   }
 
@@ -52,7 +51,7 @@ package struct LogCommands: Sendable {
     guard let method = LogMethod(rawValue: call.method) else {
       throw OperationError(.unimplemented, "the leader's version does not know \(call.method)")
     }
-    let rights = Requester(call.subject) { permits(call.subject, $0, $1) }
+    let rights = Requester(call.subject) { _, log in permits(call.subject, method, log) }
       .rights(method, on: call.request.withUnsafeBytes(method.log))
     try rights.check()
     return try await runHere(method, call.request, by: rights)
@@ -127,6 +126,11 @@ package struct LogCommands: Sendable {
   private func servers(unless refusal: OperationError?) throws(OperationError) -> [UInt8] {
     if let refusal { throw refusal }
     return core.servers(includeLearners: true).serialized()
+  }
+
+  func decode<Response: ProtobufMessage>(response: [UInt8]) throws(OperationError) -> Response {
+    if let response = try? Response(serialized: response) { return response }
+    throw OperationError(.outcomeUnknown(reason: "the leader's response is malformed"))
   }
 
   func decode<Request: ProtobufMessage>(_ bytes: [UInt8]) throws(OperationError) -> Request {

@@ -7,7 +7,7 @@ import Synchronization
 
 /// Heartbeats that wait for their group's next generation. They wait on the server that the member has called, so they
 /// take no stream to the leader. Any thread.
-package final class AssignmentWatch: Sendable {
+final class AssignmentWatch: Sendable {
   private struct Waiter {
     let group: String
     /// What the member knows.
@@ -33,10 +33,7 @@ package final class AssignmentWatch: Sendable {
 
   init(_ runner: any GroupAccess) { self.runner = runner }
 
-  /// Passes the leader's answer to a heartbeat to `done`, or a newer one if that comes while the request may wait. Call this
-  /// on `eventLoop`.
-  /// - Returns: a function that ends the wait.
-  package func wait(
+  fileprivate func wait(
     _ request: HeartbeatGroupRequest, answer: GroupAssignment, on eventLoop: any EventLoop,
     then done: @escaping (Result<GroupAssignment, OperationError>) -> Void
   ) -> () -> Void {
@@ -98,5 +95,21 @@ package final class AssignmentWatch: Sendable {
       return .failure(OperationError(.fenced(nil), of: name))
     }
     return .success(GroupAssignment(of: answer.memberID, in: group))
+  }
+}
+
+/// The answer to a heartbeat, before its wait. That wait needs no task.
+package struct PendingAssignment: Sendable {
+  let watch: AssignmentWatch
+  let request: HeartbeatGroupRequest
+  let answer: GroupAssignment
+
+  /// Passes the leader's answer to `done`, or a newer one if that comes while the request may wait. Call this on `eventLoop`.
+  /// - Returns: a function that ends the wait.
+  package func deliver(
+    on eventLoop: any EventLoop,
+    to done: @escaping (Result<GroupAssignment, OperationError>) -> Void
+  ) -> () -> Void {
+    watch.wait(request, answer: answer, on: eventLoop, then: done)
   }
 }

@@ -8,64 +8,66 @@ import Protobuf
 
 /// One request about a group, on the leader: checks the caller's rights, reads what the coordinator needs from the disk, and
 /// submits the command.
-struct GroupChanges {
+package struct GroupChanges {
   /// A commit takes no further dead letters after this many bytes. The others fail once more.
   private static let maxLetterBytes = 4 << 20
 
   let core: LogServiceCore
   /// A valid name, for which the caller has the action `group`.
   let name: String
-  let caller: GroupCaller
+  let caller: Requester
 
-  func run(_ method: GroupMethod, _ request: [UInt8]) async throws(OperationError) -> [UInt8] {
-    guard core.runner.isLeader else { throw OperationError(core.runner.changeRefusal) }
-    let commands = core.commands
-    switch method {
-    case .join: return try await join(commands.decode(request)).serialized()
-    case .heartbeat:
-      let beat: HeartbeatGroupRequest = try commands.decode(request)
-      _ = try await group(of: beat.memberID)
-      // Without rights to check, it does not wait behind queued commands while its session runs out.
-      return try await assignment(
-        submit(.heartbeat(member: beat.memberID, busyMs: beat.busyMs), by: nil)
-      ).serialized()
-    case .commit:
-      let parsed = request.withUnsafeBytes { bytes in
-        Result { () throws(OperationError) in try ParsedCommit(bytes, core.validator) }
-      }
-      return try await commit(parsed.get()).serialized()
-    case .leave:
-      let leave: LeaveGroupRequest = try commands.decode(request)
-      if try await isMember(leave.memberID, of: find()) {
-        _ = try await submit(.leave(member: leave.memberID), by: caller.require([], in: name))
-      }
-      return LeaveGroupResponse().serialized()
-    case .create:
-      let create: CreateGroupRequest = try commands.decode(request)
-      let outcome = try await define(create.config, create.start, existing: find()) {
-        .create($0, ifNotExists: create.ifNotExists)
-      }
-      return try await info(outcome).serialized()
-    case .reset: return try await info(reset(commands.decode(request))).serialized()
-    case .skip: return try await info(skip(commands.decode(request))).serialized()
-    case .delete:
-      let group = try await existing()
-      let rights = try caller.require(
-        caller.rights(toHold: group.source, in: core.runner.logs.named), in: name)
-      _ = try await submit(.delete, to: group, by: rights)
-      return DeleteGroupResponse().serialized()
-    case .read, .describe, .list:
-      throw OperationError(.unimplemented, "\(method.path) changes nothing")
-    }
+  // MARK: Rights
+
+  /// What it takes to create or move a group with this source.
+  private func needs(toMove source: GroupSource) -> [Requester.Right] {
+    source.patterns.map { ("consume", $0) } + needs(toHold: source)
   }
 
-  private func needs(toMove source: GroupSource) -> [GroupCaller.Right] {
-    caller.rights(toMove: source, in: core.runner.logs.named)
+  /// A group is a cursor on each log of its source. Only a rule for a whole prefix matches it with its star, but others
+  /// may deny some of its logs. Takes time for each denial, not for each log.
+  private func needs(toHold source: GroupSource) -> [Requester.Right] {
+    func names(_ prefix: String, limit: Int) -> [String] {
+      core.logs(prefix, after: "", limit: limit) { _ in true }.map(\.name)
+    }
+    var objects = source.patterns
+    guard !source.prefixes.isEmpty else { return objects.map { ("cursor", $0) } }
+    for denied in caller.cursorDenials?() ?? names("", limit: .max) where source.contains(denied) {
+      if denied.hasSuffix("*") {
+        objects += names(String(denied.dropLast()), limit: 1)
+      } else if core.runner.logs.named.id(of: denied) != nil {
+        objects.append(denied)
+      }
+    }
+    return objects.map { ("cursor", $0) }
+  }
+
+  // MARK: Sessions
+
+  func heartbeat(_ request: HeartbeatGroupRequest) async throws(OperationError) -> GroupAssignment {
+    _ = try await group(of: request.memberID)
+    // Without rights to check, it does not wait behind queued commands while its session runs out.
+    return try await assignment(
+      submit(.heartbeat(member: request.memberID, busyMs: request.busyMs), by: nil))
+  }
+
+  func leave(_ request: LeaveGroupRequest) async throws(OperationError) -> LeaveGroupResponse {
+    if try await isMember(request.memberID, of: find()) {
+      _ = try await submit(.leave(member: request.memberID), by: caller.require([], in: name))
+    }
+    return LeaveGroupResponse()
   }
 
   // MARK: Creating and joining
 
-  private func join(_ request: JoinGroupRequest) async throws(OperationError) -> GroupAssignment {
+  func create(_ request: CreateGroupRequest) async throws(OperationError) -> GroupInfo {
+    let outcome = try await define(request.config, request.start, existing: find()) {
+      .create($0, ifNotExists: request.ifNotExists)
+    }
+    return try await info(outcome)
+  }
+
+  func join(_ request: JoinGroupRequest) async throws(OperationError) -> GroupAssignment {
     guard request.memberName.isEmpty || LogName.isValid(request.memberName) else {
       throw .invalid("member_name", "a member name has \(LogName.rule)")
     }
@@ -87,13 +89,13 @@ struct GroupChanges {
     var definition = try GroupDefinition(config ?? GroupConfig(), existing: existing)
     let logs = core.runner.logs.named
     var origin = definition.origin
-    origin.log = logs[origin.logs[0]]?.id ?? 0
+    origin.log = logs.id(of: origin.logs[0]) ?? 0
     let source = GroupSource(origin)
     let letters = [definition.settings.deadLetterLog, existing?.settings.deadLetterLog ?? ""].first
     { !$0.isEmpty }
     var needed = needs(toMove: source) + (letters.map { [("produce", $0)] } ?? [])
     try caller.require(needed, in: name)
-    func isMissing(_ log: String) -> Bool { !LogName.isDefault(log) && logs[log] == nil }
+    func isMissing(_ log: String) -> Bool { logs.id(of: log) == nil }
     if let letters, isMissing(letters) {
       guard !LogName.isReserved(letters), caller.permits("create", letters) else {
         throw .noSuchLog(letters, field: "config.dead_letter_log")
@@ -140,7 +142,8 @@ struct GroupChanges {
 
   // MARK: Commits
 
-  private func commit(_ parsed: ParsedCommit) async throws(OperationError) -> GroupAssignment {
+  func commit(_ request: SerializedCommit) async throws(OperationError) -> GroupAssignment {
+    let parsed = try request.parsed(by: core.validator)
     var commit = parsed.commit
     let group = try await group(of: commit.member)
     var needed = needs(toMove: group.source) + parsed.logs.map { ("produce", $0) }
@@ -190,16 +193,21 @@ struct GroupChanges {
 
   // MARK: Operators
 
-  private func reset(_ request: ResetGroupRequest) async throws(OperationError) -> GroupOutcome {
+  func delete() async throws(OperationError) -> DeleteGroupResponse {
+    let group = try await existing()
+    _ = try await submit(
+      .delete, to: group, by: caller.require(needs(toHold: group.source), in: name))
+    return DeleteGroupResponse()
+  }
+
+  func reset(_ request: ResetGroupRequest) async throws(OperationError) -> GroupInfo {
     let group = try await existing()
     let rights = try caller.require(needs(toMove: group.source), in: name)
     let (position, asOf) = try await position(of: request.start, in: group.source)
-    return try await submit(
-      .reset(position: position, asOf: asOf), to: group, by: rights)
+    return try await info(submit(.reset(position: position, asOf: asOf), to: group, by: rights))
   }
 
-  private func skip(_ request: SkipGroupRecordRequest) async throws(OperationError) -> GroupOutcome
-  {
+  func skip(_ request: SkipGroupRecordRequest) async throws(OperationError) -> GroupInfo {
     let group = try await existing()
     try caller.require(needs(toMove: group.source), in: name)
     guard request.slot < group.slots.count else {
@@ -221,9 +229,10 @@ struct GroupChanges {
         "no record blocks slot \(slot.slot), and it has none among the next \(SourceLookup.maxScanned) of the source",
         reason: "NOTHING_TO_SKIP")
     }
-    return try await submit(
+    let outcome = try await submit(
       .skip(slot: slot.slot, from: slot.position, to: found.position + 1), to: group,
       by: caller.require(needs(toMove: group.source) + [("cursor", found.log)], in: name))
+    return try await info(outcome)
   }
 
   // MARK: The coordinator

@@ -15,36 +15,66 @@ package struct GroupOperations: Sendable {
 
   let core: LogServiceCore
 
-  /// Runs a serialized request: here if this server leads or nothing changes, and otherwise on the leader.
+  /// Runs a command: here if this server leads, and otherwise on the leader.
+  /// - Parameter original: the command as its client has encoded it, with any fields that this version does not know.
+  package func run<Command: GroupCommand>(
+    _ command: Command, original: [UInt8]? = nil, by caller: Requester
+  ) async throws(OperationError) -> Command.Response {
+    try await anywhere(
+      command, original, by: caller, own: { $0 }, forwarded: core.commands.decode(response:))
+  }
+
+  /// Renews a member's session. The result waits for news if the request asks for that.
+  package func heartbeat(
+    _ request: HeartbeatGroupRequest, original: [UInt8]? = nil, by caller: Requester
+  ) async throws(OperationError) -> PendingAssignment {
+    let answer = try await run(request, original: original, by: caller)
+    return PendingAssignment(watch: core.assignments, request: request, answer: answer)
+  }
+
+  /// Runs a serialized request. The leader gets the same bytes, and its response is returned unchanged. A heartbeat does
+  /// not wait.
   package func run(
-    _ method: GroupMethod, _ request: [UInt8], by caller: GroupCaller, mayForward: Bool
+    _ method: GroupMethod, _ request: [UInt8], by caller: Requester
   ) async throws(OperationError) -> [UInt8] {
-    let commands = core.commands
-    if method == .describe {
-      return try await describe(commands.decode(request), by: caller).serialized()
+    func run(_ command: some GroupCommand) async throws(OperationError) -> [UInt8] {
+      try await anywhere(command, request, by: caller, own: { $0.serialized() }, forwarded: { $0 })
     }
-    if method == .list { return try await list(commands.decode(request), by: caller).serialized() }
-    if method == .commit { try ParsedCommit.checkSize(request.count) }
-    let name = request.withUnsafeBytes(Self.name) ?? ""
-    try Self.check(name)
-    let rights = try caller.require([], in: name)
-    try await requireLevel()
-    return try await commands.anywhere(method.path, request, mayForward: mayForward, rights) {
-      () throws(OperationError) in
-      try await GroupChanges(core: core, name: name, caller: caller).run(method, request)
-    } decode: {
-      $0
+    let commands = core.commands
+    switch method {
+    case .join: return try await run(commands.decode(request) as JoinGroupRequest)
+    case .heartbeat: return try await run(commands.decode(request) as HeartbeatGroupRequest)
+    case .commit: return try await run(SerializedCommit(request))
+    case .leave: return try await run(commands.decode(request) as LeaveGroupRequest)
+    case .create: return try await run(commands.decode(request) as CreateGroupRequest)
+    case .reset: return try await run(commands.decode(request) as ResetGroupRequest)
+    case .skip: return try await run(commands.decode(request) as SkipGroupRecordRequest)
+    case .delete: return try await run(commands.decode(request) as DeleteGroupRequest)
+    case .describe: return try await describe(commands.decode(request), by: caller).serialized()
+    case .list: return try await list(commands.decode(request), by: caller).serialized()
+    case .read: throw OperationError(.unimplemented, "\(method.path) changes nothing")
     }
   }
 
-  /// The group that a serialized request is about. It is the first field of all but `ListGroupsRequest`.
-  private static func name(in request: UnsafeRawBufferPointer) -> String? {
-    (try? DeleteGroupRequest(reading: request))?.group
+  private func anywhere<Command: GroupCommand, Response>(
+    _ command: Command, _ original: [UInt8]?, by caller: Requester,
+    own: (Command.Response) -> Response, forwarded: ([UInt8]) throws(OperationError) -> Response
+  ) async throws(OperationError) -> Response {
+    try Self.check(command.group)
+    let rights = try caller.require([], in: command.group)
+    try await requireLevel()
+    return try await core.commands.anywhere(
+      Command.method.path, original ?? command.serialized(), mayForward: caller.mayForward, rights,
+      here: { () throws(OperationError) in
+        guard core.runner.isLeader else { throw OperationError(core.runner.changeRefusal) }
+        return try await own(
+          command.run(GroupChanges(core: core, name: command.group, caller: caller)))
+      }, decode: forwarded)
   }
 
   /// Sees all changes that were acknowledged before the call.
   package func describe(
-    _ request: DescribeGroupRequest, by caller: GroupCaller
+    _ request: DescribeGroupRequest, by caller: Requester
   ) async throws(OperationError) -> GroupInfo {
     try Self.check(request.group)
     try caller.require([], in: request.group)
@@ -69,7 +99,7 @@ package struct GroupOperations: Sendable {
 
   /// Without a leader, lists the groups as this server knows them.
   package func list(
-    _ request: ListGroupsRequest, by caller: GroupCaller
+    _ request: ListGroupsRequest, by caller: Requester
   ) async throws(OperationError) -> ListGroupsResponse {
     for (field, text) in [("prefix", request.prefix), ("after", request.after)]
     where !LogName.isPrefix(text) {
@@ -101,7 +131,7 @@ package struct GroupOperations: Sendable {
     return all
   }
 
-  func details(of group: ConsumerGroup, for caller: GroupCaller) async -> GroupInfo {
+  func details(of group: ConsumerGroup, for caller: Requester) async -> GroupInfo {
     var info = await summary(of: group, for: caller.subject)
     let owned = Dictionary(group.slots.map { ($0.owner, UInt32(1)) }, uniquingKeysWith: +)
     info.members = group.members.map { state in

@@ -5,18 +5,11 @@ import Protobuf
 
 /// A valid `CommitGroupRequest`. Its records are copied once, and never decoded.
 struct ParsedCommit {
-  private static let maxBytes = 4 << 20
   private static let maxErrorBytes = 1_024
 
   private(set) var commit = GroupCommit(member: 0, steps: [])
   /// The logs to which it appends.
   private(set) var logs: [String] = []
-
-  static func checkSize(_ bytes: Int) throws(OperationError) {
-    guard bytes <= maxBytes else {
-      throw .invalid("appends", "\(bytes) bytes, the limit is \(maxBytes)")
-    }
-  }
 
   init(_ message: UnsafeRawBufferPointer, _ validator: RequestValidator) throws(OperationError) {
     var (progress, appends) = ([GroupProgress](), [UnsafeRawBufferPointer]())
