@@ -4843,7 +4843,7 @@ const ProtobufCMessageDescriptor raft__v1__level__descriptor =
   (ProtobufCMessageInit) raft__v1__level__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_start__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raft__v1__log_start__field_descriptors[4] =
 {
   {
     "offset",
@@ -4881,16 +4881,29 @@ static const ProtobufCFieldDescriptor raft__v1__log_start__field_descriptors[3] 
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "deleted_end",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogStart, deleted_end),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_start__field_indices_by_name[] = {
   2,   /* field[2] = cause */
+  3,   /* field[3] = deleted_end */
   1,   /* field[1] = index */
   0,   /* field[0] = offset */
 };
 static const ProtobufCIntRange raft__v1__log_start__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_start__descriptor =
 {
@@ -4900,7 +4913,7 @@ const ProtobufCMessageDescriptor raft__v1__log_start__descriptor =
   "Raft__V1__LogStart",
   "raft.v1",
   sizeof(Raft__V1__LogStart),
-  3,
+  4,
   raft__v1__log_start__field_descriptors,
   raft__v1__log_start__field_indices_by_name,
   1,  raft__v1__log_start__number_ranges,
@@ -5164,7 +5177,7 @@ const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor =
   (ProtobufCMessageInit) raft__v1__log_changes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[10] =
 {
   {
     "log",
@@ -5274,9 +5287,22 @@ static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[9]
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "deleted_end",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogChange, deleted_end),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_change__field_indices_by_name[] = {
   8,   /* field[8] = creator */
+  9,   /* field[9] = deleted_end */
   4,   /* field[4] = deletes */
   7,   /* field[7] = is_read */
   0,   /* field[0] = log */
@@ -5289,7 +5315,7 @@ static const unsigned raft__v1__log_change__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__log_change__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_change__descriptor =
 {
@@ -5299,7 +5325,7 @@ const ProtobufCMessageDescriptor raft__v1__log_change__descriptor =
   "Raft__V1__LogChange",
   "raft.v1",
   sizeof(Raft__V1__LogChange),
-  9,
+  10,
   raft__v1__log_change__field_descriptors,
   raft__v1__log_change__field_indices_by_name,
   1,  raft__v1__log_change__number_ranges,
@@ -5409,7 +5435,7 @@ const ProtobufCMessageDescriptor raft__v1__named_log_start__descriptor =
   (ProtobufCMessageInit) raft__v1__named_log_start__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__deletions__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raft__v1__deletions__field_descriptors[6] =
 {
   {
     "logs",
@@ -5459,17 +5485,43 @@ static const ProtobufCFieldDescriptor raft__v1__deletions__field_descriptors[4] 
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "trim_ends",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__Deletions, n_trim_ends),
+    offsetof(Raft__V1__Deletions, trim_ends),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "forgotten_of_groups",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__Deletions, n_forgotten_of_groups),
+    offsetof(Raft__V1__Deletions, forgotten_of_groups),
+    &raft__v1__deleted_log__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__deletions__field_indices_by_name[] = {
   1,   /* field[1] = forgotten */
+  5,   /* field[5] = forgotten_of_groups */
   0,   /* field[0] = logs */
   3,   /* field[3] = successors */
+  4,   /* field[4] = trim_ends */
   2,   /* field[2] = trims */
 };
 static const ProtobufCIntRange raft__v1__deletions__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raft__v1__deletions__descriptor =
 {
@@ -5479,14 +5531,14 @@ const ProtobufCMessageDescriptor raft__v1__deletions__descriptor =
   "Raft__V1__Deletions",
   "raft.v1",
   sizeof(Raft__V1__Deletions),
-  4,
+  6,
   raft__v1__deletions__field_descriptors,
   raft__v1__deletions__field_indices_by_name,
   1,  raft__v1__deletions__number_ranges,
   (ProtobufCMessageInit) raft__v1__deletions__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__deleted_log__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raft__v1__deleted_log__field_descriptors[7] =
 {
   {
     "id",
@@ -5560,6 +5612,18 @@ static const ProtobufCFieldDescriptor raft__v1__deleted_log__field_descriptors[6
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "last_record",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__DeletedLog, last_record),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__deleted_log__field_indices_by_name[] = {
   3,   /* field[3] = end_offset */
@@ -5567,12 +5631,13 @@ static const unsigned raft__v1__deleted_log__field_indices_by_name[] = {
   2,   /* field[2] = index */
   4,   /* field[4] = last_index */
   5,   /* field[5] = last_position */
+  6,   /* field[6] = last_record */
   1,   /* field[1] = name */
 };
 static const ProtobufCIntRange raft__v1__deleted_log__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raft__v1__deleted_log__descriptor =
 {
@@ -5582,14 +5647,14 @@ const ProtobufCMessageDescriptor raft__v1__deleted_log__descriptor =
   "Raft__V1__DeletedLog",
   "raft.v1",
   sizeof(Raft__V1__DeletedLog),
-  6,
+  7,
   raft__v1__deleted_log__field_descriptors,
   raft__v1__deleted_log__field_indices_by_name,
   1,  raft__v1__deleted_log__number_ranges,
   (ProtobufCMessageInit) raft__v1__deleted_log__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descriptors[12] =
+static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descriptors[13] =
 {
   {
     "id",
@@ -5735,12 +5800,25 @@ static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "last_record",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogState, last_record),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__named_log_state__field_indices_by_name[] = {
   5,   /* field[5] = bytes */
   3,   /* field[3] = created */
   11,   /* field[11] = creator */
   0,   /* field[0] = id */
+  12,   /* field[12] = last_record */
   7,   /* field[7] = last_time */
   8,   /* field[8] = max_timestamp */
   1,   /* field[1] = name */
@@ -5753,7 +5831,7 @@ static const unsigned raft__v1__named_log_state__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__named_log_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 12 }
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor =
 {
@@ -5763,7 +5841,7 @@ const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor =
   "Raft__V1__NamedLogState",
   "raft.v1",
   sizeof(Raft__V1__NamedLogState),
-  12,
+  13,
   raft__v1__named_log_state__field_descriptors,
   raft__v1__named_log_state__field_indices_by_name,
   1,  raft__v1__named_log_state__number_ranges,

@@ -164,21 +164,64 @@ def a_group_without_named_logs_survives_retention_and_restore(workspace):
     equal((slot.state.position, slot.error, len(slot.record.value)), (12, "last", MIB // 4))
 
 
-@check
-def handled_records_that_are_deleted_under_an_idle_member_are_no_loss(workspace):
-    _, node, client = single(workspace, *CREATING)
-    members = []
-    for name, log in ("within-entry", "in"), ("after-entry", "default"):
-        client.produce(log, b"0", b"1")
-        member = Group(client, name).join(log + "*", slots=1)
-        member.move(member.positions()[-1] + 1 if log == "in" else member.read().positions[0])
-        client.truncate(log, 2)
-        if (page := member.read()).should_commit:
-            member.move(page.positions[0])
-        equal(member.read().should_commit, False, "whether an idle member goes on committing")
-        members.append(member)
+def stopped_around(client, log, record):
+    """Two groups without members: one has handled this record of the log, the other only those before."""
+    groups = [Group(client, f"{log}-{name}").join(log + "*", slots=1) for name in ("handled", "missed")]
+    for group, passed in zip(groups, (1, 0), strict=True):
+        group.move(group.positions()[record] + passed)
+        group.call("LeaveGroup", member_id=group.own.member_id)
+    return [group.name for group in groups]
+
+
+def losses(client, names):
+    return [[(loss.log, loss.cause) for loss in Group(client, name).join().read().losses] for name in names]
+
+
+def only_unhandled_records_are_lost(workspace, by_retention):
+    cluster, node, client = single(workspace, *CREATING)
+    starts = {"default": 2 if by_retention else 4, "inside": 1, "between": 2, "emptied": 4, "deleted": 4}
+    for _ in range(2):
+        client.produce_all(*(request(log, b"a", b"b") for log in [*starts, "other"]))
+    groups = {log: stopped_around(client, log, start - 1) for log, start in starts.items()}
+    for log, start in starts.items():
+        if log == "deleted":
+            client.delete(log)
+        elif by_retention and start < 4:
+            client.update(log, retention_records=4 - start)
+            within(60, lambda log=log, start=start: client.offsets(log)[0] == start, "retention has moved the start")
+        else:
+            client.truncate(log, start)
     pack(client, node)
-    equal({member.name: list(member.read().losses) for member in members}, {member.name: [] for member in members})
+    client = restore(cluster, node)
+    expected = {log: [[], [(log, "LOG_DELETED" if log == "deleted" else "OFFSET_TRUNCATED")]] for log in starts}
+    equal({log: losses(client, names) for log, names in groups.items()}, expected)
+
+
+@check
+def a_stopped_group_loses_only_unhandled_records_to_requests(workspace):
+    only_unhandled_records_are_lost(workspace, by_retention=False)
+
+
+@check
+def a_stopped_group_loses_only_unhandled_records_to_retention(workspace):
+    only_unhandled_records_are_lost(workspace, by_retention=True)
+
+
+@check
+def forgotten_logs_are_a_loss_only_for_groups_that_missed_their_records(workspace):
+    cluster, node, client = single(workspace, *CREATING)
+    client.produce("in", b"0", b"1")
+    names = stopped_around(client, "in", 1)
+    client.produce("other", b"0")
+    for log in "in", "other":
+        client.delete(log)
+    for _ in range(32):
+        for method, message in (client.logs.CreateLog, pb.CreateLogRequest), (client.logs.DeleteLog, pb.DeleteLogRequest):
+            for call in [method.future(message(name=f"other-{number}"), timeout=60) for number in range(128)]:
+                call.result()
+    equal(losses(client, names), [[], [("", "LOG_DELETED")]], "in segments")
+    pack(client, node)
+    equal(losses(restore(cluster, node), names), [[], [("", "LOG_DELETED")]], "after packing")
 
 
 if __name__ == "__main__":

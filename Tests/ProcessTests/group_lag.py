@@ -11,7 +11,7 @@ import clusters
 import servers
 from checks import equal, true
 from consumer_groups import Group, step
-from logclient import Client
+from logclient import Client, request
 from packing import crc32c
 from stubs import log_pb2 as pb
 
@@ -60,6 +60,32 @@ def lag_is_zero_only_if_no_record_waits(cluster):
         write(client, log, keys)
         info = leave_behind(client, log, log, b"b").show()
         equal((info.lag, info.oldest_waiting_unix_nano > 0), (lag, lag > 0), log)
+
+
+@check
+def lag_over_many_logs_follows_appends_and_deletions(cluster):
+    client = Client(cluster.leader())
+    logs = [f"wide-{number}" for number in range(40)]
+    for log in *logs, "outside":
+        client.create(log)
+
+    def append(names):
+        client.produce_all(*(request(log, b"a", b"b") for log in [*names, "outside"]))
+
+    append(logs[:30])
+    groups = [Group(client, f"wide-{number}").join("wide-*", "wide-1*", slots=1) for number in range(2)]
+    groups[1].move(groups[1].show().end_position)
+    for change, lags in [
+        (lambda: None, [60, 0]),
+        (lambda: append(logs[20:]), [100, 40]),
+        (lambda: append(logs[20:]), [140, 80]),
+        (lambda: append(logs[:1]), [142, 82]),
+        (lambda: client.truncate("wide-20", 1), [141, 82]),
+        (lambda: client.truncate("wide-21", 3), [138, 81]),
+        (lambda: client.delete("wide-22"), [132, 77]),
+    ]:
+        change()
+        equal([group.show().lag for group in groups], lags)
 
 
 @check

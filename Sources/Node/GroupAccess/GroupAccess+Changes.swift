@@ -1,3 +1,4 @@
+import LogState
 import CommitLog
 import LogAPI
 package import LogGroup
@@ -10,7 +11,11 @@ extension GroupAccess {
     -> CommandOutcome
   {
     guard LogName.isDefault(name) else {
-      return await request(.changeLog(LogRequest(name, action, by: rights.subject)), by: rights)
+      var change = LogRequest(name, action, by: rights.subject)
+      if case .truncate(let offset) = action, !logs.groups.isEmpty, let named = logs.named[name] {
+        change.deletedEnd = (named.id, log.engine.deletedEnd(before: offset, of: named))
+      }
+      return await request(.changeLog(change), by: rights)
     }
     switch action {
     case .create(_, let ifNotExists): return ifNotExists ? .done : .refused(.log(.exists(name)))

@@ -60,8 +60,11 @@ extension GroupRunner {
 
   /// Removes all records before `offset`, which must not be greater than `committedEnd`.
   package func truncate(before offset: UInt64, by rights: CallRights?) async -> CommandOutcome {
-    await request(
-      .moveStart(replica.disk.logStart(at: offset, applied: status.appliedIndex)), by: rights)
+    var start = replica.disk.logStart(at: offset, applied: status.appliedIndex)
+    if !logs.groups.isEmpty, offset <= logs.defaultEnd {
+      start.deletedEnd = log.engine.deletedEnd(before: offset, of: nil)
+    }
+    return await request(.moveStart(start), by: rights)
   }
 
   /// Transfers leadership to `node` or, if `node` is nil, to the voter with the most complete log. Returns when another

@@ -3,6 +3,7 @@ package import CommitLog
 import GRPCWire
 package import GroupAccess
 import LogAPI
+import LogGroup
 package import LogState
 
 /// One log as of a committed entry. It hides that the default log is stored differently from the others.
@@ -25,6 +26,14 @@ package struct LogHandle: Sendable {
     if let named { offsets = group.available(named) } else { offsets = group.available }
     self.group = group
     self.named = named
+  }
+
+  /// The log as of `state`; nil if it does not exist there.
+  init?(id: UInt64, asOf state: CommittedLogs, in group: any GroupAccess) {
+    let named = state.named[id: id]
+    guard id == 0 || named != nil else { return nil }
+    self.init(named, in: group)
+    if id == 0 { offsets = min(offsets.lowerBound, state.defaultEnd)..<state.defaultEnd }
   }
 
   /// Stands for a log that is not looked up yet. It has no records.
@@ -69,6 +78,17 @@ package struct LogHandle: Sendable {
         try engine.offset(at: time, from: offsets.lowerBound, below: offsets.upperBound)
       }
     return (found?.offset ?? offsets.upperBound, found?.timestamp)
+  }
+
+  /// The first record in the entry `index` or a later one, and its entry; nil if there is none. May wait for the disk.
+  func first(fromEntry index: UInt64) throws(CommitLogError) -> (offset: UInt64, entry: UInt64)? {
+    let (engine, start) = (group.log.engine, offsets.lowerBound)
+    if let parts {
+      let part = try PartReader(engine).first(of: parts, from: start) { $1 >= index }
+      return part.map { (max(start, $0.header.baseOffset), $0.index) }
+    }
+    let offset = index == 0 ? start : try engine.firstOffset(of: nil, in: offsets, fromEntry: index)
+    return offset < offsets.upperBound ? (offset, try engine.lastIndex(before: offset) + 1) : nil
   }
 
   /// Reads records only to bring them into the page cache. Waits for the disk.

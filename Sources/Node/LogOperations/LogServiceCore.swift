@@ -18,6 +18,7 @@ package final class LogServiceCore: Sendable {
   let scans: FilteredScan
   let sourceWatch: SourceWatch
   let sharedChunks = SharedChunks()
+  let sharedSearches = SharedSearches()
   package let validator: RequestValidator
   /// Returns the current time in nanoseconds since 1970.
   package let clock: @Sendable () -> UInt64

@@ -11,12 +11,16 @@ package struct DeletionTable: Sendable {
     /// The log's id; 0 for the default log.
     let key: UInt64
     var index: UInt64
+    /// See `LogChange.deletedEnd`.
+    var end: UInt64
   }
 
   /// In the order of their deletion.
   private var logs: [DeletedLog] = []
   /// The highest `index` and `lastIndex` of the logs that have left `logs`.
   package private(set) var forgotten = DeletedLog()
+  /// The same for the sources of the groups that existed then, by their ids.
+  private var forgottenOfGroups: [UInt64: DeletedLog] = [:]
   private var trims = SortedTree<Trim>()
   /// The names in `logs`.
   package private(set) var names: Set<String> = []
@@ -32,8 +36,10 @@ package struct DeletionTable: Sendable {
     successors = Set(saved.successors)
     forgotten = saved.forgotten ?? DeletedLog()
     for place in stride(from: 0, to: saved.trims.count - 1, by: 2) {
-      noteTrim(of: saved.trims[place], in: saved.trims[place + 1])
+      let end = saved.trimEnds.dropFirst(place / 2).first ?? 0
+      noteTrim(of: saved.trims[place], in: saved.trims[place + 1], end: end)
     }
+    for summary in saved.forgottenOfGroups { forgottenOfGroups[summary.id] = summary }
   }
 
   /// The table in a checkpoint; nil if it is empty.
@@ -43,9 +49,11 @@ package struct DeletionTable: Sendable {
     saved.logs = logs
     saved.successors = successors.sorted()
     saved.forgotten = forgotten
+    saved.forgottenOfGroups = forgottenOfGroups.values.sorted { $0.id < $1.id }
     trims.scan {
       saved.trims.append($0.pointee.key)
       saved.trims.append($0.pointee.index)
+      saved.trimEnds.append($0.pointee.end)
     }
     return saved
   }
@@ -61,20 +69,31 @@ package struct DeletionTable: Sendable {
     return ids
   }
 
+  /// The `GroupPosition` after the last deleted record of an existing log; nil if it is not known.
+  package func deletedEnd(of id: UInt64) -> UInt64? {
+    trims[id].flatMap { $0.end == 0 ? nil : $0.end }
+  }
+
+  /// Stands for the deleted logs of a group's source whose names are forgotten.
+  package func forgotten(ofGroup id: UInt64) -> DeletedLog { forgottenOfGroups[id] ?? forgotten }
+
   /// - Parameter table: the logs before the change.
-  mutating func note(_ change: LogChange, of table: LogTable, in index: UInt64) {
+  mutating func note(
+    _ change: LogChange, of table: LogTable, _ groups: GroupTable, in index: UInt64
+  ) {
     if !change.name.isEmpty, names.contains(change.name) { successors.insert(change.log) }
     guard change.deletes || change.start != nil, let log = table[id: change.log] else { return }
     if change.deletes {
       noteDeletion(of: log, in: index)
+      if logs.count >= 2 * Self.keptLogs { forgetOlderHalf(groups) }
     } else if let start = change.start, start.offset > log.offsets.lowerBound {
-      noteTrim(of: log.id, in: index)
+      noteTrim(of: log.id, in: index, end: change.deletedEnd)
     }
   }
 
-  mutating func noteTrim(of id: UInt64, in index: UInt64) {
-    trims.insert(Trim(key: id, index: index))
-    trims.change(id) { $0.index = index }
+  mutating func noteTrim(of id: UInt64, in index: UInt64, end: UInt64) {
+    trims.insert(Trim(key: id, index: index, end: end))
+    trims.change(id) { ($0.index, $0.end) = (index, end) }
   }
 
   private mutating func noteDeletion(of log: NamedLog, in index: UInt64) {
@@ -88,13 +107,48 @@ package struct DeletionTable: Sendable {
     deleted.endOffset = log.offsets.upperBound
     deleted.lastIndex = log.parts.roots.last?.index ?? 0
     deleted.lastPosition = log.parts.roots.last?.position ?? 0
+    deleted.lastRecord = log.lastRecord
     logs.append(deleted)
-    guard logs.count >= 2 * Self.keptLogs else { return }
+  }
+
+  private mutating func forgetOlderHalf(_ groups: GroupTable) {
+    summarize(logs.prefix(Self.keptLogs), for: groups.all.filter { $0.source.log == nil })
     for old in logs.prefix(Self.keptLogs) {
       forgotten.index = old.index
       forgotten.lastIndex = max(forgotten.lastIndex, old.lastIndex)
     }
     logs.removeFirst(Self.keptLogs)
     names = Set(logs.map(\.name))
+  }
+
+  private mutating func summarize(_ old: ArraySlice<DeletedLog>, for groups: [ConsumerGroup]) {
+    let lengths = Set(groups.flatMap { $0.source.prefixes.map(\.utf8.count) })
+    var byPattern: [String: DeletedLog] = [:]
+    for log in old where !groups.isEmpty {
+      for pattern in [log.name] + lengths.map({ "\(log.name.prefix($0))*" }) {
+        byPattern[pattern, default: DeletedLog()].include(log)
+      }
+    }
+    var summaries: [UInt64: DeletedLog] = [:]
+    for group in groups {
+      var summary = DeletedLog()
+      summary.id = group.id
+      let all = [forgotten(ofGroup: group.id)] + group.source.patterns.compactMap { byPattern[$0] }
+      for log in all where log.index > group.startedAsOf { summary.include(log) }
+      summaries[group.id] = summary
+    }
+    forgottenOfGroups = summaries
+  }
+}
+
+extension DeletedLog {
+  /// The `GroupPosition` after the last record, or else after its entry.
+  package var end: UInt64 {
+    GroupPosition.of(index: lastRecord == 0 ? lastIndex + 1 : lastIndex, record: lastRecord)
+  }
+
+  fileprivate mutating func include(_ other: DeletedLog) {
+    index = max(index, other.index)
+    if other.end > end { (lastIndex, lastRecord) = (other.lastIndex, other.lastRecord) }
   }
 }

@@ -120,10 +120,10 @@ package struct LogTable: Sendable, Equatable {
   }
 
   /// Applies a part of the entry `index`.
-  package mutating func add(_ part: PartHeader, in index: UInt64) {
+  package mutating func add(_ part: PartHeader, in index: UInt64, lastRecord: UInt32 = 0) {
     if part.log != lastAdded { settle() } else if busy == nil { busy = logs[part.log] }
     lastAdded = part.log
-    update(part.log) { $0.add(part, in: index) }
+    update(part.log) { $0.add(part, in: index, lastRecord: lastRecord) }
   }
 
   /// Changes a log, if it exists, and the sums over all logs.

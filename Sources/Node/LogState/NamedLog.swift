@@ -37,6 +37,8 @@ package struct NamedLog: Keyed, Equatable {
   private var streamBox: StreamBox?
   /// Whether the settings limit what the log keeps. Stored here, so that a scan of all logs does not have to load `facts`.
   private var hasLimits: Bool
+  /// Number of records in the last part's entry, up to the end of that part; 0 if unknown.
+  private(set) var lastRecord: UInt32 = 0
   package private(set) var parts: PartTree
   /// Without records, only its offset and bytes have a meaning.
   package private(set) var start = NamedLogStart()
@@ -96,7 +98,8 @@ package struct NamedLog: Keyed, Equatable {
   }
 
   /// Adds the log's next part, which is in the entry `index`.
-  package mutating func add(_ part: PartHeader, in index: UInt64) {
+  package mutating func add(_ part: PartHeader, in index: UInt64, lastRecord: UInt32 = 0) {
+    self.lastRecord = lastRecord
     if offsets.isEmpty { start = NamedLogStart(part.baseOffset, in: part, of: index) }
     parts.add(part, in: index)
     // `bytesBefore` also counts a change that precedes the part in its entry.
@@ -162,6 +165,7 @@ extension NamedLog {
     start.offset = min(start.offset, parts.endOffset)
     start.bytes = min(start.bytes, totalBytes)
     lastTime = state.lastTime
+    lastRecord = state.lastRecord
     maxTimestamp = state.maxTimestamp
     streamBox = state.stream.map(StreamBox.init)
   }
@@ -185,5 +189,6 @@ extension NamedLog {
     }
     if let streamBox { writer.message(11, streamBox.state) }
     writer.string(12, facts.creator)
+    writer.varint(13, lastRecord)
   }
 }

@@ -67,7 +67,12 @@ package struct ReplicatedState: Sendable {
     case .data, .parts:
       if !entry.body.isEmpty { applyChanges(in: entry, skipsLogs: skipsParts) }
       if !skipsParts {
-        for part in entry.parts { logs.add(part, in: header.index) }
+        var records = UInt32(header.recordCount)
+        for part in entry.parts {
+          records &+= UInt32(part.recordCount)
+          logs.add(
+            part, in: header.index, lastRecord: featureLevel >= FeatureLevel.groups ? records : 0)
+        }
       }
       guard header.producerID != 0 else { return }
       let (log, baseOffset, count) = entry.producerRequests
@@ -86,7 +91,7 @@ package struct ReplicatedState: Sendable {
     case .logStart:
       guard let entry = try? LogStart(serialized: entry.body) else { return }
       if featureLevel >= FeatureLevel.deletions, entry.offset > start.offset {
-        deletions.noteTrim(of: 0, in: header.index)
+        deletions.noteTrim(of: 0, in: header.index, end: entry.deletedEnd)
       }
       if mutant == .logStartMovesBack { start = entry }
       if entry.isBeyond(start) {
@@ -134,7 +139,7 @@ package struct ReplicatedState: Sendable {
     if !groups.isEmpty { groups.removeAll(of: Set(all.changes.filter(\.deletes).map(\.log))) }
     for change in all.changes {
       if featureLevel >= FeatureLevel.deletions {
-        deletions.note(change, of: logs, in: entry.header.index)
+        deletions.note(change, of: logs, groups, in: entry.header.index)
       }
       logs.apply(change, in: entry.header.index, at: entry.header.logTime)
       if change.deletes { cursors.removeAll(of: change.log) }

@@ -880,10 +880,14 @@ struct  Raft__V1__LogStart
    */
   uint64_t index;
   Raft__V1__LogStartCause cause;
+  /*
+   * the group position after the last deleted record; 0 if unknown, and below feature level 6
+   */
+  uint64_t deleted_end;
 };
 #define RAFT__V1__LOG_START__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_start__descriptor) \
-    , 0, 0, RAFT__V1__LOG_START_CAUSE__LOG_START_CAUSE_UNSPECIFIED }
+    , 0, 0, RAFT__V1__LOG_START_CAUSE__LOG_START_CAUSE_UNSPECIFIED, 0 }
 
 
 struct  Raft__V1__LogSettings__LabelsEntry
@@ -987,10 +991,14 @@ struct  Raft__V1__LogChange
    * subject that has created it; needs feature level 6
    */
   char *creator;
+  /*
+   * with start: the group position after the last deleted record; 0 if unknown, and below feature level 6
+   */
+  uint64_t deleted_end;
 };
 #define RAFT__V1__LOG_CHANGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_change__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, NULL, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+    , 0, (char *)protobuf_c_empty_string, NULL, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -1054,10 +1062,20 @@ struct  Raft__V1__Deletions
    */
   size_t n_successors;
   uint64_t *successors;
+  /*
+   * for each log in trims: the group position after its last deleted record, or 0
+   */
+  size_t n_trim_ends;
+  uint64_t *trim_ends;
+  /*
+   * like forgotten, for the source of the group with the id
+   */
+  size_t n_forgotten_of_groups;
+  Raft__V1__DeletedLog **forgotten_of_groups;
 };
 #define RAFT__V1__DELETIONS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__deletions__descriptor) \
-    , 0,NULL, NULL, 0,NULL, 0,NULL }
+    , 0,NULL, NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL }
 
 
 struct  Raft__V1__DeletedLog
@@ -1078,10 +1096,14 @@ struct  Raft__V1__DeletedLog
    * byte position of that part in the entry's frame
    */
   uint32_t last_position;
+  /*
+   * number of records in the last part's entry, up to the end of that part; 0 if unknown
+   */
+  uint32_t last_record;
 };
 #define RAFT__V1__DELETED_LOG__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__deleted_log__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0 }
 
 
 struct  Raft__V1__NamedLogState
@@ -1118,10 +1140,14 @@ struct  Raft__V1__NamedLogState
    * subject that has created it; needs feature level 6
    */
   char *creator;
+  /*
+   * number of records in the last part's entry, up to the end of that part; 0 if unknown
+   */
+  uint32_t last_record;
 };
 #define RAFT__V1__NAMED_LOG_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__named_log_state__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, NULL, 0, NULL, 0, 0, 0, 0, 0,NULL, NULL, (char *)protobuf_c_empty_string }
+    , 0, (char *)protobuf_c_empty_string, NULL, 0, NULL, 0, 0, 0, 0, 0,NULL, NULL, (char *)protobuf_c_empty_string, 0 }
 
 
 /*

@@ -10,6 +10,10 @@ package struct Deletions: ProtobufMessage {
   package var trims: [UInt64] = []
   /// The ids of the logs that were created with the name of a deleted one.
   package var successors: [UInt64] = []
+  /// For each log in `trims`: the group position after its last deleted record, or 0.
+  package var trimEnds: [UInt64] = []
+  /// Like `forgotten`, for the source of the group with the `id`.
+  package var forgottenOfGroups: [DeletedLog] = []
 
   package init() {}
 
@@ -19,6 +23,8 @@ package struct Deletions: ProtobufMessage {
     FieldDescription(2, "forgotten", .message, of: "raft.v1.DeletedLog"),
     FieldDescription(3, "trims", .uint64, repeated: true),
     FieldDescription(4, "successors", .uint64, repeated: true),
+    FieldDescription(5, "trim_ends", .uint64, repeated: true),
+    FieldDescription(6, "forgotten_of_groups", .message, of: "raft.v1.DeletedLog", repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -32,6 +38,10 @@ package struct Deletions: ProtobufMessage {
       case .varint(4): successors.append(try reader.varint())
       case .length(4):
         try reader.packed { number throws(ProtobufError) in successors.append(try number.varint()) }
+      case .varint(5): trimEnds.append(try reader.varint())
+      case .length(5):
+        try reader.packed { number throws(ProtobufError) in trimEnds.append(try number.varint()) }
+      case .length(6): try reader.message(appendingTo: &forgottenOfGroups)
       default: try reader.skip(tag)
       }
     }
@@ -42,6 +52,8 @@ package struct Deletions: ProtobufMessage {
     writer.message(2, forgotten)
     writer.packed(3, trims) { $0.rawVarint($1) }
     writer.packed(4, successors) { $0.rawVarint($1) }
+    writer.packed(5, trimEnds) { $0.rawVarint($1) }
+    writer.messages(6, forgottenOfGroups)
   }
 }
 
@@ -56,6 +68,8 @@ package struct DeletedLog: ProtobufMessage {
   package var lastIndex: UInt64 = 0
   /// Byte position of that part in the entry's frame.
   package var lastPosition: UInt32 = 0
+  /// Number of records in the last part's entry, up to the end of that part; 0 if unknown.
+  package var lastRecord: UInt32 = 0
 
   package init() {}
 
@@ -67,6 +81,7 @@ package struct DeletedLog: ProtobufMessage {
     FieldDescription(4, "end_offset", .uint64),
     FieldDescription(5, "last_index", .uint64),
     FieldDescription(6, "last_position", .uint32),
+    FieldDescription(7, "last_record", .uint32),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -78,6 +93,7 @@ package struct DeletedLog: ProtobufMessage {
       case .varint(4): endOffset = try reader.varint()
       case .varint(5): lastIndex = try reader.varint()
       case .varint(6): lastPosition = try reader.uint32()
+      case .varint(7): lastRecord = try reader.uint32()
       default: try reader.skip(tag)
       }
     }
@@ -90,5 +106,6 @@ package struct DeletedLog: ProtobufMessage {
     writer.varint(4, endOffset)
     writer.varint(5, lastIndex)
     writer.varint(6, lastPosition)
+    writer.varint(7, lastRecord)
   }
 }

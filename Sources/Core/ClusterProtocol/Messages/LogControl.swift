@@ -13,6 +13,8 @@ package struct LogStart: ProtobufMessage, Equatable {
   package var index: UInt64 = 0
   /// Raw value of `Cause`. Later versions may send values that are not listed there.
   package var cause: Int32 = 0
+  /// The group position after the last deleted record; 0 if unknown, and below feature level 6.
+  package var deletedEnd: UInt64 = 0
 
   package init() {}
 
@@ -29,6 +31,7 @@ package struct LogStart: ProtobufMessage, Equatable {
   package static let fields = [
     FieldDescription(1, "offset", .uint64), FieldDescription(2, "index", .uint64),
     FieldDescription(3, "cause", .enum, of: "raft.v1.LogStartCause"),
+    FieldDescription(4, "deleted_end", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -37,6 +40,7 @@ package struct LogStart: ProtobufMessage, Equatable {
       case .varint(1): offset = try reader.varint()
       case .varint(2): index = try reader.varint()
       case .varint(3): cause = try reader.int32()
+      case .varint(4): deletedEnd = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -46,6 +50,7 @@ package struct LogStart: ProtobufMessage, Equatable {
     writer.varint(1, offset)
     writer.varint(2, index)
     writer.signed(3, cause)
+    writer.varint(4, deletedEnd)
   }
 }
 

@@ -48,6 +48,8 @@ package struct LogChange: ProtobufMessage, Equatable {
   package var isRead = false
   /// The subject that has created it; empty below feature level 6. Set only with `name`.
   package var creator = ""
+  /// With `start`: the group position after the last deleted record; 0 if unknown, and below feature level 6.
+  package var deletedEnd: UInt64 = 0
 
   package init() {}
 
@@ -64,6 +66,7 @@ package struct LogChange: ProtobufMessage, Equatable {
     FieldDescription(7, "order", .string),
     FieldDescription(8, "is_read", .bool),
     FieldDescription(9, "creator", .string),
+    FieldDescription(10, "deleted_end", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -78,6 +81,7 @@ package struct LogChange: ProtobufMessage, Equatable {
       case .length(7): order = try reader.string(field: 7)
       case .varint(8): isRead = try reader.bool()
       case .length(9): creator = try reader.string(field: 9)
+      case .varint(10): deletedEnd = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -93,6 +97,7 @@ package struct LogChange: ProtobufMessage, Equatable {
     writer.string(7, order)
     writer.bool(8, isRead)
     writer.string(9, creator)
+    writer.varint(10, deletedEnd)
   }
 }
 
@@ -164,6 +169,8 @@ package struct NamedLogState: ProtobufMessage, Equatable {
   package var stream: StreamState?
   /// The subject that has created it; empty below feature level 6.
   package var creator = ""
+  /// Number of records in the last part's entry, up to the end of that part; 0 if unknown.
+  package var lastRecord: UInt32 = 0
 
   package init() {}
 
@@ -181,6 +188,7 @@ package struct NamedLogState: ProtobufMessage, Equatable {
     FieldDescription(10, "roots", .uint64, repeated: true),
     FieldDescription(11, "stream", .message, of: "raft.v1.StreamState"),
     FieldDescription(12, "creator", .string),
+    FieldDescription(13, "last_record", .uint32),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -200,6 +208,7 @@ package struct NamedLogState: ProtobufMessage, Equatable {
       case .length(10):
         try reader.packed { number throws(ProtobufError) in roots.append(try number.varint()) }
       case .length(12): creator = try reader.string(field: 12)
+      case .varint(13): lastRecord = try reader.uint32()
       default: try reader.skip(tag)
       }
     }
@@ -218,5 +227,6 @@ package struct NamedLogState: ProtobufMessage, Equatable {
     writer.packed(10, roots) { $0.rawVarint($1) }
     writer.message(11, stream)
     writer.string(12, creator)
+    writer.varint(13, lastRecord)
   }
 }

@@ -18,6 +18,8 @@ package struct LogRequest: Sendable {
   package let name: String
   package let action: Action
   let subject: String
+  /// For a truncation: `LogChange.deletedEnd`, and the id of the log in which it was looked up.
+  package var deletedEnd: (log: UInt64, position: UInt64)?
 
   package init(_ name: String, _ action: Action, by subject: String = "") {
     self.name = name
@@ -52,7 +54,10 @@ package struct LogRequest: Sendable {
       guard offset <= log.offsets.upperBound else {
         throw .beyondEnd(offset: offset, offsets: log.offsets)
       }
-      if offset > log.offsets.lowerBound { change.start = NamedLogStart(roughly: offset) }
+      if offset > log.offsets.lowerBound {
+        change.start = NamedLogStart(roughly: offset)
+        if let deletedEnd, deletedEnd.log == log.id { change.deletedEnd = deletedEnd.position }
+      }
     case .delete: change.deletes = true
     }
     if settings != log.settings { change.settings = settings }

@@ -5,7 +5,7 @@ import Raft
 
 /// A change that retention proposes for a named log, and the settings from which it follows.
 package struct LogTrim: Sendable {
-  let change: LogChange
+  var change: LogChange
   let settings: LogSettings
   /// If the log is deleted because it is idle: the last entry that has used it.
   let lastUse: UInt64?

@@ -35,7 +35,7 @@ extension ReplicaDisk {
     let run = addingGroupHolds(to: run)
     if run.bytesToRelease > 0, let released = try releaseHolds(run) { return released }
     let (start, trims) = (try nextStart(run), try trims(run))
-    return start == nil && trims.isEmpty ? .nothing : .moveStarts(start, trims, run.basis)
+    return start == nil && trims.isEmpty ? .nothing : proposal(start, trims, of: run)
   }
 
   /// Where the default log has to start, and which entries can go; nil if that has not changed.

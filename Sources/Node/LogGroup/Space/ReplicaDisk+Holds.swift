@@ -33,7 +33,7 @@ extension ReplicaDisk {
       var after = run
       after.start = chosen ?? run.start
       for trim in trims { after.logs.apply(trim.change, in: run.applied, at: 0) }
-      if try freesSpace(after, since: run) { return .moveStarts(chosen, trims, run.basis) }
+      if try freesSpace(after, since: run) { return proposal(chosen, trims, of: run) }
     }
     return nil
   }

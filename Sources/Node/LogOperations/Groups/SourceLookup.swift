@@ -21,45 +21,32 @@ struct SourceLookup {
   let source: GroupSource
   let runner: any GroupAccess
   let state: CommittedLogs
+  var searches: SharedSearches?
 
   private var engine: LogEngine<LinuxDisk> { runner.log.engine }
 
-  /// The logs of the source; nil stands for the default log.
-  private var logs: [NamedLog?] {
-    (source.contains(GroupSource.defaultLog) ? [nil] : []) + source.logs(in: state.named)
-  }
+  private func log(id: UInt64) -> LogHandle? { LogHandle(id: id, asOf: state, in: runner) }
 
-  private func offsets(_ log: NamedLog?) -> Range<UInt64> {
-    log.map { runner.available($0) } ?? min(
-      runner.available.lowerBound, state.defaultEnd)..<state.defaultEnd
-  }
+  /// Nil for a source of several logs, and if the log is deleted.
+  private var onlyLog: LogHandle? { source.log.flatMap(log(id:)) }
 
   var end: UInt64 {
-    guard let id = source.log else { return GroupPosition.of(index: state.index + 1) }
-    return id == 0 ? state.defaultEnd : state.named[id: id]?.offsets.upperBound ?? 0
+    source.log == nil ? GroupPosition.of(index: state.index + 1) : onlyLog?.offsets.upperBound ?? 0
   }
 
   /// A position before the oldest record.
   func start() throws(CommitLogError) -> UInt64 {
-    guard source.log == nil else { return logs.first.map { offsets($0).lowerBound } ?? 0 }
-    var first = state.index + 1
-    for log in logs where !offsets(log).isEmpty {
-      first = min(first, try entry(of: offsets(log).lowerBound, in: log))
-    }
-    return GroupPosition.of(index: first)
+    guard source.log == nil else { return onlyLog?.offsets.lowerBound ?? 0 }
+    return try rest(fromEntry: 0).start
   }
 
   /// The position of the first record at or after a time. For several logs, the time of the append counts.
   func position(at time: UInt64) throws(CommitLogError) -> UInt64 {
-    guard source.log != nil, let log = logs.first else {
+    guard let log = onlyLog else {
       let found = try engine.index(atLogTime: time).map { GroupPosition.of(index: $0) }
       return max(try start(), min(end, found ?? .max))
     }
-    let first = offsets(log).lowerBound
-    guard let log else {
-      return try engine.offset(at: time, from: first, below: end)?.offset ?? end
-    }
-    return try PartReader(engine).offset(at: time, of: log.parts, from: first)?.offset ?? end
+    return try log.offset(at: time).offset
   }
 
   /// Nil if no record of the source is there, or if it is deleted.
@@ -87,28 +74,62 @@ struct SourceLookup {
       first = max(position, try start())
       count = end - min(end, first)
     } else {
-      let index = GroupPosition.index(position)
+      (count, first) = try rest(fromEntry: GroupPosition.index(position) + 1)
       try forEachRun(from: position) { _, run, start in
         (count, first) = (count + UInt64(run.count), min(first, start))
-      }
-      for log in logs {
-        let all = offsets(log)
-        let offset = try engine.firstOffset(of: log, in: all, fromEntry: index + 1)
-        guard offset < all.upperBound else { continue }
-        count += all.upperBound - offset
-        if let log, log.start.index >= GroupPosition.index(first) { continue }
-        first = min(first, GroupPosition.of(index: try entry(of: offset, in: log)))
       }
     }
     guard first < end else { return (count, 0) }
     return (count, try records(from: first, limit: 1).found.first?.record.timestamp ?? 0)
   }
 
-  private func entry(of offset: UInt64, in log: NamedLog?) throws(CommitLogError) -> UInt64 {
-    guard let log else { return try engine.lastIndex(before: offset) + 1 }
-    if offset == log.start.offset, !log.start.isRough { return log.start.index }
-    return try PartReader(engine).first(of: log.parts, from: offset) { _, _ in true }?.index
-      ?? state.index
+  /// For several logs: the number of records from the entry `index` on, and the position of the first entry with one, or
+  /// else the end. Searches only the logs that may have records on both sides.
+  private func rest(fromEntry index: UInt64) throws(CommitLogError) -> (
+    records: UInt64, start: UInt64
+  ) {
+    var (count, first) = (UInt64(0), state.index + 1)
+    let kept = engine.firstKeptIndex
+    var divided: [SharedSearches.Log] = []
+    source.scan(state.named, fromEntry: index) { log in
+      let (start, offsets) = (log.pointee.start, log.pointee.offsets)
+      count += UInt64(offsets.count)
+      if start.index >= max(index, kept), !start.isRough {
+        first = min(first, start.index)
+      } else {
+        divided.append(.init(id: log.pointee.id, offsets: offsets))
+      }
+    }
+    // The table of named logs lacks this one.
+    if source.contains(LogLabel.default.name), let log = log(id: LogLabel.default.id),
+      let found = try log.first(fromEntry: index)
+    {
+      (count, first) = (count + (log.offsets.upperBound - found.offset), min(first, found.entry))
+    }
+    let found = try search(divided, fromEntry: index, kept: kept)
+    return (count - found.recordsBefore, GroupPosition.of(index: min(first, found.firstEntry)))
+  }
+
+  private func search(
+    _ logs: [SharedSearches.Log], fromEntry index: UInt64, kept: UInt64
+  ) throws(CommitLogError) -> SharedSearches.Outcome {
+    var outcome = SharedSearches.Outcome()
+    guard !logs.isEmpty else { return outcome }
+    let key = SharedSearches.Key(logs, index: index, firstKept: kept)
+    if let known = searches?.outcome(of: key) { return known }
+    var isFinal = true
+    for divided in logs {
+      let found = try log(id: divided.id)?.first(fromEntry: index)
+      outcome.recordsBefore +=
+        (found?.offset ?? divided.offsets.upperBound) - divided.offsets.lowerBound
+      if let found {
+        outcome.firstEntry = min(outcome.firstEntry, found.entry)
+      } else {
+        isFinal = false
+      }
+    }
+    if isFinal { searches?.add(outcome, of: key) }
+    return outcome
   }
 
   /// Some records from a position before the end on: at most those of one entry. Without a limit, `next` follows them.
@@ -116,9 +137,9 @@ struct SourceLookup {
     from position: UInt64, limit: Int
   ) throws(CommitLogError) -> (found: [Found], next: UInt64) {
     var found: [Found] = []
-    func add(_ log: NamedLog?, _ run: RecordRun, _ start: UInt64) {
+    func add(_ log: LogHandle, _ run: RecordRun, _ start: UInt64) {
       guard found.count < limit else { return }
-      let name = log?.name ?? GroupSource.defaultLog
+      let name = log.name
       let logSlot = source.slot(ofLog: name)
       for (place, record) in run.prefix(maxRecords: limit, maxBytes: .max).decoded.enumerated() {
         let slot = record.key.withUnsafeBytes {
@@ -131,28 +152,28 @@ struct SourceLookup {
       try forEachRun(from: position, add)
       return (found, GroupPosition.of(index: GroupPosition.index(position) + 1))
     }
-    guard let log = logs.first, offsets(log).contains(position) else { return ([], end) }
+    guard let log = onlyLog, log.offsets.contains(position) else { return ([], end) }
     var cursor = LogCursor(nextOffset: position)
     _ = try LogReader(log: runner.log).read(
-      &cursor, of: log?.parts, limit: end, maxRecords: limit, maxBytes: 1 << 20, mayBlock: true
+      &cursor, of: log.parts, limit: end, maxRecords: limit, maxBytes: 1 << 20, mayBlock: true
     ) { add(log, $0, $0.firstOffset) }
     return (found, position + UInt64(found.count))
   }
 
   /// For several logs: passes the source's live records in the entry of a position to `body`, from that position on.
   private func forEachRun(
-    from position: UInt64, _ body: (NamedLog?, RecordRun, _ start: UInt64) -> Void
+    from position: UInt64, _ body: (LogHandle, RecordRun, _ start: UInt64) -> Void
   ) throws(CommitLogError) {
     let index = GroupPosition.index(position)
     guard index >= engine.firstKeptIndex else { return }
     let pieces = try PieceReader(engine).read(index...index) { part in
-      (part.log == 0 ? GroupSource.defaultLog : state.named[id: part.log]?.name).map(
-        source.contains) ?? false
+      state.named.name(of: part.log).map(source.contains) ?? false
     }
     _ = pieces.allSatisfy { piece, bytes in
-      let (log, run) = (state.named[id: piece.part.log], piece.records(in: bytes))
+      guard let log = log(id: piece.part.log) else { return true }
+      let run = piece.records(in: bytes)
       let start = GroupPosition.of(index: index, record: piece.recordsBefore)
-      let deleted = max(offsets(log).lowerBound, run.firstOffset) - run.firstOffset
+      let deleted = max(log.offsets.lowerBound, run.firstOffset) - run.firstOffset
       let passed = max(deleted, max(position, start) - start)
       if passed < run.count { body(log, run.dropFirst(Int(passed)), start + passed) }
       return true
@@ -166,10 +187,13 @@ extension LogServiceCore {
     in source: GroupSource, for subject: String,
     _ work: @escaping @Sendable (SourceLookup) throws(CommitLogError) -> Value
   ) async throws(OperationError) -> Value {
-    let result = await coldReads.run(for: subject) { [runner] () -> Result<Value, CommitLogError> in
+    let result = await coldReads.run(for: subject) {
+      [runner, sharedSearches] () -> Result<Value, CommitLogError> in
       func attempt() -> Result<Value, CommitLogError> {
         Result { () throws(CommitLogError) in
-          try work(SourceLookup(source: source, runner: runner, state: runner.logs))
+          try work(
+            SourceLookup(
+              source: source, runner: runner, state: runner.logs, searches: sharedSearches))
         }
       }
       let result = attempt()

@@ -33,18 +33,31 @@ package final class GroupSource: Sendable, Equatable {
     prefixes.contains { name.hasPrefix($0) } || names.contains(name)
   }
 
-  /// The named logs of the source that exist, each once.
-  package func logs(in table: LogTable) -> [NamedLog] {
-    if let log { return table[id: log].map { [$0] } ?? [] }
+  /// Passes each named log of the source that has records in the entry `index` or later to `body`, once.
+  package func scan(
+    _ table: LogTable, fromEntry index: UInt64, _ body: (UnsafePointer<NamedLog>) -> Void
+  ) {
+    func isRecent(_ log: UnsafePointer<NamedLog>) -> Bool {
+      log.pointee.parts.roots.last?.index ?? 0 >= index && !log.pointee.offsets.isEmpty
+    }
+    guard let few = fewLogs(in: table) else {
+      return table.scan { if isRecent($0), contains($0.pointee.name) { body($0) } }
+    }
+    for log in few { withUnsafePointer(to: log) { if isRecent($0) { body($0) } } }
+  }
+
+  /// The source's named logs; nil if they are so many that a scan of the table is faster than a search by name.
+  private func fewLogs(in table: LogTable) -> [NamedLog]? {
     var found = names.sorted().compactMap { table[$0] }
     var seen = Set(found.map(\.id))
+    let limit = found.count + 16 + table.count / 128
     for prefix in prefixes {
       table.forEach(prefix) { log in
         if seen.insert(log.id).inserted { found.append(log) }
-        return true
+        return found.count < limit
       }
     }
-    return found
+    return found.count < limit ? found : nil
   }
 
   /// The slot of those records of a log whose keys and offsets do not count.

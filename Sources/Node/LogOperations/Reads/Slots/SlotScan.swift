@@ -117,18 +117,20 @@ struct SlotScan: Sendable {
     let deleted = Dictionary(
       logs.deletions.logs(deletedAfter: key.startedAsOf).map { ($0.id, $0.name) }
     ) { $1 }
+    let forgotten = logs.deletions.forgotten(ofGroup: key.group)
     return passed.compactMap { id, positions in
       if let name = logs.named.name(of: id) {
         return trimmed.contains(id)
           ? .init(positions: positions, log: name, cause: .truncated) : nil
       }
       let isLoss =
-        deleted[id].map(source.contains) ?? (logs.deletions.forgotten.index > key.startedAsOf)
+        deleted[id].map(source.contains)
+        ?? (forgotten.index > key.startedAsOf && positions.lowerBound < forgotten.end)
       return isLoss ? .init(positions: positions, log: deleted[id] ?? "", cause: .logDeleted) : nil
     }
   }
 
-  /// The losses in entries that are packed or removed. There, any entry up to a log's last deleted record may have had some.
+  /// The losses in entries that are packed or removed. There, any position up to a log's last deleted record may have had one.
   private func removed(
     _ entries: Range<UInt64>, _ logs: CommittedLogs, _ reader: OrderReader<LinuxDisk>
   ) throws(CommitLogError) -> [SlotChunk.Loss] {
@@ -136,26 +138,30 @@ struct SlotScan: Sendable {
     let (first, end) = (entries.lowerBound, min(entries.upperBound, engine.firstIndex))
     guard first < end else { return [] }
     var losses: [SlotChunk.Loss] = []
-    func add(_ log: String, _ cause: OrderGap.Cause, through last: UInt64) {
-      guard last >= first, log.isEmpty || source.contains(log) else { return }
-      let positions = Self.position(first)..<Self.position(min(last, end - 1) + 1)
+    func add(_ log: String, _ cause: OrderGap.Cause, before limit: UInt64) {
+      guard limit > Self.position(first), log.isEmpty || source.contains(log) else { return }
+      let positions = Self.position(first)..<min(limit, Self.position(end))
       losses.append(.init(positions: positions, log: log, cause: cause))
     }
     let (deletions, since) = (logs.deletions, max(key.startedAsOf, first - 1))
-    if deletions.forgotten.index > since {
-      add("", .logDeleted, through: deletions.forgotten.lastIndex)
-    }
+    let forgotten = deletions.forgotten(ofGroup: key.group)
+    if forgotten.index > since { add("", .logDeleted, before: forgotten.end) }
     for log in deletions.logs(deletedAfter: since) {
-      add(log.name, .logDeleted, through: log.lastIndex)
+      add(log.name, .logDeleted, before: log.end)
     }
     for id in deletions.logs(trimmedAfter: since) {
       guard let name = logs.named.name(of: id), source.contains(name) else { continue }
-      add(name, .truncated, through: try reader.lastDeletedIndex(of: id, .init(logs)))
+      if let exact = deletions.deletedEnd(of: id) {
+        add(name, .truncated, before: exact)
+      } else {
+        let last = try reader.lastDeletedIndex(of: id, .init(logs))
+        add(name, .truncated, before: Self.position(min(last, end) + 1))
+      }
     }
     // After a snapshot, this server may lack records of whose deletion it does not know yet.
     guard case let kept = engine.firstKeptIndex, first < kept else { return losses }
     for name in core.runner.incompleteLogs(in: logs, where: source.contains) {
-      add(name, .truncated, through: kept - 1)
+      add(name, .truncated, before: Self.position(kept))
     }
     return losses
   }

@@ -65,20 +65,7 @@ package final class SlotSource: ReadSource {
   package var page: SlotPage {
     var page = picker.page
     (page.end, page.isClosed) = (end, isClosed && picker.lowest >= end)
-    if !page.shouldCommit, log == nil { page.shouldCommit = clearsDoubt(page.positions) }
     return page
-  }
-
-  /// Whether a slot leaves a position at which handled records would look lost once their entries are removed: inside an
-  /// entry, or before a truncation of the default log, whose deleted records leave no trace of their entries.
-  private func clearsDoubt(_ positions: [UInt64]) -> Bool {
-    let moves = zip(request.positions, positions).filter { $0 < $1 }
-    if moves.contains(where: { GroupPosition.record($0.0) > 0 }) { return true }
-    let logs = core.runner.logs
-    guard let first = moves.map(\.0).min(), logs.defaultStart > 0,
-      logs.groups[request.group]?.source.contains(LogName.default) == true
-    else { return false }
-    return logs.deletions.logs(trimmedAfter: max(1, GroupPosition.index(first)) - 1).contains(0)
   }
 
   /// Throws if the member should ask another server instead of getting an empty page.
