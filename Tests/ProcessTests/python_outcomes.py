@@ -147,7 +147,7 @@ def only_records_that_were_sent_are_in_doubt(server):
 
     async def use():
         async with library(server, "doubt", link, distlog.aio.Client) as client:
-            producer = client.producer(max_records=1)
+            producer = client.producer(max_records=1, max_in_flight=1)
             await (await producer.send("first"))
             link.drops_responses = True
             futures = [await producer.send(value) for value in ("sent", "queued")]

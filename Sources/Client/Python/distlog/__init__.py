@@ -8,7 +8,8 @@ from .groups.work import Work
 from .logs import LogInfo
 from .reading import Batch
 from .status import AccessDecision, Checksum, ClusterStatus, Identity
-from .types import Append, Cursor, DistlogError, Gap, Record, Server, Tail
+from .types import Acknowledgement, Append, Cursor, DistlogError, Gap, Record, Server, Tail
 
-__all__ = ["AccessDecision", "Append", "Batch", "Checksum", "Client", "ClusterStatus", "Cursor", "DistlogError", "Gap",
-           "GroupInfo", "Identity", "LogInfo", "Member", "Producer", "Record", "Server", "Tail", "Work", "aio"]
+__all__ = ["AccessDecision", "Acknowledgement", "Append", "Batch", "Checksum", "Client", "ClusterStatus", "Cursor",
+           "DistlogError", "Gap", "GroupInfo", "Identity", "LogInfo", "Member", "Producer", "Record", "Server", "Tail",
+           "Work", "aio"]

@@ -29,7 +29,7 @@ from .messages import method
 from .producing import Producer as Producer, Writer
 from .reading import Batch, Read, ReadOptions, follow, locate
 from .settings import Settings
-from .types import Append, Cursor, DistlogError, Gap, OnLost, Record, Server as Server, Start, Stop, message_of
+from .types import Acknowledgement, Append, Cursor, DistlogError, Gap, OnLost, Record, Server as Server, Start, Stop, message_of
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -83,7 +83,8 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
 
     # Records
 
-    async def produce(self, *records: Record | str | bytes, log: str | None = None, expected_offset: int | None = None) -> int:
+    async def produce(self, *records: Record | str | bytes, log: str | None = None,
+                      expected_offset: int | None = None) -> Acknowledgement:
         """Appends records, all or none, and returns the offset of the first one. They are on disk on a majority then.
 
         They are written once, even if servers fail meanwhile. If an error has `is_outcome_unknown`, they may be in the log.
@@ -98,7 +99,7 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
             async with self._writer() as writer:
                 return await writer.write(log, messages, expected_offset)
 
-    async def produce_all(self, *appends: Append) -> list[int]:
+    async def produce_all(self, *appends: Append) -> list[Acknowledgement]:
         """Like `produce`, for up to 100 logs: appends to all of them or to none. Returns the first offset in each."""
         if not appends or not all(isinstance(append, Append) for append in appends):
             raise TypeError("`produce_all` takes one distlog.Append for each log")
@@ -121,12 +122,14 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
             self._tracing.add_context(message)
         return message
 
-    def producer(self, *, max_records: int = 1000, linger: float = 0.005, log: str | None = None, name: str = "") -> Producer:
+    def producer(self, *, max_records: int = 1000, linger: float = 0.005, log: str | None = None, name: str = "",
+                 max_in_flight: int = 5) -> Producer:
         """Creates a producer for many records, each of which is in the log exactly once.
 
         With a `name`, it replaces the previous producer of that name, which then fails with PRODUCER_FENCED.
+        `max_in_flight`: how many batches of up to `max_records` may be on their way at a time, 1 to 64.
         """
-        return Producer(self, max_records, linger, log, name)
+        return Producer(self, max_records, linger, log, name, max_in_flight)
 
     async def consume(self, start: Start = "earliest", *, cursor: str = "", stop: Stop = None,
                       key: bytes = b"", on_lost: OnLost = "fail", commit_every: float = 1.0,

@@ -99,11 +99,14 @@ class Client:
             for producer in list(self._producers):
                 steps.callback(producer.close)
 
-    def producer(self, *, max_records: int = 1000, linger: float = 0.005, log: str | None = None, name: str = "") -> Producer:
+    def producer(self, *, max_records: int = 1000, linger: float = 0.005, log: str | None = None, name: str = "",
+                 max_in_flight: int = 5) -> Producer:
         """Creates a producer for many records, each of which is in the log exactly once; see `aio.Client.producer`."""
         async def create() -> aio.Producer:
-            return await self._client.producer(max_records=max_records, linger=linger, log=log, name=name).__aenter__()
-        return Producer(self, self._run(create()), 4 * max_records)
+            return await self._client.producer(max_records=max_records, linger=linger, log=log, name=name,
+                                               max_in_flight=max_in_flight).__aenter__()
+        producer = self._run(create())
+        return Producer(self, producer, producer._max_waiting)
 
     def consume(self, start: Start = "earliest", *, cursor: str = "", stop: Stop = None, key: bytes = b"",
                 on_lost: OnLost = "fail", commit_every: float = 1.0,

@@ -41,7 +41,12 @@ def is_temporary(error: DistlogError) -> bool:
     return error.code in _TEMPORARY or error.reason in _TEMPORARY_REASONS
 
 
-def _in_doubt(error: Exception) -> DistlogError:
+def leaves_doubt(error: DistlogError) -> bool:
+    """Whether a request that has failed so may have taken effect."""
+    return error.is_outcome_unknown or is_temporary(error) and error.reason not in _NOTHING_CHANGED
+
+
+def in_doubt(error: Exception) -> DistlogError:
     """For an error of the client itself, such as a missing token file, after an attempt without a response."""
     return DistlogError(grpc.StatusCode.ABORTED, "OUTCOME_UNKNOWN", f"a request without a response could not be repeated: {error}")
 
@@ -68,7 +73,7 @@ class Cluster:
         self._leader = ""  # empty: asked for before the next call
         self._last_leader = ""
         self._reader = ""
-        self._call_pace, self._question_pace = Pace(_FIRST_ATTEMPT), Pace(_FIRST_QUESTION)
+        self.call_pace, self._question_pace = Pace(_FIRST_ATTEMPT), Pace(_FIRST_QUESTION)
         self.read_pace = Pace(SILENCE)
         self._next_read = random.randrange(1024)
         self._is_closed = False
@@ -116,28 +121,41 @@ class Cluster:
     def start(self, server: str, path: str, request: Any, timeout: float | None = None) -> Any:
         """Starts one call: with a timeout a unary one, otherwise a stream of responses."""
         channel = self._channel(server)
+        make = channel.unary_unary if timeout else channel.unary_stream
+        call = make(path, request_serializer=type(request).SerializeToString, response_deserializer=method(path)[1].FromString)
+        return call(request, timeout=timeout, metadata=self._metadata())
+
+    @property
+    def is_leader_connected(self) -> bool:
+        return bool(self._leader) and self._channel(self._leader).get_state() == grpc.ChannelConnectivity.READY
+
+    def open_stream(self, path: str) -> Any:
+        """Starts a stream of requests and responses. Only if `is_leader_connected`."""
+        request, response = method(path)
+        call = self._channel(self._leader).stream_stream(path, request.SerializeToString, response.FromString)
+        return call(metadata=self._metadata())
+
+    def _metadata(self) -> tuple[tuple[str, str], ...]:
         metadata = [("distlog-cluster", self._id)] if self._id else []
         metadata += trace_metadata.get()
         if self.settings.token:
             metadata.append(("authorization", f"Bearer {self.settings.token}"))
         elif self.settings.token_file:  # read for each call: the token may have been renewed
             metadata.append(("authorization", f"Bearer {typed_text.read(pathlib.Path(self.settings.token_file)).strip()}"))
-        make = channel.unary_unary if timeout else channel.unary_stream
-        call = make(path, request_serializer=type(request).SerializeToString, response_deserializer=method(path)[1].FromString)
-        return call(request, timeout=timeout, metadata=tuple(metadata))
+        return tuple(metadata)
 
     async def call(self, path: str, request: Any = None, *, repeats: bool = True, wait: float = 0, **fields: Any) -> Any:
         """Calls the leader, or another server, which asks the leader. Repeats the call until the timeout: if `repeats`,
         after all temporary errors, else only if nothing was changed. `wait`: how long the server may hold the call."""
         request = request or method(path)[0](**fields)
-        began, attempt, is_in_doubt, server = time.monotonic(), self._call_pace.limit, False, ""
+        began, attempt, is_in_doubt, server = time.monotonic(), self.call_pace.limit, False, ""
         while True:
             try:
                 # A call that gets only one attempt must not go to a leader that has stopped answering.
                 server = repeats and self._leader or await self.find_leader(failed=server)
             except Exception as error:
                 if is_in_doubt:
-                    raise _in_doubt(error) from error
+                    raise in_doubt(error) from error
                 raise
             # Until a server has answered, a wrong setting is more likely than an outage.
             limit = began + wait + (self.settings.timeout if self._id else min(self.settings.timeout, _FIRST_CONTACT))
@@ -146,12 +164,12 @@ class Cluster:
             brief = min(rest, attempt)
             try:
                 return await self._attempt(server, path, request, brief, wait + (brief if repeats else rest),
-                                           None if wait else self._call_pace)
+                                           None if wait else self.call_pace)
             except DistlogError as error:
                 failure = error
             except Exception as error:
                 if is_in_doubt:
-                    raise _in_doubt(error) from error
+                    raise in_doubt(error) from error
                 raise
             attempt = max(attempt, 2 * (time.monotonic() - sent - wait))
             if is_temporary(failure):

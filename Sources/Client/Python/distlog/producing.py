@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
+import math
 import os
-from collections.abc import Callable
+import time
+from collections.abc import Callable, Iterable
+from contextlib import closing
 from typing import TYPE_CHECKING, Any
 
 import grpc
 
 from . import forks
-from .cluster import Cluster
+from .cluster import Cluster, in_doubt
 from .futures import AsyncOffsetFuture
 from .messages import message
-from .types import DistlogError, Record
+from .pipeline import Pending, Pipeline
+from .types import Acknowledgement, DistlogError, Record, acknowledgement_of
 
 if TYPE_CHECKING:
     from .aio import Client
@@ -21,6 +26,7 @@ if TYPE_CHECKING:
 _ProduceRequest = message("log.v1.ProduceRequest")
 _ProduceAllRequest = message("log.v1.ProduceAllRequest")
 _MAX_BATCH_BYTES, _MAX_BATCH_RECORDS = 1 << 20, 10_000
+_MAX_IN_FLIGHT = 64  # servers recognize only so many of a producer's latest requests
 
 
 class Writer:
@@ -31,15 +37,29 @@ class Writer:
         self._identity: Any = None
         self._sequence = 0
 
-    async def write(self, log: str, records: list[Any], expected_offset: int | None = None) -> int:
+    async def write(self, log: str, records: list[Any], expected_offset: int | None = None,
+                    is_in_doubt: bool = False) -> Acknowledgement:
+        """`is_in_doubt`: a pipeline may have written these records."""
         request = _ProduceRequest(log=log, records=records, expected_offset=expected_offset)
-        return int((await self._send("/log.v1.Log/Produce", request, [request])).offset)
+        return acknowledgement_of(await self._send("/log.v1.Log/Produce", request, [request], is_in_doubt))
 
-    async def write_all(self, appends: list[dict[str, Any]]) -> list[int]:
+    async def write_all(self, appends: list[dict[str, Any]]) -> list[Acknowledgement]:
         request = _ProduceAllRequest(requests=appends)
-        return [each.offset for each in (await self._send("/log.v1.Log/ProduceAll", request, request.requests)).responses]
+        response = await self._send("/log.v1.Log/ProduceAll", request, request.requests)
+        return [acknowledgement_of(each) for each in response.responses]
 
-    async def _send(self, path: str, request: Any, appends: Any) -> Any:
+    def request(self, log: str, records: list[Any], after: int) -> Any:
+        """For a pipeline: the request that follows so many unacknowledged records. The last write must have succeeded."""
+        return _ProduceRequest(log=log, records=records, producer_id=self._identity.producer_id,
+                               producer_epoch=self._identity.producer_epoch, sequence=self._sequence + after)
+
+    def advance(self, acknowledged: int) -> None:
+        self._sequence += acknowledged
+
+    def drop_identity(self) -> None:
+        self._identity = None
+
+    async def _send(self, path: str, request: Any, appends: Any, is_in_doubt: bool = False) -> Any:
         while True:
             if self._identity is None:
                 if self._name:  # a new epoch could displace a later producer of this name
@@ -54,6 +74,7 @@ class Writer:
             try:
                 response = await self._cluster.call(path, request)
             except DistlogError as error:
+                error.is_outcome_unknown |= is_in_doubt
                 is_refused = _is_fault_of_a_record(error) or error.reason.startswith(("OFFSET_MISMATCH", "LOG_"))
                 if is_refused and not error.is_outcome_unknown:
                     self._identity = identity
@@ -78,7 +99,10 @@ class Producer:
     A record that the servers refuse, for example for its size, fails alone. Any other failure stops the producer.
     """
 
-    def __init__(self, client: Client, max_records: int, linger: float, log: str | None = None, name: str = "") -> None:
+    def __init__(self, client: Client, max_records: int, linger: float, log: str | None = None, name: str = "",
+                 max_in_flight: int = 5) -> None:
+        if not 1 <= max_in_flight <= _MAX_IN_FLIGHT:
+            raise ValueError(f"`max_in_flight` is {max_in_flight}, not 1 to {_MAX_IN_FLIGHT}")
         if max_records < 1:
             raise ValueError("`max_records` must be 1 or more")
         self._client, self._max_records, self._linger = client, max_records, linger
@@ -86,7 +110,9 @@ class Producer:
         self.on_end: Callable[[int], None] = lambda count: None  # called with the number of records that have an outcome
         self._waiting: list[tuple[Any, Any]] = []  # records without an outcome, each with the future for its offset
         self._settled = 0  # number of records with an outcome
-        self._in_flight = 0  # how many of `_waiting` may have reached a server
+        self._batches: list[Pending] = []  # the first records of `_waiting`, divided as they are sent and repeated
+        self._accepted_size = 63 << 10  # of the largest batch so far; servers take at least 64 KiB
+        self._max_in_flight, self._max_waiting = max_in_flight, (max_in_flight + 3) * max_records
         self._refusal: DistlogError | None = None  # the first one since the last flush
         self._arrived, self._ended = asyncio.Event(), asyncio.Event()
         self.failure: BaseException | None = None  # why records are no longer accepted
@@ -106,7 +132,7 @@ class Producer:
     async def send(self, record: Record | str | bytes) -> asyncio.Future[int]:
         """Adds a record. The result has its offset when it is on disk on a majority. Waits while too much is queued."""
         forks.check_owner(self._process)
-        await self._wait(lambda: len(self._waiting) < 4 * self._max_records)
+        await self._wait(lambda: len(self._waiting) < self._max_waiting)
         self._check_running()
         future = AsyncOffsetFuture()
         self._add([(self._client._message(record), future)])
@@ -159,56 +185,123 @@ class Producer:
                 await writer.identify()
                 self._awaits_name = False
                 self._ended.set()
+            may_stream, pipeline = False, None
             while self._waiting or not self._is_closed:
-                if self._waiting:
-                    await self._write(writer, self._next_batch())
+                if not self._waiting:
+                    self._arrived.clear()
+                    await self._arrived.wait()
+                    if len(self._waiting) < self._max_records and not self._is_closed:
+                        await asyncio.sleep(self._linger)
+                    may_stream = may_stream and len(self._waiting) > self._max_records  # one batch needs no stream
                     continue
-                self._arrived.clear()
-                await self._arrived.wait()
-                if len(self._waiting) < self._max_records and not self._is_closed:
-                    await asyncio.sleep(self._linger)
+                if may_stream and self._fits_stream(self._batch(0)) and self._client._cluster.is_leader_connected:
+                    with closing(Pipeline(self._client._cluster, self._arrived)) as pipeline:
+                        await self._stream(writer, pipeline)
+                if self._waiting:
+                    may_stream = await self._write(writer) and self._max_in_flight > 1
+            if pipeline:
+                await pipeline.wait_closed()
         except Exception as error:
             self._stop(error)
 
     def _work_ended(self, work: asyncio.Task[None]) -> None:
         if work.cancelled():
-            reason = "OUTCOME_UNKNOWN" if self._in_flight else "CANCELLED"
+            reason = "OUTCOME_UNKNOWN" if self._in_doubt() else "CANCELLED"
             self._stop(DistlogError(grpc.StatusCode.CANCELLED, reason, "the producer was cancelled"))
 
-    def _next_batch(self) -> list[Any]:
-        batch: list[Any] = []
-        size = 0
-        for record, _ in self._waiting[:min(self._max_records, _MAX_BATCH_RECORDS)]:
-            size += record.ByteSize()
-            if batch and size > _MAX_BATCH_BYTES:
-                break
-            batch.append(record)
-        return batch
+    def _batch(self, place: int) -> Pending:
+        """One of `_batches`, or a new one after the last."""
+        if place == len(self._batches):
+            records: list[Any] = []
+            size, start = 0, _count(self._batches)
+            for record, _ in self._waiting[start:start + min(self._max_records, _MAX_BATCH_RECORDS)]:
+                size += record.ByteSize()
+                if records and size > _MAX_BATCH_BYTES:
+                    break
+                records.append(record)
+            self._batches.append(Pending(records, _ProduceRequest(records=records).ByteSize()))
+        return self._batches[place]
 
-    async def _write(self, writer: Writer, batch: list[Any]) -> None:
-        """Writes the first waiting records. A batch that is refused is halved, until the record at fault is alone."""
-        self._in_flight = len(batch)
-        try:
-            first = await writer.write(self._log, batch)
-        except DistlogError as error:
-            if not _is_fault_of_a_record(error) or error.is_outcome_unknown and len(batch) > 1:
-                raise
-            if len(batch) == 1:
-                self._refusal = self._refusal or error
-                self._fail(1, error)
+    def _fits_stream(self, batch: Pending) -> bool:
+        """A message above the servers' limit would end the stream, and leave its batches in doubt."""
+        return batch.size is not None and batch.size <= self._accepted_size
+
+    async def _stream(self, writer: Writer, pipeline: Pipeline) -> None:
+        """Pipelines batches until none is left, or the first one needs `_write`."""
+        sent, next_partial = 0, 0.0
+        while True:
+            self._arrived.clear()
+            while pipeline.offsets:
+                writer.advance(len(self._batches[0].records))
+                self._acknowledge(pipeline.offsets.popleft())
+                sent -= 1
+            wait = math.inf
+            while pipeline.is_healthy and sent < self._max_in_flight:
+                ahead = _count(self._batches[:sent])
+                rest, linger = len(self._waiting) - ahead, next_partial - time.monotonic()
+                if sent and 0 < rest < self._max_records and linger > 0:
+                    wait = linger
+                    break
+                if not rest or not self._fits_stream(batch := self._batch(sent)):
+                    break
+                pipeline.send(batch, writer.request(self._log, batch.records, ahead))
+                sent += 1
+                if len(batch.records) == rest:
+                    next_partial = time.monotonic() + self._linger
+            if not sent or pipeline.patience <= 0:
                 return
+            timer = asyncio.get_running_loop().call_later(min(wait, pipeline.patience), self._arrived.set)
+            await self._arrived.wait()
+            timer.cancel()
+
+    async def _write(self, writer: Writer) -> bool:
+        """Writes the first batch in a call of its own, which finds the leader and is repeated. False if it is refused."""
+        batch = self._batch(0)
+        batch.doubts += 1
+        try:
+            first = await writer.write(self._log, batch.records, is_in_doubt=batch.doubts > 1)
+        except Exception as error:
+            if not (isinstance(error, DistlogError) and error.is_outcome_unknown):
+                batch.doubts -= 1
+            if not (isinstance(error, DistlogError) and _is_fault_of_a_record(error)) or self._in_doubt() > 1:
+                raise
+            self._narrow(writer, error)
+            return False
+        self._acknowledge(first)
+        return True
+
+    def _narrow(self, writer: Writer, refusal: DistlogError) -> None:
+        """Halves the first batch, until the record at fault is alone."""
+        records = self._batches.pop(0).records
+        for later in self._batches:
+            if later.doubts:  # it may still arrive, with a sequence number that other records are about to get
+                writer.drop_identity()
+                later.doubts = 0
+        if half := len(records) // 2:
+            self._batches[:0] = Pending(records[:half]), Pending(records[half:])
         else:
-            for offset, (_, future) in enumerate(self._waiting[:len(batch)], first):
-                if not future.done():
-                    future.set_result(offset)
-            self._end(len(batch))
-            return
-        await self._write(writer, batch[:len(batch) // 2])
-        await self._write(writer, batch[len(batch) // 2:])
+            self._refusal = self._refusal or refusal
+            self._fail(1, refusal)
+
+    def _acknowledge(self, first: int) -> None:
+        batch = self._batches.pop(0)
+        count, self._accepted_size = len(batch.records), max(self._accepted_size, batch.size or 0)
+        for offset, (_, future) in enumerate(self._waiting[:count], int(first)):
+            if not future.done():
+                future.set_result(offset)
+        self._end(count)
+
+    def _in_doubt(self) -> int:
+        """How many of `_waiting` may be in the log. Servers write no batch before the one that precedes it."""
+        return _count(itertools.takewhile(lambda batch: batch.doubts, self._batches))
 
     def _stop(self, error: Exception) -> None:
+        count = self._in_doubt()
+        if count and not (isinstance(error, DistlogError) and error.is_outcome_unknown):
+            error = in_doubt(error)
         self.failure = error
-        self._fail(self._in_flight, error)
+        self._fail(count or _count(self._batches[:1]), error)
+        self._batches.clear()
         self._fail(len(self._waiting), _not_sent(error))
 
     def _fail(self, count: int, error: Exception) -> None:
@@ -220,9 +313,13 @@ class Producer:
 
     def _end(self, count: int) -> None:
         del self._waiting[:count]
-        self._settled, self._in_flight = self._settled + count, 0
+        self._settled += count
         self.on_end(count)
         self._ended.set()
+
+
+def _count(batches: Iterable[Pending]) -> int:
+    return sum(len(batch.records) for batch in batches)
 
 
 def _is_fault_of_a_record(error: DistlogError) -> bool:
@@ -233,7 +330,7 @@ def _is_fault_of_a_record(error: DistlogError) -> bool:
 def _not_sent(cause: BaseException) -> DistlogError:
     """The error of the records that come after those which have stopped the producer."""
     error = DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "PRODUCER_FAILED",
-                         f"the record was not sent, because an earlier one has failed: {cause}",
+                         f"the record was not written, because an earlier one has failed: {cause}",
                          {"cause": cause.reason if isinstance(cause, DistlogError) else type(cause).__name__})
     error.__cause__ = cause
     return error

@@ -30,6 +30,7 @@ OnLost = Union[Literal["fail", "skip"], Callable[[int], None]]
 """What a read does if the next records are already deleted. A function gets their number, and the read skips them."""
 
 _Record = message("log.v1.Record")
+_QUORUM_SYNCED = _Record.DESCRIPTOR.file.enum_types_by_name["Durability"].values_by_name["DURABILITY_QUORUM_SYNCED"].number
 _StatusDetails = message("google.rpc.Status")
 _ErrorInfo = message("google.rpc.ErrorInfo")
 
@@ -62,6 +63,16 @@ class Append:
     def __post_init__(self) -> None:
         if isinstance(self.records, (Record, str, bytes)):
             raise TypeError("`records` is a list of records, not one record")
+
+
+class Acknowledgement(int):
+    """The offset of the first record of a write, with what else the server has confirmed."""
+
+    offsets: range
+    timestamp: int  # of the first record, in nanoseconds since 1970; 0 for a duplicate
+    term: int  # of the leader
+    is_quorum_synced: bool  # a majority of the voters had the records on disk
+    is_duplicate: bool  # an earlier attempt had written the records, and they were not written again
 
 
 @dataclass(frozen=True)
@@ -143,6 +154,14 @@ class DistlogError(Exception):
 
 def _error(kind: type[DistlogError], *args: object) -> DistlogError:
     return kind.__new__(kind, *args)
+
+
+def acknowledgement_of(response: Any) -> Acknowledgement:
+    result = Acknowledgement(response.offset)
+    result.offsets, result.timestamp = range(response.offset, response.last_offset + 1), response.timestamp_unix_nano
+    result.term, result.is_duplicate = response.term, response.duplicate
+    result.is_quorum_synced = response.durability == _QUORUM_SYNCED
+    return result
 
 
 def record_of(message: Any, log: str = "") -> Record:

@@ -150,14 +150,20 @@ class Session:
         call: Callable[..., Any] = cluster.call_reader if method == "ReadGroup" else cluster.call
         if wait:
             fields["wait_ms"] = int(wait * 1000)
+        has_warned = False
         while True:
             began = time.monotonic()
             try:
                 return await call(f"/log.v1.Groups/{method}", wait=wait, group=self.group, **fields)
             except DistlogError as error:
                 was_suspended = time.monotonic() - began > cluster.settings.timeout + wait + 5
-                if not (was_suspended and is_temporary(error) and self._group_id):
+                follows = not (self._stops_at_end or self._is_stopping)
+                if not ((follows or was_suspended) and is_temporary(error) and self._group_id):
                     raise
+                if not has_warned:
+                    _log.warning('group "%s": %s has failed, and is repeated: %s', self.group, method, error)
+                has_warned = True
+            await asyncio.sleep(_POLL)
 
     # Membership
 
