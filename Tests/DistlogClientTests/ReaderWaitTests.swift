@@ -194,10 +194,12 @@ import Testing
   }
 
   @Test func `a read that no server answers fails at its timeout`() async throws {
-    let stream = RPCMethod.consumeStream { _ in Script { _, _, _ in } }
-    let error = try await ScriptedServer.with([stream], timeout: .seconds(8)) { client in
-      await #expect(throws: DistlogError.self) { try await client.consume().first { _ in true } }
+    try await stretching { factor in
+      let stream = RPCMethod.consumeStream { _ in Script { _, _, _ in } }
+      let error = try await ScriptedServer.with([stream], timeout: .seconds(6 * factor)) { client in
+        await #expect(throws: DistlogError.self) { try await client.consume().first { _ in true } }
+      }
+      #expect(error?.reason == "STREAM_STALLED")
     }
-    #expect(error?.reason == "STREAM_STALLED")
   }
 }

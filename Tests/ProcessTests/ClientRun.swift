@@ -32,6 +32,7 @@ final class ClientRun: @unchecked Sendable {  // used by one test at a time
     return [
       try Programs.path("distlog-client"), "--servers", server.address, "--ca", "\(folder)/ca.pem",
       "--cert", "\(folder)/\(identity).pem", "--tls-key", "\(folder)/\(identity)-key.pem",
+      "--timeout", "50s",
     ]
   }
 
@@ -49,7 +50,7 @@ final class ClientRun: @unchecked Sendable {  // used by one test at a time
     (try? String(contentsOfFile: folder.file("errors"), encoding: .utf8)) ?? ""
   }
 
-  /// The next line of output; nil at its end, or after ten seconds without any.
+  /// The next line of output; nil at its end, or after a minute without any.
   func line() async throws -> String? {
     try await blocking { [self] in
       while true {
@@ -59,7 +60,7 @@ final class ClientRun: @unchecked Sendable {  // used by one test at a time
         }
         var ready = pollfd(
           fd: output.fileHandleForReading.fileDescriptor, events: Int16(POLLIN), revents: 0)
-        guard poll(&ready, 1, 10_000) > 0 else { return nil }
+        guard poll(&ready, 1, 60_000) > 0 else { return nil }
         let bytes = output.fileHandleForReading.availableData
         if bytes.isEmpty { return nil }
         taken += bytes
@@ -67,7 +68,7 @@ final class ClientRun: @unchecked Sendable {  // used by one test at a time
     }
   }
 
-  /// Waits until standard error contains this text, for at most ten seconds.
+  /// Waits until standard error contains this text, for at most a minute.
   func says(_ text: String) async throws -> Bool {
     let end = ContinuousClock.now + .seconds(60)
     while !errorOutput.contains(text) {

@@ -21,6 +21,7 @@ import checks
 import clusters
 import servers
 from checks import equal, true, within
+from observed import HEALTH, samples, value
 from stubs import log_pb2, log_pb2_grpc
 
 check = checks.Checks()
@@ -177,7 +178,14 @@ def failover_kills_the_leader_and_never_the_majority(cluster):
     process = begin(cluster, "failover", "--kills", "2", "--yes", "-o", "json")
     equal(leader.wait(60), -signal.SIGKILL, "how the leader has ended")
     second = cluster.leader()
-    time.sleep(3)  # in which a second kill would happen if it did not wait for the first server
+    written, survivors = end(cluster), cluster.up()
+    within(30, lambda: end(cluster) > written, "writes go on, so they no longer search for the leader")
+
+    def questions():
+        time.sleep(0.1)
+        return sum(value(samples(node), "distlog_rpc_server_started_total", service="log.v1.Log", method="GetServers") for node in survivors)
+    asked = questions()
+    within(30, lambda: questions() >= asked + 16, "it has asked for the servers far more often than a kill needs")
     equal(len(cluster.up()), 2, "servers that are up")
     leader.start()
     found = result(process)
@@ -189,7 +197,7 @@ def failover_kills_the_leader_and_never_the_majority(cluster):
 def main():
     checks.give_up_after(400)
     with servers.Workspace() as workspace:
-        cluster = clusters.Cluster(workspace, flags=["--raft-election-timeout", "2s", "--raft-slow-disk-timeout", "20s"]).start()
+        cluster = clusters.Cluster(workspace, flags=[*HEALTH, "--raft-election-timeout", "2s", "--raft-slow-disk-timeout", "20s"]).start()
         cluster.leader()
         return check.run(cluster, only=sys.argv[1:])
 

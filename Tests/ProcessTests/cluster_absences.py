@@ -114,7 +114,7 @@ def a_reader_continues_at_another_server_when_its_server_is_removed(cluster):
             found = stubs.failure(call)
             equal((found.code, found.info.reason), (grpc.StatusCode.UNAVAILABLE, "NOT_MEMBER"), "error that ends a read")
             equal(sorted(found.info.metadata["servers"].split(",")), sorted(node.address for node in others))
-    cluster.client("produce", "c", "d", servers_at=",".join(node.address for node in others))
+    cluster.client("produce", "c", "d", "--timeout", servers.CLIENT_TIMEOUT, servers_at=",".join(node.address for node in others))
     for reader in readers:
         reader.has(["a", "b", "c", "d"], "after the removal")
         reader.end()
@@ -215,14 +215,14 @@ def a_reader_continues_at_another_server_when_its_server_hangs(cluster, factor):
             reader.has([str(offset) for offset in range(end - seen, end)], "before")
         hangs.freeze()
         cluster.leader(among=others)
-        cluster.client("produce", "c", "d", servers_at=",".join(node.address for node in others))
+        cluster.client("produce", "c", "d", "--timeout", servers.CLIENT_TIMEOUT, servers_at=",".join(node.address for node in others))
         for seen, reader in readers.items():
             reader.has([str(offset) for offset in range(end - seen, end + 2)], f"after {hangs.id} hung")
         readers[2].end()
         equal(readers[1].process.wait(checks.HANG), 0, "exit code at the end")
         # A new client is not delayed if the first server in its list hangs.
-        found = cluster.client("consume", "--from", "tail:1", "--to", "end",
-                               servers_at=",".join(node.address for node in [hangs, *others]))
+        found = cluster.read_past_faults("consume", "--from", "tail:1", "--to", "end",
+                                         servers_at=",".join(node.address for node in [hangs, *others]))
         equal(found, b"d\n")
         hangs.signal(signal.SIGCONT)
         cluster.verify()

@@ -65,7 +65,7 @@ def is_repaired(cluster, end):
     yet read the damaged part."""
     found = subprocess.run(
         [servers.program("distlog-client"), "--servers", cluster.addresses(), "--ca", cluster.root.ca,
-         "--cert", cluster.root.certificate, "--key", cluster.root.key, "-o", "json", "cluster", "verify"],
+         "--cert", cluster.root.certificate, "--key", cluster.root.key, "--timeout", servers.CLIENT_TIMEOUT, "-o", "json", "cluster", "verify"],
         capture_output=True, timeout=60)
     checks.true(found.returncode in (0, 10), f"exit code {found.returncode} of cluster verify: {found.stderr.decode()}")
     checks.true(b"is damaged" not in found.stderr or b"again in a moment" in found.stderr, found.stderr.decode())

@@ -22,6 +22,7 @@ from checks import equal, true, within
 from cluster_kills import Load
 from clusters import Producer, servers_of
 from history import History, judge
+from observed import HEALTH, samples
 from stubs import log_pb2, log_pb2_grpc
 
 SEED = 20261127
@@ -145,8 +146,13 @@ def check_clusters_stay_separate(cluster, last, lost, id):
     alarms = leader.call(lambda channel: log_pb2_grpc.ClusterStub(channel).GetStatus(
         log_pb2.GetStatusRequest(), timeout=clusters.LONG)).alarms
     equal([(alarm.server_id, alarm.kind) for alarm in alarms], [(last.id, "OTHER_CLUSTER")])
-    # Long enough for several elections.
-    time.sleep(3)
+
+    def refused():
+        time.sleep(0.1)
+        return sum(count for (name, labels), count in samples(last).items()
+                   if name == "distlog_rpc_server_handled_total" and {("method", "Deliver"), ("code", "FAILED_PRECONDITION")} <= set(labels))
+    before = refused()
+    within(30, lambda: refused() >= before + 4, f"{last.id} refuses more streams of the old cluster")
     last.kill()
     last.start()
     answer = servers_of(last)
@@ -163,7 +169,7 @@ def check_clusters_stay_separate(cluster, last, lost, id):
 
 @check
 def a_single_server_can_be_recovered_when_the_majority_is_lost(workspace):
-    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM + HEALTH).start()
     history = History()
     producer = Producer(cluster, "l", history)
     for _ in range(40):

@@ -51,7 +51,7 @@ def client(cluster, *words, at=None, **options):
     root = cluster.root
     return subprocess.Popen(
         [servers.program("distlog-client"), "--servers", at or cluster.addresses(), "--ca", root.ca, "--cert",
-         root.certificate, "--key", root.key, *words], **options)
+         root.certificate, "--key", root.key, "--timeout", servers.CLIENT_TIMEOUT, *words], **options)
 
 
 @contextlib.contextmanager

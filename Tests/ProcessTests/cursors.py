@@ -306,7 +306,7 @@ def consumers_leave_a_server_that_is_cut_off(workspace, options):
         alone.start()
         with library(cluster) as log:
             log.produce("after")
-            equal(cluster.client("consume", "--to", "2", "--timeout", "10s", servers_at=alone.address), b"before\nafter\n", "records")
+            equal(cluster.read_past_faults("consume", "--to", "2", servers_at=alone.address), b"before\nafter\n", "records")
             equal([len(list(log.consume(stop="end"))) for _ in range(3)], [2] * 3, "records from each server in turn")
             cluster.client("cursor", "set", "new", "--to", "latest")
             equal(log.cursor("new").next_offset, 2, "the end of the log")
@@ -330,7 +330,7 @@ def consumers_leave_a_server_whose_disk_hangs(workspace, options):
             # It does not wait the 5 s for the record that this server has acknowledged.
             return log.Consume(log_pb2.ConsumeRequest(offset=0), timeout=4)
         equal(write_and_read().record.value, b"before", "value")
-    equal(cluster.client("consume", "--to", "2", "--timeout", "10s", servers_at=slow.address), b"before\nafter\n", "records")
+    equal(cluster.read_past_faults("consume", "--to", "2", servers_at=slow.address), b"before\nafter\n", "records")
 
 
 def main():

@@ -56,7 +56,7 @@ class CLI:
         child, terminal = pty.fork()
         if child == 0:
             program = servers.program("distlog-client")
-            os.execve(program, [program, *words], self.environment)
+            os.execve(program, [program, *words], self.environment | {"DISTLOG_TIMEOUT": servers.CLIENT_TIMEOUT})
         shown, end = b"", time.monotonic() + checks.HANG
         try:
             while time.monotonic() < end:
@@ -80,7 +80,7 @@ def tail_prints_the_last_records(cli):
     equal(len(cli.out("tail", "-n", 500).split()), 20, "all records")
     equal(cli.out("tail", "--from", 5, "-n", 2).split(), ["5", "6"], "with --from, -n is the number of records from there")
     follower = subprocess.Popen(
-        [servers.program("distlog-client"), "tail", "-f", "-n", "2"], env=cli.environment, stdout=subprocess.PIPE,
+        [servers.program("distlog-client"), "tail", "-f", "-n", "2", "--timeout", servers.CLIENT_TIMEOUT], env=cli.environment, stdout=subprocess.PIPE,
         stderr=subprocess.DEVNULL)
     try:
         equal([follower.stdout.readline() for _ in range(2)], [b"18\n", b"19\n"], "the last two")

@@ -180,7 +180,7 @@ def verify_reports_unexpected_files_and_never_hangs(workspace):
         server.start()
         root = workspace.certificate("root")
         client = [servers.program("distlog-client"), "--servers", server.address, "--ca", root.ca, "--cert",
-                  root.certificate, "--key", root.key, "backup", str(backup)]
+                  root.certificate, "--key", root.key, "--timeout", servers.CLIENT_TIMEOUT, "backup", str(backup)]
         equal(subprocess.run(client, timeout=60, capture_output=True).returncode, 0, "backup")
         equal(server.terminate(), 0)
         left = pathlib.Path(elsewhere) / "copy.restoring-of-a-killed-one"
@@ -230,7 +230,7 @@ def a_backup_of_a_running_server_restores_the_same_records(workspace):
 
         done = subprocess.Popen(
             [servers.program("distlog-client"), "--servers", server.address, "--ca", root.ca, "--cert",
-             root.certificate, "--key", root.key, "backup", backup],
+             root.certificate, "--key", root.key, "--timeout", servers.CLIENT_TIMEOUT, "backup", backup],
             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
         appended = sum(1 for _ in log.ProduceStream(requests(), timeout=60))
         output, errors = done.communicate(timeout=60)
@@ -280,7 +280,7 @@ def root_writes_as_the_owner_of_a_data_folder(workspace):
     server = fill(workspace, "owned", records=3)
     root, backup = workspace.certificate("root"), workspace.path / "owned.backup"
     subprocess.run([servers.program("distlog-client"), "--servers", server.address, "--ca", root.ca, "--cert", root.certificate,
-                    "--key", root.key, "backup", backup], check=True, timeout=60)
+                    "--key", root.key, "--timeout", servers.CLIENT_TIMEOUT, "backup", backup], check=True, timeout=60)
     server.kill()
     # The user's folder is the data folder, in one of root; or it is some levels above the data folder.
     for below in ("", "a/b/data"):

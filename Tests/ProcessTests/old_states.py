@@ -50,15 +50,16 @@ def backups_and_cursors_pass_over_a_server_that_is_cut_off(workspace):
     client.produce("jobs", b"new")
     client.produce("", b"newest")
     old_first = ",".join([old.address] + [node.address for node in cluster.nodes if node is not old])
-    true(b"newest" in cluster.client("backup", "-", servers_at=old_first), "the backup has the newest record")
+    true(b"newest" in cluster.read_past_faults("backup", "-", servers_at=old_first), "the backup has the newest record")
     expect(lambda: list(rpc.ClusterStub(Client(old).channel).Backup(pb.BackupRequest(), timeout=30)), Code.UNAVAILABLE, "NO_LEADER")
-    true(b"old" in cluster.client("backup", "--local", "-", servers_at=old.address), "a local backup has what the server has")
+    true(b"old" in cluster.read_past_faults("backup", "--local", "-", servers_at=old.address), "a local backup has what the server has")
     # Each consumer chooses one of the three servers at random.
     for number in range(8):
-        equal(cluster.client("consume", "jobs", "--cursor", f"s{number}", "--follow", "-n", "1"), b"new\n", "what the program prints")
+        equal(cluster.client("consume", "jobs", "--cursor", f"s{number}", "--follow", "-n", "1", "--timeout", servers.CLIENT_TIMEOUT),
+              b"new\n", "what the program prints")
         with library(cluster, log="jobs") as jobs:
             equal([record.value for record in jobs.consume(cursor=f"p{number}", stop=1)], [b"new"], "what the library returns")
-    equal(cluster.client("cursor", "list", "--log", "*").count(b"\njobs "), 16, "cursors in the list of all")
+    equal(cluster.read_past_faults("cursor", "list", "--log", "*").count(b"\njobs "), 16, "cursors in the list of all")
 
 
 @check

@@ -438,7 +438,7 @@ def write_fixture(workspace, path):
     with tarfile.open(path, "x:gz") as archive:
         root = workspace.certificate("root")
         subprocess.run([servers.program("distlog-client"), "--servers", node.address, "--ca", root.ca, "--cert", root.certificate,
-                        "--key", root.key, "backup", workspace.path / "written.backup"], check=True, timeout=60)
+                        "--key", root.key, "--timeout", servers.CLIENT_TIMEOUT, "backup", workspace.path / "written.backup"], check=True, timeout=60)
         equal(node.terminate(), 0)
         archive.add(node.data, "data")
         archive.add(workspace.path / "written.backup", "backup")

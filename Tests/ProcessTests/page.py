@@ -69,6 +69,7 @@ class Dev:
         return servers.Credentials(self.certificates, name)
 
     def client(self, *words, check=True):
+        words = ("--timeout", servers.CLIENT_TIMEOUT, *words) if check else words
         return subprocess.run(["bash", "-c", f'source {self.folder}/context.sh; "$@"', "-", servers.program("distlog-client"), *words],
                               check=check, capture_output=True, timeout=60).stdout
 

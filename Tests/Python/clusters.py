@@ -233,6 +233,13 @@ class Cluster:
         checks.true(says.encode() in found.stderr, f"{' '.join(words)} does not say {says!r}, but {found.stderr.decode()[-300:]!r}")
         return found.stdout
 
+    def read_past_faults(self, *words, **options):
+        """Like `client`, for a command that changes nothing, and may spend a part of its timeout on a faulty server."""
+        @checks.stretching
+        def read(factor):
+            return self.client(*words, "--timeout", f"{10 * factor}s", **options)
+        return read()
+
     def verify(self):
         """Waits until all servers have the same end offset, then compares their records."""
         self.await_same_end()

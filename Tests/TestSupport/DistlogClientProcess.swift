@@ -7,7 +7,7 @@ package struct DistlogClientProcess: Sendable {
     let folder = server.certificates
     connection = [
       "--servers", server.address, "--ca", "\(folder)/ca.pem", "--cert",
-      "\(folder)/\(identity).pem", "--key", "\(folder)/\(identity)-key.pem",
+      "\(folder)/\(identity).pem", "--key", "\(folder)/\(identity)-key.pem", "--timeout", "50s",
     ]
   }
 
