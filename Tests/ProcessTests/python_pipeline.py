@@ -197,7 +197,7 @@ def only_a_member_that_follows_outlasts_an_outage(workspace):
                 f'"{name}": CommitGroup' in each.getMessage() for each in warnings.buffer), "the timeout has passed")
             if name == "follows":
                 client._cluster.settings.timeout = HANG
-                await asyncio.to_thread(node.start)
+                node.start()
                 await client.produce("b")
             elif name == "stopped":
                 member.stop()

@@ -84,12 +84,12 @@ def a_follower_that_is_cut_off_does_not_serve_a_deleted_log(workspace):
     client.produce("jobs", b"new")
     for logs in "jobs", "jobs,default", "job*":
         words = "consume", "--log", logs, "--follow", "-n", "1", "--format", "%v"
-        equal(cluster.client(*words, servers_at=node.address), b"new\n", logs)
+        equal(cluster.read_past_faults(*words, servers_at=node.address), b"new\n", logs)
     for other in cluster.nodes:
         if other is not node:
             other.kill()
     words = "consume", "--log", "jobs", "--follow", "-n", "1"
-    equal(cluster.client(*words, servers_at=node.address), b"old\n", "a local read needs no leader")
+    equal(cluster.read_past_faults(*words, servers_at=node.address), b"old\n", "a local read needs no leader")
 
 
 @check
