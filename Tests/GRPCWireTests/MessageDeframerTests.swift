@@ -44,6 +44,17 @@ import Testing
     if let failure { throw failure }
   }
 
+  @Test func `a trusted sender's messages arrive whole, and still have a limit`() throws {
+    var deframer = MessageDeframer()
+    deframer.trustsLengths = true
+    var found: [[UInt8]] = []
+    for byte in Self.stream { try feed(&deframer, [byte], 300) { found.append(Array($0)) } }
+    #expect(found == Self.messages)
+    #expect(throws: FramingError.messageTooLarge(size: 301, limit: 300)) {
+      try feed(&deframer, [0, 0, 0, 1, 45], 300) { _ in }
+    }
+  }
+
   @Test func `messages are complete if the stream is split at any byte`() throws {
     let stream = Self.stream
     for split in 0...stream.count {

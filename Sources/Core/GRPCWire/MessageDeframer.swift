@@ -14,7 +14,7 @@
 
 /// Splits a stream of bytes into gRPC messages. A message that lies completely in one chunk is delivered without a
 /// copy. A message across several chunks is buffered, once its length is checked against the limit. The buffer grows as
-/// bytes arrive, not to the length that the prefix claims.
+/// bytes arrive, not to the length that the prefix claims, unless `trustsLengths` is set.
 package struct MessageDeframer: Sendable {
   /// A complete message, without its prefix.
   package struct Message {
@@ -40,6 +40,9 @@ package struct MessageDeframer: Sendable {
   private var partial: [UInt8] = []
   /// Size in bytes that `partial` will have when the message is complete; 0 while not even the prefix is complete.
   private var expected = 0
+
+  /// Whether the buffer gets the claimed length at once, which saves copies. Only for trusted senders.
+  package var trustsLengths = false
 
   package init() {}
 
@@ -105,7 +108,7 @@ package struct MessageDeframer: Sendable {
   private mutating func buffer(_ rest: inout UnsafeRawBufferPointer, upTo size: Int) {
     let count = min(size - partial.count, rest.count)
     if partial.count + count > partial.capacity {
-      partial.reserveCapacity(min(size, 4 * (partial.count + count)))
+      partial.reserveCapacity(trustsLengths ? size : min(size, 4 * (partial.count + count)))
     }
     partial.append(contentsOf: rest[..<count])
     rest = UnsafeRawBufferPointer(rebasing: rest[count...])

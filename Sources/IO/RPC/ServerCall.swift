@@ -262,6 +262,7 @@ package final class ServerCall {
         // Use a local variable, because `feed` calls the handler, which may call methods that access `self.deframer`.
         var deframer = self.deframer
         self.deframer = MessageDeframer()
+        deframer.trustsLengths = owner?.isPeer == true
         // If the call accepts no more input, the deframer is dropped with its buffer.
         defer { if state.takesInput { self.deframer = deframer } }
         try deframer.feed(rest, limit: route.maxMessageBytes, hasEncoding: hasEncoding) {
