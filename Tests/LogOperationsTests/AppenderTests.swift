@@ -22,8 +22,9 @@ struct AppenderTests {
       (request.log, request.record) = (log, record)
       let reader = ProduceRequestReader(.init(records: 10, headers: 10))
       let refusal = request.serialized().withUnsafeBytes {
-        server.loop.appender.append(
-          ParsedRequest($0, reader), for: SingleAppend("root", done),
+        var parsed = ParsedRequest($0, reader)
+        return server.loop.appender.append(
+          &parsed, for: SingleAppend("root", done),
           rights: isLimited ? OnlyOrders() : nil, isStream: false)
       }
       if let refusal { done(.failure(refusal)) }

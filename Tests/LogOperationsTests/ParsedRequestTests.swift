@@ -15,7 +15,9 @@ struct ParsedRequestTests {
   }
 
   private func recordsParsedOnLoop(_ request: [UInt8]) -> Int? {
-    request.withUnsafeBytes { ParsedRequest.quick($0, reader)?.view.recordCount }
+    var parsed = ParsedRequest(bytes: request.count)
+    return request.withUnsafeBytes { parsed.parseQuickly($0, reader) }
+      ? parsed.view.recordCount : nil
   }
 
   @Test func `an event loop parses up to 100,000 fields of a request`() {

@@ -37,8 +37,15 @@ package final class ProduceRequestReader {
     _ bytes: UnsafeRawBufferPointer
   ) throws(ProtobufError) -> ProduceRequestView {
     var view = ProduceRequestView()
-    if !view.scan(bytes, trusted: false, limits) { try readSlowly(bytes, into: &view) }
+    try read(bytes, into: &view)
     return view
+  }
+
+  /// The same without copying the view, which must be empty.
+  package func read(
+    _ bytes: UnsafeRawBufferPointer, into view: inout ProduceRequestView
+  ) throws(ProtobufError) {
+    if !view.scan(bytes, trusted: false, limits) { try readSlowly(bytes, into: &view) }
   }
 
   /// Parses a request with bounded work. The view is valid as long as `bytes` exist.

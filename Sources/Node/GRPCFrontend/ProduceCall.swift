@@ -25,16 +25,15 @@ final class ProduceCall: AppendCaller, ServerCallHandler {
   }
 
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
-    if let request = ParsedRequest.quick(message, loop.requests) {
-      return append(request, on: call)
-    }
-    call.prepare(message, loop.core.validator) { self.append($0, on: call) }
+    var request = ParsedRequest(bytes: message.count)
+    if request.parseQuickly(message, loop.requests) { return append(&request, on: call) }
+    call.prepare(message, loop.core.validator) { self.append(&$0, on: call) }
   }
 
   @inline(__always)
-  private func append(_ request: ParsedRequest, on call: ServerCall) {
+  private func append(_ request: inout ParsedRequest, on call: ServerCall) {
     if let refusal = loop.appender.append(
-      request, for: self, rights: call.appendRights, isStream: false, mayForward: mayForward,
+      &request, for: self, rights: call.appendRights, isStream: false, mayForward: mayForward,
       span: call.span)
     {
       self.call = nil

@@ -67,18 +67,17 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
 
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
     guard !isClosing else { return call.giveBack(message.count) }
-    if let request = ParsedRequest.quick(message, loop.requests) {
-      return append(request, on: call)
-    }
+    var request = ParsedRequest(bytes: message.count)
+    if request.parseQuickly(message, loop.requests) { return append(&request, on: call) }
     call.prepare(message, loop.core.validator) { [self] in
-      if isClosing { call.giveBack($0.bytes) } else { append($0, on: call) }
+      if isClosing { call.giveBack($0.bytes) } else { append(&$0, on: call) }
     }
   }
 
   @inline(__always)
-  private func append(_ request: ParsedRequest, on call: ServerCall) {
+  private func append(_ request: inout ParsedRequest, on call: ServerCall) {
     if let refusal = loop.appender.append(
-      request, for: self, rights: call.appendRights, isStream: true, mayForward: mayForward,
+      &request, for: self, rights: call.appendRights, isStream: true, mayForward: mayForward,
       mayBeginTrace: mayBeginTraces)
     {
       refuse(request, Status(refusal))

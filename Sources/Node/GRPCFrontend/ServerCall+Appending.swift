@@ -13,13 +13,14 @@ extension ServerCall: AppendRights {
   /// Continues a handler's `receive` with `done`, when another thread has parsed and validated the message.
   func prepare(
     _ message: UnsafeRawBufferPointer, _ validator: RequestValidator,
-    then done: @escaping (ParsedRequest) -> Void
+    then done: @escaping (inout ParsedRequest) -> Void
   ) {
     let request = PreparedRequest(copying: message, validator)
     continueInBackground(holding: message.count) {
       request.prepare()
     } then: {
-      withExtendedLifetime(request) { done(request.parsed) }
+      var parsed = request.parsed
+      withExtendedLifetime(request) { done(&parsed) }
     }
   }
 }

@@ -36,6 +36,7 @@ package final class ServiceLoop: @unchecked Sendable {
     barrier = ReadBarrier(eventLoop, core.runner)
     appender = Appender(eventLoop, core, barrier)
     reader = RunBatcher(LogReader(log: core.runner.log))
+    appender.loop = self
   }
 
   /// See `ReadBarrier.catchUp`.

@@ -36,6 +36,9 @@ package final class Appender: @unchecked Sendable {
   private var isTurnScheduled = false
   /// Nil if tracing is off.
   private let tracer: AppendTracer?
+  /// The owner. Closures reach the appender through it: a weak reference to the appender itself would make each request's
+  /// reference counting slower.
+  weak var loop: ServiceLoop?
 
   init(_ eventLoop: any EventLoop, _ core: LogServiceCore, _ barrier: ReadBarrier) {
     self.eventLoop = eventLoop
@@ -55,14 +58,14 @@ package final class Appender: @unchecked Sendable {
   ///   - span: the span of the call, if that is traced and has only this request.
   ///   - mayBeginTrace: whether `trace.ratio` applies to the request by itself, not to its call.
   package func append(
-    _ request: ParsedRequest, for caller: any AppendCaller, rights: (any AppendRights)?,
+    _ request: inout ParsedRequest, for caller: any AppendCaller, rights: (any AppendRights)?,
     isStream: Bool, mayForward: Bool = true, span: Span? = nil, mayBeginTrace: Bool = false
   ) -> OperationError? {
     let log: String?
     do throws(OperationError) { log = try self.log(of: request, rights) } catch { return error }
     if let refusal = writeRefusal(mayForward) { return refusal }
     let batch = currentBatch(isStream: isStream)
-    if let refusal = validator.add(request, log: log, to: batch, for: caller) { return refusal }
+    if let refusal = validator.add(&request, log: log, to: batch, for: caller) { return refusal }
     tracer?.added(request, to: batch, by: caller.subject, call: span, mayBeginTrace: mayBeginTrace)
     endTurnSoon()
     return nil
@@ -102,9 +105,9 @@ package final class Appender: @unchecked Sendable {
     }
     if let refusal = writeRefusal(mayForward) { throw refusal }
     let batch = currentBatch(isStream: false)
-    for (request, log) in zip(requests, logs) {
+    for (var request, log) in zip(requests, logs) {
       if let refusal = validator.add(
-        request, log: log, isAtomic: requests.count > 1, to: batch, for: caller)
+        &request, log: log, isAtomic: requests.count > 1, to: batch, for: caller)
       {
         precondition(
           requests.count == 1, "a request of an atomic append was refused after its check")
@@ -232,8 +235,8 @@ package final class Appender: @unchecked Sendable {
     if status.isReady || now < levelLeaseEnd && !isRising, !runner.logs.hasNamedLogs {
       return core.needsLevel(.logs)
     }
-    barrier.catchUp { [weak self] refusal in
-      if refusal == nil { self?.levelLeaseEnd = now + CommittedLogs.levelLease }
+    barrier.catchUp { [weak loop] refusal in
+      if refusal == nil { loop?.appender.levelLeaseEnd = now + CommittedLogs.levelLease }
     }
     return OperationError(
       .unavailable, "this server is asking the leader whether the feature level allows named logs",
@@ -253,7 +256,8 @@ package final class Appender: @unchecked Sendable {
   }
 
   private func nextBatch(isStream: Bool) -> AppendBatch {
-    let next = spares.popLast() ?? AppendBatch { [weak self] in self?.takeBack($0, term: $1) }
+    let next =
+      spares.popLast() ?? AppendBatch { [weak loop] in loop?.appender.takeBack($0, term: $1) }
     if let full = isStream ? exchange(&streamBatch, with: next) : exchange(&batch, with: next) {
       fullBatches.append(full)
     }

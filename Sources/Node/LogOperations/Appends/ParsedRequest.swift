@@ -2,7 +2,8 @@ package import LogAPI
 import Protobuf
 
 /// A produce request, parsed on the event loop if that is quick, and otherwise on another thread (`PreparedRequest`).
-/// It borrows all its memory, so that passing it on counts no references.
+/// It borrows all its memory, so that passing it on counts no references. It is passed `inout` where each request
+/// would pay for a copy of its 200 bytes.
 package struct ParsedRequest {
   /// Maximum number of fields that an event loop parses for one message: a few milliseconds, validation included. The 4 MiB
   /// of a message have room for two million.
@@ -20,7 +21,9 @@ package struct ParsedRequest {
 
   var prepared: PreparedRequest? { owner?.takeUnretainedValue() }
 
-  package init(view: ProduceRequestView = ProduceRequestView(), bytes: Int) {
+  package init(bytes: Int) { self.bytes = bytes }
+
+  package init(view: ProduceRequestView, bytes: Int) {
     self.view = view
     self.bytes = bytes
   }
@@ -34,14 +37,22 @@ extension ParsedRequest {
     do throws(ProtobufError) { view = try reader.read(message) } catch { self.error = error }
   }
 
-  /// Returns nil if the message is too much work for an event loop.
-  @inline(__always)
-  package static func quick(_ message: UnsafeRawBufferPointer, _ reader: ProduceRequestReader)
-    -> Self?
+  /// Fills an empty request. Returns false if the message is too much work for an event loop.
+  package mutating func parseQuickly(
+    _ message: UnsafeRawBufferPointer, _ reader: ProduceRequestReader
+  )
+    -> Bool
   {
-    guard message.count > smallBytes else { return Self(message, reader) }
-    var fields = maxFields
-    return reader.scan(message, fields: &fields).map { Self(view: $0, bytes: message.count) }
+    if message.count > Self.smallBytes {
+      var fields = Self.maxFields
+      guard let scanned = reader.scan(message, fields: &fields) else { return false }
+      view = scanned
+    } else {
+      do throws(ProtobufError) { try reader.read(message, into: &view) } catch {
+        self.error = error
+      }
+    }
+    return true
   }
 }
 

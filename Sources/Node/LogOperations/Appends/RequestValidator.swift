@@ -22,31 +22,34 @@ package final class RequestValidator: Sendable {
   ///   - log: the request's log, which the caller has checked; nil for the default log.
   ///   - isAtomic: whether the request is one of an atomic append. It must have passed `check`.
   func add(
-    _ parsed: ParsedRequest, log: String?, isAtomic: Bool = false, to batch: AppendBatch,
+    _ parsed: inout ParsedRequest, log: String?, isAtomic: Bool = false, to batch: AppendBatch,
     for caller: any AppendCaller
   ) -> OperationError? {
-    let request = parsed.view
     if let refusal = parsed.prepared?.refusal { return refusal }
-    if let refusal = refusal(of: request) { return refusal }
+    if let refusal = refusal(of: parsed.view) { return refusal }
     batch.begin()
     if let prepared = parsed.prepared {
       for record in prepared.records { _ = add(record, at: nil, to: batch, isChecked: true) }
-    } else if request.hasRecord {
-      if let refusal = add(request.record, at: nil, to: batch, isChecked: isAtomic) {
+    } else if parsed.view.hasRecord {
+      if let refusal = add(parsed.view.record, at: nil, to: batch, isChecked: isAtomic) {
         return refusal
       }
     } else {
-      for (index, record) in request.records.enumerated() {
+      var (records, index) = (parsed.view.records, 0)
+      while let record = records.next() {
         if let refusal = add(record, at: index, to: batch, isChecked: isAtomic) { return refusal }
+        index += 1
       }
     }
-    var condition = AppendBatch.Condition(expectedOffset: request.expectedOffset)
-    if request.producerID != 0 {
+    var condition = AppendBatch.Condition(expectedOffset: parsed.view.expectedOffset)
+    if parsed.view.producerID != 0 {
       condition.producer = ProducerStamp(
-        id: request.producerID, epoch: request.producerEpoch, sequence: request.sequence)
+        id: parsed.view.producerID, epoch: parsed.view.producerEpoch, sequence: parsed.view.sequence
+      )
     }
     batch.keep(
-      bytes: parsed.bytes, log: log, isAtomic: isAtomic, wantsInlineFailure: request.inlineFailures,
+      bytes: parsed.bytes, log: log, isAtomic: isAtomic,
+      wantsInlineFailure: parsed.view.inlineFailures,
       condition: condition, for: caller)
     return nil
   }
@@ -99,6 +102,7 @@ package final class RequestValidator: Sendable {
   }
 
   /// Checks a request, except the contents of its records. Returns the reason if the request is invalid.
+  @inline(__always)
   private func refusal(of request: ProduceRequestView) -> OperationError? {
     if let refusal = refusal(ofCount: request.recordCount) { return refusal }
     if request.hasRecord, request.recordCount > 0 {
@@ -113,6 +117,7 @@ package final class RequestValidator: Sendable {
   /// Limit for sequence numbers, so that adding a count of records cannot overflow. No producer ever reaches it.
   private static let sequenceLimit: UInt64 = 1 << 62
 
+  @inline(__always)
   private func stampRefusal(of request: ProduceRequestView) -> OperationError? {
     guard request.producerID != 0 else {
       guard request.sequence == 0, request.producerEpoch == 0 else {

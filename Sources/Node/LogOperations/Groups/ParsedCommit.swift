@@ -74,7 +74,7 @@ struct ParsedCommit {
     defer { withExtendedLifetime(reader) {} }
     var records = 0
     for (place, bytes) in appends.enumerated() {
-      let request = ParsedRequest(bytes, reader)
+      var request = ParsedRequest(bytes, reader)
       if let error = request.error { throw .undecodable("ProduceRequest", error) }
       let name = LogName.meant(by: String(decoding: request.view.log.prefix(129), as: UTF8.self))
       guard LogName.isValid(name) else { throw .noSuchLog(name, field: "appends[\(place)].log") }
@@ -91,7 +91,7 @@ struct ParsedCommit {
         throw .invalid("appends", "more than \(limits.batchRecords) records in all")
       }
       if let refusal = validator.add(
-        request, log: LogName.stored(name), to: outputs.batch, for: caller)
+        &request, log: LogName.stored(name), to: outputs.batch, for: caller)
       {
         throw refusal
       }
