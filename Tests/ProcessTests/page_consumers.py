@@ -203,10 +203,12 @@ def lists_have_only_what_the_viewer_may_see_and_refuse_wrong_parameters(dev, con
         ("group?name=mails", bob, 403, "mails"), ("group?name=absent", bob, 403, "absent"), ("group", bob, 400, "name"),
         ("consumers", eve, 403, "eve"), ("logs?sort=name", eve, 403, "eve"), ("logs?sort=size", bob, 400, "bytes"),
         ("logs?sort=name&after=a", bob, 400, "skip"), ("consumers?skip=-1", bob, 400, "skip"),
-        ("consumers?prefix=%ff", bob, 400, "ASCII"), ("logs?after=a%c3", bob, 400, "ASCII"), ("logs%ff", bob, 400, "ASCII"),
     ]:
         found, problem = get(page, f"/v1/{path}", token)
         true(found == status and cause in problem["detail"], f"{path}: {found}, {problem}")
+    for path in "consumers?prefix=%ff", "logs?after=a%c3", "logs%ff":
+        found, text = page.evaluate("path => fetch(path).then(async r => [r.status, await r.text()])", f"/v1/{path}")
+        true(found == 400 and "ASCII" in text, f"{path}: {found}, {text}")
     page.close()
 
 
