@@ -172,7 +172,13 @@ class Cluster:
             with contextlib.suppress(grpc.RpcError):
                 first.call(lambda channel: log_pb2_grpc.ClusterStub(channel).TransferLeadership(
                     log_pb2.TransferLeadershipRequest(to_id=self.nodes[1].id), timeout=LONG))
-            return self.leader() is not first
+            leaders = [node for node in self.nodes if servers_of(node, timeout=LONG).leader_id == node.id]
+            if not leaders:
+                # After a stall the first has resigned. The others would deny it their votes for their whole timeout.
+                for node in self.nodes[1:]:
+                    node.terminate()
+                self.start(self.nodes[1:])
+            return bool(leaders) and first not in leaders
         checks.within(30, has_handed_over, "another server leads")
         first.terminate()
         first.flags = flags
