@@ -167,17 +167,22 @@ class Cluster:
             node.flags = node.flags + NO_TIMEOUTS
         flags, first.flags = first.flags, first.flags + ["--raft-election-timeout", "400ms"]
         self.start()
+        led_at = time.monotonic()
 
         def has_handed_over():
+            nonlocal led_at
             with contextlib.suppress(grpc.RpcError):
                 first.call(lambda channel: log_pb2_grpc.ClusterStub(channel).TransferLeadership(
                     log_pb2.TransferLeadershipRequest(to_id=self.nodes[1].id), timeout=LONG))
             leaders = [node for node in self.nodes if servers_of(node, timeout=LONG).leader_id == node.id]
-            if not leaders:
+            if leaders:
+                led_at = time.monotonic()
+            elif time.monotonic() - led_at > 5:
                 # After a stall the first has resigned. The others would deny it their votes for their whole timeout.
                 for node in self.nodes[1:]:
                     node.terminate()
                 self.start(self.nodes[1:])
+                led_at = time.monotonic()
             return bool(leaders) and first not in leaders
         checks.within(30, has_handed_over, "another server leads")
         first.terminate()
