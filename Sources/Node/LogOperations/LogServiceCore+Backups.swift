@@ -10,9 +10,9 @@ extension LogServiceCore {
   /// The error for a backup that must include these logs; nil if all exist.
   package func missingLog(among names: [String]) -> OperationError? {
     let logs = runner.logs.named
-    return names.first { logs.id(of: LogName.meant(by: $0)) == nil }.map {
-      .noSuchLog($0, field: "logs")
-    }
+    // Comparing text that is not ASCII can take quadratic time.
+    return names.map(LogName.meant).first { !LogName.isValid($0) || logs.id(of: $0) == nil }
+      .map { .noSuchLog($0, field: "logs") }
   }
 
   /// Waits for the disk.
