@@ -158,6 +158,8 @@ def access_decisions_agree_with_a_second_implementation(target):
                         right = {OK} if path == LIST else {NOT_FOUND, INVALID_ARGUMENT}
                         if path in FOR_ANY_LOG + FOR_THE_CLUSTER:
                             right = right if expected else {PERMISSION_DENIED}
+                        elif path == LIST_CURSORS and name.endswith("*"):  # a prefix; the right for any log is enough
+                            right = {OK} if expected else {OK, PERMISSION_DENIED}
                         elif not re.fullmatch(r"[\w.-]{1,128}", name, re.ASCII) or name in (".", ".."):
                             right.add(PERMISSION_DENIED)
                         elif not allows(name):
@@ -168,6 +170,24 @@ def access_decisions_agree_with_a_second_implementation(target):
     true(not wrong, f"seed {SEED}: {len(wrong)} wrong: {wrong[:5]}")
     true(min(kinds.values()) > 10, f"{kinds}")
     attack.figure(f"seed {SEED}: {POLICIES} policies, {kinds[True]} allowed and {kinds[False]} refused")
+
+
+@check
+def a_prefix_lists_only_the_cursors_of_permitted_logs(target):
+    for number, (rules, logs) in enumerate((
+            (b"p, nobody, def*, describe\n", ["default"]), (b"p, nobody, Default, describe\n", []),
+            (b"p, nobody, *, cursor\np, nobody, default, cursor, deny\n", []), (b"p, nobody, *, consume\n", None))):
+        server = server_with(target, b"p, root, *, cursor\n" + rules, f"prefix{number}")
+        with connect(server, target, "root") as connection:
+            equal(answer(connection, COMMIT)[0], OK, "status of the commit")
+        with connect(server, target, "nobody") as connection:
+            for prefix in "*", "def*":
+                stream = connection.start(LIST_CURSORS, request(LIST_CURSORS, prefix))
+                reply = connection.replies[stream]
+                connection.reply(stream)
+                found = [cursor.log for page in reply.messages for cursor in log_pb2.ListCursorsResponse.FromString(page).cursors]
+                equal((reply.status, found), (PERMISSION_DENIED, []) if logs is None else (OK, logs), f"{prefix} under {rules}")
+        server.kill()
 
 
 @check
@@ -193,7 +213,7 @@ def other_log_names_never_mean_the_default_log(target):
         for path in RULES:
             for name in ODD_NAMES if path not in NAMELESS else ():
                 status, _, _, messages = answer(connection, path, name)
-                if path == LIST:  # a prefix, which matches no log
+                if path == LIST or path == LIST_CURSORS and name.endswith("*"):  # a prefix
                     right = status == OK and messages == 1
                 else:
                     right = status in (NOT_FOUND, INVALID_ARGUMENT) and messages == 0
