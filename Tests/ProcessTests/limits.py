@@ -54,6 +54,8 @@ def set_field(message, path, value):
     for field in path[:-1]:
         if field.name == "labels":
             return message.labels.update({value: "v"} if path[-1].name == "key" else {"k": value})
+        if field.name == "progress":  # a second element would name the same slot
+            return setattr(message.progress[0], path[-1].name, value)
         message = getattr(message, field.name).add() if field.is_repeated else getattr(message, field.name)
     field = path[-1]
     if field.is_repeated:
@@ -62,8 +64,8 @@ def set_field(message, path, value):
         setattr(message, field.name, value)
 
 
-def valid_request(path, end):
-    """A valid request. `end` is the log's next offset."""
+def valid_request(path, end, member):
+    """A valid request. `end` is the log's next offset, `member` the result of `join`."""
     found = shapes.new_request(path)
     method = path.rpartition("/")[2]
     if method in ("Produce", "ProduceStream"):
@@ -72,6 +74,18 @@ def valid_request(path, end):
         found.requests.add(log="a" * 64).record.value = b"limits"
     elif method == "CreateLog":
         found.name = f"limits-{next(NUMBER)}"
+    elif method in ("CreateGroup", "JoinGroup"):
+        found.group = f"limits-{next(NUMBER)}"
+        found.config.logs.append("default")
+    elif "Group" in method and method != "ListGroups":
+        found.group, joined = member
+        if hasattr(found, "member_id"):
+            found.member_id = joined.member_id
+        if method == "CommitGroup":
+            found.progress.add(epoch=joined.slots[0].epoch, to_position=1)
+        elif method == "ReadGroup":
+            found.slots.append(0)
+            found.positions.append(0)
     elif method == "ConsumeStream":
         found.start, found.stop = log_pb2.START_TAIL, log_pb2.STOP_END
     elif method == "Consume":
@@ -87,16 +101,16 @@ def valid_request(path, end):
     return found
 
 
-def requests(path, end, rng):
+def requests(path, end, member, rng):
     """Requests with one field at each of its limits, with too many repeated fields, and with several
     fields at their limits."""
     fields = list(shapes.paths(shapes.METHODS[path].input_type))
     leaves = [each for each in fields if not each[-1].message_type]
     if not leaves or path.endswith("/Backup"):
-        yield "no field", valid_request(path, end)
+        yield "no field", valid_request(path, end, member)
     for leaf in leaves:
         for value in values(leaf[-1]):
-            request = valid_request(path, end)
+            request = valid_request(path, end, member)
             if leaf[0].name == "records":
                 request.ClearField("record")
             set_field(request, leaf, value)
@@ -104,7 +118,7 @@ def requests(path, end, rng):
     for repeated in fields:
         if repeated[-1].is_repeated and len(repeated) < 3:
             for count in COUNTS:
-                request = valid_request(path, end)
+                request = valid_request(path, end, member)
                 if repeated[0].name == "records":
                     request.ClearField("record")
                 holder = request
@@ -118,10 +132,11 @@ def requests(path, end, rng):
                         if repeated[-1].name == "headers":
                             element.name = "n"
                     else:
-                        getattr(holder, repeated[-1].name).append("default")
+                        is_text = repeated[-1].type == repeated[-1].TYPE_STRING
+                        getattr(holder, repeated[-1].name).append("default" if is_text else number)
                 yield f"{shapes.name(repeated)} {count} times", request
     for _ in range(30 if leaves else 0):
-        request = valid_request(path, end)
+        request = valid_request(path, end, member)
         chosen = rng.sample(leaves, min(len(leaves), rng.randint(2, 5)))
         for leaf in chosen:
             set_field(request, leaf, rng.choice([value for value in values(leaf[-1]) if isinstance(value, int) or len(value) < 300]))
@@ -132,10 +147,12 @@ def call_all(cluster, node, path, cases):
     """Sends all requests. Returns how often each status occurred, and the names of the accepted cases."""
     statuses, accepted = {}, set()
     cases = list(cases)
+    # Most methods can be asked to wait. Of these, only a single request succeeds, so no deadline may end it.
+    deadline = "50S" if path.endswith(("/SkipGroupRecord", "/DeleteGroup")) else "1S"
     for start in range(0, len(cases), AT_ONCE):
         with rawgrpc.Connection(node.address, cluster.root, window=8 << 20, timeout=60) as connection:
             connection.update_window(0, 1 << 30)
-            streams = [(name, connection.start(path, request.SerializeToString(), True, ("grpc-timeout", "1S")))
+            streams = [(name, connection.start(path, request.SerializeToString(), True, ("grpc-timeout", deadline)))
                        for name, request in cases[start:start + AT_ONCE]]
             for name, stream in streams:
                 reply = connection.reply(stream)
@@ -162,6 +179,18 @@ def check_write_and_reads(cluster, name):
         equal((answer.record.offset, answer.record.value[:len(name)]), (offset, name.encode()), f"record from {node.id}")
 
 
+def join(node):
+    """Joins a new group of one slot, whose log has a record. Returns its name and the assignment."""
+    name = f"limits-{next(NUMBER)}"
+
+    def calls(channel):
+        log_pb2_grpc.LogsStub(channel).CreateLog(log_pb2.CreateLogRequest(name=name), timeout=clusters.LONG)
+        log_pb2_grpc.LogStub(channel).Produce(log_pb2.ProduceRequest(log=name, record={"value": b"x"}), timeout=clusters.LONG)
+        request = log_pb2.JoinGroupRequest(group=name, config={"logs": [name], "slots": 1, "session_ms": 3_600_000})
+        return log_pb2_grpc.GroupsStub(channel).JoinGroup(request, timeout=clusters.LONG)
+    return name, node.call(calls)
+
+
 def end_of(node):
     return node.call(lambda channel: log_pb2_grpc.LogsStub(channel).DescribeLog(
         log_pb2.DescribeLogRequest(), timeout=clusters.LONG)).end_offset
@@ -177,7 +206,8 @@ def no_field_at_its_limits_crashes_a_server(cluster):
             # Names that are among the values of fields.
             for name in "a", "a" * 64:
                 cluster.client("log", "create", name, "--if-not-exists")
-            cases = list(requests(path, end_of(leader), rng))
+            member = join(leader) if "Group" in path else None
+            cases = list(requests(path, end_of(leader), member, rng))
             try:
                 statuses, found = call_all(cluster, node, path, cases)
             finally:
