@@ -101,17 +101,23 @@ curves() {
   stop "${cluster[@]}"
 }
 
+consumer_groups() { # once
+  [ ! -e "$out/groups.json" ] || return 0
+  step 'consumer groups'
+  DISTLOG_BIN_DIR=$tools .tools/venv/bin/python Tests/ProcessTests/measure_groups.py --folder "$work" --json "$out/groups.json" \
+    --peers "$out" >&2
+}
+
 # Our rounds and the other systems take turns, so that a machine that gets slower or faster affects all.
 for number in $(seq $((${#peers[@]} > 3 ? ${#peers[@]} : 3))); do
   round "$number"
   [ "$number" -gt ${#peers[@]} ] || peer "${peers[number - 1]}"
+  [ ! -e "$out/peer-nats.csv" ] || consumer_groups
 done
+consumer_groups
 references
 curves
 step 'memory, failover, readers beside writers, a log of 10 GiB'
 DISTLOG_BIN_DIR=$tools .tools/venv/bin/python Tests/ProcessTests/measure_targets.py --folder "$work" --json "$out/targets.json" >&2
-step 'consumer groups'
-DISTLOG_BIN_DIR=$tools .tools/venv/bin/python Tests/ProcessTests/measure_groups.py --folder "$work" --json "$out/groups.json" \
-  --peers "$out" >&2
 step 'done'
 python3 scripts/bench/report.py "$out"

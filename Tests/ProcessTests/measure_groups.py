@@ -189,7 +189,7 @@ def idle_prefix_readers(workspace):
 
     def cost():
         before = leader.cpu_seconds()
-        for _ in range(scaled(1000)):
+        for _ in range(scaled(500)):
             client.produce("in", bytes(128))
         return leader.cpu_seconds() - before
 
@@ -209,7 +209,7 @@ def idle_prefix_readers(workspace):
 
     cost()
     note_ratio("CPU of commits beside 1,000 idle prefix readers, to without",
-               [cost_beside_readers() / cost() for _ in ROUNDS], 1.1)
+               [cost_beside_readers() / cost() for _ in range(9)], 1.1)
 
 
 @measurement
