@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures clusters of three release servers on this machine, on loopback with mutual TLS, and writes a report with plots
-# to bench/out. Takes about nine minutes. Needs the release build and the certificates (`make bench` makes both).
+# to bench/out. Takes 10 to 15 minutes. Needs the release build and the certificates (`make bench` makes both).
 #
 #   scripts/bench.sh [PEERS]     PEERS: a folder with a NAME/run.sh for each other system, such as scripts/peers
 #

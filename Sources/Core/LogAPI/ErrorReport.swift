@@ -1,7 +1,7 @@
 package import GRPCWire
 import Protobuf
 
-/// What a client is told about a failure, in any protocol.
+/// The error that a client receives, in any protocol.
 package struct ErrorReport: Error, Sendable {
   /// The class of a failure. The values are those of google.rpc.Code.
   package enum Kind: UInt32, Sendable {

@@ -55,7 +55,7 @@ extension DeleteCursorRequest: LogCommand {
 }
 
 extension LogServiceCore {
-  /// Changes a cursor. A refusal rests on this server's state, which is old if another server leads by now: so it is
+  /// Changes a cursor. A refusal depends on this server's state, which is old if another server leads by now: so it is
   /// returned only if this server still leads afterwards.
   fileprivate func change(_ change: CursorChange, by rights: CallRights) async -> CommandOutcome {
     await cursorRate.wait(rights.subject)
