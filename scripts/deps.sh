@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Installs the system packages that are missing: `deps.sh run` for what building and running needs,
 # `deps.sh test` for what tests, checks and benchmarks need besides, `deps.sh go` for the Go example and its test, `deps.sh deploy` for the
-# tests of the folder deploy. Says nothing and changes nothing when all is there.
+# tests of the folder deploy, `deps.sh kafka` and `deps.sh java` for those of Tests/Kafka. Says nothing and changes nothing when all is there.
 set -euo pipefail
 
 scope=${1:-test}
-case $scope in run | test | go | deploy) ;; *) echo "usage: $0 run|test|go|deploy" >&2; exit 64 ;; esac
+case $scope in run | test | go | deploy | kafka | java) ;; *) echo "usage: $0 run|test|go|deploy|kafka|java" >&2; exit 64 ;; esac
 
 missing=()
 # need <package> <command...>: the package is missing when the command fails.
@@ -39,6 +39,7 @@ find_missing() {
     need protobuf-compiler has protoc
     need libprotobuf-dev well_known_protos
     need curl has curl
+    need kcat has kcat
     need shellcheck has shellcheck
     need chromium has chromium
     need procps has pgrep
@@ -52,6 +53,17 @@ find_missing() {
   if [ "$scope" = deploy ]; then
     need prometheus has promtool
     need debootstrap has debootstrap
+  fi
+  if [ "$scope" = kafka ]; then
+    need golang-go has go
+    need golang-github-shopify-sarama-dev go_source github.com/Shopify/sarama
+    # For rsyslog, which test-kafka.sh only unpacks.
+    need libestr0 dpkg -s libestr0
+    need libfastjson4 dpkg -s libfastjson4
+  fi
+  if [ "$scope" = java ]; then
+    need default-jdk-headless has javac
+    need libjetty9-java test -e /usr/share/java/jetty9-server.jar
   fi
   if [ "$scope" = go ]; then
     need golang-go has go

@@ -1,0 +1,140 @@
+"""Single Kafka requests, encoded and decoded by kafka-python. Fields have the specification's names, in snake case."""
+
+import collections
+import socket
+import struct
+
+from kafka import errors
+from kafka.protocol import admin, consumer, metadata, producer, sasl
+from kafka.record import MemoryRecords
+from kafka.record.default_records import DefaultRecordBatchBuilder
+
+import checks
+
+CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
+# The newest version of each request that the server accepts.
+VERSIONS = {
+    "ApiVersions": 4, "Metadata": 8, "SaslHandshake": 1, "SaslAuthenticate": 1, "Produce": 8, "Fetch": 11, "ListOffsets": 5,
+    "InitProducerId": 1, "OffsetCommit": 7, "OffsetFetch": 5, "OffsetDelete": 0, "FindCoordinator": 2, "JoinGroup": 5,
+    "Heartbeat": 3, "LeaveGroup": 3, "SyncGroup": 3, "DescribeGroups": 4, "ListGroups": 2, "DeleteGroups": 1, "CreateTopics": 4,
+    "DeleteTopics": 3, "DeleteRecords": 1, "DescribeConfigs": 3, "AlterConfigs": 1, "CreatePartitions": 1,
+    "IncrementalAlterConfigs": 0}
+TIMEOUT_MS = int(checks.HANG * 1000)
+
+Record = collections.namedtuple("Record", "value key headers timestamp", defaults=[None, (), None])
+
+
+def error(answer):
+    """The name of an answer's error code, such as NOT_COORDINATOR. None for success."""
+    # kafka-python has the former name of 6.
+    return {0: None, 6: "NOT_LEADER_OR_FOLLOWER"}.get(answer.error_code, errors.for_code(answer.error_code).message)
+
+
+def request(api, version=None, /, **fields):
+    """The request `api`, such as "Metadata". Nested structures are dictionaries. Missing fields have their defaults."""
+    version = VERSIONS[api] if version is None else version
+
+    def build(kind, values):
+        for name, field in kind.fields.items():
+            if field.is_struct_array() and values.get(name):
+                values = {**values, name: [build(field.data_class, item) for item in values[name]]}
+        return kind(version=version, **values)
+    module = next(module for module in (admin, consumer, metadata, producer, sasl) if hasattr(module, f"{api}Request"))
+    return build(getattr(module, f"{api}Request"), fields)
+
+
+def batch(*records, codec="none", producer_id=-1, epoch=-1, sequence=-1, transactional=False):
+    """A record batch of values or `Record`s. It stays uncompressed if the codec does not make it smaller."""
+    builder = DefaultRecordBatchBuilder(2, CODECS.index(codec), transactional, producer_id, epoch, sequence, 1 << 30)
+    for place, record in enumerate(records):
+        record = record if isinstance(record, Record) else Record(record)
+        builder.append(place, record.timestamp, record.key, record.value, list(record.headers))
+    return bytes(builder.build())
+
+
+def records(partition):
+    """The records in a partition of a Fetch response, with offset, key, value, headers and timestamp."""
+    found, batches = [], MemoryRecords(bytes(partition.records or b""))
+    while (one := batches.next_batch()) is not None:
+        checks.true(one.validate_crc(), "a fetched batch has a wrong checksum")
+        found.extend(one)
+    return found
+
+
+class Connection:
+    """Raises ConnectionError once the server has closed it."""
+
+    def __init__(self, host, port, tls=None):
+        self.socket = socket.create_connection((host, port), timeout=checks.HANG)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if tls:
+            self.socket = tls.wrap_socket(self.socket, server_hostname=host)
+        self._sent, self._unanswered = 0, collections.deque()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.close()
+
+    def close(self):
+        self.socket.close()
+
+    def send(self, api, version=None, /, **fields):
+        message = request(api, version, **fields)
+        self._sent += 1
+        message.with_header(self._sent, "tests")
+        self.socket.sendall(message.encode(header=True, framed=True))
+        if message.expect_response():
+            self._unanswered.append(message.header)
+
+    def receive(self):
+        """The response to the oldest unanswered request."""
+        frame, header = self.frame(), self._unanswered.popleft()
+        checks.equal(struct.unpack_from(">i", frame)[0], header.correlation_id, "correlation id")
+        return header.get_response_class().decode(frame, header=True)
+
+    def ask(self, api, version=None, /, **fields):
+        self.send(api, version, **fields)
+        return self.receive()
+
+    def frame(self):
+        """The bytes of the next response, without its length."""
+        return self._read(struct.unpack(">i", self._read(4))[0])
+
+    def _read(self, count):
+        data = bytearray()
+        while len(data) < count:
+            if not (more := self.socket.recv(count - len(data))):
+                raise ConnectionError("the server closed the connection")
+            data += more
+        return bytes(data)
+
+    # Requests for one topic or partition. Each returns that part of the response.
+
+    def create(self, topic, partitions=1, configs=None):
+        return self.ask("CreateTopics", timeout_ms=TIMEOUT_MS, topics=[{
+            "name": topic, "num_partitions": partitions, "replication_factor": -1,
+            "configs": [{"name": name, "value": value} for name, value in (configs or {}).items()]}]).topics[0]
+
+    def produce(self, topic, data, partition=0, version=None):
+        return self.ask("Produce", version, acks=-1, timeout_ms=TIMEOUT_MS, topic_data=[
+            {"name": topic, "partition_data": [{"index": partition, "records": data}]}]).responses[0].partition_responses[0]
+
+    def fetch(self, topic, offset=0, partition=0, version=None, max_bytes=1 << 20, wait_ms=0):
+        return self.ask("Fetch", version, max_wait_ms=wait_ms, min_bytes=1, topics=[{"topic": topic, "partitions": [
+            {"partition": partition, "fetch_offset": offset, "partition_max_bytes": max_bytes}]}]).responses[0].partitions[0]
+
+    def list_offset(self, topic, timestamp=-1, partition=0):
+        return self.ask("ListOffsets", replica_id=-1, topics=[
+            {"name": topic, "partitions": [{"partition_index": partition, "timestamp": timestamp}]}]).topics[0].partitions[0]
+
+    def commit(self, group, topic, offset, partition=0, generation=-1, member="", metadata=""):
+        entry = {"partition_index": partition, "committed_offset": offset, "committed_metadata": metadata}
+        return self.ask("OffsetCommit", group_id=group, generation_id_or_member_epoch=generation, member_id=member,
+                        topics=[{"name": topic, "partitions": [entry]}]).topics[0].partitions[0]
+
+    def committed(self, group, topic, partition=0):
+        answer = self.ask("OffsetFetch", group_id=group, topics=[{"name": topic, "partition_indexes": [partition]}])
+        checks.equal(error(answer), None, "error of OffsetFetch")
+        return answer.topics[0].partitions[0]
