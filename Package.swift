@@ -24,6 +24,7 @@ let core: [Target] = [
   layer("Core", "AccessControl", uses: "SavedText"),
   layer("Core", "Metrics"),
   layer("Core", "JSON"),
+  layer("Core", "KafkaWire"),
   layer("Core", "Raft"),
   layer(
     "Core", "ClusterProtocol",

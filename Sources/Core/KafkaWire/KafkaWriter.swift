@@ -1,0 +1,73 @@
+/// Writes the primitive types of Kafka's protocol into one frame with a size prefix.
+package struct KafkaWriter: Sendable {
+  /// From this size a field of bytes becomes a chunk of its own, and is not copied.
+  private static let minSharedBytes = 4096
+  private static let prefixBytes = 4
+
+  private var chunks: [[UInt8]] = []
+  private var current: [UInt8] = []
+
+  package init() {
+    current.reserveCapacity(128)
+    int32(0)
+  }
+
+  package mutating func bool(_ value: Bool) { current.append(value ? 1 : 0) }
+  package mutating func int8(_ value: Int8) { integer(value) }
+  package mutating func int16(_ value: Int16) { integer(value) }
+  package mutating func int32(_ value: Int32) { integer(value) }
+  package mutating func int64(_ value: Int64) { integer(value) }
+
+  /// Cuts text at the format's 32,767 bytes, which an error message that quotes a name can exceed.
+  package mutating func string(_ value: String) {
+    var utf8 = value.utf8.prefix(Int(Int16.max) + 1)
+    if utf8.count > Int16.max {
+      while let last = utf8.popLast(), UTF8.isContinuation(last) {}
+    }
+    int16(Int16(utf8.count))
+    current.append(contentsOf: utf8)
+  }
+
+  package mutating func nullableString(_ value: String?) {
+    if let value { string(value) } else { int16(-1) }
+  }
+
+  package mutating func bytes(_ value: [UInt8]) {
+    int32(Int32(value.count))
+    if value.count < Self.minSharedBytes {
+      current += value
+    } else {
+      chunks += [current, value]
+      current = []
+    }
+  }
+
+  package mutating func array(_ elements: [some KafkaEncodable], version: Int16) {
+    int32(Int32(elements.count))
+    for element in elements { element.encode(to: &self, version: version) }
+  }
+
+  /// The frame, as chunks to send in order.
+  package consuming func finish() -> [[UInt8]] {
+    if !current.isEmpty { chunks.append(exchange(&current, with: [])) }
+    let size = Int32(chunks.reduce(0) { $0 + $1.count } - Self.prefixBytes)
+    chunks[0].withUnsafeMutableBytes { $0.storeBytes(of: size.bigEndian, as: Int32.self) }
+    return chunks
+  }
+
+  mutating func compactArray(_ elements: [some KafkaEncodable], version: Int16) {
+    var rest = elements.count + 1
+    while rest >= 0x80 {
+      current.append(UInt8(truncatingIfNeeded: rest) | 0x80)
+      rest >>= 7
+    }
+    current.append(UInt8(rest))
+    for element in elements { element.encode(to: &self, version: version) }
+  }
+
+  mutating func noTaggedFields() { current.append(0) }
+
+  private mutating func integer(_ value: some FixedWidthInteger) {
+    withUnsafeBytes(of: value.bigEndian) { current.append(contentsOf: $0) }
+  }
+}

@@ -1,0 +1,50 @@
+/// Reads the fields of records in place. Their integers and lengths are zigzag varints.
+struct RecordFieldReader {
+  private let buffer: UnsafeRawBufferPointer
+  private var position = 0
+
+  init(_ buffer: UnsafeRawBufferPointer) { self.buffer = buffer }
+
+  var remaining: Int { buffer.count - position }
+
+  @inline(__always)
+  mutating func byte() throws(KafkaWireError) -> UInt8 {
+    guard remaining > 0 else { throw .truncated(needed: 1, remaining: 0) }
+    defer { position += 1 }
+    return buffer[position]
+  }
+
+  @inline(__always)
+  mutating func varint() throws(KafkaWireError) -> Int {
+    var zigzag: UInt = 0
+    var shift: UInt = 0
+    while true {
+      let byte = try byte()
+      guard shift < 63 || byte <= 1 else { throw .invalidVarint }
+      zigzag |= UInt(byte & 0x7f) &<< shift
+      if byte < 0x80 { return Int(zigzag >> 1) ^ -Int(zigzag & 1) }
+      shift += 7
+    }
+  }
+
+  @inline(__always)
+  mutating func bytes() throws(KafkaWireError) -> UnsafeRawBufferPointer { try take(varint()) }
+
+  @inline(__always)
+  mutating func nullableBytes() throws(KafkaWireError) -> UnsafeRawBufferPointer? {
+    let length = try varint()
+    return length == -1 ? nil : try take(length)
+  }
+
+  mutating func header() throws(KafkaWireError) -> KafkaHeader {
+    try KafkaHeader(key: bytes(), value: nullableBytes())
+  }
+
+  @inline(__always)
+  private mutating func take(_ length: Int) throws(KafkaWireError) -> UnsafeRawBufferPointer {
+    guard length >= 0 else { throw .negativeLength(length) }
+    guard length <= remaining else { throw .truncated(needed: length, remaining: remaining) }
+    defer { position += length }
+    return UnsafeRawBufferPointer(start: buffer.baseAddress?.advanced(by: position), count: length)
+  }
+}

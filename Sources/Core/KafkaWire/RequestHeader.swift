@@ -1,0 +1,20 @@
+/// What precedes the body of every request.
+package struct RequestHeader: Equatable, Sendable {
+  package var apiKey: Int16
+  package var apiVersion: Int16
+  package var correlationId: Int32
+  package var clientId: String?
+
+  /// Also reads the header of an unsupported request or version, but not up to its body.
+  package init(from reader: inout KafkaReader) throws(KafkaWireError) {
+    apiKey = try reader.int16()
+    apiVersion = try reader.int16()
+    correlationId = try reader.int32()
+    clientId = try reader.nullableString()
+    if api == .apiVersions, apiVersion >= 3, isSupported { try reader.skipTaggedFields() }
+  }
+
+  package var api: APIKey? { APIKey(rawValue: apiKey) }
+
+  package var isSupported: Bool { api?.versions.contains(apiVersion) ?? false }
+}
