@@ -6919,7 +6919,7 @@ const ProtobufCMessageDescriptor log__v1__log_config__labels_entry__descriptor =
   (ProtobufCMessageInit) log__v1__log_config__labels_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[11] =
+static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[12] =
 {
   {
     "retention_bytes",
@@ -7053,6 +7053,18 @@ static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[11]
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "partitions",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogConfig, partitions),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__log_config__field_indices_by_name[] = {
   7,   /* field[7] = content_type */
@@ -7060,6 +7072,7 @@ static const unsigned log__v1__log_config__field_indices_by_name[] = {
   10,   /* field[10] = expires_unix_nano */
   8,   /* field[8] = labels */
   4,   /* field[4] = max_record_bytes */
+  11,   /* field[11] = partitions */
   5,   /* field[5] = read_only */
   6,   /* field[6] = retain_for_cursors */
   0,   /* field[0] = retention_bytes */
@@ -7074,7 +7087,7 @@ static const ProtobufCIntRange log__v1__log_config__number_ranges[5 + 1] =
   { 10, 5 },
   { 12, 6 },
   { 16, 7 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor log__v1__log_config__descriptor =
 {
@@ -7084,7 +7097,7 @@ const ProtobufCMessageDescriptor log__v1__log_config__descriptor =
   "Log__V1__LogConfig",
   "log.v1",
   sizeof(Log__V1__LogConfig),
-  11,
+  12,
   log__v1__log_config__field_descriptors,
   log__v1__log_config__field_indices_by_name,
   5,  log__v1__log_config__number_ranges,

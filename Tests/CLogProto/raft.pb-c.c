@@ -4971,7 +4971,7 @@ const ProtobufCMessageDescriptor raft__v1__log_settings__labels_entry__descripto
   (ProtobufCMessageInit) raft__v1__log_settings__labels_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[11] =
 {
   {
     "retention_bytes",
@@ -5093,6 +5093,18 @@ static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "partitions",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogSettings, partitions),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_settings__field_indices_by_name[] = {
   5,   /* field[5] = content_type */
@@ -5100,6 +5112,7 @@ static const unsigned raft__v1__log_settings__field_indices_by_name[] = {
   9,   /* field[9] = idle_ms */
   8,   /* field[8] = is_closed */
   6,   /* field[6] = labels */
+  10,   /* field[10] = partitions */
   4,   /* field[4] = read_only */
   2,   /* field[2] = retain_for_cursors */
   0,   /* field[0] = retention_bytes */
@@ -5109,7 +5122,7 @@ static const unsigned raft__v1__log_settings__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__log_settings__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor =
 {
@@ -5119,7 +5132,7 @@ const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor =
   "Raft__V1__LogSettings",
   "raft.v1",
   sizeof(Raft__V1__LogSettings),
-  10,
+  11,
   raft__v1__log_settings__field_descriptors,
   raft__v1__log_settings__field_indices_by_name,
   1,  raft__v1__log_settings__number_ranges,
@@ -6453,7 +6466,7 @@ const ProtobufCMessageDescriptor raft__v1__group_change__descriptor =
   (ProtobufCMessageInit) raft__v1__group_change__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__group_origin__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raft__v1__group_origin__field_descriptors[7] =
 {
   {
     "id",
@@ -6527,10 +6540,23 @@ static const ProtobufCFieldDescriptor raft__v1__group_origin__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_partitioned",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupOrigin, is_partitioned),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__group_origin__field_indices_by_name[] = {
   5,   /* field[5] = by_log */
   0,   /* field[0] = id */
+  6,   /* field[6] = is_partitioned */
   3,   /* field[3] = log */
   2,   /* field[2] = logs */
   4,   /* field[4] = slots */
@@ -6539,7 +6565,7 @@ static const unsigned raft__v1__group_origin__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__group_origin__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raft__v1__group_origin__descriptor =
 {
@@ -6549,7 +6575,7 @@ const ProtobufCMessageDescriptor raft__v1__group_origin__descriptor =
   "Raft__V1__GroupOrigin",
   "raft.v1",
   sizeof(Raft__V1__GroupOrigin),
-  6,
+  7,
   raft__v1__group_origin__field_descriptors,
   raft__v1__group_origin__field_indices_by_name,
   1,  raft__v1__group_origin__number_ranges,

@@ -4,9 +4,10 @@ extension Authorizer {
   package func fingerprint(subject: String, action: Action, names: Set<String>, prefixes: [String])
     -> UInt64
   {
+    let names = names.union(prefixes.compactMap(Self.topic))
     var limits = names.filter { !allows(subject: subject, action: action, object: $0) }
     let rules = rules(of: subject, action)
-    for prefix in prefixes {
+    for prefix in prefixes where Self.topic(ofPartition: prefix) == nil {
       let whole = prefix + "*"
       func objects(_ effect: PolicyRule.Effect) -> [String] {
         rules.compactMap { $0.effect == effect ? $0.object.text(within: prefix) : nil }

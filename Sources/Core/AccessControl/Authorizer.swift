@@ -78,11 +78,20 @@ package struct Authorizer: Sendable {
       return Decision(allowed: false, rule: nil)
     }
     let names = subjectAndGroups(of: number)
+    // The object of `group` is no log, and may have any character.
+    let object = action == .group ? object : Self.topic(ofPartition: object) ?? object
     if let rule = firstRule(in: denials, names: names, action: action, object: object) {
       return Decision(allowed: false, rule: rule)
     }
     let rule = firstRule(in: permissions, names: names, action: action, object: object)
     return Decision(allowed: rule != nil, rule: rule)
+  }
+
+  /// The text before "@", if there is one. Rules name topics, so that "orders@1" cannot escape a denial of "orders".
+  static func topic(ofPartition name: String) -> String? {
+    name.utf8.firstIndex(of: UInt8(ascii: "@")).map {
+      String(decoding: name.utf8[..<$0], as: UTF8.self)
+    }
   }
 
   /// The names, and prefixes with their stars, for which a rule denies a subject an action.

@@ -77,6 +77,8 @@ package struct LogConfig: TableDrivenMessage {
   package var expiresUnixNano: UInt64 = 0
   /// The log is deleted when nobody has read or written it for so long. In a request, -1 means never.
   package var expireIdleMs: Int64 = 0
+  /// Number of partitions; 0 for a plain log.
+  package var partitions: UInt32 = 0
 
   package init() {}
 
@@ -104,6 +106,7 @@ package struct LogConfig: TableDrivenMessage {
     .map(17, "labels", of: "log.v1.LogConfig.LabelsEntry", \.labels),
     .sint64(18, "expire_idle_ms", \.expireIdleMs),
     .fixed64(19, "expires_unix_nano", \.expiresUnixNano),
+    .uint32(20, "partitions", \.partitions),
   ]
 }
 
@@ -189,6 +192,11 @@ package struct CreateLogRequest: TableDrivenMessage {
   package var ifNotExists = false
 
   package init() {}
+
+  package init(topic: String, partitions: UInt32) {
+    (name, config) = (topic, LogConfig())
+    config?.partitions = partitions
+  }
 
   package static let descriptorName = "log.v1.CreateLogRequest"
   package static let table: [TableField<Self>] = [

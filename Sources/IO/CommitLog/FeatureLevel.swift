@@ -16,5 +16,6 @@ package enum FeatureLevel {
   package static let segmentPacks: UInt32 = 6
   /// The level from which logs and cursors record the subject that has created them.
   package static let creators: UInt32 = 6
+  package static let partitions: UInt32 = 6
   package static let groups: UInt32 = 6
 }

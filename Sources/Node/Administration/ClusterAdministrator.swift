@@ -313,7 +313,7 @@ package struct ClusterAdministrator: ClusterOperations {
   package func transfer(_ request: TransferLeadershipRequest, _ rights: CallRights) async
     -> OperationError?
   {
-    guard LogName.isValid(LogName.meant(by: request.log)) else { return .noSuchLog(request.log) }
+    guard LogName.isLog(LogName.meant(by: request.log)) else { return .noSuchLog(request.log) }
     if let refusal = leaderRefusal() { return refusal }
     let members = runner.status.members
     var target: NodeID?

@@ -26,7 +26,7 @@ final class WatchServersCall: ServerCallHandler, OpenCall {
     switch WatchServersRequest.decoded(message) {
     case .failure(let status): finish(status)
     case .success(let request):
-      guard LogName.isValid(LogName.meant(by: request.log)) else {
+      guard LogName.isLog(LogName.meant(by: request.log)) else {
         return finish(Status(.noSuchLog(request.log)))
       }
       self.request = request

@@ -70,7 +70,7 @@ extension JSONObject {
   fileprivate init(details group: GroupInfo) {
     self.init(consumer: .group(group))
     // Positions are offsets only if the source is one log.
-    if let logs = group.config?.logs, logs.count == 1, LogName.isValid(logs[0]) {
+    if let logs = group.config?.logs, logs.count == 1, LogName.isLog(logs[0]) {
       set("nextOffset", group.slots.compactMap { $0.state?.position }.min() ?? 0)
     }
     set(

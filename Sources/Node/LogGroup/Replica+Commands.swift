@@ -74,7 +74,8 @@ extension Replica {
       cursorQueue.add(change, id)
       return nil
     case .changeLog(let request):
-      guard supports(.logs), !request.setsIdleTime || latest.featureLevel >= FeatureLevel.streams
+      guard supports(.logs), !request.setsIdleTime || latest.featureLevel >= FeatureLevel.streams,
+        !request.setsPartitions || latest.featureLevel >= FeatureLevel.partitions
       else { throw .featureLevel }
       logQueue.add(request, id)
       return nil

@@ -17,7 +17,7 @@ package struct Cursors: Sendable {
   package static func check(_ log: String, _ name: String, field: String = "name")
     throws(OperationError)
   {
-    guard LogName.isValid(LogName.meant(by: log)) else { throw .noSuchLog(log) }
+    guard LogName.isLog(LogName.meant(by: log)) else { throw .noSuchLog(log) }
     guard LogName.isValid(name) else { throw .invalid(field, nameRule) }
   }
 
@@ -53,7 +53,7 @@ package struct Cursors: Sendable {
     _ request: ListCursorsRequest, ofLogs prefix: String, _ permits: (_ log: String) -> Bool
   ) async throws(OperationError) -> ListCursorsResponse {
     for (field, name) in [("log", prefix), ("after_log", request.afterLog)]
-    where !LogName.isPrefix(name) {
+    where !LogName.isLogPrefix(name) {
       throw .noSuchLog(name, field: field)
     }
     try checkNames(in: request)

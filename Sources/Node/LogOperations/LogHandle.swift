@@ -134,7 +134,7 @@ extension LogServiceCore {
   /// - Parameter field: the field of the request that contains the name.
   package func log(named name: String, field: String = "log") throws(OperationError) -> LogHandle {
     if LogName.isDefault(name) { return LogHandle(nil, in: runner) }
-    guard LogName.isValid(name), let log = runner.logs.named[name] else {
+    guard LogName.isLog(name), let log = runner.logs.named[name] else {
       throw .noSuchLog(name, field: field)
     }
     return LogHandle(log, in: runner)
@@ -148,7 +148,7 @@ extension LogServiceCore {
   /// Whether a log may exist although this server does not know it: it may have been created a moment ago.
   /// Only a leader can tell. If none is reached, the caller must not be told that the log does not exist.
   package func mayBeNew(_ name: String) -> Bool {
-    !LogName.isDefault(name) && LogName.isValid(name) && runner.logs.named[name] == nil
+    !LogName.isDefault(name) && LogName.isLog(name) && runner.logs.named[name] == nil
   }
 
   /// The first `limit` logs after the name `after` that start with `prefix` and that `permits` accepts, by name.

@@ -27,7 +27,7 @@ extension LogService {
     _ prefix: String, by order: LogOrder, places: Range<Int>, for subject: String,
     on eventLoop: any EventLoop, permits: @escaping @Sendable (_ log: String) -> Bool
   ) async throws(OperationError) -> Ranking<LogInfo> {
-    guard LogName.isPrefix(prefix) else { return Ranking(items: [], total: 0) }
+    guard LogName.isLogPrefix(prefix) else { return Ranking(items: [], total: 0) }
     return try await inTurn(of: subject, on: eventLoop) { [core] in
       let all = core.logs(prefix, after: "", limit: .max, permits: permits)
       return Ranking(all, by: order, places: places, in: core)

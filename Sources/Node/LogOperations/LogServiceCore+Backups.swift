@@ -11,7 +11,7 @@ extension LogServiceCore {
   package func missingLog(among names: [String]) -> OperationError? {
     let logs = runner.logs.named
     // Comparing text that is not ASCII can take quadratic time.
-    return names.map(LogName.meant).first { !LogName.isValid($0) || logs.id(of: $0) == nil }
+    return names.map(LogName.meant).first { !LogName.isLog($0) || logs.id(of: $0) == nil }
       .map { .noSuchLog($0, field: "logs") }
   }
 

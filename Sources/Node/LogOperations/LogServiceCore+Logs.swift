@@ -52,10 +52,10 @@ extension LogServiceCore {
     _ request: ListLogsRequest, permits: (_ log: String) -> Bool
   ) throws(OperationError) -> ListLogsResponse {
     var response = ListLogsResponse()
-    guard LogName.isPrefix(request.after) else {
+    guard LogName.isLogPrefix(request.after) else {
       throw .invalid("after", "a log name has \(LogName.rule)")
     }
-    guard LogName.isPrefix(request.prefix) else { return response }
+    guard LogName.isLogPrefix(request.prefix) else { return response }
     let limit = request.limit == 0 ? Self.logsPerPage : min(Int(request.limit), Self.logsPerPage)
     let found = logs(request.prefix, after: request.after, limit: limit + 1, permits: permits)
     response.logs = found.prefix(limit).map(describe)
@@ -90,6 +90,7 @@ extension LogServiceCore {
     config.labels = settings.labels
     config.expiresUnixNano = settings.expires
     config.expireIdleMs = settings.idleMs
+    config.partitions = settings.partitions
     return config
   }
 }

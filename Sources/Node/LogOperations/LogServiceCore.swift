@@ -91,7 +91,7 @@ package final class LogServiceCore: Sendable {
   package func clusterStatus(_ request: GetStatusRequest) async -> Result<
     StatusResponse, OperationError
   > {
-    guard LogName.isValid(LogName.meant(by: request.log)) else {
+    guard LogName.isLog(LogName.meant(by: request.log)) else {
       return .failure(.noSuchLog(request.log))
     }
     let answer = await statusAnswers.next { [cluster] in await cluster.status() }
@@ -100,7 +100,7 @@ package final class LogServiceCore: Sendable {
   }
 
   package func servers(_ request: GetServersRequest) -> Result<GetServersResponse, OperationError> {
-    guard LogName.isValid(LogName.meant(by: request.log)) else {
+    guard LogName.isLog(LogName.meant(by: request.log)) else {
       return .failure(.noSuchLog(request.log))
     }
     return .success(servers(includeLearners: request.includeLearners))

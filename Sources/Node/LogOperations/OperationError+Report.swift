@@ -99,7 +99,7 @@ extension ErrorReport {
 
   /// - Parameter field: the field of the request that contains the name.
   fileprivate static func noSuchLog(_ name: String, field: String = "log") -> ErrorReport {
-    guard LogName.isValid(name) else {
+    guard LogName.isLog(name) else {
       return .invalid(
         field, "a log name has \(LogName.rule)")
     }
@@ -245,12 +245,26 @@ extension ErrorReport {
     case .stream(let why): self.init(why)
     case .beyondEnd(let offset, let offsets):
       self = .offsetOutOfRange(offset: offset, available: offsets)
+    case .partitions(let name, let why): self.init(why, of: name)
     case .tooManyLabels:
       self = .invalid(
         "config.labels",
         "a log can have \(LogSettings.maxLabels) labels, with \(LogSettings.maxLabelBytes) bytes in all"
       )
     }
+  }
+
+  private init(_ why: PartitionRefusal, of log: String) {
+    let topic = "\"\(LogName.topic(of: log))\""
+    let message =
+      switch why {
+      case .alone:
+        "a partition cannot be created, configured, closed or deleted alone: do that for the log \(topic) as a whole"
+      case .plainLog: "the log \(topic) was created without partitions, and cannot get any"
+      case .fewer: "the log \(topic) has more partitions already: their number can only grow"
+      case .expiry: "a log with partitions cannot expire: limit the retention of \(topic) instead"
+      }
+    self.init(.failedPrecondition, message, reason: "LOG_PARTITIONS", metadata: [("log", log)])
   }
 
   private init(_ why: StreamRefusal) {

@@ -133,7 +133,8 @@ package struct DeletionTable: Sendable {
     for group in groups {
       var summary = DeletedLog()
       summary.id = group.id
-      let all = [forgotten(ofGroup: group.id)] + group.source.patterns.compactMap { byPattern[$0] }
+      let patterns = Array(group.source.names) + group.source.prefixes.map { $0 + "*" }
+      let all = [forgotten(ofGroup: group.id)] + patterns.compactMap { byPattern[$0] }
       for log in all where log.index > group.startedAsOf { summary.include(log) }
       summaries[group.id] = summary
     }

@@ -66,6 +66,7 @@ package struct NamedLog: Keyed, Equatable {
   package var isClosed: Bool { facts.settings.isClosed }
   /// As in `settings`, which are slow to copy.
   package var idleMs: Int64 { facts.settings.idleMs }
+  package var partitions: UInt32 { facts.settings.partitions }
   /// Size of the parts with records that are not deleted.
   package var bytes: UInt64 { totalBytes - start.bytes }
   /// Whether the log has limits of its own, or a start to look up.

@@ -1093,10 +1093,14 @@ struct  Log__V1__LogConfig
    * the log is deleted at this time; in a request, 2^64 - 1 = never
    */
   uint64_t expires_unix_nano;
+  /*
+   * 1 to 1,000 logs, "name", "name@1" and so on, with one configuration; can only grow; 0 = a plain log
+   */
+  uint32_t partitions;
 };
 #define LOG__V1__LOG_CONFIG__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__log_config__descriptor) \
-    , 0, 0, 0, 0, 0, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0,NULL, 0, 0 }
+    , 0, 0, 0, 0, 0, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0 }
 
 
 struct  Log__V1__LogInfo

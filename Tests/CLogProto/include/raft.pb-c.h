@@ -936,10 +936,14 @@ struct  Raft__V1__LogSettings
    * the log is deleted when it is neither read nor written for so long; needs feature level 4
    */
   int64_t idle_ms;
+  /*
+   * of the topic of which the log is a partition; 0 = a plain log; needs feature level 6
+   */
+  uint32_t partitions;
 };
 #define RAFT__V1__LOG_SETTINGS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_settings__descriptor) \
-    , 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0 }
 
 
 /*
@@ -1325,10 +1329,14 @@ struct  Raft__V1__GroupOrigin
   uint64_t log;
   uint32_t slots;
   protobuf_c_boolean by_log;
+  /*
+   * `logs` is one name, that of a partitioned log
+   */
+  protobuf_c_boolean is_partitioned;
 };
 #define RAFT__V1__GROUP_ORIGIN__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__group_origin__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0 }
 
 
 /*

@@ -99,6 +99,8 @@ package struct GroupOrigin: ProtobufMessage, Equatable {
   package var log: UInt64 = 0
   package var slots: UInt32 = 0
   package var byLog = false
+  /// Whether `logs` is one name, that of a partitioned log.
+  package var isPartitioned = false
 
   package init() {}
 
@@ -110,6 +112,7 @@ package struct GroupOrigin: ProtobufMessage, Equatable {
     FieldDescription(4, "log", .uint64),
     FieldDescription(5, "slots", .uint32),
     FieldDescription(6, "by_log", .bool),
+    FieldDescription(7, "is_partitioned", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -121,6 +124,7 @@ package struct GroupOrigin: ProtobufMessage, Equatable {
       case .varint(4): log = try reader.varint()
       case .varint(5): slots = try reader.uint32()
       case .varint(6): byLog = try reader.bool()
+      case .varint(7): isPartitioned = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -133,6 +137,7 @@ package struct GroupOrigin: ProtobufMessage, Equatable {
     writer.varint(4, log)
     writer.varint(5, slots)
     writer.bool(6, byLog)
+    writer.bool(7, isPartitioned)
   }
 }
 

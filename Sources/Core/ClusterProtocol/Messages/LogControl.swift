@@ -97,6 +97,8 @@ package struct LogSettings: ProtobufMessage, Equatable {
   package var isClosed = false
   /// The log is deleted when it is neither read nor written for so many milliseconds; 0 = never. Needs feature level 4.
   package var idleMs: Int64 = 0
+  /// Number of partitions of the topic that the log belongs to; 0 for a plain log. Needs feature level 6.
+  package var partitions: UInt32 = 0
 
   package init() {}
 
@@ -114,7 +116,7 @@ package struct LogSettings: ProtobufMessage, Equatable {
     FieldDescription(5, "read_only", .sint64), FieldDescription(6, "content_type", .string),
     FieldDescription(7, "labels", .message, of: "raft.v1.LogSettings.LabelsEntry", repeated: true),
     FieldDescription(8, "expires", .fixed64), FieldDescription(9, "is_closed", .bool),
-    FieldDescription(10, "idle_ms", .sint64),
+    FieldDescription(10, "idle_ms", .sint64), FieldDescription(11, "partitions", .uint32),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -130,6 +132,7 @@ package struct LogSettings: ProtobufMessage, Equatable {
       case .fixed64(8): expires = try reader.fixed64()
       case .varint(9): isClosed = try reader.bool()
       case .varint(10): idleMs = try reader.sint64()
+      case .varint(11): partitions = try reader.uint32()
       default: try reader.skip(tag)
       }
     }
@@ -146,5 +149,6 @@ package struct LogSettings: ProtobufMessage, Equatable {
     writer.fixed64(8, expires)
     writer.bool(9, isClosed)
     writer.zigZag(10, idleMs)
+    writer.varint(11, partitions)
   }
 }

@@ -58,7 +58,7 @@ extension HTTPFrontend {
       throw OperationError(
         .unimplemented, "\(route.pattern) supports only \(allowed)", reason: "WRONG_METHOD")
     }
-    if let log = route.log, !LogName.isValid(log) { throw .noSuchLog(log) }
+    if let log = route.log, !LogName.isLog(log) { throw .noSuchLog(log) }
     try gate.check(method, on: route.log, caller)
     if let unknown = request.query.first(where: { !route.parameters.contains($0.name) }) {
       let known = route.parameters.isEmpty ? "none" : route.parameters.joined(separator: ", ")

@@ -25,7 +25,7 @@ extension HTTPRequest {
     guard !headers.contains(where: { $0.name.hasPrefix("stream-fork") }) else {
       throw .notImplemented("distlog cannot fork a stream: create a new one, and copy the records")
     }
-    guard LogName.isValid(name) else {
+    guard LogName.isLog(name) else {
       throw .badRequest("the name of a stream is that of its log, which has \(LogName.rule)")
     }
     return name

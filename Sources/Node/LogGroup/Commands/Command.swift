@@ -23,7 +23,8 @@ package enum Command: Sendable {
     switch self {
     case .initProducer: true
     case .changeCursor(let change): change.nextOffset != nil
-    case .changeLog(let request): if case .create = request.action { true } else { false }
+    case .changeLog(let request):
+      if case .create = request.action { true } else { request.setsPartitions }
     case .group(let request): if case .delete = request.action { false } else { true }
     default: false
     }

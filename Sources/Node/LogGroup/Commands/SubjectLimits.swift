@@ -40,4 +40,15 @@ package struct SubjectLimits: Sendable {
     change.creator = creator(subject)
     return change
   }
+
+  /// The same for changes that are made all or not at all.
+  func admitting(_ changes: [LogChange], to table: LogTable, by subject: String) throws(LogRefusal)
+    -> [LogChange]
+  {
+    let count = changes.count { !$0.name.isEmpty }
+    if let refusal = refusal(ofLogs: count, in: table, by: subject) { throw refusal }
+    return try changes.map { change throws(LogRefusal) in
+      try admitting(change, to: table, by: subject)
+    }
+  }
 }

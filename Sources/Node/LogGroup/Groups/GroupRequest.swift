@@ -62,6 +62,8 @@ package struct GroupDefinition: Sendable {
   package let logs: [String]
   package var slots: UInt32 = 0
   package var isByLog = false
+  /// Whether the source was one partitioned log when `position` was looked up.
+  package var isPartitioned = false
   package var settings = GroupSettings()
   /// Where a new group starts.
   package var position: UInt64 = 0
@@ -76,6 +78,7 @@ package struct GroupDefinition: Sendable {
   package var origin: GroupOrigin {
     var origin = GroupOrigin()
     (origin.logs, origin.slots, origin.byLog) = (logs, slots == 0 ? 64 : slots, isByLog)
+    origin.isPartitioned = isPartitioned
     return origin
   }
 }

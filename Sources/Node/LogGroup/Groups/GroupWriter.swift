@@ -9,6 +9,8 @@ struct GroupWriter {
   /// With the changes in `builder`.
   private(set) var groups: GroupTable
   private let histories: Histories
+  /// Without the changes in `builder`, which creates and deletes no partitions.
+  private let logs: LogTable
   private let limits: GroupLimits
 
   /// - Parameter builder: a new one, which continues `state`.
@@ -16,6 +18,7 @@ struct GroupWriter {
     (self.builder, groups, histories, self.limits) = (
       builder, state.groups, state.histories, limits
     )
+    logs = state.logs
   }
 
   /// Returns the entries.
@@ -109,7 +112,12 @@ struct GroupWriter {
     (origin.id, origin.subject) = (number, request.subject)
     for name in origin.logs where !name.hasSuffix("*") {
       guard let log = builder.find(name) else { throw .log(.log(.notFound(name))) }
-      if origin.logs.count == 1 { origin.log = log.id }
+      guard origin.logs.count == 1 else { continue }
+      // The log that the request means was deleted, and one of the other kind has its name.
+      guard logs.isPartitioned(name) == origin.isPartitioned else {
+        throw .log(.log(.notFound(name)))
+      }
+      origin.log = log.id
     }
     try admitGroup(origin)
     var edit = try edit(ConsumerGroup(request.name, origin))

@@ -35,7 +35,7 @@ package struct LogRequest: Sendable {
     }
   }
 
-  /// The change that carries out the request. It is empty if there is nothing to do.
+  /// The change of the log that the request names. It is empty if there is nothing to do.
   func change(of logs: LogTable) throws(LogRefusal) -> LogChange {
     guard let log = logs[name] else {
       guard case .create(let settings, _) = action else { throw .notFound(name) }
@@ -76,6 +76,7 @@ package enum LogRefusal: Error, Hashable, Sendable {
   case closed(String)
   case beyondEnd(offset: UInt64, offsets: Range<UInt64>)
   case tooManyLabels
+  case partitions(String, PartitionRefusal)
   case stream(StreamRefusal)
 }
 
@@ -93,6 +94,7 @@ extension LogSettings {
     if change.readOnly != 0 { readOnly = change.readOnly }
     if change.expires != 0 { expires = change.expires == .max ? 0 : change.expires }
     if change.idleMs != 0 { idleMs = max(0, change.idleMs) }
+    if change.partitions != 0 { partitions = change.partitions }
     for (name, value) in change.labels.pairs { labels[name] = value.isEmpty ? nil : value }
     let bytes = labels.pairs.reduce(0) { $0 + $1.key.utf8.count + $1.value.utf8.count }
     guard labels.count <= Self.maxLabels, bytes <= Self.maxLabelBytes else { throw .tooManyLabels }

@@ -50,6 +50,7 @@ extension StreamWrite {
   ) throws(LogRefusal) -> LogChange {
     guard let log = logs[name] else {
       guard var settings = creates else { throw .notFound(name) }
+      guard LogTable.topic(ofPartition: name) == nil else { throw .partitions(name, .alone) }
       settings.isClosed = closes
       return logs.creation(of: name, settings)
     }
@@ -65,6 +66,7 @@ extension StreamWrite {
           contentType: settings.contentType))
     }
     if hasRecords, settings.readOnly > 0 { throw .readOnly(name) }
+    if closes, settings.partitions > 0 { throw .partitions(name, .alone) }
     settings.isClosed = closes
     if closes { change.settings = settings }
     change.producer = producer

@@ -33,6 +33,7 @@ extension LogFailure {
     case .log(.stream(let why)):
       .init(22, [why.kind.rawValue, why.number, why.end, why.isClosed ? 1 : 0], [why.contentType])
     case .log(.subjectLimit(let subject, let limit)): .init(23, [UInt64(limit)], [subject])
+    case .log(.partitions(let name, let why)): .init(30, [why.rawValue], [name])
     case .log(.exists), .log(.beyondEnd), .log(.tooManyLabels):
       preconditionFailure("an append cannot fail with \(self)")
     }
@@ -66,6 +67,7 @@ extension LogFailure {
     case 20: self = .log(.readOnly(text(0)))
     case 21: self = .log(.closed(text(0)))
     case 23: self = .log(.subjectLimit(text(0), limit: Int(clamping: number(0))))
+    case 30: self = .log(.partitions(text(0), PartitionRefusal(rawValue: number(0)) ?? .alone))
     default:
       if failure.kind == 22, let kind = StreamRefusal.Kind(rawValue: number(0)) {
         let why = StreamRefusal(

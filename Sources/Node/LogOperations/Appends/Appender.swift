@@ -217,7 +217,7 @@ package final class Appender: @unchecked Sendable {
   }
 
   private func usable(_ name: String) throws(OperationError) -> String {
-    guard LogName.isValid(name) else { throw .noSuchLog(name) }
+    guard LogName.isLog(name) else { throw .noSuchLog(name) }
     // A leader of an earlier version would append the records of a forwarded request to the default log.
     guard lastLog != nil || runner.logs.hasNamedLogs else { throw refusalOfNamedLogs() }
     lastLog = name

@@ -67,7 +67,7 @@ package final class RequestValidator: Sendable {
   /// Checks a write to a stream, whose records have only values. Returns its conditions and settings.
   func check(_ request: StreamRequest, _ values: [Range<Int>]) throws(OperationError) -> StreamWrite
   {
-    guard LogName.isValid(request.log) else { throw .noSuchLog(request.log) }
+    guard LogName.isLog(request.log) else { throw .noSuchLog(request.log) }
     try request.checkPermanentLog()
     guard !values.isEmpty || !LogName.isPermanent(request.log) else {
       throw .invalid("records", "the request has no record")

@@ -14,11 +14,12 @@ extension CreateLogRequest: LogCommand {
   package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
     -> LogInfo
   {
-    guard LogName.isValid(name) else { throw .noSuchLog(name, field: "name") }
+    guard LogName.isLog(name) else { throw .noSuchLog(name, field: "name") }
     guard !LogName.isReserved(name) else {
       throw .invalid("name", "names that begin with __ are reserved")
     }
     let settings = try (config ?? LogConfig()).settings(isNew: true, now: core.clock())
+    if settings.partitions > 0 { try await core.requirePartitions() }
     return try await core.describe(
       name, after: .create(settings, ifNotExists: ifNotExists), by: rights)
   }
@@ -28,10 +29,11 @@ extension UpdateLogRequest: LogCommand {
   package static var method: LogMethod { .updateLog }
   package var object: String? { name }
 
-  /// A log that expires is deleted.
+  /// A log that expires is deleted. Partitions are created, and cannot expire.
   package var impliedMethod: LogMethod? {
+    if config?.partitions ?? 0 > 0 { return .createLog }
     guard let config, (1..<UInt64.max).contains(config.expiresUnixNano) || config.expireIdleMs > 0,
-      !LogName.isPermanent(name), LogName.isValid(name)
+      !LogName.isPermanent(name), LogName.isLog(name)
     else { return nil }
     return .deleteLog
   }
@@ -43,6 +45,12 @@ extension UpdateLogRequest: LogCommand {
     if LogName.isPermanent(name), settings.expires != 0 || settings.idleMs > 0 {
       let field = settings.expires != 0 ? "config.expires_unix_nano" : "config.expire_idle_ms"
       throw .permanentLog(field: field, cannot: "expire")
+    }
+    if settings.partitions > 0 {
+      guard !LogName.isPermanent(name) else {
+        throw OperationError(.log(.partitions(LogName.default, .plainLog)))
+      }
+      try await core.requirePartitions()
     }
     return try await core.describe(name, after: .update(settings), by: rights)
   }
@@ -112,6 +120,14 @@ extension InitProducerRequest: LogCommand {
 }
 
 extension LogServiceCore {
+  /// Followers check this, too: a leader of an older version would ignore the number of partitions.
+  fileprivate func requirePartitions() async throws(OperationError) {
+    guard runner.logs.featureLevel < FeatureLevel.partitions else { return }
+    guard await runner.linearizableEnd() != nil else { throw OperationError(.noLeader) }
+    guard runner.logs.featureLevel < FeatureLevel.partitions else { return }
+    throw needsLevel(FeatureLevel.partitions, for: "partitions")
+  }
+
   fileprivate func describe(
     _ name: String, after action: LogRequest.Action, by rights: CallRights
   ) async throws(OperationError) -> LogInfo {
@@ -125,7 +141,7 @@ extension LogServiceCore {
     _ name: String, _ action: LogRequest.Action, by rights: CallRights
   ) async throws(OperationError) -> CommandOutcome {
     let name = LogName.meant(by: name)
-    guard LogName.isValid(name) else { throw .noSuchLog(name, field: "name") }
+    guard LogName.isLog(name) else { throw .noSuchLog(name, field: "name") }
     let outcome = await runner.change(name, action, by: rights)
     if case .refused(.featureLevel) = outcome {
       // A permanent log has had settings since before there were other logs.

@@ -52,6 +52,10 @@ extension LogConfig {
         "config.expire_idle_ms",
         "\(expireIdleMs) is invalid: use -1 (never), 0 (no change) or 1 to \(Self.maxIdleMs)")
     }
+    guard partitions <= LogName.maxPartitions else {
+      throw .invalid(
+        "config.partitions", "\(partitions) is too many: the limit is \(LogName.maxPartitions)")
+    }
     var settings = LogSettings(
       retentionBytes: retentionBytes, retentionMs: retentionMs,
       retainForCursors: try retainForCursors.setting("config.retain_for_cursors"))
@@ -61,6 +65,7 @@ extension LogConfig {
     settings.labels = labels
     settings.expires = expiresUnixNano
     settings.idleMs = expireIdleMs
+    settings.partitions = partitions
     return settings
   }
 }

@@ -31,7 +31,7 @@ package struct GroupChanges {
       core.logs(prefix, after: "", limit: limit) { _ in true }.map(\.name)
     }
     var objects = source.patterns
-    guard !source.prefixes.isEmpty else { return objects.map { ("cursor", $0) } }
+    guard objects.count > source.names.count else { return objects.map { ("cursor", $0) } }
     for denied in caller.cursorDenials?() ?? names("", limit: .max) where source.contains(denied) {
       if denied.hasSuffix("*") {
         objects += names(String(denied.dropLast()), limit: 1)
@@ -88,6 +88,7 @@ package struct GroupChanges {
   ) async throws(OperationError) -> GroupOutcome {
     var definition = try GroupDefinition(config ?? GroupConfig(), existing: existing)
     let logs = core.runner.logs.named
+    definition.isPartitioned = definition.logs.count == 1 && logs.isPartitioned(definition.logs[0])
     var origin = definition.origin
     origin.log = logs.id(of: origin.logs[0]) ?? 0
     let source = GroupSource(origin)

@@ -8,7 +8,9 @@ extension GroupDefinition {
   /// - Parameter existing: gives the source, if the client leaves it out.
   init(_ config: GroupConfig, existing: ConsumerGroup?) throws(OperationError) {
     _ = try LogSelection(config.logs)
-    self.init(logs: config.logs.isEmpty ? existing?.source.patterns ?? [] : config.logs)
+    let implied = Set(config.logs.map(GroupConfig.partitions))
+    let given = config.logs.filter { !implied.contains($0) }
+    self.init(logs: given.isEmpty ? existing?.source.patterns ?? [] : given)
     guard !logs.isEmpty else {
       throw .invalid("config.logs", "the group does not exist yet: name the logs that it reads")
     }
@@ -36,10 +38,16 @@ extension GroupDefinition {
 }
 
 extension GroupConfig {
+  fileprivate static func partitions(of topic: String) -> String {
+    LogTable.partitionPrefix(of: topic) + "*"
+  }
+
   init(of group: ConsumerGroup) {
     self.init()
     let (origin, settings) = (group.source.origin, group.settings)
     (logs, slots, byLog) = (origin.logs, origin.slots, origin.byLog)
+    // With a single name, clients take positions for offsets.
+    if origin.isPartitioned { logs += origin.logs.map(Self.partitions) }
     (sessionMs, processingLimitMs) = (settings.sessionMs, settings.processingLimitMs)
     (deadLetterLog, maxAttempts, retryMs) = (
       settings.deadLetterLog, settings.maxAttempts, settings.retryMs

@@ -77,7 +77,7 @@ struct ParsedCommit {
       var request = ParsedRequest(bytes, reader)
       if let error = request.error { throw .undecodable("ProduceRequest", error) }
       let name = LogName.meant(by: String(decoding: request.view.log.prefix(129), as: UTF8.self))
-      guard LogName.isValid(name) else { throw .noSuchLog(name, field: "appends[\(place)].log") }
+      guard LogName.isLog(name) else { throw .noSuchLog(name, field: "appends[\(place)].log") }
       guard !logs.contains(name) else {
         throw .invalid(
           "appends[\(place)].log", "an earlier request has the same log: join their records")

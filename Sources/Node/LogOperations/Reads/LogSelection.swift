@@ -16,10 +16,10 @@ package struct LogSelection: Sendable {
     for pattern in patterns {
       if pattern.utf8.last == UInt8(ascii: "*"),
         case let prefix = String(Substring(pattern.utf8.dropLast())),
-        LogName.isPrefix(prefix)
+        LogName.isLogPrefix(prefix)
       {
         prefixes.append(prefix)
-      } else if LogName.isValid(pattern) {
+      } else if LogName.isLog(pattern) {
         names.insert(pattern)
       } else {
         throw .invalid("logs", "a log name has \(LogName.rule); a prefix ends in *")

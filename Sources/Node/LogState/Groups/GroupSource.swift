@@ -5,8 +5,10 @@ import CommitLog
 package final class GroupSource: Sendable, Equatable {
   package let origin: GroupOrigin
   package let names: Set<String>
-  /// Without their stars.
+  /// Without their stars. Unless the source is one log, each name also stands for its partitions, present or future.
   package let prefixes: [String]
+  /// Those of `prefixes` that the group's creator has given.
+  private let givenPrefixes: [String]
   /// The id of the log, if the source is one log. Then positions are offsets; otherwise see `GroupPosition`.
   package let log: UInt64?
   package let slotCount: UInt32
@@ -17,8 +19,9 @@ package final class GroupSource: Sendable, Equatable {
   package init(_ origin: GroupOrigin) {
     self.origin = origin
     names = Set(origin.logs.filter { !$0.hasSuffix("*") })
-    prefixes = origin.logs.filter { $0.hasSuffix("*") }.map { String($0.dropLast()) }
-    log = names.count == 1 && prefixes.isEmpty ? origin.log : nil
+    givenPrefixes = origin.logs.filter { $0.hasSuffix("*") }.map { String($0.dropLast()) }
+    log = names.count == 1 && givenPrefixes.isEmpty && !origin.isPartitioned ? origin.log : nil
+    prefixes = givenPrefixes + (log == nil ? names.sorted().map(LogTable.partitionPrefix) : [])
     slotCount = min(max(1, origin.slots), ConsumerGroup.maxSlots)
     isByLog = origin.byLog
   }
@@ -30,7 +33,16 @@ package final class GroupSource: Sendable, Equatable {
   package var patterns: [String] { origin.logs }
 
   package func contains(_ name: String) -> Bool {
-    prefixes.contains { name.hasPrefix($0) } || names.contains(name)
+    givenPrefixes.contains { name.hasPrefix($0) } || names.contains(name)
+      || !names.isEmpty && LogTable.topic(ofPartition: name).map(names.contains) == true
+  }
+
+  /// The id of the log with which the group is deleted, if the source is one name.
+  var soleLog: UInt64? { origin.isPartitioned ? origin.log : log }
+
+  /// Whether its logs can get no further records. Partitions are closed together.
+  package func isClosed(in table: LogTable) -> Bool {
+    givenPrefixes.isEmpty && names.allSatisfy { table[$0]?.isClosed == true }
   }
 
   /// Passes each named log of the source that has records in the entry `index` or later to `body`, once.

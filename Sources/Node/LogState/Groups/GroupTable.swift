@@ -50,7 +50,7 @@ package struct GroupTable: Sendable, Equatable {
   /// Removes the groups whose only log is one of these.
   package mutating func removeAll(of logs: Set<UInt64>) {
     guard !isEmpty, !logs.isEmpty else { return }
-    for group in all where group.source.log.map(logs.contains) == true { remove(group.name) }
+    for group in all where group.source.soleLog.map(logs.contains) == true { remove(group.name) }
   }
 
   mutating func beginHistory(_ history: UInt64) {

@@ -120,8 +120,7 @@ package final class SlotSource: ReadSource {
     let source = group.source
     guard let id = source.log else {
       end = SlotScan.position(logs.index + 1)
-      isClosed =
-        source.prefixes.isEmpty && source.names.allSatisfy { logs.named[$0]?.isClosed == true }
+      isClosed = source.isClosed(in: logs.named)
       return group
     }
     guard let log = core.log(id: id) else { throw .noSuchGroup(request.group) }

@@ -1,0 +1,36 @@
+import GroupAccess
+import LogAPI
+import LogState
+
+/// Logs as topics, according to this server's committed state. A plain log is a topic with one partition.
+extension LogServiceCore {
+  /// Nil if there is no such topic.
+  package func partitionCount(of topic: String) -> Int32? {
+    guard LogName.isValid(topic) else { return nil }
+    return LogName.isDefault(topic) ? 1 : runner.logs.named[topic]?.partitionCount
+  }
+
+  package func log(topic: String, partition: Int32) -> LogHandle? {
+    LogName.partition(partition, of: topic).flatMap { try? log(named: $0) }
+  }
+
+  /// In the order of their names.
+  package func topics(where isWanted: (String) -> Bool) -> [(name: String, partitions: Int32)] {
+    var found: [(name: String, partitions: Int32)] = []
+    runner.logs.named.forEach("") { log in
+      if LogTable.topic(ofPartition: log.name) == nil, isWanted(log.name) {
+        found.append((log.name, log.partitionCount))
+      }
+      return true
+    }
+    if isWanted(LogName.default) {
+      let place = found.firstIndex { $0.name > LogName.default } ?? found.count
+      found.insert((LogName.default, 1), at: place)
+    }
+    return found
+  }
+}
+
+extension NamedLog {
+  fileprivate var partitionCount: Int32 { max(1, Int32(clamping: partitions)) }
+}
