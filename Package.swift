@@ -36,19 +36,25 @@ let io: [Target] = [
   cSources("IO", "CPlatform"),
   system("IO", "CNghttp2", pkgConfig: "libnghttp2", apt: "libnghttp2-dev"),
   system("IO", "CZlib", pkgConfig: "zlib", apt: "zlib1g-dev"),
+  system("IO", "CSnappy", pkgConfig: "snappy", apt: "libsnappy-dev"),
+  system("IO", "CLz4", pkgConfig: "liblz4", apt: "liblz4-dev"),
+  system("IO", "CZstd", pkgConfig: "libzstd", apt: "libzstd-dev"),
   system("IO", "COpenSSL", pkgConfig: "openssl", apt: "libssl-dev"),
   layer("IO", "CommitLog", uses: "Protobuf", "CPlatform"),
   cSources("IO", "COpenSSLStart", uses: "COpenSSL"),
   layer("IO", "TLS", uses: "COpenSSL", "COpenSSLStart"),
   layer("IO", "AccessTokens", uses: "Protobuf", "GRPCWire", "SavedText", "JSON", "COpenSSL"),
   layer("IO", "HTTP2", uses: "CNghttp2"),
+  layer("IO", "Gzip", uses: "CZlib"),
+  layer("IO", "Compression", uses: "CSnappy", "CLz4", "CZstd", "Gzip"),
   layer("IO", "Serving", uses: "Protobuf", "GRPCWire", "Metrics", products: [nioCore]),
   layer(
-    "IO", "RPC", uses: "Serving", "Protobuf", "GRPCWire", "Metrics", "CPlatform", "CZlib", "TLS",
-    "HTTP2",
+    "IO", "RPC",
+    uses: "Protobuf", "GRPCWire", "Metrics", "CPlatform", "TLS", "HTTP2", "Gzip", "Serving",
     products: nio + logging),
   layer(
-    "IO", "HTTP1", uses: "TLS", "RPC",
+    "IO", "HTTP1",
+    uses: "TLS", "Gzip", "RPC",
     products: nio + logging + [.product(name: "NIOHTTP1", package: "swift-nio")]),
 ]
 
@@ -254,6 +260,9 @@ let package = Package(
 
 requireTopDown(package.targets)
 require("Raft", reachesNoneOf: ["Protobuf", "GRPCWire"], in: package.targets)
+for name in ["CommitLog", "DistlogClient"] {
+  require(name, reachesNoneOf: ["CSnappy", "CLz4", "CZstd"], in: package.targets)
+}
 for name in ["LogGroup", "LogOperations"] {
   require(
     name, reachesNoneOf: ["RPC", "HTTP1", "HTTP2", "TLS", "NIOPosix", "NIOHTTP1"],

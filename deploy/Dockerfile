@@ -6,6 +6,6 @@ FROM scratch
 COPY . /
 ENV PATH=/usr/bin
 USER 65532:65532
-EXPOSE 8400 8081
+EXPOSE 8400 8081 9092
 ENTRYPOINT ["/usr/bin/distlogd"]
 CMD ["serve", "--config", "/etc/distlog/distlogd.yaml"]

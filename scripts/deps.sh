@@ -32,6 +32,9 @@ find_missing() {
   need libssl-dev library 'openssl >= 3.0'
   need libnghttp2-dev library 'libnghttp2 >= 1.43'
   need zlib1g-dev library zlib
+  need libsnappy-dev library snappy
+  need liblz4-dev library liblz4
+  need libzstd-dev library libzstd
   need openssl has openssl
   if [ "$scope" = test ]; then
     need libprotobuf-c-dev library libprotobuf-c

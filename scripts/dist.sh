@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Makes dist/distlog-<version>-linux-<machine>.tar.gz of a build with the Swift runtime linked in: besides libc it needs
-# libssl3, libnghttp2-14 and zlib1g. The same tree gives the same archive, byte for byte, with the same compiler.
+# the libraries that docs/install.md names. The same tree gives the same archive, byte for byte, with the same compiler.
 # The same programs go to dist/image, for deploy/Dockerfile, and into a Debian package where there is dpkg-deb.
 set -euo pipefail
 cd "$(dirname "$0")/.."

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the archive that `make dist` made in a bare Debian 12 root with nothing added but libssl3, libnghttp2-14 and zlib1g: a server, records in,
+# Runs the archive that `make dist` made in a bare Debian 12 root with nothing added but its libraries: a server, records in,
 # the same records out. Then the Debian package, with the command and user of its unit; purging it must keep the records.
 # Needs root and debootstrap; the root is kept in dist/root for the next time.
 set -euo pipefail
@@ -18,10 +18,11 @@ mirror=${DISTLOG_DEBIAN_MIRROR:-$(apt_mirror)}
 [ -n "$mirror" ] || { echo "test-dist: set DISTLOG_DEBIAN_MIRROR" >&2; exit 78; }
 
 root=$PWD/dist/root
-if [ ! -e "$root/complete" ]; then
+libraries=libssl3,libnghttp2-14,zlib1g,libsnappy1v5,liblz4-1,libzstd1
+if ! grep -qsxF "$libraries" "$root/complete"; then
   rm -rf "$root"
-  debootstrap --variant=minbase --include=libssl3,libnghttp2-14,zlib1g bookworm "$root" "$mirror" >dist/debootstrap.log
-  touch "$root/complete"
+  debootstrap --variant=minbase --include="$libraries" bookworm "$root" "$mirror" >dist/debootstrap.log
+  echo "$libraries" >"$root/complete"
 fi
 rm -rf "$root/distlog" "$root/work"
 mkdir -p "$root/distlog" "$root/work"

@@ -1,3 +1,4 @@
+import Gzip
 import Logging
 import NIOCore
 import RPC

@@ -1,3 +1,4 @@
+import Gzip
 import GRPCWire
 import NIOCore
 

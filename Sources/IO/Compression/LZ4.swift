@@ -1,0 +1,33 @@
+import CLz4
+
+/// LZ4 frames. Besides the output, the library holds two blocks of at most 4 MiB.
+enum LZ4: Decompressor {
+  static func decompress(
+    _ input: UnsafeRawBufferPointer, into output: UnsafeMutableRawBufferPointer
+  ) throws(DecompressionError) -> Int? {
+    var context: OpaquePointer?
+    let code = LZ4F_createDecompressionContext(&context, UInt32(LZ4F_VERSION))
+    precondition(LZ4F_isError(code) == 0, "liblz4 cannot be initialized: error \(code)")
+    defer { LZ4F_freeDecompressionContext(context) }
+
+    var (read, written) = (0, 0)
+    while true {
+      var (consumed, produced) = (input.count - read, output.count - written)
+      let result = LZ4F_decompress(
+        context, output.baseAddress?.advanced(by: written), &produced,
+        input.baseAddress?.advanced(by: read), &consumed, nil)
+      guard LZ4F_isError(result) == 0 else {
+        throw .malformed(.lz4, String(cString: LZ4F_getErrorName(result)))
+      }
+      read += consumed
+      written += produced
+      // A call stops at the end of a frame (0), of the input or of the output.
+      switch (result == 0, read == input.count) {
+      case (true, true): return written
+      case (true, false): continue
+      case (false, true): throw .truncated(.lz4)
+      case (false, false): return nil
+      }
+    }
+  }
+}
