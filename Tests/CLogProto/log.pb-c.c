@@ -3451,6 +3451,96 @@ void   log__v1__group_info__free_unpacked
   assert(message->base.descriptor == &log__v1__group_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   log__v1__kafka_group_info__init
+                     (Log__V1__KafkaGroupInfo         *message)
+{
+  static const Log__V1__KafkaGroupInfo init_value = LOG__V1__KAFKA_GROUP_INFO__INIT;
+  *message = init_value;
+}
+size_t log__v1__kafka_group_info__get_packed_size
+                     (const Log__V1__KafkaGroupInfo *message)
+{
+  assert(message->base.descriptor == &log__v1__kafka_group_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__kafka_group_info__pack
+                     (const Log__V1__KafkaGroupInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__kafka_group_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__kafka_group_info__pack_to_buffer
+                     (const Log__V1__KafkaGroupInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__kafka_group_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__KafkaGroupInfo *
+       log__v1__kafka_group_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__KafkaGroupInfo *)
+     protobuf_c_message_unpack (&log__v1__kafka_group_info__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__kafka_group_info__free_unpacked
+                     (Log__V1__KafkaGroupInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__kafka_group_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__kafka_partition_info__init
+                     (Log__V1__KafkaPartitionInfo         *message)
+{
+  static const Log__V1__KafkaPartitionInfo init_value = LOG__V1__KAFKA_PARTITION_INFO__INIT;
+  *message = init_value;
+}
+size_t log__v1__kafka_partition_info__get_packed_size
+                     (const Log__V1__KafkaPartitionInfo *message)
+{
+  assert(message->base.descriptor == &log__v1__kafka_partition_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__kafka_partition_info__pack
+                     (const Log__V1__KafkaPartitionInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__kafka_partition_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__kafka_partition_info__pack_to_buffer
+                     (const Log__V1__KafkaPartitionInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__kafka_partition_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__KafkaPartitionInfo *
+       log__v1__kafka_partition_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__KafkaPartitionInfo *)
+     protobuf_c_message_unpack (&log__v1__kafka_partition_info__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__kafka_partition_info__free_unpacked
+                     (Log__V1__KafkaPartitionInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__kafka_partition_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   log__v1__group_member_info__init
                      (Log__V1__GroupMemberInfo         *message)
 {
@@ -9693,7 +9783,7 @@ const ProtobufCMessageDescriptor log__v1__delete_group_response__descriptor =
   (ProtobufCMessageInit) log__v1__delete_group_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__group_info__field_descriptors[14] =
+static const ProtobufCFieldDescriptor log__v1__group_info__field_descriptors[15] =
 {
   {
     "name",
@@ -9863,6 +9953,18 @@ static const ProtobufCFieldDescriptor log__v1__group_info__field_descriptors[14]
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "kafka",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, kafka),
+    &log__v1__kafka_group_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__group_info__field_indices_by_name[] = {
   6,   /* field[6] = blocked_slots */
@@ -9870,6 +9972,7 @@ static const unsigned log__v1__group_info__field_indices_by_name[] = {
   7,   /* field[7] = dead_letters */
   13,   /* field[13] = end_position */
   1,   /* field[1] = group_id */
+  14,   /* field[14] = kafka */
   4,   /* field[4] = lag */
   9,   /* field[9] = lost */
   3,   /* field[3] = member_count */
@@ -9883,7 +9986,7 @@ static const unsigned log__v1__group_info__field_indices_by_name[] = {
 static const ProtobufCIntRange log__v1__group_info__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor log__v1__group_info__descriptor =
 {
@@ -9893,11 +9996,204 @@ const ProtobufCMessageDescriptor log__v1__group_info__descriptor =
   "Log__V1__GroupInfo",
   "log.v1",
   sizeof(Log__V1__GroupInfo),
-  14,
+  15,
   log__v1__group_info__field_descriptors,
   log__v1__group_info__field_indices_by_name,
   1,  log__v1__group_info__number_ranges,
   (ProtobufCMessageInit) log__v1__group_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__kafka_group_info__field_descriptors[5] =
+{
+  {
+    "state",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__KafkaGroupInfo, state),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "protocol_type",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__KafkaGroupInfo, protocol_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "protocol_name",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__KafkaGroupInfo, protocol_name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "generation",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__KafkaGroupInfo, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "partitions",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__KafkaGroupInfo, n_partitions),
+    offsetof(Log__V1__KafkaGroupInfo, partitions),
+    &log__v1__kafka_partition_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__kafka_group_info__field_indices_by_name[] = {
+  3,   /* field[3] = generation */
+  4,   /* field[4] = partitions */
+  2,   /* field[2] = protocol_name */
+  1,   /* field[1] = protocol_type */
+  0,   /* field[0] = state */
+};
+static const ProtobufCIntRange log__v1__kafka_group_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor log__v1__kafka_group_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.KafkaGroupInfo",
+  "KafkaGroupInfo",
+  "Log__V1__KafkaGroupInfo",
+  "log.v1",
+  sizeof(Log__V1__KafkaGroupInfo),
+  5,
+  log__v1__kafka_group_info__field_descriptors,
+  log__v1__kafka_group_info__field_indices_by_name,
+  1,  log__v1__kafka_group_info__number_ranges,
+  (ProtobufCMessageInit) log__v1__kafka_group_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__kafka_partition_info__field_descriptors[6] =
+{
+  {
+    "log",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__KafkaPartitionInfo, log),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_committed",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__KafkaPartitionInfo, is_committed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next_offset",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__KafkaPartitionInfo, next_offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "end_offset",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__KafkaPartitionInfo, end_offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lag",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__KafkaPartitionInfo, lag),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "member",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__KafkaPartitionInfo, member),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__kafka_partition_info__field_indices_by_name[] = {
+  3,   /* field[3] = end_offset */
+  1,   /* field[1] = is_committed */
+  4,   /* field[4] = lag */
+  0,   /* field[0] = log */
+  5,   /* field[5] = member */
+  2,   /* field[2] = next_offset */
+};
+static const ProtobufCIntRange log__v1__kafka_partition_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor log__v1__kafka_partition_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.KafkaPartitionInfo",
+  "KafkaPartitionInfo",
+  "Log__V1__KafkaPartitionInfo",
+  "log.v1",
+  sizeof(Log__V1__KafkaPartitionInfo),
+  6,
+  log__v1__kafka_partition_info__field_descriptors,
+  log__v1__kafka_partition_info__field_indices_by_name,
+  1,  log__v1__kafka_partition_info__number_ranges,
+  (ProtobufCMessageInit) log__v1__kafka_partition_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor log__v1__group_member_info__field_descriptors[4] =

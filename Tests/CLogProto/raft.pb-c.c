@@ -1684,6 +1684,141 @@ void   raft__v1__cursors__free_unpacked
   assert(message->base.descriptor == &raft__v1__cursors__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raft__v1__kafka_group_change__init
+                     (Raft__V1__KafkaGroupChange         *message)
+{
+  static const Raft__V1__KafkaGroupChange init_value = RAFT__V1__KAFKA_GROUP_CHANGE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__kafka_group_change__get_packed_size
+                     (const Raft__V1__KafkaGroupChange *message)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_group_change__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__kafka_group_change__pack
+                     (const Raft__V1__KafkaGroupChange *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_group_change__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__kafka_group_change__pack_to_buffer
+                     (const Raft__V1__KafkaGroupChange *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_group_change__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__KafkaGroupChange *
+       raft__v1__kafka_group_change__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__KafkaGroupChange *)
+     protobuf_c_message_unpack (&raft__v1__kafka_group_change__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__kafka_group_change__free_unpacked
+                     (Raft__V1__KafkaGroupChange *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__kafka_group_change__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__kafka_member_state__init
+                     (Raft__V1__KafkaMemberState         *message)
+{
+  static const Raft__V1__KafkaMemberState init_value = RAFT__V1__KAFKA_MEMBER_STATE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__kafka_member_state__get_packed_size
+                     (const Raft__V1__KafkaMemberState *message)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_member_state__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__kafka_member_state__pack
+                     (const Raft__V1__KafkaMemberState *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_member_state__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__kafka_member_state__pack_to_buffer
+                     (const Raft__V1__KafkaMemberState *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_member_state__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__KafkaMemberState *
+       raft__v1__kafka_member_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__KafkaMemberState *)
+     protobuf_c_message_unpack (&raft__v1__kafka_member_state__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__kafka_member_state__free_unpacked
+                     (Raft__V1__KafkaMemberState *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__kafka_member_state__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__kafka_member_protocol__init
+                     (Raft__V1__KafkaMemberProtocol         *message)
+{
+  static const Raft__V1__KafkaMemberProtocol init_value = RAFT__V1__KAFKA_MEMBER_PROTOCOL__INIT;
+  *message = init_value;
+}
+size_t raft__v1__kafka_member_protocol__get_packed_size
+                     (const Raft__V1__KafkaMemberProtocol *message)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_member_protocol__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__kafka_member_protocol__pack
+                     (const Raft__V1__KafkaMemberProtocol *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_member_protocol__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__kafka_member_protocol__pack_to_buffer
+                     (const Raft__V1__KafkaMemberProtocol *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_member_protocol__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__KafkaMemberProtocol *
+       raft__v1__kafka_member_protocol__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__KafkaMemberProtocol *)
+     protobuf_c_message_unpack (&raft__v1__kafka_member_protocol__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__kafka_member_protocol__free_unpacked
+                     (Raft__V1__KafkaMemberProtocol *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__kafka_member_protocol__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raft__v1__cursor_state__init
                      (Raft__V1__CursorState         *message)
 {
@@ -4493,7 +4628,7 @@ const ProtobufCMessageDescriptor raft__v1__members__descriptor =
   (ProtobufCMessageInit) raft__v1__members__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[17] =
+static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[18] =
 {
   {
     "index",
@@ -4699,6 +4834,18 @@ static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[17
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "kafka_groups",
+    25,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__Checkpoint, n_kafka_groups),
+    offsetof(Raft__V1__Checkpoint, kafka_groups),
+    &raft__v1__kafka_group_change__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   10,   /* field[10] = cursors */
@@ -4708,6 +4855,7 @@ static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   15,   /* field[15] = histories */
   0,   /* field[0] = index */
   13,   /* field[13] = is_packed */
+  17,   /* field[17] = kafka_groups */
   12,   /* field[12] = last_log */
   3,   /* field[3] = log_time */
   11,   /* field[11] = logs */
@@ -4719,12 +4867,13 @@ static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   7,   /* field[7] = start */
   1,   /* field[1] = term */
 };
-static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[3 + 1] =
+static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[4 + 1] =
 {
   { 1, 0 },
   { 16, 14 },
   { 20, 15 },
-  { 0, 17 }
+  { 25, 17 },
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
 {
@@ -4734,10 +4883,10 @@ const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
   "Raft__V1__Checkpoint",
   "raft.v1",
   sizeof(Raft__V1__Checkpoint),
-  17,
+  18,
   raft__v1__checkpoint__field_descriptors,
   raft__v1__checkpoint__field_indices_by_name,
-  3,  raft__v1__checkpoint__number_ranges,
+  4,  raft__v1__checkpoint__number_ranges,
   (ProtobufCMessageInit) raft__v1__checkpoint__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -5861,7 +6010,7 @@ const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor =
   (ProtobufCMessageInit) raft__v1__named_log_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__cursors__field_descriptors[1] =
+static const ProtobufCFieldDescriptor raft__v1__cursors__field_descriptors[2] =
 {
   {
     "cursors",
@@ -5875,14 +6024,27 @@ static const ProtobufCFieldDescriptor raft__v1__cursors__field_descriptors[1] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "kafka_groups",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__Cursors, n_kafka_groups),
+    offsetof(Raft__V1__Cursors, kafka_groups),
+    &raft__v1__kafka_group_change__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__cursors__field_indices_by_name[] = {
   0,   /* field[0] = cursors */
+  1,   /* field[1] = kafka_groups */
 };
 static const ProtobufCIntRange raft__v1__cursors__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 1 }
+  { 0, 2 }
 };
 const ProtobufCMessageDescriptor raft__v1__cursors__descriptor =
 {
@@ -5892,11 +6054,372 @@ const ProtobufCMessageDescriptor raft__v1__cursors__descriptor =
   "Raft__V1__Cursors",
   "raft.v1",
   sizeof(Raft__V1__Cursors),
-  1,
+  2,
   raft__v1__cursors__field_descriptors,
   raft__v1__cursors__field_indices_by_name,
   1,  raft__v1__cursors__number_ranges,
   (ProtobufCMessageInit) raft__v1__cursors__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__kafka_group_change__field_descriptors[11] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaGroupChange, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deletes",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaGroupChange, deletes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "creator",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaGroupChange, creator),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "phase",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaGroupChange, phase),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "generation",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaGroupChange, generation),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "protocol_type",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaGroupChange, protocol_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "protocol_name",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaGroupChange, protocol_name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "leader",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaGroupChange, leader),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "idle_since",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaGroupChange, idle_since),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "members",
+    10,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__KafkaGroupChange, n_members),
+    offsetof(Raft__V1__KafkaGroupChange, members),
+    &raft__v1__kafka_member_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "left",
+    11,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raft__V1__KafkaGroupChange, n_left),
+    offsetof(Raft__V1__KafkaGroupChange, left),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__kafka_group_change__field_indices_by_name[] = {
+  2,   /* field[2] = creator */
+  1,   /* field[1] = deletes */
+  4,   /* field[4] = generation */
+  8,   /* field[8] = idle_since */
+  7,   /* field[7] = leader */
+  10,   /* field[10] = left */
+  9,   /* field[9] = members */
+  0,   /* field[0] = name */
+  3,   /* field[3] = phase */
+  6,   /* field[6] = protocol_name */
+  5,   /* field[5] = protocol_type */
+};
+static const ProtobufCIntRange raft__v1__kafka_group_change__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 11 }
+};
+const ProtobufCMessageDescriptor raft__v1__kafka_group_change__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.KafkaGroupChange",
+  "KafkaGroupChange",
+  "Raft__V1__KafkaGroupChange",
+  "raft.v1",
+  sizeof(Raft__V1__KafkaGroupChange),
+  11,
+  raft__v1__kafka_group_change__field_descriptors,
+  raft__v1__kafka_group_change__field_indices_by_name,
+  1,  raft__v1__kafka_group_change__number_ranges,
+  (ProtobufCMessageInit) raft__v1__kafka_group_change__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__kafka_member_state__field_descriptors[9] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaMemberState, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "instance",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaMemberState, instance),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "subject",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaMemberState, subject),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "client",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaMemberState, client),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "host",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaMemberState, host),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "session_ms",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaMemberState, session_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "rebalance_ms",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaMemberState, rebalance_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "protocols",
+    8,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__KafkaMemberState, n_protocols),
+    offsetof(Raft__V1__KafkaMemberState, protocols),
+    &raft__v1__kafka_member_protocol__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "assignment",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaMemberState, assignment),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__kafka_member_state__field_indices_by_name[] = {
+  8,   /* field[8] = assignment */
+  3,   /* field[3] = client */
+  4,   /* field[4] = host */
+  0,   /* field[0] = id */
+  1,   /* field[1] = instance */
+  7,   /* field[7] = protocols */
+  6,   /* field[6] = rebalance_ms */
+  5,   /* field[5] = session_ms */
+  2,   /* field[2] = subject */
+};
+static const ProtobufCIntRange raft__v1__kafka_member_state__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 9 }
+};
+const ProtobufCMessageDescriptor raft__v1__kafka_member_state__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.KafkaMemberState",
+  "KafkaMemberState",
+  "Raft__V1__KafkaMemberState",
+  "raft.v1",
+  sizeof(Raft__V1__KafkaMemberState),
+  9,
+  raft__v1__kafka_member_state__field_descriptors,
+  raft__v1__kafka_member_state__field_indices_by_name,
+  1,  raft__v1__kafka_member_state__number_ranges,
+  (ProtobufCMessageInit) raft__v1__kafka_member_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__kafka_member_protocol__field_descriptors[2] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaMemberProtocol, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "metadata",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaMemberProtocol, metadata),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__kafka_member_protocol__field_indices_by_name[] = {
+  1,   /* field[1] = metadata */
+  0,   /* field[0] = name */
+};
+static const ProtobufCIntRange raft__v1__kafka_member_protocol__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor raft__v1__kafka_member_protocol__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.KafkaMemberProtocol",
+  "KafkaMemberProtocol",
+  "Raft__V1__KafkaMemberProtocol",
+  "raft.v1",
+  sizeof(Raft__V1__KafkaMemberProtocol),
+  2,
+  raft__v1__kafka_member_protocol__field_descriptors,
+  raft__v1__kafka_member_protocol__field_indices_by_name,
+  1,  raft__v1__kafka_member_protocol__number_ranges,
+  (ProtobufCMessageInit) raft__v1__kafka_member_protocol__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raft__v1__cursor_state__field_descriptors[7] =

@@ -95,6 +95,8 @@ typedef struct Log__V1__SkipGroupRecordRequest Log__V1__SkipGroupRecordRequest;
 typedef struct Log__V1__DeleteGroupRequest Log__V1__DeleteGroupRequest;
 typedef struct Log__V1__DeleteGroupResponse Log__V1__DeleteGroupResponse;
 typedef struct Log__V1__GroupInfo Log__V1__GroupInfo;
+typedef struct Log__V1__KafkaGroupInfo Log__V1__KafkaGroupInfo;
+typedef struct Log__V1__KafkaPartitionInfo Log__V1__KafkaPartitionInfo;
 typedef struct Log__V1__GroupMemberInfo Log__V1__GroupMemberInfo;
 typedef struct Log__V1__GroupSlotInfo Log__V1__GroupSlotInfo;
 
@@ -1847,10 +1849,65 @@ struct  Log__V1__GroupInfo
   size_t n_slots;
   Log__V1__GroupSlotInfo **slots;
   uint64_t end_position;
+  /*
+   * set for a group of Kafka clients, which has partitions instead of slots
+   */
+  Log__V1__KafkaGroupInfo *kafka;
 };
 #define LOG__V1__GROUP_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_info__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0 }
+    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0, NULL }
+
+
+struct  Log__V1__KafkaGroupInfo
+{
+  ProtobufCMessage base;
+  /*
+   * Empty, PreparingRebalance, CompletingRebalance or Stable
+   */
+  char *state;
+  /*
+   * such as "consumer" or "connect"
+   */
+  char *protocol_type;
+  /*
+   * the assignor
+   */
+  char *protocol_name;
+  uint32_t generation;
+  /*
+   * not in lists; the first 5,000 whose cursors the caller may read
+   */
+  size_t n_partitions;
+  Log__V1__KafkaPartitionInfo **partitions;
+};
+#define LOG__V1__KAFKA_GROUP_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__kafka_group_info__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0,NULL }
+
+
+/*
+ * A partition that has a committed offset or is assigned.
+ */
+struct  Log__V1__KafkaPartitionInfo
+{
+  ProtobufCMessage base;
+  char *log;
+  protobuf_c_boolean is_committed;
+  uint64_t next_offset;
+  uint64_t end_offset;
+  /*
+   * 0 without a committed offset
+   */
+  uint64_t lag;
+  /*
+   * its name; empty = none
+   */
+  char *member;
+};
+#define LOG__V1__KAFKA_PARTITION_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__kafka_partition_info__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Log__V1__GroupMemberInfo
@@ -3346,6 +3403,44 @@ Log__V1__GroupInfo *
 void   log__v1__group_info__free_unpacked
                      (Log__V1__GroupInfo *message,
                       ProtobufCAllocator *allocator);
+/* Log__V1__KafkaGroupInfo methods */
+void   log__v1__kafka_group_info__init
+                     (Log__V1__KafkaGroupInfo         *message);
+size_t log__v1__kafka_group_info__get_packed_size
+                     (const Log__V1__KafkaGroupInfo   *message);
+size_t log__v1__kafka_group_info__pack
+                     (const Log__V1__KafkaGroupInfo   *message,
+                      uint8_t             *out);
+size_t log__v1__kafka_group_info__pack_to_buffer
+                     (const Log__V1__KafkaGroupInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__KafkaGroupInfo *
+       log__v1__kafka_group_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__kafka_group_info__free_unpacked
+                     (Log__V1__KafkaGroupInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__KafkaPartitionInfo methods */
+void   log__v1__kafka_partition_info__init
+                     (Log__V1__KafkaPartitionInfo         *message);
+size_t log__v1__kafka_partition_info__get_packed_size
+                     (const Log__V1__KafkaPartitionInfo   *message);
+size_t log__v1__kafka_partition_info__pack
+                     (const Log__V1__KafkaPartitionInfo   *message,
+                      uint8_t             *out);
+size_t log__v1__kafka_partition_info__pack_to_buffer
+                     (const Log__V1__KafkaPartitionInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__KafkaPartitionInfo *
+       log__v1__kafka_partition_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__kafka_partition_info__free_unpacked
+                     (Log__V1__KafkaPartitionInfo *message,
+                      ProtobufCAllocator *allocator);
 /* Log__V1__GroupMemberInfo methods */
 void   log__v1__group_member_info__init
                      (Log__V1__GroupMemberInfo         *message);
@@ -3625,6 +3720,12 @@ typedef void (*Log__V1__DeleteGroupResponse_Closure)
                   void *closure_data);
 typedef void (*Log__V1__GroupInfo_Closure)
                  (const Log__V1__GroupInfo *message,
+                  void *closure_data);
+typedef void (*Log__V1__KafkaGroupInfo_Closure)
+                 (const Log__V1__KafkaGroupInfo *message,
+                  void *closure_data);
+typedef void (*Log__V1__KafkaPartitionInfo_Closure)
+                 (const Log__V1__KafkaPartitionInfo *message,
                   void *closure_data);
 typedef void (*Log__V1__GroupMemberInfo_Closure)
                  (const Log__V1__GroupMemberInfo *message,
@@ -4178,6 +4279,8 @@ extern const ProtobufCMessageDescriptor log__v1__skip_group_record_request__desc
 extern const ProtobufCMessageDescriptor log__v1__delete_group_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__delete_group_response__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__group_info__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__kafka_group_info__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__kafka_partition_info__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__group_member_info__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__group_slot_info__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__log__descriptor;

@@ -54,6 +54,9 @@ typedef struct Raft__V1__Deletions Raft__V1__Deletions;
 typedef struct Raft__V1__DeletedLog Raft__V1__DeletedLog;
 typedef struct Raft__V1__NamedLogState Raft__V1__NamedLogState;
 typedef struct Raft__V1__Cursors Raft__V1__Cursors;
+typedef struct Raft__V1__KafkaGroupChange Raft__V1__KafkaGroupChange;
+typedef struct Raft__V1__KafkaMemberState Raft__V1__KafkaMemberState;
+typedef struct Raft__V1__KafkaMemberProtocol Raft__V1__KafkaMemberProtocol;
 typedef struct Raft__V1__CursorState Raft__V1__CursorState;
 typedef struct Raft__V1__ProducerState Raft__V1__ProducerState;
 typedef struct Raft__V1__AppendedRequest Raft__V1__AppendedRequest;
@@ -821,10 +824,15 @@ struct  Raft__V1__Checkpoint
    */
   size_t n_groups;
   Raft__V1__GroupChange **groups;
+  /*
+   * from feature level 6 on
+   */
+  size_t n_kafka_groups;
+  Raft__V1__KafkaGroupChange **kafka_groups;
 };
 #define RAFT__V1__CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__checkpoint__descriptor) \
-    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL }
+    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL }
 
 
 /*
@@ -1162,10 +1170,106 @@ struct  Raft__V1__Cursors
   ProtobufCMessage base;
   size_t n_cursors;
   Raft__V1__CursorState **cursors;
+  /*
+   * from feature level 6 on; applied after the cursors
+   */
+  size_t n_kafka_groups;
+  Raft__V1__KafkaGroupChange **kafka_groups;
 };
 #define RAFT__V1__CURSORS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__cursors__descriptor) \
-    , 0,NULL }
+    , 0,NULL, 0,NULL }
+
+
+/*
+ * A change of one group of Kafka clients. In a checkpoint: the change that creates the group as it is.
+ */
+struct  Raft__V1__KafkaGroupChange
+{
+  ProtobufCMessage base;
+  /*
+   * escaped
+   */
+  char *name;
+  /*
+   * with its offsets
+   */
+  protobuf_c_boolean deletes;
+  /*
+   * this and the next six fields replace the group's
+   */
+  char *creator;
+  /*
+   * 0 empty, 1 joining, 2 syncing, 3 stable
+   */
+  uint32_t phase;
+  uint32_t generation;
+  char *protocol_type;
+  char *protocol_name;
+  /*
+   * id of the member that assigns
+   */
+  char *leader;
+  /*
+   * cluster time of the last use without members; 0 = unknown
+   */
+  uint64_t idle_since;
+  /*
+   * each replaces the member with its id
+   */
+  size_t n_members;
+  Raft__V1__KafkaMemberState **members;
+  /*
+   * ids of members
+   */
+  size_t n_left;
+  char **left;
+};
+#define RAFT__V1__KAFKA_GROUP_CHANGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__kafka_group_change__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL }
+
+
+/*
+ * A member of a group of Kafka clients.
+ */
+struct  Raft__V1__KafkaMemberState
+{
+  ProtobufCMessage base;
+  char *id;
+  /*
+   * empty unless the member is static
+   */
+  char *instance;
+  char *subject;
+  char *client;
+  char *host;
+  uint32_t session_ms;
+  uint32_t rebalance_ms;
+  /*
+   * in the order of preference
+   */
+  size_t n_protocols;
+  Raft__V1__KafkaMemberProtocol **protocols;
+  ProtobufCBinaryData assignment;
+};
+#define RAFT__V1__KAFKA_MEMBER_STATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__kafka_member_state__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, {0,NULL} }
+
+
+/*
+ * A way to assign work that a member supports, and its subscription.
+ */
+struct  Raft__V1__KafkaMemberProtocol
+{
+  ProtobufCMessage base;
+  char *name;
+  ProtobufCBinaryData metadata;
+};
+#define RAFT__V1__KAFKA_MEMBER_PROTOCOL__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__kafka_member_protocol__descriptor) \
+    , (char *)protobuf_c_empty_string, {0,NULL} }
 
 
 /*
@@ -2141,6 +2245,63 @@ Raft__V1__Cursors *
 void   raft__v1__cursors__free_unpacked
                      (Raft__V1__Cursors *message,
                       ProtobufCAllocator *allocator);
+/* Raft__V1__KafkaGroupChange methods */
+void   raft__v1__kafka_group_change__init
+                     (Raft__V1__KafkaGroupChange         *message);
+size_t raft__v1__kafka_group_change__get_packed_size
+                     (const Raft__V1__KafkaGroupChange   *message);
+size_t raft__v1__kafka_group_change__pack
+                     (const Raft__V1__KafkaGroupChange   *message,
+                      uint8_t             *out);
+size_t raft__v1__kafka_group_change__pack_to_buffer
+                     (const Raft__V1__KafkaGroupChange   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__KafkaGroupChange *
+       raft__v1__kafka_group_change__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__kafka_group_change__free_unpacked
+                     (Raft__V1__KafkaGroupChange *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__KafkaMemberState methods */
+void   raft__v1__kafka_member_state__init
+                     (Raft__V1__KafkaMemberState         *message);
+size_t raft__v1__kafka_member_state__get_packed_size
+                     (const Raft__V1__KafkaMemberState   *message);
+size_t raft__v1__kafka_member_state__pack
+                     (const Raft__V1__KafkaMemberState   *message,
+                      uint8_t             *out);
+size_t raft__v1__kafka_member_state__pack_to_buffer
+                     (const Raft__V1__KafkaMemberState   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__KafkaMemberState *
+       raft__v1__kafka_member_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__kafka_member_state__free_unpacked
+                     (Raft__V1__KafkaMemberState *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__KafkaMemberProtocol methods */
+void   raft__v1__kafka_member_protocol__init
+                     (Raft__V1__KafkaMemberProtocol         *message);
+size_t raft__v1__kafka_member_protocol__get_packed_size
+                     (const Raft__V1__KafkaMemberProtocol   *message);
+size_t raft__v1__kafka_member_protocol__pack
+                     (const Raft__V1__KafkaMemberProtocol   *message,
+                      uint8_t             *out);
+size_t raft__v1__kafka_member_protocol__pack_to_buffer
+                     (const Raft__V1__KafkaMemberProtocol   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__KafkaMemberProtocol *
+       raft__v1__kafka_member_protocol__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__kafka_member_protocol__free_unpacked
+                     (Raft__V1__KafkaMemberProtocol *message,
+                      ProtobufCAllocator *allocator);
 /* Raft__V1__CursorState methods */
 void   raft__v1__cursor_state__init
                      (Raft__V1__CursorState         *message);
@@ -2450,6 +2611,15 @@ typedef void (*Raft__V1__NamedLogState_Closure)
 typedef void (*Raft__V1__Cursors_Closure)
                  (const Raft__V1__Cursors *message,
                   void *closure_data);
+typedef void (*Raft__V1__KafkaGroupChange_Closure)
+                 (const Raft__V1__KafkaGroupChange *message,
+                  void *closure_data);
+typedef void (*Raft__V1__KafkaMemberState_Closure)
+                 (const Raft__V1__KafkaMemberState *message,
+                  void *closure_data);
+typedef void (*Raft__V1__KafkaMemberProtocol_Closure)
+                 (const Raft__V1__KafkaMemberProtocol *message,
+                  void *closure_data);
 typedef void (*Raft__V1__CursorState_Closure)
                  (const Raft__V1__CursorState *message,
                   void *closure_data);
@@ -2611,6 +2781,9 @@ extern const ProtobufCMessageDescriptor raft__v1__deletions__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__deleted_log__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__cursors__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__kafka_group_change__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__kafka_member_state__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__kafka_member_protocol__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__cursor_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__producer_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__appended_request__descriptor;

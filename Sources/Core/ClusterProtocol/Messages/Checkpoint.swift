@@ -21,6 +21,7 @@ package struct Checkpoint: ProtobufMessage {
   package var histories: [HistoryState] = []
   package var deletions: Deletions?
   package var groups: [GroupChange] = []
+  package var kafkaGroups: [KafkaGroupChange] = []
 
   package init() {}
 
@@ -46,6 +47,7 @@ package struct Checkpoint: ProtobufMessage {
     FieldDescription(16, "deletions", .message, of: "raft.v1.Deletions"),
     FieldDescription(20, "histories", .message, of: "raft.v1.History", repeated: true),
     FieldDescription(21, "groups", .message, of: "raft.v1.GroupChange", repeated: true),
+    FieldDescription(25, "kafka_groups", .message, of: "raft.v1.KafkaGroupChange", repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -68,6 +70,7 @@ package struct Checkpoint: ProtobufMessage {
       case .length(20): try reader.message(appendingTo: &histories)
       case .length(16): try reader.message(into: &deletions)
       case .length(21): try reader.message(appendingTo: &groups)
+      case .length(25): try reader.message(appendingTo: &kafkaGroups)
       default: try reader.skip(tag)
       }
     }
@@ -91,6 +94,7 @@ package struct Checkpoint: ProtobufMessage {
     writer.message(16, deletions)
     writer.messages(20, histories)
     writer.messages(21, groups)
+    writer.messages(25, kafkaGroups)
   }
 
   /// Field number of `logs`.

@@ -64,22 +64,29 @@ package struct CursorState: ProtobufMessage, Equatable {
 /// Content of a log entry that moves, creates or deletes cursors.
 package struct CursorsEntry: ProtobufMessage, Equatable {
   package var cursors: [CursorState] = []
+  /// Applied after the cursors.
+  package var kafkaGroups: [KafkaGroupChange] = []
 
   package init() {}
 
   package static let descriptorName = "raft.v1.Cursors"
   package static let fields = [
-    FieldDescription(1, "cursors", .message, of: "raft.v1.CursorState", repeated: true)
+    FieldDescription(1, "cursors", .message, of: "raft.v1.CursorState", repeated: true),
+    FieldDescription(2, "kafka_groups", .message, of: "raft.v1.KafkaGroupChange", repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
     while let tag = try reader.next() {
       switch tag {
       case .length(1): try reader.message(appendingTo: &cursors)
+      case .length(2): try reader.message(appendingTo: &kafkaGroups)
       default: try reader.skip(tag)
       }
     }
   }
 
-  package func write(to writer: inout WireWriter) { writer.messages(1, cursors) }
+  package func write(to writer: inout WireWriter) {
+    writer.messages(1, cursors)
+    writer.messages(2, kafkaGroups)
+  }
 }

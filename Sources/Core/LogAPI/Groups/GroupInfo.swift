@@ -16,6 +16,7 @@ package struct GroupInfo: TableDrivenMessage {
   package var members: [GroupMemberInfo] = []
   package var slots: [GroupSlotInfo] = []
   package var endPosition: UInt64 = 0
+  package var kafka: KafkaGroupInfo?
 
   package init() {}
 
@@ -35,6 +36,7 @@ package struct GroupInfo: TableDrivenMessage {
     .messages(12, "members", \.members),
     .messages(13, "slots", \.slots),
     .uint64(14, "end_position", \.endPosition),
+    .message(15, "kafka", \.kafka),
   ]
 }
 

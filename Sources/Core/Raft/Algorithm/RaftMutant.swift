@@ -159,4 +159,12 @@ package enum MutantName: String, CaseIterable, Sendable {
   case groupRepeatAppends
   /// Breaks rule 50: the slots of a lost member go on at the end of the source.
   case groupSkipsOnTakeover
+  /// Breaks rule 52: a member of an earlier generation can commit offsets.
+  case offsetsIgnoreGeneration
+  /// Breaks rule 52: members learn a generation or an assignment before it is committed.
+  case generationBeforeCommit
+  /// Breaks rule 52: a rebalance does not wait for all members.
+  case rebalanceEndsEarly
+  /// Breaks rule 52: a new leader ends the sessions of Kafka's members.
+  case failoverEndsSessions
 }
