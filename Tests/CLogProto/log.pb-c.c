@@ -3631,7 +3631,7 @@ void   log__v1__group_slot_info__free_unpacked
   assert(message->base.descriptor == &log__v1__group_slot_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
-static const ProtobufCFieldDescriptor log__v1__record__field_descriptors[8] =
+static const ProtobufCFieldDescriptor log__v1__record__field_descriptors[10] =
 {
   {
     "value",
@@ -3729,9 +3729,35 @@ static const ProtobufCFieldDescriptor log__v1__record__field_descriptors[8] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "has_empty_key",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Record, has_empty_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_null_value",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Record, has_null_value),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__record__field_indices_by_name[] = {
   7,   /* field[7] = crc32c */
+  8,   /* field[8] = has_empty_key */
+  9,   /* field[9] = has_null_value */
   6,   /* field[6] = headers */
   4,   /* field[4] = key */
   1,   /* field[1] = offset */
@@ -3744,7 +3770,7 @@ static const ProtobufCIntRange log__v1__record__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 8, 4 },
-  { 0, 8 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor log__v1__record__descriptor =
 {
@@ -3754,14 +3780,14 @@ const ProtobufCMessageDescriptor log__v1__record__descriptor =
   "Log__V1__Record",
   "log.v1",
   sizeof(Log__V1__Record),
-  8,
+  10,
   log__v1__record__field_descriptors,
   log__v1__record__field_indices_by_name,
   2,  log__v1__record__number_ranges,
   (ProtobufCMessageInit) log__v1__record__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__header__field_descriptors[2] =
+static const ProtobufCFieldDescriptor log__v1__header__field_descriptors[3] =
 {
   {
     "name",
@@ -3787,15 +3813,28 @@ static const ProtobufCFieldDescriptor log__v1__header__field_descriptors[2] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "has_null_value",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Header, has_null_value),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__header__field_indices_by_name[] = {
+  2,   /* field[2] = has_null_value */
   0,   /* field[0] = name */
   1,   /* field[1] = value */
 };
 static const ProtobufCIntRange log__v1__header__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor log__v1__header__descriptor =
 {
@@ -3805,7 +3844,7 @@ const ProtobufCMessageDescriptor log__v1__header__descriptor =
   "Log__V1__Header",
   "log.v1",
   sizeof(Log__V1__Header),
-  2,
+  3,
   log__v1__header__field_descriptors,
   log__v1__header__field_indices_by_name,
   1,  log__v1__header__number_ranges,

@@ -144,6 +144,7 @@ static const ProtobufCMessageDescriptor *const messages[] = {
     &raft__v1__kafka_member_protocol__descriptor,
     &raft__v1__cursor_state__descriptor,
     &raft__v1__producer_state__descriptor,
+    &raft__v1__producer_batches__descriptor,
     &raft__v1__appended_request__descriptor,
     &raft__v1__producer__descriptor,
     &raft__v1__group_change__descriptor,

@@ -1909,6 +1909,51 @@ void   raft__v1__producer_state__free_unpacked
   assert(message->base.descriptor == &raft__v1__producer_state__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raft__v1__producer_batches__init
+                     (Raft__V1__ProducerBatches         *message)
+{
+  static const Raft__V1__ProducerBatches init_value = RAFT__V1__PRODUCER_BATCHES__INIT;
+  *message = init_value;
+}
+size_t raft__v1__producer_batches__get_packed_size
+                     (const Raft__V1__ProducerBatches *message)
+{
+  assert(message->base.descriptor == &raft__v1__producer_batches__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__producer_batches__pack
+                     (const Raft__V1__ProducerBatches *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__producer_batches__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__producer_batches__pack_to_buffer
+                     (const Raft__V1__ProducerBatches *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__producer_batches__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__ProducerBatches *
+       raft__v1__producer_batches__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__ProducerBatches *)
+     protobuf_c_message_unpack (&raft__v1__producer_batches__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__producer_batches__free_unpacked
+                     (Raft__V1__ProducerBatches *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__producer_batches__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raft__v1__appended_request__init
                      (Raft__V1__AppendedRequest         *message)
 {
@@ -4628,7 +4673,7 @@ const ProtobufCMessageDescriptor raft__v1__members__descriptor =
   (ProtobufCMessageInit) raft__v1__members__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[18] =
+static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[19] =
 {
   {
     "index",
@@ -4835,6 +4880,18 @@ static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[18
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "sequences",
+    23,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__Checkpoint, n_sequences),
+    offsetof(Raft__V1__Checkpoint, sequences),
+    &raft__v1__producer_batches__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "kafka_groups",
     25,
     PROTOBUF_C_LABEL_REPEATED,
@@ -4855,7 +4912,7 @@ static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   15,   /* field[15] = histories */
   0,   /* field[0] = index */
   13,   /* field[13] = is_packed */
-  17,   /* field[17] = kafka_groups */
+  18,   /* field[18] = kafka_groups */
   12,   /* field[12] = last_log */
   3,   /* field[3] = log_time */
   11,   /* field[11] = logs */
@@ -4863,17 +4920,19 @@ static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   5,   /* field[5] = members */
   2,   /* field[2] = next_offset */
   6,   /* field[6] = producers */
+  17,   /* field[17] = sequences */
   8,   /* field[8] = settings */
   7,   /* field[7] = start */
   1,   /* field[1] = term */
 };
-static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[4 + 1] =
+static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[5 + 1] =
 {
   { 1, 0 },
   { 16, 14 },
   { 20, 15 },
-  { 25, 17 },
-  { 0, 18 }
+  { 23, 17 },
+  { 25, 18 },
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
 {
@@ -4883,10 +4942,10 @@ const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
   "Raft__V1__Checkpoint",
   "raft.v1",
   sizeof(Raft__V1__Checkpoint),
-  18,
+  19,
   raft__v1__checkpoint__field_descriptors,
   raft__v1__checkpoint__field_indices_by_name,
-  4,  raft__v1__checkpoint__number_ranges,
+  5,  raft__v1__checkpoint__number_ranges,
   (ProtobufCMessageInit) raft__v1__checkpoint__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -5288,7 +5347,7 @@ const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor =
   (ProtobufCMessageInit) raft__v1__log_settings__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_changes__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raft__v1__log_changes__field_descriptors[3] =
 {
   {
     "changes",
@@ -5314,15 +5373,28 @@ static const ProtobufCFieldDescriptor raft__v1__log_changes__field_descriptors[2
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "sequences",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__LogChanges, n_sequences),
+    offsetof(Raft__V1__LogChanges, sequences),
+    &raft__v1__producer_batches__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_changes__field_indices_by_name[] = {
   0,   /* field[0] = changes */
   1,   /* field[1] = groups */
+  2,   /* field[2] = sequences */
 };
 static const ProtobufCIntRange raft__v1__log_changes__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor =
 {
@@ -5332,7 +5404,7 @@ const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor =
   "Raft__V1__LogChanges",
   "raft.v1",
   sizeof(Raft__V1__LogChanges),
-  2,
+  3,
   raft__v1__log_changes__field_descriptors,
   raft__v1__log_changes__field_indices_by_name,
   1,  raft__v1__log_changes__number_ranges,
@@ -6626,6 +6698,109 @@ const ProtobufCMessageDescriptor raft__v1__producer_state__descriptor =
   raft__v1__producer_state__field_indices_by_name,
   1,  raft__v1__producer_state__number_ranges,
   (ProtobufCMessageInit) raft__v1__producer_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__producer_batches__field_descriptors[6] =
+{
+  {
+    "producer",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ProducerBatches, producer),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "log",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ProducerBatches, log),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "subject",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ProducerBatches, subject),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "epoch",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ProducerBatches, epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "idle_from",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ProducerBatches, idle_from),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "batches",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__ProducerBatches, n_batches),
+    offsetof(Raft__V1__ProducerBatches, batches),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__producer_batches__field_indices_by_name[] = {
+  5,   /* field[5] = batches */
+  3,   /* field[3] = epoch */
+  4,   /* field[4] = idle_from */
+  1,   /* field[1] = log */
+  0,   /* field[0] = producer */
+  2,   /* field[2] = subject */
+};
+static const ProtobufCIntRange raft__v1__producer_batches__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raft__v1__producer_batches__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.ProducerBatches",
+  "ProducerBatches",
+  "Raft__V1__ProducerBatches",
+  "raft.v1",
+  sizeof(Raft__V1__ProducerBatches),
+  6,
+  raft__v1__producer_batches__field_descriptors,
+  raft__v1__producer_batches__field_indices_by_name,
+  1,  raft__v1__producer_batches__number_ranges,
+  (ProtobufCMessageInit) raft__v1__producer_batches__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raft__v1__appended_request__field_descriptors[4] =

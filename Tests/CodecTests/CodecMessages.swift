@@ -44,7 +44,7 @@ let codecMessages: [any ProtobufMessage.Type] = [
   ProduceAllRequest.self, ProduceAllResponse.self, CreateLogRequest.self, CloseLogRequest.self,
   DeleteLogRequest.self, DeleteLogResponse.self,
   LogChanges.self, LogChange.self, NamedLogStart.self, NamedLogState.self,
-  Deletions.self, DeletedLog.self,
+  Deletions.self, DeletedLog.self, ProducerBatches.self,
   GroupChange.self, GroupOrigin.self, GroupSettings.self, GroupMemberState.self,
   KafkaGroupChange.self, KafkaMemberState.self, KafkaMemberProtocol.self,
   GroupSlotState.self, SuspectRecord.self,

@@ -179,7 +179,7 @@ package final class ProduceRun {
         if !hasWarnedOfLine { notes.warn("line \(line) of \(name): \(warning)") }
         hasWarnedOfLine = true
       }
-      if record.key.isEmpty { record.key = settings.key }
+      if record.key.isEmpty, !record.hasEmptyKey { record.key = settings.key }
       if record.timestamp == 0 { record.timestamp = settings.timestamp }
       record.headers += settings.headers
       batch.append(record)

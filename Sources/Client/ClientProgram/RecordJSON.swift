@@ -17,7 +17,10 @@ package enum RecordJSON {
   private static let timeNames = ["timestampUnixNano", "timestamp_unix_nano", "timestamp"]
   /// All accepted member names. `log`, `offset` and `term`, which `consume` prints, are accepted and ignored.
   private static let recordNames =
-    ["value", "key", "headers", "offset", "term", "type", "log"] + timeNames
+    ["value", "key", "headers", "offset", "term", "type", "log"] + timeNames + emptyKeyNames
+    + nullValueNames
+  private static let emptyKeyNames = ["hasEmptyKey", "has_empty_key"]
+  private static let nullValueNames = ["hasNullValue", "has_null_value"]
 
   /// In 1973. A smaller number is more likely a count of seconds, milliseconds or microseconds.
   private static let earliestPlausible: UInt64 = 100_000_000_000_000_000
@@ -73,7 +76,21 @@ package enum RecordJSON {
       }
     }
     record.headers = try headers(json["headers"])
+    record.hasEmptyKey = try flag(emptyKeyNames, of: json)
+    record.hasNullValue = try flag(nullValueNames, of: json)
     return record
+  }
+
+  private static func flag(_ names: [String], of object: JSONValue) throws(Unreadable) -> Bool {
+    let values = names.compactMap { object[$0] }
+    guard values.count < 2 else {
+      throw Unreadable(reason: "\"\(names[0])\" appears more than once", isUsage: true)
+    }
+    switch values.first {
+    case nil, .null: return false
+    case .bool(let isSet): return isSet
+    default: throw Unreadable(reason: "\"\(names[0])\" must be true or false")
+    }
   }
 
   private static func check(
@@ -147,8 +164,9 @@ package enum RecordJSON {
         guard case .object(let members) = value, case .string(let name)? = value["name"] else {
           throw Unreadable(reason: "a header has no \"name\"")
         }
-        try check(members, ["name", "value"], in: "a header")
+        try check(members, ["name", "value"] + nullValueNames, in: "a header")
         headers.append(.init(name: name, value: try base64(value["value"], "headers.value")))
+        headers[headers.count - 1].hasNullValue = try flag(nullValueNames, of: value)
       }
       return headers
     default: throw Unreadable(reason: "\"headers\" is not an array")
@@ -172,11 +190,14 @@ package enum RecordJSON {
       output.appendBase64(record.key)
       output.append("\"")
     }
+    if record.hasEmptyKey { output.append(",\"hasEmptyKey\":true") }
+    if record.hasNullValue { output.append(",\"hasNullValue\":true") }
     if !headers.isEmpty {
       output.append(",\"headers\":[")
       for (index, header) in headers.enumerated() {
         output.append(index == 0 ? "{\"name\":" : ",{\"name\":")
         output.append(JSONText.quoted(header.name))
+        if header.hasNullValue { output.append(",\"hasNullValue\":true") }
         output.append(",\"value\":\"")
         header.value.withUnsafeBytes { output.appendBase64($0) }
         output.append("\"}")

@@ -50,7 +50,12 @@ package final class ProduceBatch: @unchecked Sendable {
   }
 
   package func append(_ record: Record) {
-    let headers = Self.encode(record.headers)
+    var headers = Self.encode(record.headers)
+    if record.hasEmptyKey || record.hasNullValue {
+      var flags = LogAPI.Record()
+      (flags.hasEmptyKey, flags.hasNullValue) = (record.hasEmptyKey, record.hasNullValue)
+      headers += flags.serialized()
+    }
     record.value.withUnsafeBytes { value in
       record.key.withUnsafeBytes { key in
         append(value: value, key: key, timestamp: record.timestamp, headers: headers)
@@ -85,6 +90,7 @@ package final class ProduceBatch: @unchecked Sendable {
       writer.nested(10) { inner in
         inner.string(1, header.name)
         inner.bytes(2, header.value)
+        inner.bool(3, header.hasNullValue)
       }
     }
     return writer.bytes()

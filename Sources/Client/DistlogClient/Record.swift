@@ -2,10 +2,12 @@
 public struct Record: Sendable, Equatable {
   /// A named value that is stored with a record. Names may repeat, and the order is preserved.
   public struct Header: Sendable, Equatable {
-    /// The header's name: 1 to 256 printable ASCII characters.
+    /// The header's name: 1 to 256 printable ASCII characters. Kafka's producers may write any name.
     public var name: String
     /// The header's content; any bytes.
     public var value: [UInt8]
+    /// Whether an empty `value` stands for null.
+    public var hasNullValue = false
 
     /// Creates a header from its name and content.
     public init(name: String, value: [UInt8]) {
@@ -22,6 +24,10 @@ public struct Record: Sendable, Equatable {
   public var headers: [Header]
   /// Nanoseconds since 1970. If a producer sets 0, the server uses the time of the append.
   public var timestamp: UInt64
+  /// Whether an empty `key` is a key of no bytes, not a missing one. Kafka's clients tell them apart.
+  public var hasEmptyKey = false
+  /// Whether an empty `value` stands for null, as in Kafka's tombstones.
+  public var hasNullValue = false
   /// The record's position in its log. Set by the server; ignored when producing.
   public internal(set) var offset: UInt64 = 0
   /// The Raft term of the leader that appended the record. Set by the server; ignored when producing.

@@ -8,6 +8,8 @@ package struct RecordView {
   package var term: UInt64 = 0
   /// The record's timestamp, in nanoseconds since 1970.
   package var timestamp: UInt64 = 0
+  package var hasEmptyKey = false
+  package var hasNullValue = false
   /// The serialized record. Headers are decoded from it on demand, because few consumers use them.
   private let bytes: UnsafeRawBufferPointer
 
@@ -21,6 +23,8 @@ package struct RecordView {
       case .varint(3): term = try reader.varint()
       case .length(8): key = try reader.content()
       case .fixed64(9): timestamp = try reader.fixed64()
+      case .varint(12): hasEmptyKey = try reader.bool()
+      case .varint(13): hasNullValue = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -40,6 +44,7 @@ package struct RecordView {
         switch tag {
         case .length(1): header.name = try inner.string(field: 1)
         case .length(2): header.value = try inner.byteArray()
+        case .varint(3): header.hasNullValue = try inner.bool()
         default: try inner.skip(tag)
         }
       }
@@ -55,6 +60,7 @@ package struct RecordView {
       timestamp: timestamp)
     record.offset = offset
     record.term = term
+    (record.hasEmptyKey, record.hasNullValue) = (hasEmptyKey, hasNullValue)
     return record
   }
 }

@@ -111,6 +111,7 @@ package final class ProduceRequestReader {
       var key = value
       var (type, crc32c, timestamp) = (UInt32(0), UInt32(0), UInt64(0))
       var (headers, fields) = (0, 0)
+      var (hasEmptyKey, hasNullValue) = (false, false)
       while headers <= limits.headers, let tag = try record.next() {
         if tag != .length(10) { try count(&fields) }
         switch tag {
@@ -123,6 +124,8 @@ package final class ProduceRequestReader {
           try rewrite(header: try record.nested(), to: &writer)
           headers += 1
         case .fixed32(11): crc32c = try record.fixed32()
+        case .varint(12): hasEmptyKey = try record.bool()
+        case .varint(13): hasNullValue = try record.bool()
         default: try record.skip(tag)
         }
       }
@@ -131,6 +134,8 @@ package final class ProduceRequestReader {
       writer.bytes(8, key)
       writer.fixed64(9, timestamp)
       writer.fixed32(11, crc32c)
+      writer.bool(12, hasEmptyKey)
+      writer.bool(13, hasNullValue)
     }
   }
 
@@ -140,18 +145,21 @@ package final class ProduceRequestReader {
     var header = header
     var name = UnsafeRawBufferPointer(start: nil, count: 0)
     var value = name
+    var hasNullValue = false
     var fields = 0
     while let tag = try header.next() {
       try count(&fields)
       switch tag {
       case .length(1): name = try Self.text(&header, field: 1)
       case .length(2): value = try header.content()
+      case .varint(3): hasNullValue = try header.bool()
       default: try header.skip(tag)
       }
     }
     writer.nested(10) {
       $0.bytes(1, name)
       $0.bytes(2, value)
+      $0.bool(3, hasNullValue && value.isEmpty)
     }
   }
 

@@ -19,6 +19,10 @@ package struct Record: ProtobufMessage {
   /// Checksum set by the client, 0 for none: CRC-32C of the value, the key, and each header's name and value, without
   /// lengths. The server verifies it and returns it to consumers.
   package var crc32c: UInt32 = 0
+  /// Whether an empty `key` is a key of no bytes, not a missing one. Kafka's clients tell them apart.
+  package var hasEmptyKey = false
+  /// Whether an empty `value` stands for null, as in Kafka's tombstones.
+  package var hasNullValue = false
 
   package init() {}
 
@@ -32,6 +36,8 @@ package struct Record: ProtobufMessage {
     FieldDescription(9, "timestamp_unix_nano", .fixed64),
     FieldDescription(10, "headers", .message, of: "log.v1.Header", repeated: true),
     FieldDescription(11, "crc32c", .fixed32),
+    FieldDescription(12, "has_empty_key", .bool),
+    FieldDescription(13, "has_null_value", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -45,6 +51,8 @@ package struct Record: ProtobufMessage {
       case .fixed64(9): timestampUnixNano = try reader.fixed64()
       case .length(10): try reader.message(appendingTo: &headers)
       case .fixed32(11): crc32c = try reader.fixed32()
+      case .varint(12): hasEmptyKey = try reader.bool()
+      case .varint(13): hasNullValue = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -59,6 +67,8 @@ package struct Record: ProtobufMessage {
     writer.fixed64(9, timestampUnixNano)
     writer.messages(10, headers)
     writer.fixed32(11, crc32c)
+    writer.bool(12, hasEmptyKey)
+    writer.bool(13, hasNullValue)
   }
 }
 
@@ -66,6 +76,8 @@ package struct Record: ProtobufMessage {
 package struct Header: ProtobufMessage {
   package var name = ""
   package var value: [UInt8] = []
+  /// Whether an empty `value` stands for null.
+  package var hasNullValue = false
 
   package init() {}
 
@@ -73,6 +85,7 @@ package struct Header: ProtobufMessage {
   package static let fields = [
     FieldDescription(1, "name", .string),
     FieldDescription(2, "value", .bytes),
+    FieldDescription(3, "has_null_value", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -80,6 +93,7 @@ package struct Header: ProtobufMessage {
       switch tag {
       case .length(1): name = try reader.string(field: 1)
       case .length(2): value = try reader.byteArray()
+      case .varint(3): hasNullValue = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -88,5 +102,6 @@ package struct Header: ProtobufMessage {
   package func write(to writer: inout WireWriter) {
     writer.string(1, name)
     writer.bytes(2, value)
+    writer.bool(3, hasNullValue)
   }
 }

@@ -47,6 +47,12 @@ enum RecordScanner {
       case 0x5D:
         guard let crc32c = cursor.fixed32() else { return false }
         record.crc32c = crc32c
+      case 0x60:
+        guard let flag = cursor.varint() else { return false }
+        record.hasEmptyKey = flag != 0
+      case 0x68:
+        guard let flag = cursor.varint() else { return false }
+        record.hasNullValue = flag != 0
       default:
         guard cursor.skipField(tag) else { return false }
       }
@@ -85,6 +91,10 @@ enum RecordScanner {
     var cursor = ByteCursor(base, count: content.count)
     var lastTag: UInt8 = 0
     while let tag = cursor.byte() {
+      if tag == 0x18 {
+        header.hasNullValue = true
+        return header.value.isEmpty && cursor.byte() == 1 && cursor.byte() == nil ? header : nil
+      }
       guard tag > lastTag, let part = cursor.canonicalContent(), !part.isEmpty else { return nil }
       switch tag {
       case 0x0A: header.name = part

@@ -12,6 +12,10 @@ package struct RecordView {
   package var type: UInt32 = 0
   /// Checksum set by the client; 0 if the client set none.
   package var crc32c: UInt32 = 0
+  /// Whether an empty `key` is a key of no bytes, not a missing one. Kafka's clients tell them apart.
+  package var hasEmptyKey = false
+  /// Whether an empty `value` stands for null, as in Kafka's tombstones.
+  package var hasNullValue = false
 
   package init() {}
 
@@ -25,6 +29,7 @@ package struct HeaderViews: Sequence, IteratorProtocol {
   package struct Element {
     package var name: UnsafeRawBufferPointer
     package var value: UnsafeRawBufferPointer
+    package var hasNullValue = false
   }
 
   /// The encoded headers after the last returned one. `RecordScanner` has checked that they are complete.

@@ -16,6 +16,10 @@ package enum FeatureLevel {
   package static let segmentPacks: UInt32 = 6
   /// The level from which logs and cursors record the subject that has created them.
   package static let creators: UInt32 = 6
+  /// The level from which records tell null from empty.
+  package static let nulls: UInt32 = 6
+  /// The level that brings the table of Kafka's producers.
+  package static let sequences: UInt32 = 6
   package static let partitions: UInt32 = 6
   package static let groups: UInt32 = 6
 }

@@ -339,7 +339,7 @@ extension FrameBatch {
 extension Record {
   /// Passes the record's fields to `body`, with the headers encoded. The pointers are valid only during the call.
   package func withFields(_ body: (RecordFields) -> Void) {
-    let headers = headers.isEmpty ? [] : RecordFormat.encode(headers)
+    let headers = RecordFormat.headersAndFlags(of: self)
     value.withUnsafeBytes { value in
       key.withUnsafeBytes { key in
         headers.withUnsafeBytes { headers in

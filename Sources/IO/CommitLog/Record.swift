@@ -6,6 +6,8 @@ public struct Record: Sendable, Equatable {
     public var name: String
     /// The header's value; any bytes.
     public var value: [UInt8]
+    /// Whether an empty `value` stands for null.
+    public var hasNullValue = false
 
     /// Creates a header.
     public init(name: String, value: [UInt8]) {
@@ -29,6 +31,10 @@ public struct Record: Sendable, Equatable {
   public var timestamp: UInt64
   /// CRC-32C over value, key, and each header's name and value; 0 if there is none. The log stores it unchecked.
   public var crc32c: UInt32
+  /// Whether an empty `key` is a key of no bytes, not a missing one. Kafka's clients tell them apart.
+  public var hasEmptyKey = false
+  /// Whether an empty `value` stands for null, as in Kafka's tombstones.
+  public var hasNullValue = false
 
   /// Creates a record to append. Only `value` is required; the log sets `offset` and `term`.
   public init(

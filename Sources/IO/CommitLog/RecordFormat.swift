@@ -4,7 +4,8 @@ internal import Protobuf
 package struct RecordFields {
   package var value: UnsafeRawBufferPointer
   package var key: UnsafeRawBufferPointer
-  /// The headers, encoded as field 10 of log.v1.Record, with tags and lengths.
+  /// The headers, encoded as field 10 of log.v1.Record, with tags and lengths. The flags for an empty key and a null value
+  /// (fields 12 and 13) follow them, so records without flags pay nothing for those.
   package var headers: UnsafeRawBufferPointer
   /// The record's time, ns since 1970; 0 = the time of the append.
   package var timestamp: UInt64
@@ -199,15 +200,19 @@ enum RecordFormat {
     return try? Record(stored: UnsafeRawBufferPointer(rebasing: body[place..<end]))
   }
 
-  /// Encodes `headers` as field 10 of log.v1.Record.
-  static func encode(_ headers: [Record.Header]) -> [UInt8] {
+  /// Encodes a record's `RecordFields.headers`.
+  static func headersAndFlags(of record: Record) -> [UInt8] {
+    guard !record.headers.isEmpty || record.hasEmptyKey || record.hasNullValue else { return [] }
     var writer = WireWriter()
-    for header in headers {
+    for header in record.headers {
       writer.nested(10) { content in
         content.string(1, header.name)
         content.bytes(2, header.value)
+        content.bool(3, header.hasNullValue && header.value.isEmpty)
       }
     }
+    writer.bool(12, record.hasEmptyKey && record.key.isEmpty)
+    writer.bool(13, record.hasNullValue && record.value.isEmpty)
     return writer.bytes()
   }
 }
@@ -226,6 +231,8 @@ extension Record {
       case .fixed64(9): timestamp = try reader.fixed64()
       case .length(10): headers.append(try Header(stored: reader.nested()))
       case .fixed32(11): crc32c = try reader.fixed32()
+      case .varint(12): hasEmptyKey = try reader.bool()
+      case .varint(13): hasNullValue = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -239,6 +246,7 @@ extension Record.Header {
       switch tag {
       case .length(1): name = String(decoding: try reader.content(), as: UTF8.self)
       case .length(2): value = try reader.byteArray()
+      case .varint(3): hasNullValue = try reader.bool()
       default: try reader.skip(tag)
       }
     }

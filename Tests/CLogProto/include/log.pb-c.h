@@ -235,10 +235,22 @@ struct  Log__V1__Record
    * CRC-32C of value, key, then each header's name and value, no lengths; 0 = none;
    */
   uint32_t crc32c;
+  /*
+   * the leader checks the client's checksum and returns it unchanged
+   * For Kafka's clients, which tell null from empty. Each is ignored if its field has bytes, and needs feature level 6.
+   */
+  /*
+   * the key is empty, not missing
+   */
+  protobuf_c_boolean has_empty_key;
+  /*
+   * the value is null (a tombstone), not empty
+   */
+  protobuf_c_boolean has_null_value;
 };
 #define LOG__V1__RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__record__descriptor) \
-    , {0,NULL}, 0, 0, 0, {0,NULL}, 0, 0,NULL, 0 }
+    , {0,NULL}, 0, 0, 0, {0,NULL}, 0, 0,NULL, 0, 0, 0 }
 
 
 struct  Log__V1__Header
@@ -246,10 +258,14 @@ struct  Log__V1__Header
   ProtobufCMessage base;
   char *name;
   ProtobufCBinaryData value;
+  /*
+   * as in Record
+   */
+  protobuf_c_boolean has_null_value;
 };
 #define LOG__V1__HEADER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__header__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL} }
+    , (char *)protobuf_c_empty_string, {0,NULL}, 0 }
 
 
 typedef enum {

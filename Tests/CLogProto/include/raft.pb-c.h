@@ -59,6 +59,7 @@ typedef struct Raft__V1__KafkaMemberState Raft__V1__KafkaMemberState;
 typedef struct Raft__V1__KafkaMemberProtocol Raft__V1__KafkaMemberProtocol;
 typedef struct Raft__V1__CursorState Raft__V1__CursorState;
 typedef struct Raft__V1__ProducerState Raft__V1__ProducerState;
+typedef struct Raft__V1__ProducerBatches Raft__V1__ProducerBatches;
 typedef struct Raft__V1__AppendedRequest Raft__V1__AppendedRequest;
 typedef struct Raft__V1__Producer Raft__V1__Producer;
 typedef struct Raft__V1__GroupChange Raft__V1__GroupChange;
@@ -827,12 +828,17 @@ struct  Raft__V1__Checkpoint
   /*
    * from feature level 6 on
    */
+  size_t n_sequences;
+  Raft__V1__ProducerBatches **sequences;
+  /*
+   * from feature level 6 on
+   */
   size_t n_kafka_groups;
   Raft__V1__KafkaGroupChange **kafka_groups;
 };
 #define RAFT__V1__CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__checkpoint__descriptor) \
-    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL }
+    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL, 0,NULL }
 
 
 /*
@@ -967,10 +973,15 @@ struct  Raft__V1__LogChanges
    */
   size_t n_groups;
   Raft__V1__GroupChange **groups;
+  /*
+   * from feature level 6 on; in the entry with the batches' records
+   */
+  size_t n_sequences;
+  Raft__V1__ProducerBatches **sequences;
 };
 #define RAFT__V1__LOG_CHANGES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_changes__descriptor) \
-    , 0,NULL, 0,NULL }
+    , 0,NULL, 0,NULL, 0,NULL }
 
 
 struct  Raft__V1__LogChange
@@ -1331,6 +1342,35 @@ struct  Raft__V1__ProducerState
 #define RAFT__V1__PRODUCER_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__producer_state__descriptor) \
     , NULL, 0, 0,NULL, 0,NULL, 0,NULL }
+
+
+/*
+ * Batches of one Kafka producer in one log. In an entry they are added to the remembered ones; without any, the producer
+ * is forgotten.
+ */
+struct  Raft__V1__ProducerBatches
+{
+  ProtobufCMessage base;
+  uint64_t producer;
+  /*
+   * id of a named log; 0 = the default log
+   */
+  uint64_t log;
+  char *subject;
+  uint32_t epoch;
+  /*
+   * from when the producer counts as idle, ns since 1970
+   */
+  uint64_t idle_from;
+  /*
+   * sequence number (not wrapped), record count and first offset of each, oldest first
+   */
+  size_t n_batches;
+  uint64_t *batches;
+};
+#define RAFT__V1__PRODUCER_BATCHES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__producer_batches__descriptor) \
+    , 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0,NULL }
 
 
 struct  Raft__V1__AppendedRequest
@@ -2340,6 +2380,25 @@ Raft__V1__ProducerState *
 void   raft__v1__producer_state__free_unpacked
                      (Raft__V1__ProducerState *message,
                       ProtobufCAllocator *allocator);
+/* Raft__V1__ProducerBatches methods */
+void   raft__v1__producer_batches__init
+                     (Raft__V1__ProducerBatches         *message);
+size_t raft__v1__producer_batches__get_packed_size
+                     (const Raft__V1__ProducerBatches   *message);
+size_t raft__v1__producer_batches__pack
+                     (const Raft__V1__ProducerBatches   *message,
+                      uint8_t             *out);
+size_t raft__v1__producer_batches__pack_to_buffer
+                     (const Raft__V1__ProducerBatches   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__ProducerBatches *
+       raft__v1__producer_batches__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__producer_batches__free_unpacked
+                     (Raft__V1__ProducerBatches *message,
+                      ProtobufCAllocator *allocator);
 /* Raft__V1__AppendedRequest methods */
 void   raft__v1__appended_request__init
                      (Raft__V1__AppendedRequest         *message);
@@ -2626,6 +2685,9 @@ typedef void (*Raft__V1__CursorState_Closure)
 typedef void (*Raft__V1__ProducerState_Closure)
                  (const Raft__V1__ProducerState *message,
                   void *closure_data);
+typedef void (*Raft__V1__ProducerBatches_Closure)
+                 (const Raft__V1__ProducerBatches *message,
+                  void *closure_data);
 typedef void (*Raft__V1__AppendedRequest_Closure)
                  (const Raft__V1__AppendedRequest *message,
                   void *closure_data);
@@ -2786,6 +2848,7 @@ extern const ProtobufCMessageDescriptor raft__v1__kafka_member_state__descriptor
 extern const ProtobufCMessageDescriptor raft__v1__kafka_member_protocol__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__cursor_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__producer_state__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__producer_batches__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__appended_request__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__producer__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__group_change__descriptor;

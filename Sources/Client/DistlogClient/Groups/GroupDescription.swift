@@ -112,5 +112,9 @@ extension Record {
       timestamp: message.timestampUnixNano)
     offset = message.offset
     term = message.term
+    (hasEmptyKey, hasNullValue) = (message.hasEmptyKey, message.hasNullValue)
+    for place in headers.indices {
+      headers[place].hasNullValue = message.headers[place].hasNullValue
+    }
   }
 }

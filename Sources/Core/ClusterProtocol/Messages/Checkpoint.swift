@@ -21,6 +21,7 @@ package struct Checkpoint: ProtobufMessage {
   package var histories: [HistoryState] = []
   package var deletions: Deletions?
   package var groups: [GroupChange] = []
+  package var sequences: [ProducerBatches] = []
   package var kafkaGroups: [KafkaGroupChange] = []
 
   package init() {}
@@ -47,6 +48,7 @@ package struct Checkpoint: ProtobufMessage {
     FieldDescription(16, "deletions", .message, of: "raft.v1.Deletions"),
     FieldDescription(20, "histories", .message, of: "raft.v1.History", repeated: true),
     FieldDescription(21, "groups", .message, of: "raft.v1.GroupChange", repeated: true),
+    FieldDescription(23, "sequences", .message, of: "raft.v1.ProducerBatches", repeated: true),
     FieldDescription(25, "kafka_groups", .message, of: "raft.v1.KafkaGroupChange", repeated: true),
   ]
 
@@ -70,6 +72,7 @@ package struct Checkpoint: ProtobufMessage {
       case .length(20): try reader.message(appendingTo: &histories)
       case .length(16): try reader.message(into: &deletions)
       case .length(21): try reader.message(appendingTo: &groups)
+      case .length(23): try reader.message(appendingTo: &sequences)
       case .length(25): try reader.message(appendingTo: &kafkaGroups)
       default: try reader.skip(tag)
       }
@@ -94,6 +97,7 @@ package struct Checkpoint: ProtobufMessage {
     writer.message(16, deletions)
     writer.messages(20, histories)
     writer.messages(21, groups)
+    writer.messages(23, sequences)
     writer.messages(25, kafkaGroups)
   }
 

@@ -4,6 +4,7 @@ package import Protobuf
 package struct LogChanges: ProtobufMessage, Equatable {
   package var changes: [LogChange] = []
   package var groups: [GroupChange] = []
+  package var sequences: [ProducerBatches] = []
 
   package init() {}
 
@@ -13,6 +14,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
   package static let fields = [
     FieldDescription(1, "changes", .message, of: "raft.v1.LogChange", repeated: true),
     FieldDescription(2, "groups", .message, of: "raft.v1.GroupChange", repeated: true),
+    FieldDescription(3, "sequences", .message, of: "raft.v1.ProducerBatches", repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -20,6 +22,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
       switch tag {
       case .length(1): try reader.message(appendingTo: &changes)
       case .length(2): try reader.message(appendingTo: &groups)
+      case .length(3): try reader.message(appendingTo: &sequences)
       default: try reader.skip(tag)
       }
     }
@@ -28,6 +31,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
   package func write(to writer: inout WireWriter) {
     writer.messages(1, changes)
     writer.messages(2, groups)
+    writer.messages(3, sequences)
   }
 }
 

@@ -151,6 +151,16 @@ package enum MutantName: String, CaseIterable, Sendable {
   case electsWithoutProof
   /// Breaks rule 26: a consumer that starts at a timestamp gets an uncommitted record.
   case startsAtUncommitted
+  /// Breaks rule 51: a Kafka producer's batch is validated against the committed batches only.
+  case sequencesJudgedByApplied
+  /// Breaks rule 51: snapshots lack the batches of Kafka producers.
+  case snapshotWithoutSequences
+  /// Breaks rule 51: a full table forgets a Kafka producer that has just written.
+  case sequencesForgottenEarly
+  /// Breaks rule 51: a server that takes no records refuses a batch without looking for a repeat.
+  case refusesRememberedRepeat
+  /// Breaks rule 51: a batch gets a sequence error because the one before it was refused for the moment.
+  case sequenceErrorAfterRefusal
   /// Breaks rule 50: a former owner of a slot can commit.
   case groupIgnoresEpoch
   /// Breaks rule 50: a commit need not start at the slot's position.
