@@ -7,6 +7,8 @@ import Testing
   private struct Pair: Keyed, Equatable {
     let key: Int
     var value: Int
+
+    static func distance(from first: Int, to key: Int) -> Int? { key - first }
   }
 
   @Test(arguments: [1, 2, 3] as [UInt64])

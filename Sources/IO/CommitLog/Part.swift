@@ -153,19 +153,19 @@ package struct PartTree: Sendable, Equatable {
   /// Number of parts that the log has ever had.
   package private(set) var count: UInt64
   /// In the order of their offsets.
-  package private(set) var roots: [PartLink]
+  package private(set) var roots: PartRoots
   /// Offset after the log's last record.
   package private(set) var endOffset: UInt64
 
   package init(log: UInt64, count: UInt64 = 0, roots: [PartLink] = []) {
     self.log = log
     self.count = count
-    self.roots = roots
+    self.roots = PartRoots(roots)
     endOffset = roots.last?.endOffset ?? 0
   }
 
   /// The links that the next part gets.
-  package var nextLinks: ArraySlice<PartLink> {
+  package var nextLinks: Slice<PartRoots> {
     roots.suffix(3 * ((count + 1).trailingZeroBitCount / 2))
   }
 
@@ -173,9 +173,9 @@ package struct PartTree: Sendable, Equatable {
   package mutating func add(_ part: PartHeader, in index: UInt64) {
     count += 1
     endOffset = part.endOffset
-    roots.removeLast(min(roots.count, Int(part.linkCount)))
-    roots.append(
-      PartLink(
+    roots.replaceLast(
+      Int(part.linkCount),
+      with: PartLink(
         index: index, endOffset: part.endOffset, position: part.position, length: part.length))
   }
 }

@@ -87,7 +87,7 @@ package final class PartReader<D: Disk> {
   ) throws(CommitLogError) -> (header: PartHeader, index: UInt64)? {
     let view = engine.currentView
     var found: (header: PartHeader, index: UInt64)?
-    var links = tree.roots[...]
+    var links = ArraySlice(tree.roots)
     // A part in a missing pack does not matter if a later one does not match.
     var missing: CommitLogError?
     while let link = links.popFirst() {
@@ -114,7 +114,7 @@ package final class PartReader<D: Disk> {
   package func endOfRecords(
     of tree: PartTree, from start: UInt64, in indexes: ClosedRange<UInt64>
   ) -> UInt64? {
-    var (links, last) = (tree.roots, PartLink?.none)
+    var (links, last) = (Array(tree.roots), PartLink?.none)
     while true {
       last = links.last { $0.index <= indexes.upperBound } ?? last
       guard let next = links.first(where: { $0.index > indexes.upperBound }) else { break }
@@ -133,7 +133,7 @@ package final class PartReader<D: Disk> {
   /// link to it. If those are missing too, the result is a later part. May wait for the disk.
   package func link(before start: UInt64, of tree: PartTree) throws(CommitLogError) -> PartLink? {
     let view = engine.currentView
-    var links = tree.roots
+    var links = Array(tree.roots)
     while let link = links.first(where: { $0.endOffset >= start }) {
       guard link.endOffset > start, let slot = try loadIfKept(link, of: tree.log, view),
         slot.header.baseOffset >= start

@@ -39,7 +39,8 @@ extension GroupRunner {
     case .resolved(let id, let outcome): requests.resolve(command: id, outcome)
     case .committed(_, let end): committed(end: end)
     case .logsChanged(let logs):
-      expiringLogs.note(logs) { replica.applied.logs[id: $0]?.idleMs ?? 0 > 0 }
+      let table = replica.applied.logs
+      expiringLogs.note(logs) { table.expiresWhenIdle($0) }
       onLogsChange(logs)
     case .logDeleted(let name, let offsets, let hasExpired):
       notice(.logDeleted(name, offsets: offsets, hasExpired: hasExpired))

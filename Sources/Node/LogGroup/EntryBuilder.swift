@@ -38,7 +38,7 @@ struct EntryBuilder {
   /// The named logs, without the parts of this batch.
   private var logs: LogTable
   /// The logs with parts in this batch. Kept apart, because a change of `logs` would copy their neighbors.
-  private var changed: [UInt64: NamedLog] = [:]
+  private var changed = ChangedLogs()
   /// Why the default log takes no records; nil if it does.
   private let defaultRefusal: LogRefusal?
   /// The last request's `log`, and the id of that log, which takes records. Saves the search for the next request.
@@ -299,6 +299,7 @@ struct EntryBuilder {
 
   private mutating func target(_ name: String?, for subject: String) -> Target {
     guard let name else { return Target(log: 0, refusal: defaultRefusal) }
+    if let id = logs.id(ifWritable: name) { return Target(log: id) }
     guard let log = unexpired(name) else {
       let refusal: LogRefusal? =
         !mayCreate(subject, name)
@@ -410,19 +411,14 @@ struct EntryBuilder {
 
   private mutating func beginPart(of id: UInt64) {
     endPart()
-    guard let log = log(id) else { preconditionFailure("the log \(id) does not exist") }
-    changed[id] = log
     let before = control.isEmpty ? 0 : UInt64(FrameHeader.size + control.count)
-    batch.beginPart(
-      after: log.parts, bytesBefore: log.totalBytes + before, maxTimestampSoFar: log.maxTimestamp)
+    changed.beginPart(of: id, in: logs, batch, afterBytes: before)
     partLog = id
   }
 
   private mutating func endPart() {
     guard partLog.take() != nil else { return }
-    let part = batch.endPart()
-    changed[part.log]?.add(part, in: tail.nextIndex)
-    parts.append(part)
+    parts.append(changed.endPart(batch, in: tail.nextIndex))
   }
 
   private mutating func begin(_ next: Open) {

@@ -87,7 +87,7 @@ struct HoleSearch<D: Disk> {
   /// The links of a named log say in which entry a missing part was. If that entry is readable, the part was deleted.
   private mutating func resolveDoubts() throws(CommitLogError) {
     let logs = Set(tracks.filter { $0.key != 0 && !$0.value.doubtful.isEmpty }.keys)
-    for id in logs { follow(state.logs[id: id]?.parts.roots ?? [], of: id) }
+    for id in logs { follow(state.logs[id: id].map { Array($0.parts.roots) } ?? [], of: id) }
     let (reader, last) = (PieceReader(engine), state.position.index)
     var next: UInt64 = 1
     while !logs.isEmpty, next <= last {

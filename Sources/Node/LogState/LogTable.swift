@@ -14,7 +14,7 @@ package struct LogTable: Sendable, Equatable {
   private var logs = SortedTree<NamedLog>()
   /// A log that gets one part after another. Replaces its element of `logs`, so that its commits copy no nodes.
   private var busy: NamedLog?
-  /// The log of the last part.
+  /// The log of the last part. Only this one can be `busy`.
   private var lastAdded: UInt64 = 0
   private var names = SortedTree<Name>()
   /// The highest id that a log has had.
@@ -47,7 +47,20 @@ package struct LogTable: Sendable, Equatable {
   /// In the order of their creation.
   package var all: FlattenSequence<[[NamedLog]]> { settled.all }
 
-  package subscript(id id: UInt64) -> NamedLog? { busy?.id == id ? busy : logs[id] }
+  package subscript(id id: UInt64) -> NamedLog? { isBusy(id) ? busy : logs[id] }
+
+  private func isBusy(_ id: UInt64) -> Bool { id == lastAdded && busy != nil }
+
+  /// The id of a log whose settings cannot refuse an append; otherwise nil. Faster than a copy of the log.
+  package func id(ifWritable name: String) -> UInt64? {
+    guard let id = names.find(name, { $0.pointee.id }) else { return nil }
+    let isWritable = isBusy(id) ? busy?.isWritable : logs.find(id) { $0.pointee.isWritable }
+    return isWritable == true ? id : nil
+  }
+
+  package func expiresWhenIdle(_ id: UInt64) -> Bool {
+    limitedCount > 0 && (isBusy(id) ? busy?.idleMs : logs.find(id) { $0.pointee.idleMs }) ?? 0 > 0
+  }
 
   /// - Parameter name: a valid name of a log.
   package subscript(name: String) -> NamedLog? {
@@ -136,7 +149,7 @@ package struct LogTable: Sendable, Equatable {
       body(&log)
       (sum, count) = (sum + log.bytes, count + (log.isLimited ? 1 : 0))
     }
-    if busy?.id == id, var log = busy.take() {
+    if id == lastAdded, var log = busy.take() {
       counting(&log)
       busy = log
     } else {
@@ -147,7 +160,7 @@ package struct LogTable: Sendable, Equatable {
 
   /// Puts `busy` back into `logs`.
   private mutating func settle() {
-    if let log = busy.take() { logs.change(log.id) { $0 = log } }
+    if busy != nil, let log = busy.take() { logs.change(log.id) { $0 = log } }
   }
 
   private var settled: SortedTree<NamedLog> {

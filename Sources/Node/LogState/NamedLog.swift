@@ -37,6 +37,8 @@ package struct NamedLog: Keyed, Equatable {
   private var streamBox: StreamBox?
   /// Whether the settings limit what the log keeps. Stored here, so that a scan of all logs does not have to load `facts`.
   private var hasLimits: Bool
+  /// Whether no setting can refuse an append.
+  private(set) var isWritable: Bool
   /// Number of records in the last part's entry, up to the end of that part; 0 if unknown.
   private(set) var lastRecord: UInt32 = 0
   package private(set) var parts: PartTree
@@ -51,12 +53,14 @@ package struct NamedLog: Keyed, Equatable {
   init(id: UInt64, name: String, settings: LogSettings, at time: UInt64, creator: String = "") {
     facts = Facts(name, time, creator, settings)
     hasLimits = settings.hasLimits
+    isWritable = settings.isWritable
     parts = PartTree(log: id)
   }
 
   /// Counted from 1. A name that is created again gets a new id.
   @inlinable package var id: UInt64 { parts.log }
   var key: UInt64 { id }
+  static func distance(from first: UInt64, to key: UInt64) -> Int? { Int(exactly: key &- first) }
   package var name: String { facts.name }
   /// Log time of the creation, in nanoseconds since 1970.
   package var created: UInt64 { facts.created }
@@ -77,6 +81,7 @@ package struct NamedLog: Keyed, Equatable {
     set {
       facts = Facts(name, created, creator, newValue)
       hasLimits = newValue.hasLimits
+      isWritable = newValue.isWritable
     }
   }
 
@@ -122,6 +127,7 @@ package struct NamedLog: Keyed, Equatable {
 }
 
 extension LogSettings {
+  fileprivate var isWritable: Bool { !isClosed && readOnly <= 0 && expires == 0 }
   fileprivate var hasLimits: Bool {
     retentionBytes > 0 || retentionMs > 0 || retentionRecords > 0 || expires > 0 || idleMs > 0
   }
@@ -152,6 +158,7 @@ extension NamedLog {
   init(_ state: NamedLogState) {
     facts = Facts(state.name, state.created, state.creator, state.settings ?? LogSettings())
     hasLimits = facts.settings.hasLimits
+    isWritable = facts.settings.isWritable
     let numbers = state.roots
     parts = PartTree(
       log: state.id, count: state.parts,
@@ -182,11 +189,15 @@ extension NamedLog {
     writer.varint(7, parts.count)
     writer.fixed64(8, lastTime)
     writer.fixed64(9, maxTimestamp)
-    writer.packed(10, parts.roots) { writer, root in
-      writer.rawVarint(root.index)
-      writer.rawVarint(root.endOffset)
-      writer.rawVarint(UInt64(root.position))
-      writer.rawVarint(UInt64(root.length))
+    if !parts.roots.isEmpty {
+      writer.nested(10) { writer in
+        for root in parts.roots {
+          writer.rawVarint(root.index)
+          writer.rawVarint(root.endOffset)
+          writer.rawVarint(UInt64(root.position))
+          writer.rawVarint(UInt64(root.length))
+        }
+      }
     }
     if let streamBox { writer.message(11, streamBox.state) }
     writer.string(12, facts.creator)

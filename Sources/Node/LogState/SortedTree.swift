@@ -1,6 +1,12 @@
 protocol Keyed: Sendable {
   associatedtype Key: Comparable & Sendable
   var key: Key { get }
+  /// How many places after `first` a key is if none between them is missing; nil if keys are not counted.
+  static func distance(from first: Key, to key: Key) -> Int?
+}
+
+extension Keyed {
+  static func distance(from first: Key, to key: Key) -> Int? { nil }
 }
 
 /// Elements in the order of their keys: a B+ tree of values. A change of a shared tree copies one leaf and the way to it,
@@ -33,6 +39,12 @@ struct SortedTree<Element: Keyed>: Sendable {
     /// Where the element with this key is in a leaf, or where it belongs.
     func position(of key: Element.Key) -> (place: Int, isThere: Bool) {
       elements.withUnsafeBufferPointer { elements in
+        // Elements are large: each step of the search would miss the cache.
+        if !elements.isEmpty, let guess = Element.distance(from: elements[0].key, to: key),
+          elements.indices.contains(guess), elements[guess].key == key
+        {
+          return (guess, true)
+        }
         var (low, high) = (0, elements.count)
         while low < high {
           let middle = (low + high) / 2
@@ -42,10 +54,11 @@ struct SortedTree<Element: Keyed>: Sendable {
       }
     }
 
-    func find(_ key: Element.Key) -> Element? {
-      guard children.isEmpty else { return children[child(for: key)].node.find(key) }
+    func find<Value>(_ key: Element.Key, _ body: (UnsafePointer<Element>) -> Value) -> Value? {
+      guard children.isEmpty else { return children[child(for: key)].node.find(key, body) }
       let (place, isThere) = position(of: key)
-      return isThere ? elements[place] : nil
+      guard isThere else { return nil }
+      return elements.withUnsafeBufferPointer { $0.baseAddress.map { body($0 + place) } }
     }
 
     mutating func change(_ key: Element.Key, _ body: (inout Element) -> Void) {
@@ -120,7 +133,12 @@ struct SortedTree<Element: Keyed>: Sendable {
   private var root = Node()
   private(set) var count = 0
 
-  subscript(key: Element.Key) -> Element? { root.find(key) }
+  subscript(key: Element.Key) -> Element? { root.find(key) { $0.pointee } }
+
+  /// Looks at an element, if it exists, without copying it.
+  func find<Value>(_ key: Element.Key, _ body: (UnsafePointer<Element>) -> Value) -> Value? {
+    root.find(key, body)
+  }
 
   /// Changes an element in place, if it exists. Its key must stay the same.
   mutating func change(_ key: Element.Key, _ body: (inout Element) -> Void) {

@@ -1,0 +1,34 @@
+import CommitLog
+import LogState
+
+/// The named logs that have parts in a batch of entries, each with those parts.
+struct ChangedLogs {
+  private var logs: [NamedLog] = []
+  /// By the id of the log. Logs are large, so a dictionary of them would be slow to grow.
+  private var places: [UInt64: Int] = [:]
+  /// The place of the log whose part is open.
+  private var open = 0
+
+  subscript(id: UInt64) -> NamedLog? { places[id].map { logs[$0] } }
+
+  /// - Parameter extra: bytes before the part that count for its log.
+  mutating func beginPart(
+    of id: UInt64, in table: borrowing LogTable, _ batch: FrameBatch, afterBytes extra: UInt64
+  ) {
+    open = places[id] ?? logs.count
+    if open == logs.count {
+      guard let log = table[id: id] else { preconditionFailure("the log \(id) does not exist") }
+      logs.append(log)
+      places[id] = open
+    }
+    batch.beginPart(
+      after: logs[open].parts, bytesBefore: logs[open].totalBytes + extra,
+      maxTimestampSoFar: logs[open].maxTimestamp)
+  }
+
+  mutating func endPart(_ batch: FrameBatch, in index: UInt64) -> PartHeader {
+    let part = batch.endPart()
+    logs[open].add(part, in: index)
+    return part
+  }
+}
