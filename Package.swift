@@ -167,9 +167,13 @@ let tests: [Target] = [
   testSupport("TestSupport", uses: "CommitLog", "LogGroup"),
   testSupport(
     "FuzzTargets",
-    uses: "Protobuf", "GRPCWire", "AccessControl", "LogAPI", "CommitLog", "AccessTokens", "HTTP2"),
+    uses: "Protobuf", "GRPCWire", "AccessControl", "KafkaWire", "LogAPI", "CommitLog",
+    "AccessTokens", "HTTP2", "Compression"),
   test("FuzzTests", uses: "FuzzTargets"),
   test("ProtobufTests", uses: "Protobuf"),
+  test(
+    "KafkaWireTests",
+    uses: "KafkaWire", "CommitLog", "Compression", "FuzzTargets"),
   test("GRPCWireTests", uses: "GRPCWire", "Protobuf"),
   cOracle("CLogProto"),
   test(

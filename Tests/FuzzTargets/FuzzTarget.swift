@@ -18,6 +18,10 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
   case policy
   /// Access tokens, and the key sets that verify them.
   case token
+  /// A request to the Kafka port.
+  case kafkaRequest = "kafka-request"
+  /// A Kafka record batch, compressed or not.
+  case kafkaBatch = "kafka-batch"
 
   /// Runs one input. Throws if it violates a property. Crashes and invalid memory
   /// accesses end the process.
@@ -32,6 +36,8 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case .image: try ImageFuzz.run(FuzzInput(input))
     case .policy: try PolicyFuzz.run(FuzzInput(input))
     case .token: try TokenFuzz.run(FuzzInput(input))
+    case .kafkaRequest: try KafkaRequestFuzz.run(FuzzInput(input))
+    case .kafkaBatch: try KafkaBatchFuzz.run(FuzzInput(input))
     }
   }
 
@@ -47,13 +53,15 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case .image: ImageFuzz.seeds
     case .policy: PolicyFuzz.seeds
     case .token: TokenFuzz.seeds
+    case .kafkaRequest: KafkaRequestFuzz.seeds
+    case .kafkaBatch: KafkaBatchFuzz.seeds
     }
   }
 
   /// Maximum size of an input in bytes.
   package var maxInputBytes: Int {
     switch self {
-    case .wire, .framing, .policy, .token: 4096
+    case .wire, .framing, .policy, .token, .kafkaRequest, .kafkaBatch: 4096
     case .http2Server, .http2Client, .frame, .image: 8192
     case .index: 12_288
     }
