@@ -37,6 +37,9 @@ extension GroupRunner {
     case .forward(let message, let number, let leader): forward(message, number, to: leader)
     case .probe(let node): probe(node)
     case .resolved(let id, let outcome): requests.resolve(command: id, outcome)
+    case .parked(let id):
+      requests.park(command: id)
+      endTurnSoon()
     case .committed(_, let end): committed(end: end)
     case .logsChanged(let logs):
       let table = replica.applied.logs

@@ -1,6 +1,6 @@
 package import ClusterProtocol
 package import GroupAccess
-import LogState
+package import LogState
 import RPC
 package import Raft
 import CommitLog
@@ -30,7 +30,7 @@ extension GroupRunner {
     }
     switch (command, outcome) {
     // These commands have not changed the status.
-    case (.initProducer, _), (.changeCursor, _), (.changeLog, _), (.group, _),
+    case (.initProducer, _), (.changeCursor, _), (.changeLog, _), (.group, _), (.kafkaGroup, _),
       (_, .refused(.caller)):
       break
     // `wait` publishes the status that includes the change.
@@ -127,10 +127,16 @@ extension GroupRunner {
     return table?.sorted ?? []
   }
 
+  /// Kafka's groups and their offsets as of the last applied log entry; nil if the server has stopped. Any thread.
+  package func kafkaGroups() async -> (groups: KafkaGroupTable, cursors: CursorTable)? {
+    try? await eventLoop.submit { [self] in (replica.applied.kafkaGroups, replica.applied.cursors) }
+      .get()
+  }
+
   /// The failure to report to the caller of a command; nil if the command succeeded.
   package func failure(of outcome: CommandOutcome) -> LogFailure? {
     switch outcome {
-    case .done, .producer, .cursor, .log, .group: return nil
+    case .done, .producer, .cursor, .log, .group, .kafkaGroup: return nil
     case .refused(.log(let refusal)): return .log(refusal)
     case .unknown(let term, let index): return .leadershipLost(term: term, index: index)
     case .refused(.disk(let error)): return LogFailure(of: error)

@@ -29,6 +29,7 @@ extension Replica {
     states.truncate(from: index)
     effects += waiters.withdrawn(from: index)
     coordinator.stop()
+    stopKafkaGroups()
     diskQueue.unblock()
     effects.append(.withdrawn(from: index))
     withdrawAppends(from: index)

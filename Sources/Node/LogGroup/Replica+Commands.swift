@@ -29,6 +29,9 @@ extension Replica {
     case .group(let request):
       try begin(request, id: id)
       return nil
+    case .kafkaGroup(let request):
+      try begin(request, id: id)
+      return nil
     case .changeMembers(let change):
       guard core.role == .leader else { throw .raft(.notLeader(core.leader)) }
       try changeMembers(change)
@@ -50,7 +53,7 @@ extension Replica {
   /// The part of `begin` for commands that need a writable log.
   private func write(_ command: Command, _ id: UInt64) throws(CommandRefusal) -> CommandOutcome? {
     switch command {
-    case .removeBeforeStart, .changeMembers, .group:
+    case .removeBeforeStart, .changeMembers, .group, .kafkaGroup:
       preconditionFailure("\(command) is handled by begin")
     case .initProducer(let subject, let name):
       let next = latest.producers.next(

@@ -31,6 +31,7 @@ package final class Replica<D: Disk> {
   var cursorQueue = CursorQueue()
   var logQueue = LogQueue()
   var coordinator = GroupCoordinator()
+  var kafkaCoordinator: KafkaCoordinator
   var waiters = CommandWaiters()
   var reads: ReadQueue
 
@@ -120,6 +121,7 @@ package final class Replica<D: Disk> {
     clock = ReplicaClock(of: id, voters: core.membership.voters, settings, mutant: mutant)
     forwarder = Forwarder(settings, mutant: mutant)
     reads = ReadQueue(limit: settings.raft.pendingReads)
+    kafkaCoordinator = KafkaCoordinator(settings.groupLimits)
     sender = EntrySender(maxBytes: settings.appendBytes)
     snapshotSender = SnapshotSender(chunkBytes: settings.appendBytes)
     space = SpaceControl(settings, mutant: mutant)
@@ -144,7 +146,7 @@ package final class Replica<D: Disk> {
     min(
       min(core.deadline, appendsDue, diskQueue.deadline, min(reads.deadline, groupsDue)),
       min(
-        leaderSearch.due, packing.due,
+        leaderSearch.due, packing.due, kafkaGroupsDue,
         cursorQueue.isEmpty && logQueue.isEmpty || diskQueue.isBusy ? retention.due : now))
   }
   /// The error of the last write that found the disk full; nil once a write has succeeded.
@@ -206,6 +208,7 @@ package final class Replica<D: Disk> {
       writeLogChanges()
       writeCursors()
       writeGroups()
+      writeKafkaGroups()
       perform(core.handle(.turnEnded, at: self.now))
       pump()
       startDisk()
@@ -263,6 +266,7 @@ package final class Replica<D: Disk> {
       space.roleChanged()
       promotion.roleChanged()
       coordinator.stop()
+      stopKafkaGroups()
       if core.role != .leader {
         effects += waiters.lostLeadership(term: core.hard.term)
         failWrittenAppends()

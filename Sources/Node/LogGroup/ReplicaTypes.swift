@@ -110,6 +110,7 @@ package enum CommandOutcome: Equatable, Sendable {
   /// The named log has this state.
   case log(NamedLog)
   indirect case group(GroupOutcome)
+  indirect case kafkaGroup(KafkaGroupOutcome)
   /// The command was not executed and never will be.
   case refused(CommandRefusal)
   /// The leader lost leadership before the command was committed. The next leader may or may not have its entry.
@@ -173,6 +174,8 @@ package enum ReplicaEffect {
   /// Pass on these append requests to the leader. `Replica.forwarded` takes the result.
   indirect case forward(ForwardedAppends, number: UInt64, to: NodeID)
   indirect case resolved(id: UInt64, CommandOutcome)
+  /// This command waits for other clients, maybe for minutes. It must not keep further commands from starting.
+  case parked(id: UInt64)
   /// All streams of this server have ended, and it was the leader. Try to connect to it; if its port refuses, `note` that.
   case probe(NodeID)
   /// Entries up to `index` are applied. Records below the offset `end` may be served.

@@ -2,22 +2,36 @@ package import ClusterProtocol
 
 /// The positions of consumers, by name. Part of the replicated state.
 package struct CursorTable: Equatable, Sendable {
-  /// Maximum number of cursors.
+  /// Maximum number of cursors, without the offsets of Kafka's groups.
   package static let limit = 10_000
+  /// Maximum number of those offsets, and of their `bytes`.
+  package static let maxOffsets = 100_000
+  package static let maxOffsetBytes = 64 << 20
 
-  /// By `key`.
-  private var cursors: [String: CursorState] = [:]
-  /// The keys in order, for lists in pages.
-  private var names: [String] = []
+  private struct Item: Keyed, Equatable {
+    let key: String
+    var cursor: CursorState
+  }
+
+  private struct Offset: Keyed {
+    let key: String
+    let log: UInt64
+
+    init(_ cursor: CursorState) { (key, log) = ("\(cursor.name)/\(cursor.log)", cursor.log) }
+  }
+
+  private var items = SortedTree<Item>()
+  /// Finds the cursors of a group of Kafka clients.
+  private var offsets = SortedTree<Offset>()
+  private var offsetBytes = 0
   package private(set) var creators = SubjectCounts()
 
   package init() {}
 
-  init(_ cursors: [CursorState]) {
-    self.cursors = Dictionary(
-      cursors.map { (Self.key($0.name, $0.log), $0) }, uniquingKeysWith: { $1 })
-    names = self.cursors.keys.sorted()
-    for cursor in self.cursors.values { creators.add(1, to: cursor.creator) }
+  init(_ cursors: [CursorState]) { for cursor in cursors { apply(cursor) } }
+
+  package static func == (left: Self, right: Self) -> Bool {
+    left.items.all.elementsEqual(right.items.all)
   }
 
   /// What identifies a cursor. "~" comes after all characters of names, so the cursors of each log are neighbours.
@@ -25,13 +39,14 @@ package struct CursorTable: Equatable, Sendable {
 
   /// - Parameter log: id of a named log; 0 for the default log.
   package subscript(name: String, of log: UInt64 = 0) -> CursorState? {
-    cursors[Self.key(name, log)]
+    items[Self.key(name, log)]?.cursor
   }
 
-  package var count: Int { cursors.count }
+  /// What `limit` applies to.
+  package var count: Int { items.count - offsets.count }
 
   /// All cursors by name, so that equal tables are serialized to the same bytes.
-  package var sorted: [CursorState] { names.compactMap { cursors[$0] } }
+  package var sorted: [CursorState] { items.all.map(\.cursor) }
 
   /// The first `limit` cursors after the name `after` whose names start with `prefix`.
   package func page(_ prefix: String, after: String, of log: UInt64 = 0, limit: Int)
@@ -39,68 +54,114 @@ package struct CursorTable: Equatable, Sendable {
   {
     let (prefix, after) = (Self.key(prefix, log), Self.key(after, log))
     var found: [CursorState] = []
-    for name in names[place(of: max(prefix, after))...] where name != after {
-      guard found.count < limit, name.hasPrefix(prefix), let cursor = cursors[name],
-        cursor.log == log
-      else { break }
-      found.append(cursor)
+    items.forEach(from: max(prefix, after)) { item in
+      if item.key == after { return true }
+      guard found.count < limit, item.key.hasPrefix(prefix), item.cursor.log == log else {
+        return false
+      }
+      found.append(item.cursor)
+      return true
     }
     return found
   }
 
-  /// Where a name is in `names`, or where it belongs.
-  private func place(of name: String) -> Int {
-    var (low, high) = (0, names.count)
-    while low < high {
-      let middle = (low + high) / 2
-      if names[middle] < name { low = middle + 1 } else { high = middle }
-    }
-    return low
-  }
-
   /// The offset of the first record that some cursor has not passed, by the ids of the logs that have cursors.
   package var firstNeeded: [UInt64: UInt64] {
-    Dictionary(cursors.values.lazy.map { ($0.log, $0.nextOffset) }, uniquingKeysWith: min)
+    var needed: [UInt64: UInt64] = [:]
+    items.scan {
+      let (log, offset) = ($0.pointee.cursor.log, $0.pointee.cursor.nextOffset)
+      if offset < needed[log] ?? .max { needed[log] = offset }
+    }
+    return needed
   }
 
-  /// The cursors whose next offset is in the range for their log's id, in no order.
+  /// The cursors whose next offset is in the range for their log's id.
   package func within(_ ranges: [UInt64: Range<UInt64>]) -> [CursorState] {
     // This runs for each truncation, so most cursors are ruled out without hashing.
     guard let low = ranges.values.map(\.lowerBound).min(),
       let high = ranges.values.map(\.upperBound).max()
     else { return [] }
-    return cursors.values.filter {
-      (low..<high).contains($0.nextOffset) && ranges[$0.log]?.contains($0.nextOffset) == true
+    var found: [CursorState] = []
+    items.scan {
+      let (log, offset) = ($0.pointee.cursor.log, $0.pointee.cursor.nextOffset)
+      if (low..<high).contains(offset), ranges[log]?.contains(offset) == true {
+        found.append($0.pointee.cursor)
+      }
     }
+    return found
+  }
+
+  /// The ids of the logs in which a group of Kafka clients has offsets.
+  package func logs(ofGroup name: String, limit: Int = .max) -> [UInt64] {
+    let prefix = "\(KafkaGroupName.cursorPrefix)\(name)/"
+    var found: [UInt64] = []
+    offsets.forEach(from: prefix) { offset in
+      guard offset.key.hasPrefix(prefix) else { return false }
+      found.append(offset.log)
+      return found.count < limit
+    }
+    return found
+  }
+
+  package func hasOffsets(ofGroup name: String) -> Bool { !logs(ofGroup: name, limit: 1).isEmpty }
+
+  package func hasRoom(forOffset cursor: CursorState) -> Bool {
+    guard let old = self[cursor.name, of: cursor.log] else {
+      return offsets.count < Self.maxOffsets && offsetBytes + cursor.bytes <= Self.maxOffsetBytes
+    }
+    return offsetBytes + cursor.metadata.utf8.count - old.metadata.utf8.count <= Self.maxOffsetBytes
   }
 
   /// Removes the cursors of a named log.
   mutating func removeAll(of log: UInt64) {
-    let own = place(of: Self.key("", log))..<place(of: Self.key("~", log))
-    guard !own.isEmpty else { return }
-    for name in names[own] {
-      creators.add(-1, to: cursors.removeValue(forKey: name)?.creator ?? "")
-    }
-    names.removeSubrange(own)
+    guard items.count > 0 else { return }
+    for cursor in page("", after: "", of: log, limit: .max) { remove(cursor.name, of: log) }
   }
 
   /// Applies a log entry, which was appended at `time`.
   mutating func apply(_ entry: CursorsEntry, at time: UInt64) {
     for var cursor in entry.cursors {
       cursor.updated = time
-      let key = Self.key(cursor.name, cursor.log)
-      let before = cursors[key]
-      if let before { cursor.creator = before.creator }
-      if before == nil, cursor.revision > 0 {
-        creators.add(1, to: cursor.creator)
-        names.insert(key, at: place(of: key))
-      } else if before != nil, cursor.revision == 0 {
-        creators.add(-1, to: cursor.creator)
-        names.remove(at: place(of: key))
+      apply(cursor)
+    }
+    for group in entry.kafkaGroups where group.deletes {
+      for log in logs(ofGroup: group.name) {
+        remove(KafkaGroupName.cursorPrefix + group.name, of: log)
       }
-      cursors[key] = cursor.revision == 0 ? nil : cursor
     }
   }
+
+  /// Stores a cursor, or removes it if its revision is 0.
+  package mutating func apply(_ cursor: CursorState) {
+    guard cursor.revision > 0 else { return remove(cursor.name, of: cursor.log) }
+    var item = Item(key: Self.key(cursor.name, cursor.log), cursor: cursor)
+    let before = items[item.key]?.cursor
+    if let before {
+      item.cursor.creator = before.creator
+      items.change(item.key) { $0 = item }
+    } else {
+      items.insert(item)
+      creators.add(1, to: cursor.creator)
+    }
+    guard cursor.isKafkaOffset else { return }
+    if before == nil { offsets.insert(Offset(cursor)) }
+    offsetBytes += item.cursor.bytes - (before?.bytes ?? 0)
+  }
+
+  private mutating func remove(_ name: String, of log: UInt64) {
+    guard let cursor = self[name, of: log] else { return }
+    items.remove(Self.key(name, log))
+    creators.add(-1, to: cursor.creator)
+    guard cursor.isKafkaOffset else { return }
+    offsets.remove(Offset(cursor).key)
+    offsetBytes -= cursor.bytes
+  }
+}
+
+extension CursorState {
+  package var isKafkaOffset: Bool { name.hasPrefix(KafkaGroupName.cursorPrefix) }
+  /// At least the serialized size.
+  package var bytes: Int { 64 + name.utf8.count + metadata.utf8.count + creator.utf8.count }
 }
 
 /// A client's request to create, move or delete a cursor.

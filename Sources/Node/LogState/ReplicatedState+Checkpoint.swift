@@ -24,6 +24,7 @@ extension ReplicatedState {
     logs.firstID = histories.current
     deletions = DeletionTable(checkpoint.deletions)
     groups = GroupTable(checkpoint.groups)
+    kafkaGroups = KafkaGroupTable(checkpoint.kafkaGroups)
   }
 
   /// The state as a serialized `raft.v1.Checkpoint`.
@@ -44,6 +45,7 @@ extension ReplicatedState {
     checkpoint.histories = histories.states
     checkpoint.deletions = deletions.saved
     checkpoint.groups = groups.states
+    checkpoint.kafkaGroups = kafkaGroups.states
     var writer = WireWriter(capacity: 1024 + 128 * logs.count)
     checkpoint.write(to: &writer)
     producers.forEachState { Checkpoint.write($0, to: &writer) }

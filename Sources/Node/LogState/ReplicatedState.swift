@@ -12,6 +12,7 @@ package struct ReplicatedState: Sendable {
   package internal(set) var histories = Histories()
   package internal(set) var deletions = DeletionTable()
   package internal(set) var groups = GroupTable()
+  package internal(set) var kafkaGroups = KafkaGroupTable()
   /// Where the default log starts, as set by retention or a request. No log needs the entries up to its `index`.
   package internal(set) var start = LogStart()
   package internal(set) var settings = LogSettings()
@@ -57,6 +58,7 @@ package struct ReplicatedState: Sendable {
       histories.begin(with: header, after: tail, logs)
       logs.firstID = histories.current
       groups.beginHistory(histories.current)
+      kafkaGroups.beginHistory()
     }
     tail.nextOffset = header.nextOffset
     tail.nextIndex = header.index + 1
@@ -108,6 +110,7 @@ package struct ReplicatedState: Sendable {
     case .cursors:
       if let entry = try? CursorsEntry(serialized: entry.body) {
         cursors.apply(entry, at: header.logTime)
+        for change in entry.kafkaGroups { kafkaGroups.apply(change) }
       }
     case .logs, .groups: applyChanges(in: entry, skipsLogs: false)
     default: break
@@ -124,6 +127,7 @@ package struct ReplicatedState: Sendable {
       other.logs = logs
     }
     if !groups.isEmpty { other.groups = groups }
+    if !kafkaGroups.isEmpty { (other.kafkaGroups, other.cursors) = (kafkaGroups, cursors) }
   }
 
   /// Does what a deliberate bug does to a state outside of `apply`.

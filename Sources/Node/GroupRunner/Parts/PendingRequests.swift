@@ -15,6 +15,8 @@ final class PendingRequests {
   static let maxQueued = 1000
 
   private var running: [UInt64: CommandCaller] = [:]
+  /// Commands that wait for other clients: at most one for each member of a group.
+  private var parked: [UInt64: CommandCaller] = [:]
   /// Commands that wait for their turn, by the caller's name in UTF-8.
   private var queued = FairQueue<[UInt8], QueuedCommand>()
   private var reads: [UInt64: Reader] = [:]
@@ -50,8 +52,10 @@ final class PendingRequests {
   }
 
   func resolve(command id: UInt64, _ outcome: CommandOutcome) {
-    running.removeValue(forKey: id)?.resume(returning: outcome)
+    (running.removeValue(forKey: id) ?? parked.removeValue(forKey: id))?.resume(returning: outcome)
   }
+
+  func park(command id: UInt64) { parked[id] = running.removeValue(forKey: id) }
 
   /// Returns the read's id; nil if the reader has its answer already.
   func add(_ reader: Reader) -> UInt64? {
@@ -72,6 +76,7 @@ final class PendingRequests {
   func abandon(term: UInt64, index: UInt64) {
     isAbandoned = true
     for id in running.keys { resolve(command: id, .unknown(term: term, index: index)) }
+    for id in parked.keys { resolve(command: id, .unknown(term: term, index: index)) }
     for id in reads.keys { resolve(read: id, end: nil) }
     beginCommands()
   }

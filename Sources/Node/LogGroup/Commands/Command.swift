@@ -12,6 +12,7 @@ package enum Command: Sendable {
   case changeCursor(CursorChange)
   case changeLog(LogRequest)
   case group(GroupRequest)
+  case kafkaGroup(KafkaGroupRequest)
   case changeMembers(MembershipChange)
   /// Raise the feature level to the highest that all members support, without the usual delay.
   case finishUpgrade
@@ -26,6 +27,7 @@ package enum Command: Sendable {
     case .changeLog(let request):
       if case .create = request.action { true } else { request.setsPartitions }
     case .group(let request): if case .delete = request.action { false } else { true }
+    case .kafkaGroup(let request): request.needsRoom
     default: false
     }
   }

@@ -169,6 +169,8 @@ package enum GroupRefusal: Error, Equatable, Sendable {
 
   case notFound
   case exists
+  /// A group of Kafka clients has this name.
+  case kafkaGroup
   /// The group has another source, or other slots.
   case mismatch(GroupOrigin)
   /// The slot has another owner, epoch or position. Nil: the caller is no member.
@@ -186,6 +188,8 @@ package enum GroupRefusal: Error, Equatable, Sendable {
 package struct GroupLimits: Sendable {
   package var groupsPerSubject = 0
   package var membersPerSubject = 0
+  /// How long a group of Kafka clients keeps its offsets without members and commits, in nanoseconds; 0 = for ever.
+  package var offsetRetention: UInt64 = 7 * 86_400 * 1_000_000_000
 
   package init() {}
 }

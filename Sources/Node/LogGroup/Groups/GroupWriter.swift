@@ -12,9 +12,11 @@ struct GroupWriter {
   /// Without the changes in `builder`, which creates and deletes no partitions.
   private let logs: LogTable
   private let limits: GroupLimits
+  private let kafkaGroups: KafkaGroupTable
 
   /// - Parameter builder: a new one, which continues `state`.
   init(_ builder: EntryBuilder, after state: ReplicatedState, limits: GroupLimits) {
+    kafkaGroups = state.kafkaGroups
     (self.builder, groups, histories, self.limits) = (
       builder, state.groups, state.histories, limits
     )
@@ -32,6 +34,7 @@ struct GroupWriter {
   mutating func write(_ request: GroupRequest) throws(GroupRefusal) -> GroupOutcome {
     var outcome = GroupOutcome(member: request.member ?? 0)
     let old = groups[request.name]
+    guard kafkaGroups[request.name] == nil else { throw .kafkaGroup }
     let isMember = old?.member(outcome.member)?.belongs(to: request.subject) == true
     if case .leave = request.action, !isMember { return outcome }
     if let id = request.groupID, id != old?.id { throw .notFound }
@@ -142,7 +145,7 @@ struct GroupWriter {
     }
     let limit = limits.groupsPerSubject
     guard limit > 0 else { return }
-    let own = groups.all.count { $0.source.origin.subject.utf8.elementsEqual(origin.subject.utf8) }
+    let own = groups.count(of: origin.subject) + kafkaGroups.usage.groups[origin.subject]
     guard own < limit else { throw .subjectLimit(origin.subject, .groups, limit: limit) }
   }
 
@@ -156,9 +159,7 @@ struct GroupWriter {
     }
     let limit = limits.membersPerSubject
     guard limit > 0 else { return }
-    let own = groups.all.reduce(0) { sum, group in
-      sum + group.members.count { $0.belongs(to: subject) }
-    }
+    let own = groups.memberCount(of: subject) + kafkaGroups.usage.members[subject]
     guard own < limit else { throw .subjectLimit(subject, .members, limit: limit) }
   }
 

@@ -14,6 +14,11 @@ extension OperationError {
     switch refusal {
     case .notFound: self = .noSuchGroup(name)
     case .exists: self.init(.alreadyExists, "\(group) exists already", reason: "GROUP_EXISTS")
+    case .kafkaGroup:
+      self.init(
+        .failedPrecondition,
+        "\(group) belongs to Kafka clients: change it with their tools, or use another name",
+        reason: "GROUP_MISMATCH")
     case .mismatch(let origin):
       self.init(
         .failedPrecondition,

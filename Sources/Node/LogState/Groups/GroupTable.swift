@@ -31,6 +31,17 @@ package struct GroupTable: Sendable, Equatable {
 
   package subscript(name: String) -> ConsumerGroup? { groups[name] }
 
+  /// How many groups a subject has created.
+  package func count(of subject: String) -> Int {
+    all.count { $0.source.origin.subject.utf8.elementsEqual(subject.utf8) }
+  }
+
+  package func memberCount(of subject: String) -> Int {
+    all.reduce(0) { sum, group in
+      sum + group.members.count { $0.subject.utf8.elementsEqual(subject.utf8) }
+    }
+  }
+
   /// Passes the groups after the name `after` whose names start with `prefix` to `body`, until it returns false.
   package func forEach(_ prefix: String, after: String, while body: (ConsumerGroup) -> Bool) {
     groups.forEach(from: max(prefix, after)) { group in

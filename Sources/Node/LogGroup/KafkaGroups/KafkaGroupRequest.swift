@@ -1,0 +1,118 @@
+package import ClusterProtocol
+
+/// A request of Kafka's classic group protocol, or about a group's offsets.
+package struct KafkaGroupRequest: Sendable {
+  package enum Action: Sendable {
+    case join(KafkaJoin)
+    /// Only the group's leader has assignments, by the ids of the members.
+    case sync([String: [UInt8]])
+    case heartbeat
+    case leave([KafkaMemberClaim])
+    case commit([KafkaOffset])
+    /// Removes the offsets of these logs, if the group still has the claim's generation.
+    case deleteOffsets([String])
+    /// Deletes an empty group, if it has offsets only in the logs with these ids.
+    case delete(logs: Set<UInt64>)
+  }
+
+  /// Escaped by `KafkaGroupName`.
+  package let name: String
+  package let subject: String
+  package let claim: KafkaMemberClaim
+  package let action: Action
+
+  package init(
+    _ name: String, subject: String, as claim: KafkaMemberClaim = .init(), _ action: Action
+  ) {
+    (self.name, self.subject, self.claim, self.action) = (name, subject, claim, action)
+  }
+
+  var needsRoom: Bool {
+    switch action {
+    case .delete, .deleteOffsets: false
+    default: true
+    }
+  }
+}
+
+/// Who a client says that it is.
+package struct KafkaMemberClaim: Equatable, Sendable {
+  /// Empty if it has none.
+  package var id: String
+  /// Empty unless the member is static.
+  package var instance: String
+  /// Negative for a client that manages its partitions itself.
+  package var generation: Int32
+
+  package init(_ id: String = "", instance: String? = nil, generation: Int32 = -1) {
+    (self.id, self.instance, self.generation) = (id, instance ?? "", generation)
+  }
+}
+
+package struct KafkaJoin: Sendable {
+  /// Its id is one that nobody has had, for a client without one. Subject and instance are taken from the request.
+  package var member: KafkaMemberState
+  package var protocolType: String
+  /// Whether the client can be given its id first (KIP-394), so that a repeated request adds no second member.
+  package var takesIDFirst = false
+  /// Whether two subscriptions ask for the same work. If not, the restart of a static member causes a rebalance.
+  package var isSameWork: @Sendable ([UInt8], [UInt8]) -> Bool = { _, _ in true }
+
+  package init(_ member: KafkaMemberState, protocolType: String) {
+    (self.member, self.protocolType) = (member, protocolType)
+  }
+}
+
+package struct KafkaOffset: Sendable {
+  package static let maxMetadataBytes = 4_096
+
+  /// The partition's log.
+  package var log: String
+  /// Nil removes the offset.
+  package var next: UInt64?
+  package var metadata: String
+
+  package init(_ log: String, next: UInt64?, metadata: String = "") {
+    (self.log, self.next, self.metadata) = (log, next, metadata)
+  }
+}
+
+package enum KafkaGroupOutcome: Equatable, Sendable {
+  case done
+  /// The client must join again, with this id.
+  case idRequired(String)
+  case joined(KafkaGeneration)
+  case assigned([UInt8])
+  /// For each offset or leaving member: why it has failed, or nil.
+  case each([KafkaGroupRefusal?])
+  case failed(KafkaGroupRefusal)
+}
+
+/// What a member learns by joining.
+package struct KafkaGeneration: Equatable, Sendable {
+  package var number: Int32
+  package var protocolName: String
+  package var leader: String
+  package var member: String
+  /// Only for the leader.
+  package var members: [KafkaMemberState]
+}
+
+package enum KafkaGroupRefusal: Error, Equatable, Sendable {
+  case unknownMember
+  /// Another process has joined with the same instance.
+  case fencedInstance
+  case otherGeneration
+  case rebalancing
+  case noCommonProtocol
+  /// A group of distlog's own clients has this name.
+  case nativeGroup
+  case notFound
+  case notEmpty
+  /// A limit of groups, members, offsets or their bytes is reached.
+  case tooMany
+  case noSuchLog
+  case beyondEnd
+  /// The request has to be repeated.
+  case interrupted
+}

@@ -1,0 +1,204 @@
+import ClusterProtocol
+import LogState
+import Raft
+
+/// One step of Kafka's classic group protocol, on a copy of a group. Subscriptions and assignments are opaque.
+struct KafkaRebalance {
+  typealias Answer = (id: UInt64, outcome: KafkaGroupOutcome)
+
+  private(set) var group: KafkaGroup
+  private(set) var round: KafkaRound
+  /// They hold once `group` is committed.
+  private(set) var answers: [Answer] = []
+  private let now: Instant
+  private let mutant: RaftMutant?
+
+  init(_ group: KafkaGroup, _ round: KafkaRound, at now: Instant, mutant: RaftMutant?) {
+    (self.group, self.round, self.now, self.mutant) = (group, round, now, mutant)
+  }
+
+  /// - Parameter isPromised: whether the claim's id was given out, and has not been used yet.
+  mutating func join(
+    _ join: KafkaJoin, _ request: KafkaGroupRequest, id: UInt64, isPromised: Bool
+  ) throws(KafkaGroupRefusal) {
+    let claim = request.claim
+    let old =
+      claim.id.isEmpty || isPromised
+      ? group.member(instance: claim.instance) : try group.member(claim, of: request.subject)
+    var member = join.member
+    if !claim.id.isEmpty { member.id = claim.id }
+    (member.subject, member.instance) = (request.subject, old?.instance ?? claim.instance)
+    member.assignment = old?.assignment ?? []
+    let before = group
+    put(member, replacing: old)
+    if before.members.isEmpty { group.protocolType = join.protocolType }
+    guard group.protocolType == join.protocolType, !join.protocolType.isEmpty,
+      let chosen = group.preferredProtocol
+    else { throw .noCommonProtocol }
+    if let old, chosen == group.protocolName, keepsGeneration(old, member, join) {
+      // A static leader that has restarted gets its former id as the leader's, so that it assigns nothing (KIP-345).
+      return answers.append((id, generation(for: member.id, leader: before.leader)))
+    }
+    beginRebalance()
+    wait(member.id, id)
+  }
+
+  mutating func sync(
+    _ assignments: [String: [UInt8]], _ request: KafkaGroupRequest, id: UInt64
+  ) throws(KafkaGroupRefusal) {
+    let member = try group.currentMember(request.claim, of: request.subject)
+    guard group.phase != .joining else { throw .rebalancing }
+    round.unsynced.remove(member.id)
+    if round.unsynced.isEmpty { round.deadline = .never }
+    guard group.phase == .syncing else { return answers.append((id, .assigned(member.assignment))) }
+    wait(member.id, id)
+    guard member.id == group.leader else { return }
+    group.phase = .stable
+    for (place, member) in group.members.enumerated() {
+      group.members[place].assignment = assignments[member.id] ?? []
+      answer(member.id, .assigned(group.members[place].assignment))
+    }
+  }
+
+  /// Operators remove members of any subject, and static ones by their instance alone.
+  mutating func leave(_ claims: [KafkaMemberClaim], id: UInt64) {
+    var leaving: Set<String> = []
+    let results = claims.map { claim -> KafkaGroupRefusal? in
+      var claim = claim
+      if claim.id.isEmpty { claim.id = group.member(instance: claim.instance)?.id ?? "" }
+      do throws(KafkaGroupRefusal) {
+        leaving.insert(try group.member(claim, of: nil).id)
+        return nil
+      } catch {
+        return error
+      }
+    }
+    remove(leaving)
+    answers.append((id, .each(results)))
+  }
+
+  mutating func checkTimers() {
+    remove(Set(round.sessions.expired(at: now)))
+    guard round.deadline <= now else { return }
+    guard group.phase == .joining else { return remove(round.unsynced) }
+    // A static member stays until its session ends.
+    let late = group.members.filter { round.waiting[$0.id] == nil && $0.instance.isEmpty }
+    remove(Set(late.map(\.id)))
+    if round.waiting.isEmpty { round.setDeadline(of: group, at: now) } else { beginGeneration() }
+  }
+
+  /// Ends the step.
+  mutating func finish() {
+    if group.phase == .joining {
+      let needed = mutant == .rebalanceEndsEarly ? 1 : group.members.count
+      if group.members.isEmpty {
+        group.clear()
+      } else if round.waiting.count >= needed {
+        beginGeneration()
+      }
+    }
+    round.follow(group, at: now)
+  }
+
+  private func keepsGeneration(
+    _ old: KafkaMemberState, _ new: KafkaMemberState, _ join: KafkaJoin
+  ) -> Bool {
+    guard old.id == new.id else {
+      let name = group.protocolName
+      return group.phase == .stable
+        && join.isSameWork(old.metadata(for: name) ?? [], new.metadata(for: name) ?? [])
+    }
+    // The member has lost an answer. But a leader joins a stable group to assign anew, as for new partitions.
+    return old.protocols == new.protocols
+      && (group.phase == .syncing || group.phase == .stable && new.id != group.leader)
+  }
+
+  private mutating func put(_ member: KafkaMemberState, replacing old: KafkaMemberState?) {
+    if let place = group.members.firstIndex(where: { $0.id == member.id }) {
+      group.members[place] = member
+      return
+    }
+    if let old {
+      group.members.removeAll { $0.id == old.id }
+      answer(old.id, .failed(.fencedInstance))
+      if round.unsynced.remove(old.id) != nil { round.unsynced.insert(member.id) }
+      if group.leader == old.id { group.leader = member.id }
+    }
+    group.members.append(member)
+  }
+
+  private mutating func remove(_ ids: Set<String>) {
+    guard !ids.isEmpty else { return }
+    group.members.removeAll { ids.contains($0.id) }
+    for id in ids.sorted() { answer(id, .failed(.unknownMember)) }
+    beginRebalance()
+  }
+
+  private mutating func beginRebalance() {
+    guard group.phase != .joining else { return }
+    for member in group.members { answer(member.id, .failed(.rebalancing)) }
+    (group.phase, round.unsynced) = (.joining, [])
+    round.setDeadline(of: group, at: now)
+  }
+
+  private mutating func beginGeneration() {
+    group.beginGeneration()
+    (group.phase, group.protocolName) = (.syncing, group.preferredProtocol ?? "")
+    let joined = group.members.map(\.id).filter { round.waiting[$0] != nil }
+    // Connect's leader remembers earlier assignments, so it stays if it can.
+    if !joined.contains(group.leader) { group.leader = joined[0] }
+    round.unsynced = Set(group.members.map(\.id))
+    round.setDeadline(of: group, at: now)
+    for member in joined { answer(member, generation(for: member, leader: group.leader)) }
+  }
+
+  private func generation(for member: String, leader: String) -> KafkaGroupOutcome {
+    .joined(
+      KafkaGeneration(
+        number: group.generation, protocolName: group.protocolName, leader: leader, member: member,
+        members: member == leader ? group.members : []))
+  }
+
+  private mutating func wait(_ member: String, _ id: UInt64) {
+    answer(member, .failed(.rebalancing))
+    round.waiting[member] = id
+  }
+
+  private mutating func answer(_ member: String, _ outcome: KafkaGroupOutcome) {
+    if let id = round.waiting.removeValue(forKey: member) { answers.append((id, outcome)) }
+  }
+}
+
+extension KafkaGroup {
+  /// - Parameter subject: nil permits any.
+  func member(_ claim: KafkaMemberClaim, of subject: String?) throws(KafkaGroupRefusal)
+    -> KafkaMemberState
+  {
+    guard let found = claim.instance.isEmpty ? member(claim.id) : member(instance: claim.instance)
+    else { throw .unknownMember }
+    guard found.id == claim.id else { throw .fencedInstance }
+    guard subject?.utf8.elementsEqual(found.subject.utf8) ?? true else { throw .unknownMember }
+    return found
+  }
+
+  func currentMember(_ claim: KafkaMemberClaim, of subject: String) throws(KafkaGroupRefusal)
+    -> KafkaMemberState
+  {
+    let found = try member(claim, of: subject)
+    guard claim.generation == generation else { throw .otherGeneration }
+    return found
+  }
+
+  /// Of the protocols that all members support, the one that most of them prefer.
+  fileprivate var preferredProtocol: String? {
+    let common = (members.first?.protocols ?? []).map(\.name).filter { name in
+      members.allSatisfy { $0.metadata(for: name) != nil }
+    }
+    var votes = common.map { _ in 0 }
+    for member in members {
+      let choice = member.protocols.lazy.compactMap { common.firstIndex(of: $0.name) }.first
+      if let choice { votes[choice] += 1 }
+    }
+    return votes.max().flatMap { votes.firstIndex(of: $0) }.map { common[$0] }
+  }
+}

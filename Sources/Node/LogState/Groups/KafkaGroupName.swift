@@ -1,0 +1,44 @@
+/// Kafka's group ids are any text. Here, each byte outside of `A-Z a-z 0-9 . _ -` is written as `%` and two digits.
+package enum KafkaGroupName {
+  /// Begins the names of the cursors that are a group's offsets. No other cursor has a colon.
+  package static let cursorPrefix = "kafka:"
+  /// Of an id, before it is escaped.
+  package static let maxBytes = 255
+
+  /// Nil if the id is empty or too long.
+  package static func escaping(_ id: String) -> String? {
+    guard (1...maxBytes).contains(id.utf8.count) else { return nil }
+    if id.utf8.allSatisfy(isPlain) { return id }
+    return id.utf8.map { byte in
+      isPlain(byte)
+        ? String(UnicodeScalar(byte))
+        : (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
+    }.joined()
+  }
+
+  /// The reverse of `escaping`.
+  package static func id(of name: String) -> String {
+    let pieces = name.split(separator: "%", omittingEmptySubsequences: false)
+    var bytes = Array(pieces[0].utf8)
+    for piece in pieces.dropFirst() {
+      bytes.append(UInt8(piece.prefix(2), radix: 16) ?? UInt8(ascii: "?"))
+      bytes += piece.dropFirst(2).utf8
+    }
+    return String(decoding: bytes, as: UTF8.self)
+  }
+
+  /// Whether `text`, which may be empty, has the length and the characters of an escaped name.
+  package static func isPrefix(_ text: String) -> Bool {
+    text.utf8.count <= 3 * maxBytes
+      && text.utf8.allSatisfy { isPlain($0) || $0 == UInt8(ascii: "%") }
+  }
+
+  /// The group whose offset a cursor is; nil for other cursors.
+  package static func group(ofCursor name: String) -> String? {
+    name.hasPrefix(cursorPrefix) ? String(name.dropFirst(cursorPrefix.count)) : nil
+  }
+
+  private static func isPlain(_ byte: UInt8) -> Bool {
+    (0x61...0x7A).contains(byte | 0x20) || (0x30...0x39).contains(byte) || "._-".utf8.contains(byte)
+  }
+}

@@ -1,0 +1,65 @@
+package import ClusterProtocol
+
+/// The groups of Kafka clients, by name. Part of the replicated state.
+package struct KafkaGroupTable: Sendable, Equatable {
+  package static let limit = 10_000
+  /// Maximum sum of `KafkaMemberState.bytes`. It also bounds the number of members.
+  package static let maxBytes = 64 << 20
+  package static let maxBytesPerSubject = 32 << 20
+
+  private var groups = SortedTree<KafkaGroup>()
+  package private(set) var bytes = 0
+  /// The groups that each subject has created, its members, and their bytes.
+  package private(set) var usage = (
+    groups: SubjectCounts(), members: SubjectCounts(), bytes: SubjectCounts()
+  )
+
+  package init(_ states: [KafkaGroupChange] = []) { for state in states { apply(state) } }
+
+  package static func == (left: Self, right: Self) -> Bool { left.all.elementsEqual(right.all) }
+
+  package var count: Int { groups.count }
+  package var isEmpty: Bool { groups.count == 0 }
+  /// In the order of their names.
+  package var all: [KafkaGroup] { Array(groups.all) }
+  /// What a checkpoint stores.
+  var states: [KafkaGroupChange] { all.map { $0.change(since: nil) } }
+
+  package subscript(name: String) -> KafkaGroup? { groups[name] }
+
+  /// Passes the groups after the name `after` whose names start with `prefix` to `body`, until it returns false.
+  package func forEach(_ prefix: String, after: String, while body: (KafkaGroup) -> Bool) {
+    groups.forEach(from: max(prefix, after)) { group in
+      group.name == after || group.name.hasPrefix(prefix) && body(group)
+    }
+  }
+
+  package mutating func apply(_ change: KafkaGroupChange) {
+    let touched = change.deletes ? nil : Set(change.left + change.members.map(\.id))
+    addToUsage(change.name, members: touched, times: -1)
+    if change.deletes { return groups.remove(change.name) }
+    groups.insert(KafkaGroup(change.name, creator: change.creator))
+    groups.change(change.name) { $0.apply(change) }
+    addToUsage(change.name, members: touched, times: 1)
+  }
+
+  /// After a restore, members must fetch their offsets again, and the backup's age must not expire them.
+  mutating func beginHistory() {
+    for old in all {
+      var group = old
+      group.clear()
+      apply(group.change(since: old))
+    }
+  }
+
+  /// - Parameter members: ids; nil for all.
+  private mutating func addToUsage(_ name: String, members: Set<String>?, times: Int) {
+    guard let group = groups[name] else { return }
+    usage.groups.add(times, to: group.creator)
+    for member in group.members where members?.contains(member.id) ?? true {
+      bytes += times * member.bytes
+      usage.members.add(times, to: member.subject)
+      usage.bytes.add(times * member.bytes, to: member.subject)
+    }
+  }
+}
