@@ -82,6 +82,8 @@ public struct LogDescription: Sendable, Equatable {
   public var contentType: String
   /// Notes for people and tools.
   public var labels: [String: String]
+  /// Number of partitions, of which this log is one; 0 for a plain log. Offsets and sizes are those of this one.
+  public var partitions: UInt32
 
   init(_ info: LogInfo) {
     name = info.name
@@ -104,6 +106,7 @@ public struct LogDescription: Sendable, Equatable {
     expiresWhenIdle = info.config.flatMap {
       $0.expireIdleMs > 0 ? .milliseconds($0.expireIdleMs) : nil
     }
+    partitions = info.config?.partitions ?? 0
     contentType = info.config?.contentType ?? ""
     labels = Dictionary(info.config?.labels.pairs.map { ($0, $1) } ?? []) { $1 }
   }

@@ -18,6 +18,8 @@ public struct LogOptions: Sendable, Equatable {
   public var expires: UInt64?
   /// Labels to set. An empty value removes the label. A log can have 16, with 1 KiB in all.
   public var labels: [String: String] = [:]
+  /// Makes a new log one of 1 to 1,000 partitions, which are the logs "name", "name@1" and so on. Later their number can grow.
+  public var partitions: UInt32?
 
   /// Creates options that change nothing.
   public init() {}
@@ -31,7 +33,18 @@ public struct LogOptions: Sendable, Equatable {
     config.expiresUnixNano = expires ?? 0
     if expires == .max { config.expireIdleMs = -1 }
     config.labels = StringMap(labels.map { ($0, $1) })
+    config.partitions = partitions ?? 0
     return config
+  }
+
+  /// Throws if the server has ignored `partitions`.
+  fileprivate func check(_ info: LogInfo, mayDiffer: Bool = false) throws(DistlogError)
+    -> LogDescription
+  {
+    guard partitions ?? 0 == 0 || info.config?.partitions ?? 0 > 0 || mayDiffer else {
+      throw .unexpectedResponse("the log has got no partitions, which need servers of version 1.1")
+    }
+    return LogDescription(info)
   }
 }
 
@@ -103,8 +116,9 @@ extension DistlogClient {
     request.config = options.config
     request.config?.contentType = contentType
     request.ifNotExists = ifNotExists
-    return LogDescription(
-      try await callLeader(.createLog, request.serialized(), isRepeatable: ifNotExists))
+    return try options.check(
+      await callLeader(.createLog, request.serialized(), isRepeatable: ifNotExists),
+      mayDiffer: ifNotExists)
   }
 
   /// Changes the settings of a log on every server; an empty name means the default log.
@@ -113,7 +127,7 @@ extension DistlogClient {
     -> LogDescription
   {
     let request = UpdateLogRequest(name: name, config: options.config)
-    return LogDescription(try await callLeader(.updateLog, request.serialized()))
+    return try options.check(await callLeader(.updateLog, request.serialized()))
   }
 
   /// Closes a log for good: it takes no more records, and reads that follow it end at its last one.
@@ -122,7 +136,7 @@ extension DistlogClient {
     LogDescription(try await callLeader(.closeLog, CloseLogRequest(name: name).serialized()))
   }
 
-  /// Permanently deletes a log with its records and cursors.
+  /// Permanently deletes a log with its partitions, records and cursors.
   public func deleteLog(_ name: String) async throws(DistlogError) {
     let _: DeleteLogResponse = try await callLeader(
       .deleteLog, DeleteLogRequest(name: name).serialized())

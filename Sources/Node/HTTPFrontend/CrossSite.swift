@@ -48,7 +48,7 @@ enum CORS {
         "access-control-expose-headers",
         "stream-next-offset, stream-cursor, stream-up-to-date, stream-closed, stream-ttl, stream-expires-at, "
           + "stream-sse-data-encoding, producer-epoch, producer-seq, producer-expected-seq, producer-received-seq, "
-          + "distlog-start-offset, etag, location, retry-after, x-request-id"
+          + "distlog-start-offset, distlog-partitions, etag, location, retry-after, x-request-id"
       ),
     ]
   }
@@ -60,7 +60,7 @@ enum CORS {
       (
         "access-control-allow-headers",
         "authorization, content-type, content-encoding, if-none-match, last-event-id, cache-control, stream-seq, stream-ttl, "
-          + "stream-expires-at, stream-closed, producer-id, producer-epoch, producer-seq, traceparent, tracestate"
+          + "stream-expires-at, stream-closed, producer-id, producer-epoch, producer-seq, traceparent, tracestate, distlog-partitions"
       ),
       ("access-control-max-age", "600"),
     ])

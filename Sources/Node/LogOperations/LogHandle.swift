@@ -44,6 +44,8 @@ package struct LogHandle: Sendable {
   }
 
   package var isClosed: Bool { named?.isClosed ?? false }
+  /// Number of partitions, of which this log is one; 0 for a plain log.
+  package var partitions: UInt32 { named?.partitions ?? 0 }
   package var settings: LogSettings { named?.settings ?? group.status.settings }
   /// The media type of the log as a stream.
   package var contentType: String {

@@ -77,7 +77,7 @@ extension LogServiceCore {
     return info
   }
 
-  private func config(_ settings: LogSettings) -> LogConfig {
+  func config(_ settings: LogSettings) -> LogConfig {
     let (limits, waitsForCursors) = runner.retention(settings)
     var config = LogConfig(
       retentionBytes: limits.bytes == 0 ? -1 : Int64(clamping: limits.bytes),

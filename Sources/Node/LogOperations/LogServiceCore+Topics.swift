@@ -1,3 +1,4 @@
+import ClusterProtocol
 import GroupAccess
 import LogAPI
 import LogState
@@ -12,6 +13,12 @@ extension LogServiceCore {
 
   package func log(topic: String, partition: Int32) -> LogHandle? {
     LogName.partition(partition, of: topic).flatMap { try? log(named: $0) }
+  }
+
+  /// The retention of logs without their own, as in `LogConfig`.
+  package var defaultRetention: (bytes: Int64, milliseconds: Int64) {
+    let config = config(LogSettings())
+    return (config.retentionBytes, config.retentionMs)
   }
 
   /// In the order of their names.

@@ -57,12 +57,23 @@ struct LogSetCommand: Verb {
       effect.text =
         "permanently remove records from log \"\(there.name)\" on every server, \(when): \(cut.text)"
     }
+    var (removed, isEstimate) = (cut.removed.count, cut.isEstimate)
+    for name in there.otherPartitions where mayRemove {
+      let (partition, start) = try await client.preview(name, options)
+      let cut = RetentionCut(partition, options, start: start, now: WallClock.now)
+      (removed, isEstimate) = (removed + cut.removed.count, isEstimate || cut.isEstimate)
+    }
+    if removed > cut.removed.count {
+      effect.text =
+        "permanently remove records from the partitions of log \"\(there.name)\" on every server, within seconds: "
+        + "\(DecimalText.grouped(removed)) in all"
+    }
     if let time = options.expires, time < .max {
       let deletion = "permanently delete log \"\(there.name)\" at \(CalendarTime.format(time))"
       effect.text = effect.text.map { "\($0), and \(deletion)" } ?? deletion
     }
-    effect.json.set("removedRecords", cut.removed.count)
-    effect.json.set("estimated", cut.isEstimate)
+    effect.json.set("removedRecords", removed)
+    effect.json.set("estimated", isEstimate)
     effect.json.set("startOffset", cut.removed.upperBound)
     effect.json.set("endOffset", there.offsets.upperBound)
     return effect

@@ -137,6 +137,7 @@ extension LogDescription {
     object.set("closed", isClosed)
     object.set("expires", time: expires)
     if let expiresWhenIdle { object.set("expireIdleMs", expiresWhenIdle.inNanoseconds / 1_000_000) }
+    if partitions > 0 { object.set("partitions", partitions) }
     object.set("contentType", contentType)
     var pairs = JSONObject()
     for (name, value) in labels.sorted(by: <) { pairs.set(name, value) }
@@ -188,6 +189,9 @@ extension LogDescription {
       table.add([
         "expires", "after \(expiresWhenIdle.components.seconds) s without a read or write",
       ])
+    }
+    if partitions > 0 {
+      table.add(["partitions", "\(partitions); this is partition \(LogName.split(name).partition)"])
     }
     if !contentType.isEmpty { table.add(["content type", contentType]) }
     for (name, value) in labels.sorted(by: <) {

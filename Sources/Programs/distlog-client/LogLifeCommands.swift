@@ -40,6 +40,11 @@ struct LogSettingOptions: ParsableArguments {
     help: ArgumentHelp("A label; repeatable. An empty value removes it.", valueName: "name=value"))
   var label: [String] = []
 
+  @Option(
+    help: ArgumentHelp(
+      "Number of partitions: the logs NAME, NAME@1 and so on. It can only grow.", valueName: "n"))
+  var partitions: UInt32?
+
   enum OnOff: String, CaseIterable, ExpressibleByArgument {
     case on
     case off
@@ -65,6 +70,9 @@ struct LogSettingOptions: ParsableArguments {
         throw ValidationError("\(flag) must be 1ms to 272 years, or none")
       }
     }
+    if let partitions, partitions == 0 || partitions > LogName.maxPartitions {
+      throw ValidationError("--partitions must be 1 to \(LogName.maxPartitions)")
+    }
     guard label.allSatisfy({ $0.dropFirst().contains("=") }) else {
       throw ValidationError("--label must be name=value")
     }
@@ -82,6 +90,7 @@ struct LogSettingOptions: ParsableArguments {
     options.expires = expiresIn?.number(or: .max) {
       WallClock.now + UInt64($0.duration.inNanoseconds)
     }
+    options.partitions = partitions
     for text in label {
       let name = text.prefix { $0 != "=" }
       options.labels[String(name)] = String(text.dropFirst(name.count + 1))
@@ -102,6 +111,7 @@ struct LogCreateCommand: Verb {
     discussion: """
         distlog-client log create orders
         distlog-client log create clicks --retention-age 7d --label team=web
+        distlog-client log create payments --partitions 12
 
       Without a retention of its own, the log has that of the servers' configuration.
       """)
@@ -185,7 +195,16 @@ struct LogDeleteCommand: Verb {
       var effect = Confirmation.Effect()
       effect.text =
         "permanently delete log \"\(there.name)\" with its cursors: \(RecordsText.format(there.offsets))"
-      effect.json.set("removedRecords", there.offsets.count)
+      var records = there.offsets.count
+      if !there.otherPartitions.isEmpty {
+        for other in try await context.client().logs(prefix: there.name + "@") {
+          records += other.offsets.count
+        }
+        effect.text =
+          "permanently delete log \"\(there.name)\" with its \(there.partitions) partitions and their cursors: "
+          + "\(DecimalText.grouped(records)) records"
+      }
+      effect.json.set("removedRecords", records)
       return effect
     }
     guard goesOn else { return }

@@ -8,8 +8,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypedDict
 
+import grpc
+
 from .cluster import Cluster
-from .types import nanoseconds
+from .types import DistlogError, nanoseconds
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -31,6 +33,8 @@ class LogOptions(TypedDict, total=False):
     """When the whole log is deleted."""
     labels: Mapping[str, str]
     """An empty value removes the label."""
+    partitions: int
+    """Makes a new log one of 1 to 1,000 partitions, the logs "name", "name@1" and so on. Later their number can grow."""
 
 
 @dataclass(frozen=True)
@@ -57,6 +61,8 @@ class LogInfo:
     segment_bytes: int
     content_type: str
     labels: dict[str, str]
+    partitions: int
+    """Number of partitions, of which this log is one; 0 for a plain log."""
 
 
 class LogCalls:
@@ -100,7 +106,11 @@ class LogCalls:
                 return found
 
     async def _log_call(self, method: str, name: str, repeats: bool = False, **fields: Any) -> LogInfo:
-        return _info(await self._cluster.call(f"/log.v1.Logs/{method}", name=_named(name), repeats=repeats, **fields))
+        info = _info(await self._cluster.call(f"/log.v1.Logs/{method}", name=_named(name), repeats=repeats, **fields))
+        if "partitions" in fields.get("config", {}) and not info.partitions and not fields.get("if_not_exists"):
+            text = "the log has got no partitions, which need servers of version 1.1"
+            raise DistlogError(grpc.StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", text)
+        return info
 
 
 def _named(name: str) -> str:
@@ -121,6 +131,10 @@ def _config(options: Mapping[str, Any]) -> dict[str, Any]:
             config[name] = _ON if value else _OFF
         elif name == "expires":
             config["expires_unix_nano"] = _NEVER if value is None else nanoseconds(value)
+        elif name == "partitions":
+            if value < 1:
+                raise ValueError(f"`partitions` is {value}: it must be at least 1")
+            config[name] = value
         elif name == "labels":
             config[name] = dict(value)
         else:
@@ -138,4 +152,5 @@ def _info(info: Any) -> LogInfo:
         retention_bytes=max(config.retention_bytes, 0) or None, retention_seconds=max(config.retention_ms, 0) / 1000 or None,
         retention_records=max(config.retention_records, 0) or None, expires=config.expires_unix_nano or None,
         expires_after_idle_seconds=max(config.expire_idle_ms, 0) / 1000 or None, max_record_bytes=config.max_record_bytes,
-        segment_bytes=config.segment_bytes, content_type=config.content_type, labels=dict(config.labels))
+        segment_bytes=config.segment_bytes, content_type=config.content_type, labels=dict(config.labels),
+        partitions=config.partitions)

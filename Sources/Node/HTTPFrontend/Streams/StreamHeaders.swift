@@ -52,6 +52,9 @@ extension HTTPRequest {
   private func config(_ contentType: String) throws(OperationError) -> LogConfig {
     var config = LogConfig()
     config.contentType = contentType.isEmpty ? MediaType.bytes : contentType
+    if let count = try number(in: "Distlog-Partitions", upTo: UInt64(LogName.maxPartitions)) {
+      config.partitions = UInt32(count)
+    }
     if let seconds = try number(in: "Stream-TTL", upTo: UInt64(LogConfig.maxIdleMs / 1_000)) {
       config.expireIdleMs = max(1, Int64(seconds) * 1_000)
     }

@@ -114,6 +114,7 @@ extension HTTPFrontend {
         source.withHistory(log.offsets.upperBound), isClosed: log.isClosed)
       headers.append(
         ("distlog-start-offset", StreamOffset.text(source.withHistory(log.offsets.lowerBound))))
+      if log.partitions > 0 { headers.append(("distlog-partitions", "\(log.partitions)")) }
       if log.expiry.idleMs > 0 { headers.append(("stream-ttl", "\(log.expiry.idleMs / 1_000)")) }
       if log.expiry.time > 0 {
         let time = CalendarTime.format(log.expiry.time)
@@ -146,6 +147,12 @@ extension HTTPFrontend {
         "Stream-Expires-At is in the past: it is \(CalendarTime.format(service.core.clock())) now")
     }
     let type = MediaType.essence(of: request.contentType)
+    if let config = request.creates, config.partitions > 0 {
+      guard size == 0, !request.closes else {
+        throw .badRequest("a PUT with Distlog-Partitions can have neither a body nor Stream-Closed")
+      }
+      return createPartitions(of: request.log, config, service, reply, caller)
+    }
     try request.checkPermanentLog()
     if request.creates != nil, LogName.isPermanent(request.log) {
       return look(at: request.log, service, reply)
@@ -240,6 +247,41 @@ extension HTTPFrontend {
     default: break
     }
     reply.fail(refusal, headers: headers)
+  }
+
+  /// Like any PUT, succeeds if the log exists as the request would create it.
+  private func createPartitions(
+    of name: String, _ config: LogConfig, _ service: LogService, _ reply: Reply, _ caller: Caller
+  ) {
+    reply.run { [gate] () throws(OperationError) -> Bool in
+      var request = CreateLogRequest()
+      (request.name, request.config) = (name, config)
+      do throws(OperationError) {
+        _ = try await service.core.commands.run(request, by: gate.requester(caller))
+        return true
+      } catch {
+        guard error.reason == "LOG_EXISTS" else { throw error }
+        return false
+      }
+    } then: { [self] isNew in
+      look(at: name, from: .end, service, reply) { source in
+        let log = source.log
+        let isSame =
+          log.partitions == config.partitions && !log.isClosed && config.expireIdleMs == 0
+          && config.expiresUnixNano == 0
+          && MediaType.essence(of: log.contentType) == MediaType.essence(of: config.contentType)
+        guard isNew || isSame else {
+          return reply.fail(
+            OperationError(
+              .alreadyExists, "the log exists with other settings or partitions",
+              reason: "LOG_DIFFERS"))
+        }
+        var headers = StreamOffset.headers(
+          source.withHistory(isNew ? 0 : log.offsets.upperBound), isClosed: false)
+        if isNew { headers.append(("location", reply.exchange.baseURL + "/v1/stream/" + name)) }
+        reply.send(HTTPResponse(isNew ? 201 : 200, type: log.contentType, headers: headers))
+      }
+    }
   }
 
   /// Section 5.4.
