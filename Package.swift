@@ -113,6 +113,11 @@ let node: [Target] = [
     embedding: "Page/page.html", "Page/page.css", "Page/page.js", "Page/records.js",
     "Page/record.js", "Page/lists.js", "Page/consumers.js", "Page/server.js", "Page/view.js"),
   layer(
+    "Node", "KafkaFrontend",
+    uses: "GRPCWire", "KafkaWire", "Metrics", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
+    "TLS", "RPC", "LogState", "LogGroup", "GroupAccess", "LogOperations", "AccessGate",
+    products: nio + logging),
+  layer(
     "Node", "Ports",
     uses: "CommitLog", "TLS", "Serving", "RPC", "HTTP1", "GroupRunner", "Settings",
     products: nio + logging),

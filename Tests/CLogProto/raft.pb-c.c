@@ -4519,7 +4519,7 @@ const ProtobufCMessageDescriptor raft__v1__founding__descriptor =
   (ProtobufCMessageInit) raft__v1__founding__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__member__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raft__v1__member__field_descriptors[9] =
 {
   {
     "id_high",
@@ -4605,12 +4605,38 @@ static const ProtobufCFieldDescriptor raft__v1__member__field_descriptors[7] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "broker_number",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__Member, broker_number),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "kafka_address",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__Member, kafka_address),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__member__field_indices_by_name[] = {
   3,   /* field[3] = address */
+  7,   /* field[7] = broker_number */
   0,   /* field[0] = id_high */
   1,   /* field[1] = id_low */
   4,   /* field[4] = is_learner */
+  8,   /* field[8] = kafka_address */
   6,   /* field[6] = may_vote */
   2,   /* field[2] = name */
   5,   /* field[5] = wants_vote */
@@ -4618,7 +4644,7 @@ static const unsigned raft__v1__member__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__member__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raft__v1__member__descriptor =
 {
@@ -4628,7 +4654,7 @@ const ProtobufCMessageDescriptor raft__v1__member__descriptor =
   "Raft__V1__Member",
   "raft.v1",
   sizeof(Raft__V1__Member),
-  7,
+  9,
   raft__v1__member__field_descriptors,
   raft__v1__member__field_indices_by_name,
   1,  raft__v1__member__number_ranges,

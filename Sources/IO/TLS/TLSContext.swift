@@ -18,8 +18,8 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
   let pointer: OpaquePointer
   /// Application protocols offered or accepted, in order of preference.
   package let protocols: [String]
-  /// Whether a peer need not name an application protocol (ALPN). HTTP/1.1 is older than ALPN.
-  var allowsNoProtocol: Bool { protocols.contains("http/1.1") }
+  /// Whether a peer need not name an application protocol (ALPN). HTTP/1.1 and Kafka's protocol are older than ALPN.
+  var allowsNoProtocol: Bool { protocols.contains("http/1.1") || protocols.contains("kafka") }
   /// Identity in this side's certificate; nil for a client without a certificate.
   package let certificate: PeerIdentity?
 

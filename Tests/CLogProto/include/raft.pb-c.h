@@ -764,10 +764,18 @@ struct  Raft__V1__Member
    * a learner that has joined by itself: promoted when that makes the number of voters odd
    */
   protobuf_c_boolean may_vote;
+  /*
+   * for Kafka's clients; 0 until assigned, then permanent. In the log from feature level 6 on
+   */
+  uint32_t broker_number;
+  /*
+   * host:port; empty without a Kafka port. Likewise
+   */
+  char *kafka_address;
 };
 #define RAFT__V1__MEMBER__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__member__descriptor) \
-    , 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
+    , 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Raft__V1__Members

@@ -12,6 +12,13 @@ package struct Member: ProtobufMessage, Equatable {
   package var wantsVote = false
   /// Whether this learner has joined by itself. It becomes a voter when that makes the number of voters odd.
   package var mayVote = false
+  /// The number by which Kafka's clients know this member. 0 until it is assigned; it never changes afterwards.
+  package var brokerNumber: UInt32 = 0
+  /// The advertised `host:port` of its Kafka port; empty if it has none.
+  package var kafkaAddress = ""
+
+  /// The feature level from which the log has these two fields.
+  package static let brokerLevel: UInt32 = 6
 
   package init() {}
 
@@ -41,7 +48,8 @@ package struct Member: ProtobufMessage, Equatable {
     FieldDescription(1, "id_high", .fixed64), FieldDescription(2, "id_low", .fixed64),
     FieldDescription(3, "name", .string), FieldDescription(4, "address", .string),
     FieldDescription(5, "is_learner", .bool), FieldDescription(6, "wants_vote", .bool),
-    FieldDescription(7, "may_vote", .bool),
+    FieldDescription(7, "may_vote", .bool), FieldDescription(8, "broker_number", .uint32),
+    FieldDescription(9, "kafka_address", .string),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -54,6 +62,8 @@ package struct Member: ProtobufMessage, Equatable {
       case .varint(5): isLearner = try reader.bool()
       case .varint(6): wantsVote = try reader.bool()
       case .varint(7): mayVote = try reader.bool()
+      case .varint(8): brokerNumber = try reader.uint32()
+      case .length(9): kafkaAddress = try reader.string(field: 9)
       default: try reader.skip(tag)
       }
     }
@@ -67,6 +77,8 @@ package struct Member: ProtobufMessage, Equatable {
     writer.bool(5, isLearner)
     writer.bool(6, wantsVote)
     writer.bool(7, mayVote)
+    writer.varint(8, brokerNumber)
+    writer.string(9, kafkaAddress)
   }
 }
 

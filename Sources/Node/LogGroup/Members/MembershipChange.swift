@@ -13,6 +13,8 @@ package enum MembershipChange: Sendable {
   /// Remove a member. `responding` are the voters that reply to the leader; they must be a majority of the remaining
   /// voters (nil: no check). `evenLeader` permits removing the leader.
   case remove(name: String, responding: Set<NodeID>?, evenLeader: Bool)
+  /// Store a member's Kafka address, and give a broker number to each member that has none.
+  case kafkaAddress(String, of: NodeID)
 }
 
 /// Why a membership change is rejected.
@@ -84,6 +86,16 @@ extension MembershipChange {
         }
       }
       guard member.id != leader || evenLeader else { throw .leads }
+    case .kafkaAddress(let address, let id):
+      // An older version would drop these fields from the entries and checkpoints that it writes.
+      guard featureLevel >= Member.brokerLevel else { throw .tooOld(level: featureLevel) }
+      guard let place = members.firstIndex(where: { $0.id == id }) else { throw .notMember }
+      guard members[place].kafkaAddress != address else { throw .isAlready }
+      members[place].kafkaAddress = address
+      let unnumbered = members.indices.filter { members[$0].brokerNumber == 0 }
+      for place in unnumbered.sorted(by: { members[$0].name < members[$1].name }) {
+        members[place].brokerNumber = (members.map(\.brokerNumber).max() ?? 0) + 1
+      }
     }
     return members
   }

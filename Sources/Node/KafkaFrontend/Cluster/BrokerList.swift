@@ -1,0 +1,49 @@
+import ClusterProtocol
+import GroupAccess
+import KafkaWire
+import Raft
+
+/// The cluster as Kafka's clients see it. Every member is a replica of every partition.
+struct BrokerList: Sendable {
+  /// The members that clients can use. As in Kafka, those that are down are left out.
+  private(set) var brokers: [KafkaMetadataResponse.Broker] = []
+  /// Nil if no leader is known, or it has no Kafka address.
+  private(set) var leader: KafkaMetadataResponse.Broker?
+  private var replicas: [Int32] = []
+  private var online: [Int32] = []
+  private var offline: [Int32] = []
+
+  /// - Parameter advertised: this server's address, which may be newer than the replicated one.
+  init(_ status: RaftStatus, own: NodeID, advertised: (host: String, port: Int)) {
+    for member in status.members where member.brokerNumber > 0 {
+      let number = Int32(clamping: member.brokerNumber)
+      let isUp =
+        member.id == own || member.id == status.leader || status.reachable.contains(member.id)
+      replicas.append(number)
+      if isUp { online.append(number) } else { offline.append(number) }
+      // A server that is cut off must not make its clients forget the others.
+      guard isUp || status.leader == nil || status.isCutOffFromLeader,
+        let (host, port) = member.id == own ? advertised : Self.split(member.kafkaAddress)
+      else { continue }
+      brokers.append(.init(nodeId: number, host: host, port: Int32(clamping: port)))
+      if member.id == status.leader { leader = brokers.last }
+    }
+  }
+
+  func topic(_ name: String, partitions: Int32) -> KafkaMetadataResponse.Topic {
+    let partitions = (0..<partitions).map {
+      KafkaMetadataResponse.Partition(
+        errorCode: leader == nil ? .leaderNotAvailable : .none, partitionIndex: $0,
+        leaderId: leader?.nodeId ?? -1, replicaNodes: replicas, isrNodes: online,
+        offlineReplicas: offline)
+    }
+    return .init(name: name, partitions: partitions)
+  }
+
+  /// Kafka's hosts have no brackets around an IPv6 address.
+  private static func split(_ address: String) -> (host: String, port: Int)? {
+    guard let colon = address.lastIndex(of: ":"), let port = Int(address[colon...].dropFirst())
+    else { return nil }
+    return (address[..<colon].filter { $0 != "[" && $0 != "]" }, port)
+  }
+}

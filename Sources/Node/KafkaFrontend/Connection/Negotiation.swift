@@ -1,0 +1,54 @@
+import KafkaWire
+
+/// The answer to a request that needs no authenticated caller: ApiVersions, and those of SASL.
+struct Negotiation {
+  private static let versions = APIKey.allCases.map {
+    KafkaApiVersionsResponse.VersionRange(
+      apiKey: $0.rawValue, minVersion: $0.versions.lowerBound, maxVersion: $0.versions.upperBound)
+  }
+
+  private(set) var response: [[UInt8]] = []
+  /// Set if the connection ends after the response.
+  private(set) var failure: ClientSession.Failure?
+
+  /// Answers a SASL message without a request header. A failure has no response.
+  init(bare message: [UInt8], _ session: ClientSession) {
+    do {
+      _ = try session.authenticate(message)
+      response = [[0, 0, 0, 0]]
+    } catch {
+      failure = error
+    }
+  }
+
+  /// Returns nil for all other requests.
+  init?(_ header: RequestHeader, _ reader: inout KafkaReader, _ session: ClientSession)
+    throws(KafkaWireError)
+  {
+    let (id, version) = (header.correlationId, header.apiVersion)
+    switch (header.api, header.isSupported) {
+    case (.apiVersions?, let isSupported):
+      // Every client can read version 0, and asks again with a version that it finds there.
+      response = KafkaApiVersionsResponse(
+        errorCode: isSupported ? .none : .unsupportedVersion, apiKeys: Self.versions
+      ).frame(correlationId: id, version: isSupported ? version : 0)
+    case (.saslHandshake?, true):
+      let request = try KafkaSaslHandshakeRequest(from: &reader, version: version)
+      do { try session.begin(request.mechanism, isBare: version == 0) } catch { failure = error }
+      response = KafkaSaslHandshakeResponse(
+        errorCode: failure?.code ?? KafkaErrorCode.none,
+        mechanisms: SASLMechanism.allCases.map(\.rawValue)
+      ).frame(correlationId: id, version: version)
+    case (.saslAuthenticate?, true):
+      let request = try KafkaSaslAuthenticateRequest(from: &reader, version: version)
+      var answer = KafkaSaslAuthenticateResponse()
+      do { answer.sessionLifetimeMs = try session.authenticate(request.authBytes) } catch {
+        failure = error
+        guard let code = error.code else { return }
+        (answer.errorCode, answer.errorMessage) = (code, error.message)
+      }
+      response = answer.frame(correlationId: id, version: version)
+    default: return nil
+    }
+  }
+}

@@ -1,0 +1,192 @@
+import AccessGate
+import KafkaWire
+import LogAPI
+import LogOperations
+import NIOCore
+import RPC
+
+/// A request from its start to its answer. Confined to the event loop of its connection.
+///
+/// The requests of a connection run one at a time, except that a Produce may start while earlier ones are open.
+final class KafkaCall<Response: KafkaResponse>: AnyKafkaCall {
+  /// Ends the call. The response is sent after those to earlier requests. Does nothing if the call is over.
+  func respond(_ response: Response) {
+    if !isOver { finish(response.frame(correlationId: header.correlationId, version: version)) }
+  }
+
+  /// Computes and encodes the response in a task.
+  func respond(after work: @escaping @Sendable () async -> Response) {
+    let (id, version) = (header.correlationId, version)
+    run({ await work().frame(correlationId: id, version: version) }, then: finish)
+  }
+
+  /// Computes and encodes a large response on another thread.
+  func respond(inBackground work: @escaping @Sendable () -> Response) {
+    let (id, version) = (header.correlationId, version)
+    inBackground({ work().frame(correlationId: id, version: version) }, then: finish)
+  }
+}
+
+/// What a handler keeps for one connection.
+protocol KafkaConnectionState: AnyObject {
+  func closed()
+}
+
+/// The part of a `KafkaCall` that is the same for all kinds of requests.
+class AnyKafkaCall {
+  let api: APIKey
+  let loop: KafkaLoop
+  /// The caller's name in the access rules.
+  let subject: String
+  /// Called if the connection closes before the call has ended.
+  var onCancel: (() -> Void)?
+  /// Called when the server begins to stop. A call that only waits should answer then.
+  var onDrain: (() -> Void)?
+  private(set) var isOver = false
+  private(set) var holdsLaterRequests = false
+  /// The encoded response, once the call is over.
+  private var output: [[UInt8]] = []
+  fileprivate let header: RequestHeader
+  private let connection: KafkaConnection
+  private let started = NIODeadline.now()
+  private var reservedBytes = 0
+  private var cancellations: [() -> Void] = []
+  private var wasDenied = false
+
+  init(_ api: APIKey, _ header: RequestHeader, _ loop: KafkaLoop, _ connection: KafkaConnection) {
+    self.api = api
+    self.header = header
+    self.loop = loop
+    self.connection = connection
+    subject = connection.session.caller?.subject ?? ""
+  }
+
+  var version: Int16 { header.apiVersion }
+  var clientId: String { header.clientId ?? "" }
+  var clientHost: String { ServerConnectionInfo.host(in: connection.address) }
+  /// The port on which the request arrived.
+  var localPort: Int { connection.localPort }
+
+  /// The connection's only object of this class.
+  func connectionState<State: KafkaConnectionState>(_: State.Type, _ make: () -> State) -> State {
+    connection.state(make)
+  }
+
+  // MARK: Rights
+
+  /// Whether the current rules allow an action on a topic or group; nil: on any one. For filtering lists.
+  func permits(_ action: String, on object: String?) -> Bool {
+    connection.session.refusal() == nil
+      && loop.configuration.gate.permits(subject, action: action, on: object)
+  }
+
+  func permits(_ method: LogMethod, on topic: String?) -> Bool {
+    method.actions.isEmpty || method.actions.contains { permits($0, on: topic) }
+  }
+
+  /// The same as `permits`, but logs and counts the first denial of the call.
+  func authorize(_ action: String, on object: String?) -> Bool {
+    if permits(action, on: object) { return true }
+    if !exchange(&wasDenied, with: true) {
+      connection.port.log.denied(
+        api, action, on: object, to: subject, clientId: clientId, at: connection.address)
+    }
+    return false
+  }
+
+  func authorize(_ method: LogMethod, on topic: String?) -> Bool {
+    permits(method, on: topic) || method.actions.prefix(1).contains { authorize($0, on: topic) }
+  }
+
+  /// `permits` for any thread.
+  var callerPermits: @Sendable (_ action: String, _ object: String?) -> Bool {
+    { [gate = loop.configuration.gate, caller = connection.session.caller] action, object in
+      guard let caller, gate.permits(caller.subject, action: action, on: object) else {
+        return false
+      }
+      return gate.recheck(caller) == nil
+    }
+  }
+
+  var requester: Requester { Requester(subject, mayForward: false, permits: callerPermits) }
+  /// For commands that clients send to any server.
+  var forwardingRequester: Requester { Requester(subject, permits: callerPermits) }
+
+  // MARK: Memory and time
+
+  /// Takes memory from the server's budget until the call ends. Returns false if there is too little.
+  func reserve(_ bytes: Int) -> Bool {
+    guard !isOver, connection.memory.reserve(bytes) else { return false }
+    reservedBytes += bytes
+    return true
+  }
+
+  func release(_ bytes: Int) {
+    let bytes = min(bytes, reservedBytes)
+    reservedBytes -= bytes
+    connection.memory.count(-bytes)
+  }
+
+  /// Runs `work` on another thread when it is the caller's turn, then `done` unless the call is over.
+  func inBackground<Value: Sendable>(
+    _ work: @escaping @Sendable () -> Value, then done: @escaping (Value) -> Void
+  ) {
+    guard !isOver else { return }
+    let job = connection.port.turns.runInBackground(for: connection.callerName, work, then: done)
+    cancellations.append(job.cancel)
+  }
+
+  /// Runs `work` in a task that is cancelled when the call ends, then `done` unless the call is over.
+  func run<Value: Sendable>(
+    _ work: @escaping @Sendable () async -> Value, then done: @escaping (Value) -> Void
+  ) {
+    guard !isOver else { return }
+    let result = loop.eventLoop.makePromise(of: Value.self)
+    result.futureResult.assumeIsolated().whenSuccess { if !self.isOver { done($0) } }
+    let task = Task { result.succeed(await work()) }
+    cancellations.append { task.cancel() }
+  }
+
+  /// Starts no further request of the connection until `admitLaterRequests`, or the end of the call.
+  func holdLaterRequests() { holdsLaterRequests = !isOver }
+
+  func admitLaterRequests() {
+    if exchange(&holdsLaterRequests, with: false) { connection.advanceSoon() }
+  }
+
+  // MARK: Ending
+
+  /// Ends the call without a response, as for `acks=0`.
+  func finishSilently() { finish([]) }
+
+  func closeConnection(_ reason: String) {
+    if !isOver { connection.close(CloseReason(.refused, reason)) }
+  }
+
+  fileprivate func finish(_ chunks: [[UInt8]]) {
+    guard !isOver else { return }
+    end()
+    output = chunks
+    connection.memory.count(chunks.reduce(0) { $0 + $1.count })
+    connection.port.log.ended(api, subject, at: connection.address, took: .now() - started)
+    connection.advanceSoon()
+  }
+
+  /// For the connection: hands over the response, which stays counted in its memory.
+  func takeOutput() -> [[UInt8]] { exchange(&output, with: []) }
+
+  /// For the connection, when it closes.
+  func cancel() {
+    output = []
+    guard !isOver else { return }
+    let notify = onCancel
+    end()
+    notify?()
+  }
+
+  private func end() {
+    (isOver, holdsLaterRequests, onCancel, onDrain) = (true, false, nil, nil)
+    release(reservedBytes)
+    for cancel in exchange(&cancellations, with: []) { cancel() }
+  }
+}

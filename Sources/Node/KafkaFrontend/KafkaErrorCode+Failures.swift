@@ -1,0 +1,100 @@
+import KafkaWire
+import LogAPI
+import LogGroup
+import LogOperations
+import LogState
+
+/// Maps failures to Kafka's codes. A change that may have been stored always gets `requestTimedOut`, because clients take
+/// the other codes to mean "not stored".
+extension KafkaErrorCode {
+  /// What a request is addressed to. Clients retry different codes for each.
+  enum Addressee {
+    case partition, group, controller
+
+    /// Makes the client look for the leader, and try again.
+    fileprivate var elsewhere: KafkaErrorCode {
+      switch self {
+      case .partition: .notLeaderOrFollower
+      case .group: .notCoordinator
+      case .controller: .notController
+      }
+    }
+
+    fileprivate var busy: KafkaErrorCode {
+      self == .group ? .coordinatorLoadInProgress : elsewhere
+    }
+
+    fileprivate var storage: KafkaErrorCode {
+      self == .group ? .coordinatorNotAvailable : .kafkaStorageError
+    }
+  }
+
+  init(_ failure: LogFailure, of addressee: Addressee = .partition) {
+    self =
+      switch failure {
+      case .outcomeUnknown, .leadershipLost: .requestTimedOut
+      case .diskFull, .outOfFiles, .fenced: addressee.storage
+      case .draining, .notLeader, .noLeader: addressee.elsewhere
+      case .overloaded, .producerTooFast, .caller(.tooMany), .caller(.cancelled): addressee.busy
+      case .caller(.denied(_, let action, _)): Self(denied: action)
+      case .producer(.unknown), .producer(.notYours): .unknownProducerId
+      case .producer(.fenced): .invalidProducerEpoch
+      case .producer(.gap), .producer(.tooOld): .outOfOrderSequenceNumber
+      case .offsetMismatch: .invalidRequest
+      case .log(.notFound): .unknownTopicOrPartition
+      case .log(.exists): .topicAlreadyExists
+      case .log(.beyondEnd): .offsetOutOfRange
+      case .log(.tooManyLabels): .invalidConfig
+      case .log(.partitions): .invalidPartitions
+      case .log(.tooMany), .log(.subjectLimit), .log(.readOnly), .log(.closed), .log(.stream):
+        .policyViolation
+      }
+  }
+
+  init(_ error: OperationError, of addressee: Addressee = .partition) {
+    self =
+      switch error {
+      case .write(let failure, _): Self(failure, of: addressee)
+      case .invalid, .undecodable: .invalidRequest
+      case .recordTooLarge: .messageTooLarge
+      case .checksumMismatch: .corruptMessage
+      case .noSuchLog, .logDeleted: .unknownTopicOrPartition
+      case .offsetOutOfRange, .offsetTruncated, .positionTruncated, .positionMismatch,
+        .cursor(.beyondEnd, _):
+        .offsetOutOfRange
+      case .permanentLog, .cursor: .policyViolation
+      case .storage: addressee.storage
+      case .featureLevel: .unsupportedVersion
+      case .aclDenied(_, let action, _): Self(denied: action)
+      case .notMember, .noLeaderToAsk, .notReady, .stopping: addressee.elsewhere
+      case .deadlineExceeded: .requestTimedOut
+      case .reported(let report): error.isNotWritten ? Self(report, addressee) : .requestTimedOut
+      }
+  }
+
+  private init(_ report: ErrorReport, _ addressee: Addressee) {
+    self =
+      switch (report.reason ?? "", report.kind) {
+      case ("DISK_FULL", _), ("TOO_MANY_FILES", _), ("STORAGE_FAILED", _), (_, .dataLoss):
+        addressee.storage
+      case ("RATE_LIMITED", _): addressee.busy
+      case ("RECORD_TOO_LARGE", _), ("MESSAGE_TOO_LARGE", _): .messageTooLarge
+      case ("LOG_PARTITIONS", _): .invalidPartitions
+      case ("GROUP_NOT_FOUND", _): .groupIdNotFound
+      case ("NOT_LEADER", _), (_, .unavailable): addressee.elsewhere
+      case (_, .notFound): .unknownTopicOrPartition
+      case (_, .alreadyExists): .topicAlreadyExists
+      case (_, .outOfRange): .offsetOutOfRange
+      case (_, .invalidArgument): .invalidRequest
+      case (_, .permissionDenied), (_, .unauthenticated):
+        Self(denied: report.metadata.first { $0.0 == "action" }?.1 ?? "")
+      case (_, .resourceExhausted), (_, .failedPrecondition): .policyViolation
+      case (_, .cancelled), (_, .deadlineExceeded), (_, .aborted): .requestTimedOut
+      case (_, .unknown), (_, .unimplemented), (_, .internal): .unknownServerError
+      }
+  }
+
+  private init(denied action: String) {
+    self = action == "group" ? .groupAuthorizationFailed : .topicAuthorizationFailed
+  }
+}

@@ -1,0 +1,36 @@
+import ClusterProtocol
+import GroupAccess
+import LogOperations
+import Logging
+import NIOCore
+
+/// What the handlers of one event loop share. Exists once this server has opened its log.
+final class KafkaLoop {
+  let service: ServiceLoop
+  let configuration: KafkaServer.Configuration
+
+  init(_ service: ServiceLoop, _ configuration: KafkaServer.Configuration) {
+    self.service = service
+    self.configuration = configuration
+  }
+
+  var eventLoop: any EventLoop { service.eventLoop }
+  var core: LogServiceCore { service.core }
+  var logger: Logger { configuration.logger }
+  /// For topics that are created without a partition count.
+  var defaultPartitions: Int32 { configuration.defaultPartitions }
+  var brokerCount: Int { core.runner.status.members.count }
+
+  /// Whether this server leads, has committed an entry of its term, and is not stopping. It may have been deposed without
+  /// knowing: an answer that must be current also needs `ServiceLoop.catchUp`.
+  var isLeading: Bool { !service.isDraining && core.runner.status.isReady }
+
+  /// Why the cluster serves no Kafka clients yet; nil if it does.
+  var levelRefusal: String? {
+    let level = core.runner.logs.featureLevel
+    guard level < Member.brokerLevel else { return nil }
+    return
+      "the Kafka port needs feature level \(Member.brokerLevel), and the cluster has \(level): "
+      + "upgrade all servers, then run `distlog-client cluster upgrade`"
+  }
+}
