@@ -36,7 +36,10 @@ final class HTTPConnection: ChannelInboundHandler {
   /// Counts the response that the client has not read yet.
   private var unread: HTTPMemory?
   /// Whether the kernel has taken all pieces of the response that were written.
-  private(set) var isFlushed = true
+  var isFlushed: Bool { waitingPieces == 0 }
+  private var waitingPieces = 0
+  /// Nil before the first piece, which takes the head of the response with it.
+  private var direct: DirectOutput?
   /// The TLS configuration by which the client's certificate was last checked.
   private var checkedBy: TLSContext?
   /// Parts of the next request, which came before the client had read the last response. Nothing more is read meanwhile:
@@ -101,7 +104,7 @@ final class HTTPConnection: ChannelInboundHandler {
 
   func handlerRemoved(context: ChannelHandlerContext) {
     end()
-    (self.context, encoder) = (nil, nil)
+    (self.context, encoder, direct) = (nil, nil, nil)
   }
 
   private func end() {
@@ -316,9 +319,21 @@ final class HTTPConnection: ChannelInboundHandler {
   }
 
   func write(_ bytes: ByteBuffer) {
-    guard let context = encoder else { return }
+    if isFlushed, let direct, direct.takes(bytes.readableBytes) {
+      do {
+        if let rest = try direct.write(bytes) { write(rest, to: direct.context) }
+      } catch {
+        close("\(error)")
+      }
+    } else if let encoder {
+      if direct == nil { direct = DirectOutput(after: encoder, scratch: loop.scratch) }
+      write(bytes, to: encoder)
+    }
+  }
+
+  private func write(_ bytes: ByteBuffer, to context: ChannelHandlerContext) {
     let written = context.eventLoop.makePromise(of: Void.self)
-    isFlushed = false
+    waitingPieces += 1
     written.futureResult.assumeIsolatedUnsafeUnchecked().whenSuccess { self.flushed() }
     context.writeAndFlush(NIOAny(bytes), promise: written)
     guard !isFlushed, case .handling = phase else { return }
@@ -327,9 +342,9 @@ final class HTTPConnection: ChannelInboundHandler {
   }
 
   private func flushed() {
-    isFlushed = true
+    waitingPieces -= 1
     // Without `unread`, the write has not had to wait.
-    guard case .handling(let exchange) = phase, unread.take() != nil else { return }
+    guard isFlushed, case .handling(let exchange) = phase, unread.take() != nil else { return }
     deadline = .distantFuture
     exchange.onWritable?()
   }

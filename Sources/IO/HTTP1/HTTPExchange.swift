@@ -18,7 +18,8 @@ package final class HTTPExchange {
   let head: HTTPRequestHead
   /// Whether the connection is closed after the response.
   let closes: Bool
-  private(set) weak var connection: HTTPConnection?
+  /// Nil after the response, and when the connection has ended.
+  private(set) var connection: HTTPConnection?
   /// Counts the request's body until nothing refers to this object, even if the client has left.
   private let memory: HTTPMemory
 
@@ -49,6 +50,11 @@ package final class HTTPExchange {
   /// Runs `body` at once or, if the event loop is busy, when the turn of this subject comes.
   package func runFairly(for subject: String, _ body: @escaping () -> Void) {
     connection?.loop.turns.run(for: subject, at: "/", body)
+  }
+
+  /// Gives a follower one turn, after the event loop has served its sockets.
+  package func queue(_ follower: any HTTPFollower, for subject: String) {
+    connection?.loop.followers.add(follower, of: subject)
   }
 
   /// Runs `work` on another thread, then passes its result to `done`, unless the client has left. Replaces `onCancel`.

@@ -9,7 +9,8 @@ final class HTTPLoop {
   let configuration: HTTPServer.Configuration
   let handlers: HTTPServer.Handlers
   let turns: LoopTurns
-  /// Space for decrypted data.
+  let followers: FollowerTurns
+  /// Space for data that has just been decrypted or encrypted.
   let scratch = UnsafeMutableRawBufferPointer.allocate(
     byteCount: 2 * TLSSession.maxRecordBytes, alignment: 16)
   /// TLS configuration for new connections. Replaced when certificates are reloaded.
@@ -30,6 +31,7 @@ final class HTTPLoop {
     self.handlers = handlers
     tls = configuration.tls
     turns = LoopTurns(eventLoop)
+    followers = FollowerTurns(eventLoop)
   }
 
   deinit { scratch.deallocate() }

@@ -69,7 +69,10 @@ package final class HTTPServer: Sendable {
           NIOLoopBound(HTTPLoop(eventLoop, configuration, handlers), eventLoop: eventLoop)
         }.get())
     }
-    for loop in loops { try await loop.eventLoop.flatSubmit { loop.value.turns.start() }.get() }
+    for loop in loops {
+      try await loop.eventLoop.flatSubmit { loop.value.turns.start() }.get()
+      try await loop.eventLoop.flatSubmit { loop.value.followers.start() }.get()
+    }
     let all = loops
     let listener = try await ServerBootstrap(group: group)
       .serverChannelOption(.backlog, value: 1024)

@@ -8,7 +8,9 @@ final class TLSHandler: ChannelDuplexHandler {
   typealias OutboundIn = ByteBuffer
   typealias OutboundOut = ByteBuffer
 
-  private let session: TLSSession
+  let session: TLSSession
+  /// Whether the last output was a message of TLS itself. No promise tells when the kernel has taken that.
+  private(set) var hasWrittenLast = false
   private let scratch: UnsafeMutableRawBufferPointer
   private let onRefusal: (String) -> Void
   private var plain = ByteBuffer()
@@ -67,6 +69,7 @@ final class TLSHandler: ChannelDuplexHandler {
 
   private func writePending(_ context: ChannelHandlerContext) {
     guard session.pendingBytes > 0 else { return }
+    hasWrittenLast = true
     var wire = context.channel.allocator.buffer(capacity: session.pendingBytes)
     wire.writeWithUnsafeMutableBytes(minimumWritableBytes: session.pendingBytes) {
       session.takePending(into: $0)
@@ -92,6 +95,7 @@ final class TLSHandler: ChannelDuplexHandler {
     if let failure {
       promise?.fail(failure)
     } else {
+      hasWrittenLast = false
       context.write(wrapOutboundOut(wire), promise: promise)
     }
   }

@@ -9,7 +9,7 @@ import NIOCore
 ///
 /// The next event is read only when the kernel has taken the last one. So a client that does not read occupies the memory of
 /// one event, and does not slow down others.
-final class StreamRead {
+final class StreamRead: HTTPFollower {
   /// Maximum size of the stored records in a response, and in an event. A larger record comes alone.
   private static let responseBytes = 256 << 10
   private static let eventBytes = 32 << 10
@@ -32,9 +32,9 @@ final class StreamRead {
   /// The client's start, while the records before it are read for `split`.
   private var start: UInt64?
 
-  private var exchange: HTTPExchange { reply.exchange }
-  private var source: LogSource { session.source }
-  private var loop: ServiceLoop { source.context.loop }
+  private let exchange: HTTPExchange
+  private let source: LogSource
+  private let loop: ServiceLoop
 
   /// - Parameter refusal: returns why the client may no longer read.
   init(
@@ -45,6 +45,7 @@ final class StreamRead {
     self.session = session
     self.reply = reply
     self.refusal = refusal
+    (exchange, source, loop) = (reply.exchange, session.source, session.source.context.loop)
     // A cursor that has not changed would let a cache answer the next request, again and again (section 10.1).
     cursor = query.cursor.flatMap { $0 >= Self.interval ? $0 + .random(in: 1...180) : nil } ?? 0
   }
@@ -70,20 +71,26 @@ final class StreamRead {
   }
 
   private func stepSoon() {
-    exchange.runFairly(for: reply.subject) { [self] in
-      guard exchange.isWritable, session.isReady else { return }
-      do throws(OperationError) {
-        if let refusal = refusal() { throw refusal }
-        let format = format ?? StreamFormat(query, contentType: source.log.contentType)
-        self.format = format
-        try query.mode == .sse ? sendEvent(format) : respond(format)
-      } catch {
-        fail(error)
-      }
+    if query.mode == .catchUp {
+      exchange.runFairly(for: reply.subject, takeTurn)
+    } else {
+      exchange.queue(self, for: reply.subject)
     }
   }
 
-  private var isAtEnd: Bool { source.next >= source.log.offsets.upperBound }
+  func takeTurn() {
+    guard exchange.isWritable, session.isReady else { return }
+    do throws(OperationError) {
+      if let refusal = refusal() { throw refusal }
+      let format = format ?? StreamFormat(query, contentType: source.log.contentType)
+      self.format = format
+      try query.mode == .sse ? sendEvent(format) : respond(format)
+    } catch {
+      fail(error)
+    }
+  }
+
+  private var isAtEnd: Bool { source.isAtEnd }
 
   /// Passes the next records to `each`; none at the log's end.
   /// - Returns: false if they have to come from the disk. The event `ready` then follows.
@@ -156,7 +163,7 @@ final class StreamRead {
 
   private func sendEvent(_ format: StreamFormat) throws(OperationError) {
     guard let (records, count) = try nextEvents(format) else { return }
-    let (isFirst, isFinal) = (lastEvent == nil, isAtEnd && source.log.isClosed)
+    let (isFirst, isFinal) = (lastEvent == nil, source.isAtClosedEnd)
     if isFirst {
       // The only response after which an EventSource stops without an error.
       if query.isResumed, isFinal, count == 0 { return finishPoll() }
@@ -226,7 +233,7 @@ final class StreamRead {
         return nil
       }
     }
-    let isLast = isAtEnd && source.log.isClosed
+    let isLast = source.isAtClosedEnd
     let whole = split?.complete(with: text, isLast: isLast) ?? []
     guard !whole.isEmpty || count > 0 && text.isEmpty else { return (ByteBuffer(), count) }
     var event = OutputBuffer(capacity: whole.count + whole.count / 2 + 32)

@@ -28,6 +28,11 @@ package struct DueQueue<Element> {
 
   /// Removes and returns the elements that are due at `limit` or before, in order.
   package mutating func pop(through limit: UInt64) -> [Element] {
+    // The followers of a log all wait for the same record.
+    if let next, next <= limit, heap.allSatisfy({ $0.due == next }) {
+      defer { self = DueQueue() }
+      return heap.map { $0.element }
+    }
     var found: [Element] = []
     while let id = next ?? 0 <= limit ? heap.first?.id : nil, let element = remove(id) {
       found.append(element)

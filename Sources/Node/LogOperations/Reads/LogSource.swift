@@ -72,6 +72,8 @@ package final class LogSource: ReadSource {
 
   /// Offset of the next record to read.
   package var next: UInt64 { cursor.nextOffset }
+  package var isAtEnd: Bool { next >= end }
+  package var isAtClosedEnd: Bool { isAtEnd && log.isClosed }
   package var isFiltered: Bool { filter != nil }
   private var end: UInt64 { log.offsets.upperBound }
 

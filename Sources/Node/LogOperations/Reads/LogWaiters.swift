@@ -17,10 +17,16 @@ final class LogWaiters: @unchecked Sendable {
   /// If a commit changes more logs, the event loop looks them up, to spare the thread that applies entries.
   private static let maxLookups = 16
 
+  private final class Waiting {
+    var queue = DueQueue<any TailWaiter>()
+    /// The log's end when it was last watched. `wake` runs for each commit after that.
+    var end: UInt64 = 0
+  }
+
   private let eventLoop: any EventLoop
   private let runner: any GroupAccess
   /// By the id of the log. Each is due at the offset of the awaited record; for `anyLog`, at the index of the awaited entry.
-  private var waiters: [UInt64: DueQueue<any TailWaiter>] = [:]
+  private var waiters: [UInt64: Waiting] = [:]
   /// A commit that wakes this event loop removes its logs, so that the next ones need not.
   /// Invariant: each key of `waiters` is in here, or `wake` is about to run for it.
   private let awaited = Mutex(Set<UInt64>())
@@ -33,14 +39,14 @@ final class LogWaiters: @unchecked Sendable {
   /// Calls `waiter.recordsCommitted()` once, when a log has the record at `offset`, is closed or deleted.
   /// - Parameter log: the log's id.
   func wait(_ waiter: any TailWaiter, for log: UInt64, past offset: UInt64) {
-    if waiters[log] == nil { watch(log) }
-    waiters[log, default: DueQueue()].set(waiter, due: offset, id: ObjectIdentifier(waiter))
+    let waiting = waiters[log] ?? watch(log)
+    waiting.queue.set(waiter, due: offset, id: ObjectIdentifier(waiter))
     // A commit just before that did not wake this event loop. Wakes later: a consumer must not continue inside this call.
-    if end(of: log) > offset { eventLoop.execute { self.wake([log]) } }
+    if waiting.end > offset { eventLoop.execute { self.wake([log]) } }
   }
 
   func stopWaiting(_ waiter: any TailWaiter, for log: UInt64) {
-    guard waiters[log]?.remove(ObjectIdentifier(waiter)) != nil else { return }
+    guard waiters[log]?.queue.remove(ObjectIdentifier(waiter)) != nil else { return }
     forgetIfUnused(log)
   }
 
@@ -57,10 +63,17 @@ final class LogWaiters: @unchecked Sendable {
   /// Handles any commit. Any thread.
   func committed() { changed([Self.anyLog]) }
 
-  private func watch(_ id: UInt64) { awaited.withLock { _ = $0.insert(id) } }
+  private func watch(_ id: UInt64) -> Waiting {
+    // Before the end is read, so that a commit after that wakes this event loop again.
+    awaited.withLock { _ = $0.insert(id) }
+    let waiting = waiters[id] ?? Waiting()
+    waiting.end = end(of: id)
+    waiters[id] = waiting
+    return waiting
+  }
 
   private func forgetIfUnused(_ id: UInt64) {
-    guard waiters[id]?.isEmpty == true else { return }
+    guard waiters[id]?.queue.isEmpty == true else { return }
     waiters[id] = nil
     awaited.withLock { _ = $0.remove(id) }
   }
@@ -72,10 +85,9 @@ final class LogWaiters: @unchecked Sendable {
 
   private func wake(_ ids: [UInt64]) {
     for id in ids where waiters[id] != nil {
-      // Before the end is read, so that a commit after that wakes this event loop again.
-      watch(id)
-      guard case let end = end(of: id), end > 0 else { continue }
-      let due = waiters[id]?.pop(through: end == .max ? end : end - 1) ?? []
+      let waiting = watch(id)
+      guard case let end = waiting.end, end > 0 else { continue }
+      let due = waiting.queue.pop(through: end == .max ? end : end - 1)
       forgetIfUnused(id)
       for waiter in due { waiter.recordsCommitted() }
     }
