@@ -5,23 +5,30 @@
 #   scripts/bench.sh [PEERS]     PEERS: a folder with a NAME/run.sh for each other system, such as scripts/peers
 #
 #   DISTLOG_BENCH_SECONDS   how long to measure each row (default 4; with PEERS 1.5)
+#   DISTLOG_BENCH_PARTS     runs only these parts, and keeps the results of the others: pair-1, pair-2 and so on, peer-NAME,
+#                           groups, followers, kafka, memory, failover, readers, large-log, references, curves; or only: report
+#   DISTLOG_BENCH_OLD       a folder with distlogd of 1.0.0, to which the targets refer (default: scripts/old.sh builds it)
 #   DISTLOG_BENCH_FOLDER    where the data goes, on the disk to measure (default: bench/data)
 #   DISTLOG_BIN_DIR         where the programs are (default: the release build)
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/servers.sh
+source scripts/bench/pairs.sh
 
+systems=${1:-}
 peers=()
-if [ $# -gt 0 ]; then
-  peers=("$1"/*/run.sh)
-  [ -e "${peers[0]}" ] || fail "there is no $1/NAME/run.sh; scripts/peers is a folder with such scripts"
-fi
+for script in ${systems:+"$systems"/*/run.sh}; do
+  [ -e "$script" ] || fail "there is no $1/NAME/run.sh; scripts/peers is a folder with such scripts"
+  name=$(basename "$(dirname "$script")")
+  # It stores nothing, so the table has no column for it.
+  [ "$name" = transport ] || peers+=("peer-$name")
+done
 seconds=${DISTLOG_BENCH_SECONDS:-$([ $# -gt 0 ] && echo 1.5 || echo 4)}
 tools=${DISTLOG_BIN_DIR:-$(swift build -c release --show-bin-path)}
+old=${DISTLOG_BENCH_OLD:-$(scripts/old.sh 1.0.0)}
 clean_up_at_exit
 make_work_folder 16
 out=bench/out
-rm -f "$out"/*.{json,csv,md,svg,log}
 
 step() { printf '%4d s  %s\n' "$SECONDS" "$1" >&2; }
 
@@ -29,37 +36,32 @@ rows() { # <name> <address> <process ids, the leader's first> <option>...
   measure node "$2" "$3" --folder "$work" --seconds "$seconds" --output "$out" --name "$1" "${@:4}" --quiet
 }
 
-# Each round has a new cluster, so that all begin with an empty log.
-round() { # <number>
-  step "distlog, round $1"
-  launch_cluster "$tools"
-  rows "round-$1" "$leader" "${cluster[*]}"
-  stop "${cluster[@]}"
+await() { # waits for the last background command. If this script is stopped, the command gets SIGTERM and time to clean up
+  local status=0
+  stopped_gently=$!
+  wait "$stopped_gently" || status=$?
+  stopped_gently=''
+  return "$status"
 }
 
-peer() { # <its run.sh>
-  local name parts=''
-  name=$(basename "$(dirname "$1")")
-  step "$name"
+peer() { # <name>
+  local parts=''
   # Only the parts that measure rates: those that kill servers take minutes.
-  case $name in nats) parts=always,default,workers ;; etcd) parts=put ;; transport) parts=grpc ;; esac
-  PARTS=$parts SIZES=128 CONC=1,64,256 BENCH_SECS=$seconds TMPDIR=$(realpath "$work") \
-    timeout 900 "$1" </dev/null >"$out/peer-$name.csv" 2>"$out/peer-$name.log" &
-  local script=$! status=0
+  case $1 in nats) parts=always,default,workers ;; etcd) parts=put ;; transport) parts=grpc ;; esac
   # `timeout` passes SIGTERM on to its process group, and the scripts then stop their servers.
-  stopped_gently=$script
-  wait "$script" || status=$?
-  stopped_gently=''
-  [ "$status" -eq 0 ] || fail "$1 ended with exit code $status: $(tail -n 5 "$out/peer-$name.log")"
+  PARTS=$parts SIZES=128 CONC=1,64,256 BENCH_SECS=$seconds TMPDIR=$(realpath "$work") \
+    timeout 900 "${systems:-scripts/peers}/$1/run.sh" </dev/null >"$out/peer-$1.csv" 2>"$out/peer-$1.log" &
+  await || fail "$1 ended with exit code $?: $(tail -n 5 "$out/peer-$1.log")"
 }
 
 bench() { # <name> <subcommand of distlog-client bench> <option>...
   "$tools/distlog-client" --servers "$join" --ca certs/ca.pem --cert certs/root.pem --key certs/root-key.pem \
-    bench "${@:2}" -o json </dev/null >"$out/$1.json"
+    bench "${@:2}" -o json </dev/null >"$work/result.json"
+  mv "$work/result.json" "$out/$1.json"
 }
 
-references() {
-  step 'references: one server, and the same gRPC server without a log'
+references() { # one server, and the same gRPC server without a log
+  rm -f "$out/one-server.json"
   local echo_port port echo_server
   echo_port=$(free_port)
   : >"$work/echo.log"
@@ -82,7 +84,7 @@ server_seconds() { # the CPU time of the cluster so far
 
 curves() {
   local rate size before most
-  step 'distlog-client bench: cost against size'
+  rm -f "$out"/{size,read,rate}-*.json "$out/sizes.csv"
   for size in 32 128 1024 8192 65536; do
     launch_cluster "$tools"
     before=$(server_seconds)
@@ -92,7 +94,6 @@ curves() {
     bench "read-$size" consume
     stop "${cluster[@]}"
   done
-  step 'distlog-client bench: latency against rate'
   most=$(python3 -c 'import json, sys; print(int(json.load(sys.stdin)["recordsPerSecond"]))' <"$out/size-128.json")
   launch_cluster "$tools"
   for rate in 1000 $((most / 100)) $((most / 10)) $((most / 4)) $((most / 2)) $((most * 3 / 4)); do
@@ -101,23 +102,47 @@ curves() {
   stop "${cluster[@]}"
 }
 
-consumer_groups() { # once
-  [ ! -e "$out/groups.json" ] || return 0
-  step 'consumer groups'
-  DISTLOG_BIN_DIR=$tools .tools/venv/bin/python Tests/ProcessTests/measure_groups.py --folder "$work" --json "$out/groups.json" \
-    --peers "$out" >&2
+lines() { # <part> <NAME of measure_NAME.py> <argument>...
+  rm -f "$out/$1.json"
+  DISTLOG_BIN_DIR=$tools timeout 600 .tools/venv/bin/python -B "Tests/ProcessTests/measure_$2.py" --folder "$work" \
+    --json "$out/$1.json" "${@:3}" </dev/null >&2 &
+  await
 }
 
-# Our rounds and the other systems take turns, so that a machine that gets slower or faster affects all.
-for number in $(seq $((${#peers[@]} > 3 ? ${#peers[@]} : 3))); do
-  round "$number"
-  [ "$number" -gt ${#peers[@]} ] || peer "${peers[number - 1]}"
-  [ ! -e "$out/peer-nats.csv" ] || consumer_groups
+run_part() { # <part>; in a subshell, with servers and a folder of its own
+  clean_up_at_exit
+  made=$(mktemp -d "$work/part.XXXXXX")
+  work=$made
+  case $1 in
+  pair-*)
+    rm -f "$out"/{old,new}-"${1#pair-}"-*
+    measure_pair "$out" "${1#pair-}" all logs
+    ;;
+  peer-*) peer "${1#peer-}" ;;
+  groups) lines groups groups --peers "$out" ;;
+  followers | kafka) lines "$1" "$1" ;;
+  memory) lines "$1" targets --old "$old" memory_and_disk ;;
+  failover) lines "$1" targets --old "$old" failover ;;
+  readers) lines "$1" targets --old "$old" busy_readers consumers_at_followers sse_followers ;;
+  large-log) lines "$1" targets --old "$old" large_log ;;
+  references | curves) "$1" ;;
+  report) ;;
+  *) fail "there is no part \"$1\"" ;;
+  esac
+}
+
+read -ra parts <<<"${DISTLOG_BENCH_PARTS:-}"
+if [ ${#parts[@]} = 0 ]; then
+  rm -f "$out"/*.{json,csv,md,svg,log}
+  # The pairs and the other systems take turns, so that a machine that gets slower or faster affects all.
+  parts=(pair-1 "${peers[@]:0:2}" groups pair-2 "${peers[@]:2}" pair-3 followers kafka memory failover readers curves references large-log)
+fi
+failed=()
+for part in "${parts[@]}"; do
+  step "$part"
+  (run_part "$part") &
+  await || failed+=("$part")
 done
-consumer_groups
-references
-curves
-step 'memory, failover, readers beside writers, a log of 10 GiB'
-DISTLOG_BIN_DIR=$tools .tools/venv/bin/python Tests/ProcessTests/measure_targets.py --folder "$work" --json "$out/targets.json" >&2
 step 'done'
-python3 scripts/bench/report.py "$out"
+python3 -B scripts/bench/report.py "$out" || failed+=(report)
+[ ${#failed[@]} = 0 ] || fail "some parts have failed; repeat them with DISTLOG_BENCH_PARTS='${failed[*]}'"

@@ -4,6 +4,8 @@
 # release build and the certificates (`make bench AGAINST=...` makes both).
 #
 #   scripts/compare.sh BUILD     a folder with distlogd, a version of scripts/versions.txt, or a commit
+#   scripts/compare.sh BUILD ROW...   measures these rows of `make bench`, the builds in turn, in 3 pairs, and only prints ratios.
+#                                A ROW is all, logs (10,000 in turn), or part of a name: '256 in', ' 1 in', '128 B, 8', '1 KiB'
 #
 #   DISTLOG_BENCH_PAIRS     how many pairs of old and new (default 16)
 #   DISTLOG_BENCH_SECONDS   how long to measure each row (default 4)
@@ -28,6 +30,13 @@ clean_up_at_exit
 make_work_folder 12
 results=bench/out/compare
 rm -rf "$results"
+if [ $# -gt 1 ]; then
+  source scripts/bench/pairs.sh
+  seconds=${DISTLOG_BENCH_SECONDS:-4}
+  for pair in $(seq "${DISTLOG_BENCH_PAIRS:-3}"); do measure_pair "$results" "$pair" "${@:2}"; done
+  python3 scripts/bench/pairs.py "$results"
+  exit
+fi
 old_runs=()
 new_runs=()
 failures=0

@@ -1,9 +1,10 @@
-// Many SSE followers of one log, and its producers, in one thread (measure_streams.py).
+// Many SSE followers of one log, and its producers, in one thread (measure_followers.py).
 //
-//   followers FOLLOWERS RECORDS CERTIFICATE KEY PRODUCER_PORT FOLLOWER_PORT...
+//   followers FOLLOWERS CERTIFICATE KEY PRODUCER_PORT FOLLOWER_PORT...
 //
-// Appends a record to the stream "fan" every 10 ms. Prints for each record the microseconds from when it was due until the
-// last follower had it. With the certificate "-", it speaks plain HTTP.
+// Prints a line when all follow the stream "fan". For each line "RECORDS MICROSECONDS" of its input, appends so many records at
+// that interval. It then prints a line: for each record the microseconds from when it was due until the last follower had it,
+// then the number of the followers' reads, and their bytes. With the certificate "-", it speaks plain HTTP.
 #include <arpa/inet.h>
 #include <err.h>
 #include <fcntl.h>
@@ -19,6 +20,7 @@
 enum { PRODUCERS = 32 };
 struct connection { int socket, received; SSL *tls; };
 static SSL_CTX *context;
+static char bytes[1 << 16];
 
 static long now(void) {
   struct timespec time;
@@ -48,35 +50,20 @@ static struct connection dial(const char *port) {
   return made;
 }
 
-int main(int count, char **words) {
-  int followers = atoi(words[1]), records = atoi(words[2]), poll = epoll_create1(0);
-  if (strcmp(words[3], "-")) {
-    context = SSL_CTX_new(TLS_client_method());
-    SSL_CTX_use_certificate_chain_file(context, words[3]);
-    SSL_CTX_use_PrivateKey_file(context, words[4], SSL_FILETYPE_PEM);
-  }
-  static char bytes[1 << 16];
-  struct connection *all = calloc(followers + PRODUCERS, sizeof *all), *producer = all + followers;
-  for (struct connection *each = all; each < producer + PRODUCERS; each++) {
-    *each = dial(each >= producer ? words[5] : words[6 + (each - all) % (count - 6)]);
-    if (each < producer) transmit(each, "GET /v1/stream/fan?view=records&live=sse&offset=now HTTP/1.1\r\nHost: localhost\r\n\r\n");
-    for (bytes[0] = 0; each < producer && !strstr(bytes, "retry: ");) {
-      int size = receive(each, bytes, sizeof bytes - 1);
-      if (size <= 0) errx(1, "a follower was refused");
-      bytes[size] = 0;
-    }
-    fcntl(each->socket, F_SETFL, O_NONBLOCK);
-    epoll_ctl(poll, EPOLL_CTL_ADD, each->socket, &(struct epoll_event){EPOLLIN, {each}});
-  }
+static void append(struct connection *all, int followers, int poll, int records, long interval) {
+  static int turn;
+  struct connection *producer = all + followers;
+  for (struct connection *each = all; each < producer; each++) each->received = 0;
+  long reads = 0, total = 0;
   // Only the end of each record has a "~".
   char request[512];
   sprintf(request, "POST /v1/stream/fan HTTP/1.1\r\nHost: localhost\r\nContent-Type: text/plain\r\nContent-Length: 128\r\n\r\n%0127d~", 0);
   int *arrived = calloc(records, sizeof(int)), sent = 0, complete = 0;
   for (long began = now(); complete < records;) {
-    long wait = began + sent * 10000L - now();
+    long wait = began + sent * interval - now();
     if (wait < -30000000) errx(1, "only %d records have arrived", complete);
     if (wait <= 0 && sent < records) {
-      transmit(producer + sent % PRODUCERS, request);
+      transmit(producer + turn++ % PRODUCERS, request);
       sent++;
     }
     struct epoll_event events[64];
@@ -87,10 +74,37 @@ int main(int count, char **words) {
         int size = receive(each, bytes, sizeof bytes);
         if (size == 0) errx(1, "the server has closed a connection");
         for (char *at = bytes; size > 0 && each < producer && (at = memchr(at, '~', bytes + size - at)); at++) {
-          if (++arrived[each->received++] == followers) printf("%ld\n", now() - began - complete++ * 10000L);
+          if (++arrived[each->received++] == followers) printf("%ld ", now() - began - complete++ * interval);
         }
         if (size < 0) break;
+        if (each < producer) reads++, total += size;
       } while (each->tls && SSL_has_pending(each->tls));
     }
   }
+  printf("%ld %ld\n", reads, total);
+  free(arrived);
+}
+
+int main(int count, char **words) {
+  int followers = atoi(words[1]), poll = epoll_create1(0);
+  if (strcmp(words[2], "-")) {
+    context = SSL_CTX_new(TLS_client_method());
+    SSL_CTX_use_certificate_chain_file(context, words[2]);
+    SSL_CTX_use_PrivateKey_file(context, words[3], SSL_FILETYPE_PEM);
+  }
+  struct connection *all = calloc(followers + PRODUCERS, sizeof *all), *producer = all + followers;
+  for (struct connection *each = all; each < producer + PRODUCERS; each++) {
+    *each = dial(each >= producer ? words[4] : words[5 + (each - all) % (count - 5)]);
+    if (each < producer) transmit(each, "GET /v1/stream/fan?view=records&live=sse&offset=now HTTP/1.1\r\nHost: localhost\r\n\r\n");
+    for (bytes[0] = 0; each < producer && !strstr(bytes, "retry: ");) {
+      int size = receive(each, bytes, sizeof bytes - 1);
+      if (size <= 0) errx(1, "a follower was refused");
+      bytes[size] = 0;
+    }
+    fcntl(each->socket, F_SETFL, O_NONBLOCK);
+    epoll_ctl(poll, EPOLL_CTL_ADD, each->socket, &(struct epoll_event){EPOLLIN, {each}});
+  }
+  setlinebuf(stdout);
+  puts("following");
+  for (int records, interval; scanf("%d %d", &records, &interval) == 2;) append(all, followers, poll, records, interval);
 }

@@ -20,6 +20,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 import checks
 import logclient
+import measure_followers
 import servers
 import streams
 import web
@@ -41,13 +42,12 @@ def cpu(cluster):
     return sum(node.cpu_seconds() for node in cluster.nodes)
 
 
-def follow(cluster, count, files):
-    """Milliseconds until the last of `count` followers of the stream "fan" has a record, for 1,000 records, sorted."""
-    program = cluster.workspace.path / "followers"
-    subprocess.run(["cc", "-O2", "-o", program, servers.REPOSITORY / "Tests" / "Load" / "followers.c", "-lssl"], check=True)
-    found = subprocess.run([program, str(count), "1000", *files, *[str(web.port(node)) for node in [cluster.leader(), *cluster.nodes]]],
-                           check=True, stdout=subprocess.PIPE, timeout=120)
-    return sorted(int(line) / 1000 for line in found.stdout.split())
+def follow(cluster, count, files, records=1000):
+    """Milliseconds until the last of `count` followers of the stream "fan" has a record, for each record, sorted."""
+    ports = map(web.port, [cluster.leader(), *cluster.nodes])
+    with measure_followers.running(cluster.workspace, "followers", count, *files, *ports) as program:
+        measure_followers.begin(program, records, 100)
+        return sorted(measure_followers.finish(program)[0])
 
 
 @measurement

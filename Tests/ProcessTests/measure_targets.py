@@ -1,6 +1,6 @@
 """Measures the targets of `make bench` that are no rates: memory, restarts, failover, and readers beside writers.
 
-    measure_targets.py --folder FOLDER --json FILE [name of a measurement...]
+    measure_targets.py --folder FOLDER --json FILE --old PROGRAMS [name of a measurement...]
 
 Each gives lines of the report: title, figure, target, and whether it is reached. FOLDER is on the disk to measure.
 """
@@ -8,6 +8,7 @@ Each gives lines of the report: title, figure, target, and whether it is reached
 # no test: a benchmark
 
 import argparse
+import functools
 import json
 import pathlib
 import resource
@@ -16,6 +17,7 @@ import statistics
 import subprocess
 import sys
 import time
+from unittest import mock
 
 sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / name) for name in ("Python", "AttackTests")]
 
@@ -41,33 +43,51 @@ def note(title, figure, most, unit, digits=0):
     print(f"  {title}: {lines[-1][1]}", file=sys.stderr, flush=True)
 
 
+def against_old(function):
+    """For a measurement that yields title, figure and unit. It also runs with the old server, whose figures are the targets."""
+    @functools.wraps(function)
+    def both(workspace):
+        program = servers.program
+        with servers.Workspace(workspace.path) as other, mock.patch.multiple(
+                servers, POLICY=servers.REPOSITORY / "Tests/Python/policy-1.0.csv",
+                program=lambda name: str(options.old / name) if name == "distlogd" else program(name)):
+            old = {title: figure for title, figure, _ in function(other)}
+        for title, figure, unit in function(workspace):
+            lines.append({"title": title, "figure": f"{figure:,.0f} {unit}", "ratios": [figure / old[title]]})
+            print(f"  {title}: {figure:,.0f} {unit}; old {old[title]:,.0f} {unit}", file=sys.stderr, flush=True)
+    return both
+
+
 def bench(cluster, *words, **options):
     return json.loads(cluster.client("bench", *words, "-o", "json", timeout=600, **options))
 
 
-def pipelined(cluster, records):
-    bench(cluster, "produce", "--size", "128", "--clients", "8", "--batch", "512", "--records", str(records), "--no-verify")
+def pipelined(cluster, records, size=128):
+    bench(cluster, "produce", "--size", str(size), "--clients", "8", "--batch", "512", "--records", str(records), "--no-verify")
 
 
 @measurement
+@against_old
 def memory_and_disk(workspace):
     cluster = clusters.Cluster(workspace).start()
     leader = cluster.leader()
-    note("memory of an idle server", settled(leader) / MIB, 30, "MiB")
+    yield "memory of an idle server", settled(leader) / MIB, "MiB"
     before, context = settled(leader), rawgrpc.tls_context(cluster.root)
     idle = [call(rawgrpc.Connection(leader.address, cluster.root, context=context, timeout=30)) for _ in range(1000)]
-    note("memory of each of 1,000 idle connections", (settled(leader) - before) / 1024 / len(idle), 30, "KiB")
+    yield "memory of each of 1,000 idle connections", (settled(leader) - before) / 1024 / len(idle), "KiB"
+    for connection in idle:
+        connection.close()
     for node in cluster.nodes:
         node.terminate()
     cluster.start().leader()
     pipelined(cluster, records := 2_000_000)
     peaks = [int(pathlib.Path(f"/proc/{node.pid}/status").read_text().partition("VmHWM:")[2].split()[0]) for node in cluster.nodes]
-    note("most memory of a server, pipelined", max(peaks) / 1024, 100, "MiB")
+    yield "most memory of a server, pipelined", max(peaks) / 1024, "MiB"
     cluster.verify()
     for node in cluster.nodes:
         node.terminate()
     kept = sum(path.stat().st_blocks * 512 for node in cluster.nodes for path in node.data.rglob("*"))
-    note("kept on all disks, pipelined", kept / records, 480, "B")
+    yield "kept on all disks, pipelined", kept / records, "B"
 
 
 @measurement
@@ -76,8 +96,8 @@ def failover(workspace):
     stream = measure_failover.Stream(cluster)
     for title, most, fail, recover in (("after kill -9", 100, clusters.Node.kill, clusters.Node.start),
                                        ("after the leader freezes", 600, clusters.Node.freeze, lambda node: node.signal(signal.SIGCONT))):
-        gaps = [measure_failover.turn(cluster, stream, fail, recover) for _ in range(20)]
-        note(f"no acknowledgement {title}, median of 20", 1000 * statistics.median(gaps), most, "ms")
+        gaps = [measure_failover.turn(cluster, stream, fail, recover) for _ in range(9)]
+        note(f"no acknowledgement {title}, median of 9", 1000 * statistics.median(gaps), most, "ms")
     stream.finish()
 
 
@@ -114,11 +134,12 @@ def consumers_at_followers(workspace):
 
 
 @measurement
+@against_old
 def sse_followers(workspace):
     cluster = streams.cluster(workspace)
     streams.Stream(cluster.leader(), name="fan").put()
-    times = measure_streams.follow(cluster, 1000, [cluster.root.certificate, cluster.root.key])
-    note("p99 to 1,000 followers over SSE", figures.percentile(times, 0.99), 5, "ms")
+    times = measure_streams.follow(cluster, 1000, [cluster.root.certificate, cluster.root.key], records=300)
+    yield "p99 to 1,000 followers over SSE", figures.percentile(times, 0.99), "ms"
 
 
 @measurement
@@ -132,7 +153,7 @@ def large_log(workspace):
     large = clusters.Cluster(workspace, count=1, expected=1, seeds=1).start()
     node = large.leader()
     while Client(node).describe("default").bytes < 10 << 30:
-        pipelined(large, 5_000_000)
+        pipelined(large, 500_000, size=1024)
     with servers.Workspace(workspace.path) as other:
         small = clusters.Cluster(other, count=1, expected=1, seeds=1).start()
         cost(small)
@@ -151,6 +172,7 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--folder", type=lambda path: pathlib.Path(path).resolve())
     parser.add_argument("--json")
+    parser.add_argument("--old", type=pathlib.Path, required=True, help="a folder with the distlogd to compare with")
     parser.add_argument("only", nargs="*")
     options = parser.parse_args()
     checks.give_up_after(900)

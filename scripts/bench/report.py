@@ -12,6 +12,7 @@ import statistics
 import sys
 
 import plots
+from pairs import CPU, RATE, Pairs
 
 PIPELINED = "pipelined produce, 128 B, 8 connections"
 CALLERS = "produce, 128 B, 256 in flight"
@@ -20,7 +21,8 @@ ALONE = "produce, 128 B, 1 in flight"
 # The workloads of other systems that correspond to our rows: (pattern for "peer,workload,bytes,concurrency", column, row).
 PEER_ROWS = [
     (pattern.format(system), name, row)
-    for system, name in (("nats,R3 sync-always", "JetStream"), ("nats,R3 sync-default", "JetStream, no sync"), ("rabbitmq,quorum( R3)?", "RabbitMQ"))
+    for system, name in (("nats,R3 sync-always", "JetStream"), ("nats,R3 sync-default", "JetStream, no sync"), ("valkey,stream", "Valkey"),
+                         ("rabbitmq,quorum( R3)?", "RabbitMQ"), ("rabbitmq,stream( R3)?", "RabbitMQ streams, no sync"))
     for pattern, row in (
         ("{} publish async w1000,128,8", PIPELINED), ("{} publish async w1000,128,1", "pipelined produce, 128 B, 1 connection"),
         *((f"{{}} publish sync,128,{count}", f"produce, 128 B, {count} in flight") for count in (1, 64, 256)),
@@ -28,24 +30,36 @@ PEER_ROWS = [
 ] + [("etcd.*,txn of 100 puts,128,8", "etcd", PIPELINED), ("etcd.*,range linearizable b1000,128,1", "etcd", "consume, batches, one stream"),
      *((f"etcd.*,put,128,{count}", "etcd", f"produce, 128 B, {count} in flight") for count in (1, 64, 256))]
 
-# Rates: (title, row, target in records a second, factors by which we want to be ahead of other systems).
-RATES = [
-    ("pipelined produce, 8 connections", PIPELINED, 1_000_000, {"JetStream": 10, "JetStream, no sync": 6}),
-    ("pipelined produce, 1 connection", "pipelined produce, 128 B, 1 connection", 600_000, {"JetStream": 8, "JetStream, no sync": 4}),
-    ("pipelined produce, 1 KiB", "pipelined produce, 1 KiB, 8 connections", 250_000, {}),
-    ("256 callers, one record a call", CALLERS, 150_000, {"JetStream": 5, "etcd": 20}),
-    ("64 callers", "produce, 128 B, 64 in flight", 80_000, {"JetStream": 5}),
-    ("consume in batches", "consume, batches, one stream", 10_000_000, {"JetStream": 20}),
-    ("consume, one record a message", "consume, one record a message, one stream", 1_000_000, {}),
+# (title, row, figure, target as a ratio to 1.0.0). A target of 1 means "not worse".
+TARGETS = [
+    ("256 callers, one record a call", CALLERS, RATE, 2),
+    ("64 callers", "produce, 128 B, 64 in flight", RATE, 2),
+    ("1 caller, p50", ALONE, "p50", 0.65),
+    ("pipelined produce, 8 connections", PIPELINED, RATE, 1.5),
+    ("pipelined produce, 1 KiB", "pipelined produce, 1 KiB, 8 connections", RATE, 1.5),
+    ("CPU of all servers, pipelined", PIPELINED, CPU, 0.67),
+    ("10,000 logs in turn", "pipelined, 10000 logs in turn", RATE, 2),
+    ("pipelined produce, 1 connection", "pipelined produce, 128 B, 1 connection", RATE, 1),
+    ("consume in batches", "consume, batches, one stream", RATE, 1),
+    ("consume, one record a message", "consume, one record a message, one stream", RATE, 1),
+    ("CPU of all servers, 256 callers", CALLERS, CPU, 1),
+    ("written to all disks, pipelined", PIPELINED, "storedBytesPerRecord", 1),
 ]
+# For each figure: its format, and its name among those of other systems.
+FIGURES = {RATE: ("{:,.0f}/s", "rate"), "p50": ("{:,.0f} µs", "p50"), CPU: ("{:.2f} µs", "cpu"), "storedBytesPerRecord": ("{:.0f} B", None)}
+# As in `distlog-bench compare`.
+ACCEPTED_LOSS = 0.03
+# The parts of bench.sh that write lines of the table.
+PARTS = "followers", "memory", "failover", "readers", "large-log", "groups", "kafka"
 
-Line = collections.namedtuple("Line", "title figure target is_reached ahead")
+Line = collections.namedtuple("Line", "title figure target is_reached ahead to_old", defaults=({}, ""))
 
 
 class Results:
     def __init__(self, folder):
         self.folder = folder
-        self.rounds = list(self.read("round").values())
+        self.rounds = [json.loads(path.read_text()) for path in sorted(folder.glob("new-*-all.json"))]
+        self.pairs = Pairs(folder)
         self.peers = collections.defaultdict(dict)  # row -> system -> figures
         self.others = []  # lines of other systems that correspond to no row
         for path in sorted(folder.glob("peer-*.csv")):
@@ -69,24 +83,20 @@ class Results:
     def rows(self, name):
         return [next(row for row in each["rows"] if row["name"] == name) for each in self.rounds]
 
-    def median(self, name, *keys):
-        values = self.rows(name)
-        for key in keys:
-            values = [value[key] for value in values]
-        return statistics.median(values)
-
     def ahead(self, row, key, ours):
         """By which factor we are better than each other system."""
         return {system: ours / figures[key] if key == "rate" else figures[key] / ours
-                for system, figures in self.peers[row].items() if figures[key] > 0}
+                for system, figures in self.peers[row].items() if figures.get(key) and ours}
 
 
-def line(title, figure, target, is_reached, ahead=None, factors=None):
-    """If the systems that a target names were measured, the factors decide. Otherwise the figure does."""
-    if factors and factors.keys() <= ahead.keys():
-        target = " and ".join(f"{factor} x {system}" for system, factor in factors.items())
-        is_reached = all(ahead[system] >= factor for system, factor in factors.items())
-    return Line(title, figure, target, is_reached, ahead or {})
+def compared(title, figure, ratios, target=1, is_rate=False, ahead=None):
+    """A line whose target is a ratio to 1.0.0."""
+    wanted = "not worse" if target == 1 else f"{target} x 1.0.0"
+    if not ratios:
+        return Line(title, figure, wanted, None, ahead or {})
+    ratio, margin = statistics.median(ratios), ACCEPTED_LOSS if target == 1 else 0
+    spread = f" ({min(ratios):.2f} to {max(ratios):.2f})" if len(ratios) > 1 else ""
+    return Line(title, figure, wanted, ratio >= target - margin if is_rate else ratio <= target + margin, ahead or {}, f"{ratio:.2f} x{spread}")
 
 
 def disk_share(row):
@@ -96,22 +106,30 @@ def disk_share(row):
 
 
 def lines(results):
-    for title, name, target, factors in RATES:
-        rate, share = results.median(name, "recordsPerSecond"), statistics.median(map(disk_share, results.rows(name)))
-        wanted = f"{target:,}/s" + (" or 80 % of the disk" if share else "")
-        yield line(title, f"{rate:,.0f}/s", wanted, rate >= target or share >= 0.8, results.ahead(name, "rate", rate), factors)
-    p50, p99 = (results.median(ALONE, "latencyMicroseconds", key) for key in ("p50", "p99"))
-    most = results.median(ALONE, "groups", "reference", "p50Microseconds") + 200
-    yield line("1 caller, p50", f"{p50 / 1000:.2f} ms", f"{most / 1000:.2f} ms: a sync and 0.2 ms", p50 <= most and p99 <= 3 * most,
-               results.ahead(ALONE, "p50", p50), {"JetStream": 2, "etcd": 2})
-    cpu = results.median(PIPELINED, "serverMicrosecondsPerRecord")
-    yield line("CPU of all servers, pipelined", f"{cpu:.2f} µs", "1.2 µs", cpu < 1.2, results.ahead(PIPELINED, "cpu", cpu), {"JetStream": 12})
-    stored = results.median(PIPELINED, "storedBytesPerRecord")
-    yield line("written to all disks, pipelined", f"{stored:.0f} B", "480 B", stored < 480)
-    rate = 1e6 / results.median(CALLERS, "serverMicrosecondsPerRecord")
-    yield line("acknowledgements for each core of the servers, 256 callers", f"{rate:,.0f}/s", "75,000/s", rate >= 75_000)
-    for name in "targets.json", "groups.json":
-        yield from (line(*each) for each in json.loads((results.folder / name).read_text()))
+    for title, name, key, target in TARGETS:
+        if name not in results.pairs.new:
+            yield compared(title, "not measured", [], target)
+            continue
+        ours, (form, theirs) = results.pairs.median(name, key), FIGURES[key]
+        # The CPU time of other systems includes the handshakes of their callers.
+        ahead = {} if (name, key) == (CALLERS, CPU) else results.ahead(name, theirs, ours)
+        yield compared(title, form.format(ours), results.pairs.ratios(name, key), target, key == RATE, ahead)
+    for part in PARTS:
+        path = results.folder / f"{part}.json"
+        for each in path.exists() and json.loads(path.read_text()) or [[part, "not measured", "", None]]:
+            yield compared(**each) if isinstance(each, dict) else Line(*each)
+
+
+def leader_limit(results):
+    rows = []
+    for title, name, key, target in TARGETS:
+        runs = [row for row in results.pairs.new.get(name, {}).values() if row["records"] and "leaderMicrosecondsPerRecord" in row]
+        if runs and key == RATE and target > 1:
+            leader = statistics.median(row["leaderMicrosecondsPerRecord"] for row in runs)
+            thread = statistics.median(1e6 * row["serverBusiestThread"] / row[RATE] for row in runs)
+            stored = statistics.median(row["storedBytesPerRecord"] for row in runs) / 3
+            rows.append([title, f"{leader:.2f} µs", f"{thread:.2f} µs", f"{float(f'{1e6 / thread:.2g}'):,.0f}/s", f"{stored / thread:,.0f} MB/s"])
+    return table(["Load", "leader's CPU a record", "busiest thread", "calculated limit", "to each disk at that rate"], rows, {0})
 
 
 def table(head, rows, left):
@@ -128,20 +146,16 @@ def table(head, rows, left):
 def summary(results):
     found = list(lines(results))
     systems = [system for system in dict.fromkeys(system for _, system, _ in PEER_ROWS) if any(system in each.ahead for each in found)]
-    # Only systems that sync before they acknowledge.
-    synced = {system: factor for system, factor in found[0].ahead.items() if system != "JetStream, no sync"}
-    best = min(synced, key=synced.get, default=None)
     sentence = (
-        f"Three servers on {results.rounds[0]['cores']} cores acknowledge {results.median(PIPELINED, 'recordsPerSecond'):,.0f} records a second, "
-        f"each synced on a majority{f', {synced[best]:.1f} times as many as {best}' if best else ''}; "
-        f"writes go on {next(each.figure for each in found if each.title.startswith('no acknowledgement'))} after the leader is killed; "
+        f"Three servers on {results.rounds[0]['cores']} cores acknowledge {results.pairs.median(PIPELINED, RATE):,.0f} records a second, "
+        f"or {results.pairs.median(CALLERS, RATE):,.0f} with one record a call, each synced on a majority; "
         f"{sum(bool(each.is_reached) for each in found)} of {sum(each.is_reached is not None for each in found)} targets are reached.")
-    rows = [[each.title, each.figure, *(f"{each.ahead[system]:.1f} x" if system in each.ahead else "" for system in systems),
+    rows = [[each.title, each.figure, each.to_old, *(f"{each.ahead[system]:.1f} x" if system in each.ahead else "" for system in systems),
              each.target, {True: "yes", False: "no", None: "not compared"}[each.is_reached]] for each in found]
-    note = f"Medians of {len(results.rounds)} rounds; records have 128 bytes; CPU and disk are for one record."
+    note = f"Medians of {len(results.rounds)} pairs with 1.0.0, and the range of their ratios; records have 128 bytes; CPU and disk are for one record."
     if systems:
-        note += "\nA factor says how many times better distlog is than that system, which was measured once between them."
-    head = ["Three servers", "distlog", *systems, "target", "reached"]
+        note += "\nA factor under another system says how many times better distlog is; each was measured once between the pairs."
+    head = ["Three servers", "distlog", "to 1.0.0", *systems, "target", "reached"]
     return "\n\n".join([sentence, table(head, rows, left={0, len(head) - 2, len(head) - 1}), note])
 
 
@@ -199,13 +213,19 @@ def charts(results):
 def main():
     folder = pathlib.Path(sys.argv[1])
     results = Results(folder)
-    first, pictures = summary(results), []
-    for name, picture in charts(results):
-        (folder / f"bench-{name}.svg").write_text(picture)
-        pictures.append(f"![{re.search('<title>(.*?)</title>', picture)[1]}](bench-{name}.svg)")
-    when = f"Measured on {results.rounds[0]['startedAt'][:10]}."
-    (folder / "report.md").write_text("\n\n".join(["# Results", first, when, *pictures, "## References of the same run", *references(results)]) + "\n")
-    print(f"\n{first}\nEvery record was read back. Plots and references: {folder / 'report.md'}")
+    if not results.rounds:
+        raise SystemExit(f"{folder} has no results of a pair: run the part pair-1")
+    first = summary(results)
+    print(f"\n{first}\nPlots and references: {folder / 'report.md'}")
+    parts = ["# Results", first, "## The limit of one leader", leader_limit(results), "## References of the same run"]
+    try:
+        if (folder / "one-server.json").exists():
+            parts += references(results)
+        for name, picture in charts(results) if results.read("rate") else []:
+            (folder / f"bench-{name}.svg").write_text(picture)
+            parts.append(f"![{re.search('<title>(.*?)</title>', picture)[1]}](bench-{name}.svg)")
+    finally:
+        (folder / "report.md").write_text("\n\n".join(parts) + "\n")
 
 
 if __name__ == "__main__":

@@ -9,6 +9,8 @@ struct ProcessMeter {
   struct Reading {
     /// User and system CPU time, in nanoseconds.
     var cpu: UInt64 = 0
+    /// The part of `cpu` that the first process has used.
+    var firstCPU: UInt64 = 0
     /// CPU time of each thread in nanoseconds, by thread id.
     var threads: [Int32: UInt64] = [:]
     /// Bytes written to storage and number of write calls, by thread id.
@@ -38,6 +40,7 @@ struct ProcessMeter {
     }
     if fields.count > 21 {
       reading.cpu += ((UInt64(fields[11]) ?? 0) + (UInt64(fields[12]) ?? 0)) * tick
+      if process == processes.first { reading.firstCPU = reading.cpu }
       reading.resident += (UInt64(fields[21]) ?? 0) * UInt64(max(1, getpagesize()))
     }
     let threads = (try? FileManager.default.contentsOfDirectory(atPath: "\(root)/task")) ?? []
@@ -71,6 +74,7 @@ struct ProcessMeter {
 struct Usage {
   var seconds: Double
   var serverCPU: Double
+  var leaderCPU: Double
   var clientCPU: Double
   /// Share of the measured time (0...1) during which the servers' busiest thread was running.
   var serverThread: Double
@@ -92,6 +96,7 @@ struct Usage {
     let whole = Double(max(1, nanoseconds))
     seconds = whole / 1e9
     serverCPU = Double(more(server.1.cpu, server.0.cpu)) / 1e9
+    leaderCPU = Double(more(server.1.firstCPU, server.0.firstCPU)) / 1e9
     clientCPU = Double(more(client.1.cpu, client.0.cpu)) / 1e9
     func busiest(_ pair: (ProcessMeter.Reading, ProcessMeter.Reading)) -> Double {
       let used = pair.1.threads.map { more($0.value, pair.0.threads[$0.key] ?? 0) }

@@ -36,6 +36,8 @@ struct Row: Codable {
   var mibPerSecond: Double
   var latencyMicroseconds: Latency?
   var serverMicrosecondsPerRecord: Double
+  /// Nil in reports of version 1.0.
+  var leaderMicrosecondsPerRecord: Double?
   var clientMicrosecondsPerRecord: Double
   var serverCores: Double
   var clientCores: Double
@@ -62,6 +64,7 @@ struct Row: Codable {
     latencyMicroseconds = Latency(tally.latency)
     let each = 1e6 / Double(max(1, tally.records))
     serverMicrosecondsPerRecord = usage.serverCPU * each
+    leaderMicrosecondsPerRecord = usage.leaderCPU * each
     clientMicrosecondsPerRecord = usage.clientCPU * each
     serverCores = usage.serverCPU / usage.seconds
     clientCores = usage.clientCPU / usage.seconds

@@ -1,0 +1,110 @@
+"""Measures 1,000 SSE followers of one log, spread over three servers, for `make bench`."""
+
+# no test: a benchmark
+
+import argparse
+import contextlib
+import os
+import pathlib
+import resource
+import statistics
+import subprocess
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
+
+import checks
+import clusters
+import figures
+import logclient
+import rawgrpc
+import servers
+import streams
+import web
+
+FOLLOWERS = 1000
+
+
+@contextlib.contextmanager
+def running(workspace, name, *arguments):
+    """Runs a program of Tests/Load, from its first line of output on."""
+    program = workspace.path / name
+    if not program.exists():
+        subprocess.run(["cc", "-O2", "-o", program, servers.REPOSITORY / f"Tests/Load/{name}.c", "-lssl"], check=True)
+    with subprocess.Popen([program, *map(str, arguments)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            checks.true(process.stdout.readline(), f"{name} has not started")
+            yield process
+        finally:
+            process.kill()
+
+
+def begin(followers, records, per_second):
+    print(records, 1_000_000 // per_second, file=followers.stdin, flush=True)
+
+
+def finish(followers):
+    """The milliseconds until the last follower had each record; the number of writes to followers; their bytes."""
+    *times, writes, size = map(int, followers.stdout.readline().split())
+    return [each / 1000 for each in times], writes, size
+
+
+def cost(followers, processes):
+    """The CPU time for one write, in microseconds, and its size. The records come so slowly that each is written alone."""
+    def cpu():
+        return sum(time.clock_gettime_ns((~process.pid << 3) | 2) for process in processes) / 1000
+
+    before = cpu()
+    begin(followers, 32, 25)
+    _, writes, size = finish(followers)
+    return (cpu() - before) / writes, size // (32 * FOLLOWERS)
+
+
+def commit_time(connection):
+    """The median milliseconds of a write to another log, for one second."""
+    request, times, end = logclient.request("", bytes(128)).SerializeToString(), [], time.monotonic() + 1
+    while (began := time.monotonic()) < end:
+        checks.equal(connection.reply(connection.start("/log.v1.Log/Produce", request)).status, 0, "the status")
+        times.append(1000 * (time.monotonic() - began))
+        time.sleep(0.007)
+    return statistics.median(times)
+
+
+def measure(workspace):
+    cluster = streams.cluster(workspace)
+    leader, files = cluster.leader(), [cluster.root.certificate, cluster.root.key]
+    streams.Stream(leader, name="fan").put()
+    with running(workspace, "followers", FOLLOWERS, *files, *map(web.port, [leader, *cluster.nodes])) as followers:
+        size, port = cost(followers, cluster.nodes)[1], clusters.free_ports(1)[0]
+        with (running(workspace, "bare_sse", FOLLOWERS, size, *files, port) as bare,
+              running(workspace, "followers", FOLLOWERS, *files, port, port) as others):
+            pairs = [(cost(followers, cluster.nodes)[0], cost(others, [bare])[0]) for _ in range(3)]
+        yield "1,000 SSE followers: CPU of a write, to a bare loop", pairs, "µs", 1.5
+        # Their client runs last, as if it were on another machine.
+        os.setpriority(os.PRIO_PROCESS, followers.pid, options.nice)
+        pairs = []
+        with rawgrpc.Connection(leader.address, cluster.root) as connection:
+            for _ in range(3):
+                alone = commit_time(connection)
+                begin(followers, 100, 100)
+                pairs.append((commit_time(connection), alone))
+                finish(followers)
+        yield "produce p50 beside 1,000 SSE followers, to that without", pairs, "ms", 2
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--folder", type=lambda path: pathlib.Path(path).resolve(), help="on the disk to measure")
+    parser.add_argument("--json", help="a file for the lines of the report")
+    parser.add_argument("--nice", type=int, default=19, help="of the followers' client while commits are measured")
+    options = parser.parse_args()
+    checks.give_up_after(120)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    lines = []
+    with servers.Workspace(options.folder) as workspace:
+        for title, pairs, unit, most in measure(workspace):
+            ratio, figure = statistics.median_low((ours / other, ours) for ours, other in pairs)
+            lines.append([title, f"{ratio:.2f} x, {figure:.1f} {unit}", f"{most} x", ratio <= most])
+            print(f"  {title}: {lines[-1][1]}", file=sys.stderr, flush=True)
+            figures.save(options.json, lines)
