@@ -119,7 +119,8 @@ let node: [Target] = [
     products: nio + logging),
   layer(
     "Node", "Ports",
-    uses: "CommitLog", "TLS", "Serving", "RPC", "HTTP1", "GroupRunner", "Settings",
+    uses: "CommitLog", "TLS", "Serving", "RPC", "HTTP1", "GroupRunner", "LogOperations", "Settings",
+    "AccessGate", "KafkaFrontend",
     products: nio + logging),
   layer(
     "Node", "Administration",

@@ -265,7 +265,17 @@ package struct ClusterAdministrator: ClusterOperations {
     var entry = Member(server.id, name: server.name, address: server.address, isLearner: true)
     entry.mayVote = true
     let refusal = await add(entry, found, nil)
-    return refusal?.reason == "SERVER_EXISTS" && member != nil ? nil : refusal
+    guard let member, refusal == nil || refusal?.reason == "SERVER_EXISTS" else { return refusal }
+    guard member.kafkaAddress != server.kafkaAddress,
+      runner.status.featureLevel >= Member.brokerLevel
+    else { return nil }
+    guard server.kafkaAddress.isEmpty || PeerAddress(server.kafkaAddress) != nil else {
+      return .invalid("kafka_address", "not host:port")
+    }
+    let change = MembershipChange.kafkaAddress(server.kafkaAddress, of: server.id)
+    let outcome = await runner.request(.changeMembers(change), by: nil)
+    if case .refused(.membership(.isAlready)) = outcome { return nil }
+    return self.refusal(outcome, member.name)
   }
 
   package func promote(_ request: PromoteServerRequest, _ rights: CallRights) async

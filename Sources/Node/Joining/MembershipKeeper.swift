@@ -23,21 +23,53 @@ package struct MembershipKeeper: Sendable {
   private let endpoint: RaftEndpoint
   private let logger: Logger
 
-  /// - Parameter address: this server's advertised address.
+  /// - Parameter address: this server's advertised address. `kafka` is that for Kafka's clients.
   package init(
-    _ configuration: AgentConfiguration, at address: PeerAddress, _ runner: GroupRunner,
+    _ configuration: AgentConfiguration, at address: PeerAddress, kafka: PeerAddress? = nil,
+    _ runner: GroupRunner,
     _ endpoint: RaftEndpoint, _ logger: Logger
   ) {
     self.runner = runner
     self.endpoint = endpoint
     self.logger = logger
-    own = configuration.member(runner.id, at: address)
+    var own = configuration.member(runner.id, at: address)
+    own.kafkaAddress = kafka.map { "\($0)" } ?? ""
+    self.own = own
     seeds = configuration.seeds
     folder = ClusterFolder(configuration.dataFolder)
   }
 
   /// Runs until the task is cancelled.
   package func keep() async {
+    async let kafka: Void = keepKafkaAddress()
+    await keepMembership()
+    await kafka
+  }
+
+  /// Has the leader store this server's Kafka address, or that it has none. Clients wait for that, and the servers of a new
+  /// cluster all ask at once, so the first retries come quickly.
+  private func keepKafkaAddress() async {
+    let shortPause = Duration.milliseconds(20)
+    var pause = shortPause
+    while !Task.isCancelled {
+      let status = runner.status
+      let stored = status.members.first { $0.id == own.id }?.kafkaAddress
+      let isCurrent = stored ?? "" == own.kafkaAddress
+      if !isCurrent, stored != nil, status.featureLevel >= Member.brokerLevel {
+        if status.leader == own.id {
+          // Not over the network: the certificate of a single server need not be valid for a client.
+          _ = await runner.request(
+            .changeMembers(.kafkaAddress(own.kafkaAddress, of: own.id)), by: nil)
+        } else if status.leader != nil {
+          _ = await ask(JoinRequest(own, isNew: false), status)
+        }
+      }
+      pause = isCurrent ? shortPause : min(pause * 11 / 10, Self.pause)
+      try? await Task.sleep(for: isCurrent ? Self.pause : pause)
+    }
+  }
+
+  private func keepMembership() async {
     var wantsToJoin = folder.wantsToJoin
     var lastRefusal: Status?
     await checkSeeds()

@@ -9,6 +9,8 @@ package struct Certificates: Sendable {
   package let rpc: TLSContext
   /// Nil if no port speaks HTTP with TLS.
   let http: TLSContext?
+  /// Nil if no port speaks Kafka's protocol with TLS.
+  let kafka: TLSContext?
   /// For connections to other servers.
   package let peers: TLSContext
   /// For connections to the collector of traces; nil if there is none, or if it is reached without TLS.
@@ -22,6 +24,9 @@ package struct Certificates: Sendable {
     http =
       configuration.listenHTTP != nil && configuration.usesHTTPS
       ? try Self.server(configuration, protocols: ["http/1.1"]) : nil
+    kafka =
+      configuration.kafka?.usesTLS == true
+      ? try Self.server(configuration, protocols: ["kafka"]) : nil
     peers = try TLSContext.client(
       ca: configuration.authority, certificate: configuration.certificate, key: configuration.key,
       crl: configuration.revocations, allowsPartialChain: configuration.allowsPartialChain)

@@ -17,12 +17,12 @@ package struct ConnectionLimits {
   /// Maximum number of further connections, for TLS handshakes and servers of the cluster.
   let spare: Int
 
-  /// Maximum number of connections to the HTTP port.
+  /// Maximum number of connections to the HTTP port, and to the Kafka port.
   static func ofHTTP(wanted: Int) -> Int { min(wanted, OpenFiles.raiseLimit() / 4) }
 
   /// Allows as many of the `wanted` connections as are possible with `limit` open files, and logs a warning if these are
   /// not all. Two files are reserved for each segment, although most need only one, so that the log can grow.
-  /// - Parameter others: maximum number of connections to the HTTP ports.
+  /// - Parameter others: maximum number of connections to the other ports.
   /// - Throws: `ConfigurationError` with the remedy if the limit is too low for any useful number of connections.
   package init(
     wanted: Int, limit: Int = OpenFiles.raiseLimit(), segments: Int, others: Int = 0,

@@ -1,5 +1,8 @@
+package import AccessGate
 package import GroupRunner
 package import HTTP1
+import KafkaFrontend
+package import LogOperations
 package import Logging
 package import NIOCore
 package import NIOPosix
@@ -9,13 +12,14 @@ package import Settings
 import Synchronization
 import TLS
 
-/// The ports of a server: for gRPC and, if its settings have their addresses, for HTTP and for probes. Also its connection to
+/// The ports of a server: for gRPC and, if its settings have their addresses, for HTTP, Kafka and probes. Also its connection to
 /// the collector of traces.
 package final class Ports: Sendable {
   private struct Open {
     var rpc: RPCServer?
     var http: HTTPServer?
     var health: HTTPServer?
+    var kafka: KafkaServer?
   }
 
   /// Maximum number of connections to the port for probes.
@@ -63,7 +67,7 @@ package final class Ports: Sendable {
     let httpConnections = ConnectionLimits.ofHTTP(wanted: configuration.httpConnections)
     let limits = try ConnectionLimits(
       wanted: configuration.connections, segments: segments,
-      others: (configuration.listenHTTP == nil ? 0 : httpConnections)
+      others: (configuration.listenHTTP == nil ? 0 : httpConnections) + kafkaConnections
         + (configuration.listenHealth == nil ? 0 : Self.probeConnections), logger)
     rpc.maxConnections = limits.connections
     rpc.spareConnections = limits.spare
@@ -87,6 +91,30 @@ package final class Ports: Sendable {
       address, certificates.http, server.memory, connections: httpConnections,
       flag: "--listen-http", handlers)
     open.withLock { $0.http = http }
+  }
+
+  /// Opens the port for Kafka's clients, if there is one and it is not open. Call after `openForClients`.
+  package func openForKafka(
+    _ certificates: Certificates, _ gate: AccessGate, _ slot: LogServiceSlot
+  ) async throws {
+    guard let settings = configuration.kafka, let memory = rpc?.memory, kafka == nil else { return }
+    var port = KafkaServer.Configuration(
+      host: settings.listen.host, port: settings.listen.port, gate, slot, memory, logger)
+    port.advertised = (settings.advertised.host, settings.advertised.port)
+    port.connectionsPerLoop = max(1, kafkaConnections / Array(group.makeIterator()).count)
+    port.createsTopics = configuration.createsLogs
+    port.defaultPartitions = Int32(settings.partitions)
+    port.responseStall = TimeAmount(configuration.consumerStall)
+    do {
+      let server = try await KafkaServer(port, tls: certificates.kafka, on: group)
+      open.withLock { $0.kafka = server }
+    } catch {
+      throw ListenError(settings.listen, error, flag: "--listen-kafka")
+    }
+  }
+
+  private var kafkaConnections: Int {
+    ConnectionLimits.ofHTTP(wanted: configuration.kafka?.connections ?? 0)
   }
 
   private func listen(
@@ -135,16 +163,33 @@ package final class Ports: Sendable {
     ].compactMap(\.self)
   }
 
+  private var kafka: KafkaServer? { open.withLock { $0.kafka } }
+
+  /// Nil unless the Kafka port is open.
+  package var kafkaAddresses: (listen: PeerAddress, advertised: PeerAddress)? {
+    guard let settings = configuration.kafka, let port = kafka?.port else { return nil }
+    func bound(_ address: PeerAddress) -> PeerAddress {
+      address.port == 0 ? PeerAddress(host: address.host, port: port) : address
+    }
+    return (bound(settings.listen), bound(settings.advertised))
+  }
+
+  package var kafkaMetrics: String { kafka?.metrics ?? "" }
+
   /// Uses new certificates for new connections. Closes open connections whose client's certificate they reject.
   package func replace(_ certificates: Certificates) async {
     let open = open.withLock { $0 }
     await open.rpc?.replaceTLS(certificates.rpc)
     if let tls = certificates.http { await open.http?.replaceTLS(tls) }
+    if let tls = certificates.kafka { await open.kafka?.replaceTLS(tls) }
     await exporter?.replaceTLS(certificates.collector)
   }
 
   /// Checks the authorization of all open calls, after the access rules have changed.
-  package func recheckRights() async { await rpc?.recheckRights() }
+  package func recheckRights() async {
+    await rpc?.recheckRights()
+    await kafka?.recheckRights()
+  }
 
   // MARK: - Closing
 
@@ -152,8 +197,10 @@ package final class Ports: Sendable {
   package func closeForClients(timeout: TimeAmount) async {
     let open = open.withLock { $0 }
     async let http: Void? = open.http?.drain(timeout: timeout)
+    async let kafka: Void? = open.kafka?.drain(timeout: timeout)
     await open.rpc?.drain(timeout: timeout)
     await http
+    await kafka
   }
 
   /// Exports the last spans, and closes the port for probes.

@@ -32,6 +32,8 @@ package struct AgentConfiguration: Sendable {
   /// The port for HTTP clients; nil if there is none.
   package var listenHTTP: PeerAddress?
   package var usesHTTPS: Bool
+  /// Nil if there is no port for Kafka's clients.
+  package var kafka: KafkaSettings?
   /// The port for probes and Prometheus; nil if there is none.
   package var listenHealth: PeerAddress?
   package var advertise: PeerAddress?
@@ -200,6 +202,7 @@ package struct AgentConfiguration: Sendable {
     connections = try read.integer("limits.connections", 1...1_000_000)
     groupLimits.groupsPerSubject = try read.integer("limits.groupsPerSubject", 0...10_000)
     groupLimits.membersPerSubject = try read.integer("limits.membersPerSubject", 0...100_000)
+    groupLimits.offsetRetention = try read.duration("kafka.offsetRetention", .zero).nanoseconds
     consumerStall = try read.duration("limits.consumerStall", .seconds(1))
     reflection = try read.choice("rpc.reflection", Switch.self) == .on
     logLevel = try read.choice("log.level", Logger.Level.self)
@@ -213,6 +216,7 @@ package struct AgentConfiguration: Sendable {
       "has no effect, because trace.otlp begins with http://, not https://")
     traceRatio = try read.share("trace.ratio")
     drain = try read.duration("shutdown.drain", .zero)
+    kafka = try kafkaSettings(read)
     for key in Setting.all.filter(\.isDeprecated).map(\.key) where !values[key].text.isEmpty {
       do {
         try setDeprecated(key, read)
@@ -223,6 +227,27 @@ package struct AgentConfiguration: Sendable {
       }
     }
     warnings = values.warnings + read.warnings
+  }
+
+  private func kafkaSettings(_ read: Reader) throws(ConfigurationError) -> KafkaSettings? {
+    let usesTLS = try read.choice("kafka.tls", Switch.self) == .on
+    let connections = try read.integer("limits.kafkaConnections", 1...100_000)
+    let partitions = try read.integer("kafka.partitions", 1...Int(LogName.maxPartitions))
+    let given =
+      read.values["advertise.kafka"].text.isEmpty ? nil : try read.address("advertise.kafka")
+    guard let address = try read.optionalAddress("listen.kafka") else { return nil }
+    try read.check(
+      "kafka.tls", usesTLS || address.isLoopback,
+      "off is possible only if listen.kafka is a loopback address, such as 127.0.0.1:9092")
+    // The server's certificate is valid for the host that it advertises for gRPC.
+    let host = address.isWildcard || address.host == listen.host ? advertise?.host : nil
+    let announced = given ?? PeerAddress(host: host ?? address.host, port: address.port)
+    try read.check(
+      "advertise.kafka", !announced.isWildcard,
+      "must name this server: clients cannot connect to \(announced)")
+    return KafkaSettings(
+      listen: address, advertised: announced, usesTLS: usesTLS, connections: connections,
+      partitions: partitions)
   }
 
   private mutating func setDeprecated(_ key: String, _ read: Reader) throws(ConfigurationError) {

@@ -34,8 +34,10 @@ extension Setting {
     node.eventLoops             | 0              | Network threads; 0 = half the cores.
     listen.rpc                  | 127.0.0.1:8400 | host:port to serve gRPC on.
     listen.http                 |                | host:port to serve HTTP on (default: off).
+    listen.kafka                |                | host:port to serve Kafka's clients on; set it on all servers (default: off).
     listen.health               |                | host:port for health and metrics in plain HTTP, without access control (default: off).
     advertise.rpc               |                | host:port at which clients and other servers reach this one (default: the listen address).
+    advertise.kafka             |                | host:port at which Kafka's clients reach this server (default: the host of advertise.rpc if listen.kafka is 0.0.0.0 or has the host of listen.rpc, else listen.kafka).
     join.seeds                  |                | host:port of the cluster's servers, separated by commas.
     join.bootstrapExpect        |                | Number of servers that bootstrap a new cluster; 0 = join an existing one (default: 1 without seeds, else 0).
     join.voters                 | 5              | Servers that join by themselves become voters until there are this many; the others only store the log.
@@ -51,6 +53,9 @@ extension Setting {
     tls.clientAuth              | require        | Certificates of clients: require, or optional if they have access tokens.
     http.tls                    | on             | TLS on listen.http, on or off; off only on a loopback address, where clients are then called anonymous.
     http.origins                |                | Origins of the web pages that may use listen.http, such as https://app.example.com, separated by commas (default: none).
+    kafka.tls                   | on             | TLS on listen.kafka, on or off; off only on a loopback address, where clients are then called anonymous.
+    kafka.partitions            | 1              | Partitions of a topic that a Kafka client creates without a count.
+    kafka.offsetRetention       | 7d             | How long the offsets of a Kafka group without members are kept; 0s = for ever.
     auth.subject                | cn             | Certificate field that identifies a client: cn, san-dns, san-uri or dn.
     auth.jwt.jwks               |                | JSON file or https URL: the keys (JWK set) that verify access tokens (default: no tokens).
     auth.jwt.ca                 |                | PEM file: the CA that signs the certificate at the URL in auth.jwt.jwks (default: the system's CAs).
@@ -76,6 +81,7 @@ extension Setting {
     limits.memoryBytes          |                | Memory for requests and responses in progress (default: a quarter of the machine's or cgroup's, 1GiB at most).
     limits.connections          | 10000          | Maximum number of client connections.
     limits.httpConnections      | 4096           | Maximum number of connections to listen.http; at most a quarter of the limit of open files.
+    limits.kafkaConnections     | 4096           | Maximum number of connections to listen.kafka; at most a quarter of the limit of open files.
     limits.logsPerSubject       | 0              | Maximum number of logs that one subject has created; 0 = no limit.
     limits.cursorsPerSubject    | 0              | Maximum number of cursors that one subject has created; 0 = no limit.
     limits.streamsPerConnection | 256            | Deprecated. Maximum open calls per connection.

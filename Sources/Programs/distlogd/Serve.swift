@@ -45,7 +45,8 @@ struct Serve: AsyncParsableCommand {
       Exit.leave(error)
     }
     let http = agent.ports.httpAddresses.map { " \($0.name)=\($0.address)" }.joined()
-    print("ready node=\(configuration.nodeID) rpc=\(agent.ports.address)\(http)")
+    let kafka = agent.ports.kafkaAddresses.map { " kafka=\($0.listen)" } ?? ""
+    print("ready node=\(configuration.nodeID) rpc=\(agent.ports.address)\(http)\(kafka)")
     fflush(nil)
     let reloading = Task {
       for await _ in signals.hangups { await agent.reload() }

@@ -56,6 +56,18 @@ struct ServerOptions: ParsableArguments {
   var httpOrigins: String?
   @Option(name: .long, help: help("limits.httpConnections"))
   var limitsHttpConnections: String?
+  @Option(name: .long, help: help("listen.kafka"))
+  var listenKafka: String?
+  @Option(name: .long, help: help("advertise.kafka"))
+  var advertiseKafka: String?
+  @Option(name: .long, help: help("kafka.tls"))
+  var kafkaTls: String?
+  @Option(name: .long, help: help("kafka.partitions"))
+  var kafkaPartitions: String?
+  @Option(name: .long, help: help("kafka.offsetRetention"))
+  var kafkaOffsetRetention: String?
+  @Option(name: .long, help: help("limits.kafkaConnections"))
+  var limitsKafkaConnections: String?
   @Option(name: .long, help: help("limits.logsPerSubject"))
   var limitsLogsPerSubject: String?
   @Option(name: .long, help: help("limits.cursorsPerSubject"))
@@ -174,6 +186,9 @@ struct ServerOptions: ParsableArguments {
       "join.voters": joinVoters, "join.promoteAfter": joinPromoteAfter,
       "shutdown.leave": shutdownLeave,
       "trace.otlp": traceOtlp, "trace.ratio": traceRatio, "trace.ca": traceCa,
+      "listen.kafka": listenKafka, "advertise.kafka": advertiseKafka, "kafka.tls": kafkaTls,
+      "kafka.partitions": kafkaPartitions, "kafka.offsetRetention": kafkaOffsetRetention,
+      "limits.kafkaConnections": limitsKafkaConnections,
     ]
   }
 

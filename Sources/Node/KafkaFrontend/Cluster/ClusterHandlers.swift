@@ -6,21 +6,22 @@ import LogAPI
 import LogGroup
 import LogOperations
 import Logging
-import NIOCore
 import Raft
 
 /// Answers Metadata and FindCoordinator, on any server.
 final class ClusterHandlers {
-  /// Maximum time that an answer waits for a leader.
-  private static let maxHold = TimeAmount.seconds(3)
   /// Maximum number of topics that one request creates. The client asks again for the others.
   private static let maxCreations = 16
   /// Answers about more topics are built on another thread.
   private static let maxInlineTopics = 8
 
   private let loop: KafkaLoop
+  private let waiters: LeaderWaiters
 
-  init(_ loop: KafkaLoop) { self.loop = loop }
+  init(_ loop: KafkaLoop) {
+    self.loop = loop
+    waiters = LeaderWaiters(loop)
+  }
 
   func add(to routes: inout KafkaRoutes) {
     routes.add(metadata)
@@ -105,18 +106,10 @@ final class ClusterHandlers {
     }
   }
 
-  /// Waits for a linearizable read, which only a live leader completes. Clients ask the moment they lose the leader; one that
-  /// is told the dead server, or none, backs off for much longer than the election takes.
-  /// - Parameter done: `isCurrent` says whether this server knows all topics that were created before the request.
   private func confirmLeader(
     for call: AnyKafkaCall, then done: @escaping (BrokerList, _ isCurrent: Bool) -> Void
   ) {
-    var pending: ((BrokerList, Bool) -> Void)? = done
-    var isCurrent = false
-    var timer: Scheduled<Void>?
-    func finish() {
-      timer.take()?.cancel()
-      guard let done = pending.take(), !call.isOver else { return }
+    waiters.hold(call) { [self] isCurrent in
       let brokers = brokers(for: call)
       // Clients try another server then. An empty list would leave some without any.
       guard !brokers.brokers.isEmpty else {
@@ -129,20 +122,6 @@ final class ClusterHandlers {
           metadata: ["leader": "\(leader.name)"])
       }
       done(brokers, isCurrent)
-    }
-    guard !loop.service.isDraining else { return finish() }
-    timer = loop.eventLoop.assumeIsolated().scheduleTask(in: Self.maxHold, finish)
-    (call.onDrain, call.onCancel) = (finish, finish)
-    loop.service.catchUp { [self] refusal in
-      isCurrent = refusal == nil
-      guard pending != nil, isCurrent, loop.levelRefusal == nil, brokers(for: call).leader == nil
-      else { return finish() }
-      // A leader that has just started is about to store its address.
-      call.run { [runner = loop.core.runner] in
-        await runner.wait(within: Self.maxHold) { $0.leaderEntry?.kafkaAddress.isEmpty == false }
-      } then: {
-        finish()
-      }
     }
   }
 

@@ -13,7 +13,7 @@ struct Dev: AsyncParsableCommand {
       Settings in the environment, such as DISTLOG_STORAGE_SEGMENT_BYTES, apply to all servers, except those for addresses, \
       certificates and access.
 
-      Each server has three ports: for gRPC, for HTTP (100 higher), and for health and metrics (200 higher). The servers also \
+      Each server has four ports: for gRPC, for HTTP (100 higher), for health and metrics (200 higher), and for Kafka. The servers also \
       accept the tokens of `distlog-client token mint --dev`. A link opens the page /ui with a token that can read everything.
 
       When all servers are ready, prints `ready nodes=... rpc=... http=... health=...` as the last line. Exits 0 after Ctrl-C, \
@@ -25,7 +25,13 @@ struct Dev: AsyncParsableCommand {
   @Option(help: "The folder for data, certificates and logs.")
   var data = "distlog-dev"
   @Option(help: "gRPC port of the first server; the others use the ports after it.")
-  var port = 8401
+  var port = Self.usualPort
+  @Option(
+    help:
+      "Kafka port of the first server (default: 9092; free ports if it is taken, or with --port).")
+  var kafkaPort: Int?
+
+  private static let usualPort = 8401
 
   func validate() throws {
     guard (1...7).contains(nodes ?? 1) else {
@@ -34,14 +40,23 @@ struct Dev: AsyncParsableCommand {
     guard (1...65_000).contains(port) else {
       throw ValidationError("--port must be 1 to 65000, not \(port)")
     }
+    guard (1...65_000).contains(kafkaPort ?? 1) else {
+      throw ValidationError("--kafka-port must be 1 to 65000, not \(kafkaPort ?? 0)")
+    }
   }
 
   func run() async throws {
     let signals = Exit.orLeave { try Signals() }
+    let folder = Exit.orLeave { try DevFolder(data, nodes: nodes) }
+    let kafkaPorts =
+      if let kafkaPort { folder.nodes.indices.map { kafkaPort + $0 } } else {
+        await DevKafkaPorts.free(
+          folder.nodes.count, from: port == Self.usualPort ? DevKafkaPorts.usual : nil)
+      }
     let cluster = Exit.orLeave { () throws(any Error) in
-      let folder = try DevFolder(data, nodes: nodes)
       try folder.provide()
-      return DevCluster(folder, port: port, viewerToken: try folder.viewerToken())
+      return DevCluster(
+        folder, port: port, kafkaPorts: kafkaPorts, viewerToken: try folder.viewerToken())
     }
     let status = await cluster.run(signals)
     guard status == 0 else { throw ExitCode(status) }

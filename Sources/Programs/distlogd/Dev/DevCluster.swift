@@ -16,13 +16,13 @@ final class DevCluster {
 
   private static let restartSeconds = 5.0
 
-  init(_ folder: DevFolder, port: Int, viewerToken: String) {
+  init(_ folder: DevFolder, port: Int, kafkaPorts: [Int], viewerToken: String) {
     self.viewerToken = viewerToken
     self.folder = folder
     let ports = folder.nodes.indices.map { port + $0 }
     let seeds = ports.map(DevServer.address)
-    servers = zip(folder.nodes, ports).map { name, port in
-      DevServer(name, in: folder, port: port, seeds: seeds)
+    servers = folder.nodes.enumerated().map { index, name in
+      DevServer(name, in: folder, port: ports[index], kafkaPort: kafkaPorts[index], seeds: seeds)
     }
     program = Self.ownPath
     (events, eventSink) = AsyncStream.makeStream()
@@ -90,7 +90,8 @@ final class DevCluster {
     guard wasReady else {
       note("\(server.name) did not start: it exited \(how). Last lines of \(server.log):")
       // The server's error message recommends one of its flags --listen*. `dev` has --port, which sets all addresses.
-      note(server.lastLines.replacing(/with --listen(-[a-z]+)?/, with: "with --port"))
+      let lines = server.lastLines.replacing("with --listen-kafka", with: "with --kafka-port")
+      note(lines.replacing(/with --listen(-[a-z]+)?/, with: "with --port"))
       // If all servers have been ready before, the cause may be temporary: try again, and keep the others running.
       guard !isReady else { return startLater(server) }
       self.status = bySignal || status == 0 ? 70 : status
@@ -155,6 +156,7 @@ final class DevCluster {
         kill -9 \(servers[0].id)      # meanwhile; the server restarts after 5 s
         distlog-client cluster verify
         \(curl)
+        kcat -F \(DevFolder.quoted(folder.file("kcat.conf"))) -b \(list(\.kafka)) -C -t default -o -3 -e
 
       Watch it in a browser, which first warns that it does not know this cluster's CA:
 

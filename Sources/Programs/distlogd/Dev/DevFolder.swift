@@ -94,6 +94,17 @@ final class DevFolder {
     """
   }
 
+  /// The same for `kcat -F`.
+  private var kcatConfiguration: String {
+    """
+    security.protocol=ssl
+    ssl.ca.location=\(certificate("ca"))
+    ssl.certificate.location=\(certificate("root"))
+    ssl.key.location=\(key("root"))
+
+    """
+  }
+
   /// Quotes text as a single shell word.
   static func quoted(_ text: String) -> String {
     let isSafe = text.utf8.allSatisfy { byte in
@@ -103,7 +114,7 @@ final class DevFolder {
   }
 
   /// Creates the access rules and the key for access tokens if missing, and each certificate that is missing, expires
-  /// soon or is from another CA. Writes the configuration file for curl.
+  /// soon or is from another CA. Writes the configuration files for curl and kcat.
   func provide() throws {
     try FileManager.default.createDirectory(
       atPath: file("certs"), withIntermediateDirectories: true,
@@ -117,6 +128,7 @@ final class DevFolder {
     }
     try provideTokenKey()
     try replace(file("curl.conf"), with: curlConfiguration, mode: 0o600)
+    try replace(file("kcat.conf"), with: kcatConfiguration, mode: 0o600)
     if !FileManager.default.fileExists(atPath: file("policy.csv")) {
       try replace(file("policy.csv"), with: Self.policy, mode: 0o644)
     }

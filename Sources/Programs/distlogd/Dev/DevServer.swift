@@ -15,8 +15,8 @@ final class DevServer {
 
   let name: String
   let log: String
-  /// Addresses for gRPC, for HTTP, and for health probes and Prometheus.
-  let rpc, http, health: String
+  /// Addresses for gRPC, for HTTP, for health probes and Prometheus, and for Kafka.
+  let rpc, http, health, kafka: String
   /// Whether the current process has reported that it is ready.
   var isReady = false
   private let arguments: [String]
@@ -25,7 +25,7 @@ final class DevServer {
 
   /// The environment without the settings that `dev` makes itself, such as addresses and certificates.
   private static let environment = ProcessInfo.processInfo.environment.filter { variable in
-    !["CONFIG", "LISTEN_", "ADVERTISE_", "JOIN_", "TLS_", "HTTP_", "AUTH_"].contains {
+    !["CONFIG", "LISTEN_", "ADVERTISE_", "JOIN_", "TLS_", "HTTP_", "AUTH_", "KAFKA_TLS"].contains {
       variable.key.hasPrefix("DISTLOG_\($0)")
     }
   }
@@ -33,12 +33,13 @@ final class DevServer {
   /// - Parameters:
   ///   - port: the port for gRPC. HTTP is on the port + 100, health on the port + 200.
   ///   - seeds: the gRPC addresses of all servers.
-  init(_ name: String, in folder: DevFolder, port: Int, seeds: [String]) {
+  init(_ name: String, in folder: DevFolder, port: Int, kafkaPort: Int, seeds: [String]) {
     self.name = name
     log = folder.file("\(name).log")
     rpc = Self.address(port)
     http = Self.address(port + 100)
     health = Self.address(port + 200)
+    kafka = Self.address(kafkaPort)
     let joining =
       seeds.count == 1
       ? [] : ["--expect", "\(seeds.count)", "--join", seeds.joined(separator: ",")]
@@ -49,7 +50,7 @@ final class DevServer {
         "--tls-key", folder.key(name), "--tls-ca", folder.certificate("ca"), "--tls-peer-names",
         "node*", "--tls-client-auth", "optional", "--auth-jwt-jwks", folder.tokenKeySet,
         "--auth-jwt-issuer", DevFolder.tokenIssuer, "--auth-jwt-audience", DevFolder.tokenAudience,
-        "--acl-policy", folder.file("policy.csv"), "--log-format", "text",
+        "--acl-policy", folder.file("policy.csv"), "--log-format", "text", "--listen-kafka", kafka,
       ] + joining
   }
 

@@ -1,0 +1,12 @@
+package import GroupRunner
+
+/// The settings of the port for Kafka's clients.
+package struct KafkaSettings: Sendable {
+  package var listen: PeerAddress
+  /// Its port is 0 if any free port may be used.
+  package var advertised: PeerAddress
+  package var usesTLS: Bool
+  package var connections: Int
+  /// For topics that are created without a partition count.
+  package var partitions: Int
+}
