@@ -43,11 +43,10 @@ def strict(schema):
     return schema
 
 
-@check
-def all_objects_fit_their_schemas():
+def validate(manifests):
     schemas = yaml.safe_load(pathlib.Path(__file__).with_name("schemas.yaml").read_text())
     built_in = []
-    for found in objects():
+    for found in manifests:
         if schema := schemas.get(f"{found['apiVersion']} {found['kind']}"):
             jsonschema.validate(found["spec"], strict(schema))
         else:
@@ -59,6 +58,11 @@ def all_objects_fit_their_schemas():
     output = result.stdout + result.stderr
     true(result.returncode == 0 and "WARN" not in output, output)
     equal(output.count("passed for resource"), len(built_in), "validated objects")
+
+
+@check
+def all_objects_fit_their_schemas():
+    validate(objects())
 
 
 @check
@@ -78,6 +82,8 @@ def the_objects_refer_to_each_other():
     equal(named("ServiceMonitor")["spec"]["selector"]["matchLabels"], peers["metadata"]["labels"], "selector")
     version = re.search(r'current = "(.*)"', (REPOSITORY / "Sources/Core/LogAPI/ProjectVersion.swift").read_text())[1]
     equal(container["image"].rpartition(":")[2], version, "version of the image")
+    chart = yaml.safe_load((REPOSITORY / "deploy/helm/Chart.yaml").read_text())
+    equal((chart["version"], chart["appVersion"]), (version, version), "versions of the chart")
     for name in ("distlog-admin", "distlog-maintenance"):
         equal(named("Pod", name)["spec"]["containers"][0]["image"], container["image"], "image")
 

@@ -1,6 +1,7 @@
 """Runs the StatefulSet of deploy/kubernetes without Kubernetes. Needs root.
 
     pods.py [IMAGE]      the folder with the image's files; default: dist/image
+    pods.py --helm ...   that of the Helm chart, with the names that it asks of cert-manager, and clients of all ports
 
 Each pod has a network namespace, the image as its read-only root, and the user, volumes, environment, command and probes of
 the manifests. A file /etc/hosts takes the place of the cluster's DNS. The Secret is made as docs/deployment.md says.
@@ -19,11 +20,19 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
+import chart
 import checks
+import manifests
 import network
 import servers
 from checks import equal, true, within
-from manifests import named
+
+RENDERED = chart.render(chart.CERT_MANAGER) if "--helm" in sys.argv else None
+
+
+def named(kind, name="distlog"):
+    return RENDERED[kind, name] if RENDERED else manifests.named(kind, name)
+
 
 NAMESPACE = "distlog"
 SET = named("StatefulSet")["spec"]
@@ -114,6 +123,10 @@ class Site:
         subprocess.run(["mount", "--bind", self.hosts, "/etc/hosts"], check=True)  # for the client, in our own namespace
         page = (servers.REPOSITORY / "docs/deployment.md").read_text().replace("\\\n", "")
         for line in re.findall(r"^(?:distlogd init|distlog-client cert create distlog-server) .*", page, re.MULTILINE):
+            if RENDERED and "cert create" in line:
+                wanted = named("Certificate")["spec"]
+                line = shlex.join(["distlog-client", "cert", "create", wanted["commonName"], "--ca", "pki/certs/ca.pem",
+                                   *(f"--host={name}" for name in wanted["dnsNames"])])
             subprocess.run(line, shell=True, cwd=self.path, env=self.programs, check=True, stdout=subprocess.DEVNULL)
         for volume in POD["volumes"]:
             if "configMap" in volume:
@@ -146,10 +159,27 @@ class Site:
         equal(result.returncode, 0, f"exit code of {words}: {result.stderr}")
         return result.stdout
 
+    def check_other_ports(self):
+        """Writes a record with kcat, and reads all with kcat and curl."""
+        def output(*words, text=""):
+            result = subprocess.run(words, cwd=self.path / "pki/certs", input=text, capture_output=True, text=True, timeout=60)
+            equal(result.returncode, 0, f"exit code of {words[0]}: {result.stderr}")
+            return result.stdout
+        address = {port["name"]: f"distlog.{NAMESPACE}.svc:{port['port']}" for port in named("Service")["spec"]["ports"]}
+        kcat = ["kcat", "-b", address["kafka"], "-t", "default", "-Xsecurity.protocol=ssl", "-Xssl.ca.location=ca.pem",
+                "-Xssl.certificate.location=root.pem", "-Xssl.key.location=root-key.pem"]
+        self.records.append(f"kafka-{len(self.records)}")
+        output(*kcat, "-P", "-Xenable.idempotence=true", text=self.records[-1] + "\n")
+        equal(output(*kcat, "-C", "-e").split(), self.records, "records from the Kafka port")
+        curl = ["curl", "-fsS", "--noproxy", "*", "--cacert", "ca.pem", "--cert", "root.pem", "--key", "root-key.pem"]
+        within(20, lambda: self.records[-1] in output(*curl, f"https://{address['https']}/v1/stream/default"), "read over HTTP")
+
     def check_all_is_well(self):
         within(20, lambda: all(pod.passes("readinessProbe") for pod in self.pods), "all pods are ready")
         self.records.append(str(len(self.records)))
         self.run("produce", self.records[-1])
+        if RENDERED:
+            self.check_other_ports()
         equal(self.run("consume").split(), self.records, "records")
         self.run("cluster", "health", "--wait")
         true(f"the same on {len(self.pods)} servers" in self.run("cluster", "verify"), "all pods have the records")
@@ -221,7 +251,8 @@ def main():
     if os.geteuid() != 0 or not network.inside_own_network():
         return "this test needs root and network namespaces"
     os.umask(0o022)
-    image = pathlib.Path(sys.argv[1]).resolve() if sys.argv[1:] else servers.REPOSITORY / "dist" / "image"
+    folders = [word for word in sys.argv[1:] if word != "--helm"]
+    image = pathlib.Path(folders[0]).resolve() if folders else servers.REPOSITORY / "dist" / "image"
     with servers.Workspace() as workspace:
         site = Site(workspace, image)
         code = check.run(site)

@@ -14,7 +14,7 @@ monitoring.coreos.com/v1 ServiceMonitor:
           interval: &duration {type: string, pattern: '^([0-9]+(ms|s|m|h|d))+$'}
           relabelings:
             items:
-              properties: {sourceLabels: {items: *text}, targetLabel: *text}
+              properties: {sourceLabels: {items: *text}, targetLabel: *text, replacement: *text}
 monitoring.coreos.com/v1 PrometheusRule:
   properties:
     groups:
@@ -26,6 +26,16 @@ monitoring.coreos.com/v1 PrometheusRule:
             items:
               required: [expr]
               properties: {alert: *text, record: *text, expr: *text, for: *duration, labels: *texts, annotations: *texts}
+cert-manager.io/v1 Certificate:
+  required: [secretName, issuerRef]
+  properties:
+    secretName: *text
+    issuerRef: {required: [name], properties: {name: *text, kind: *text, group: *text}}
+    commonName: {type: string, maxLength: 64}
+    dnsNames: {items: *text}
+    usages: {items: {enum: [digital signature, server auth, client auth]}}
+    privateKey:
+      properties: {algorithm: {enum: [RSA, ECDSA, Ed25519]}, size: {type: integer}, rotationPolicy: {enum: [Never, Always]}}
 gateway.networking.k8s.io/v1 TLSRoute:
   required: [hostnames, rules]
   properties:

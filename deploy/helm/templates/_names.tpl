@@ -1,0 +1,38 @@
+{{/* A StatefulSet's name has at most 52 characters. */}}
+{{- define "distlog.name" -}}
+{{ ternary .Release.Name (printf "%s-distlog" .Release.Name) (contains "distlog" .Release.Name) | trunc 52 | trimSuffix "-" }}
+{{- end }}
+
+{{/* The domain below which each pod has its name. */}}
+{{- define "distlog.peers" -}}
+{{ include "distlog.name" . }}-peers.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{- define "distlog.secret" -}}
+{{ .Values.tls.secretName | default (printf "%s-tls" (include "distlog.name" .)) | quote }}
+{{- end }}
+
+{{- define "distlog.selector" -}}
+app.kubernetes.io/name: distlog
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* Ends with the labels, so that a template can add some. */}}
+{{- define "distlog.metadata" -}}
+namespace: {{ .Release.Namespace | quote }}
+labels:
+  {{- include "distlog.selector" . | nindent 2 }}
+  app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+  app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end }}
+
+{{/* The open ports for clients, as a Service lists them. The HTTP port is named https, because proxies go by the name. */}}
+{{- define "distlog.clientPorts" -}}
+- {name: rpc, port: {{ .Values.rpc.port }}, targetPort: rpc}
+{{- if .Values.http.enabled }}
+- {name: https, port: {{ .Values.http.port }}, targetPort: http}
+{{- end }}
+{{- if .Values.kafka.enabled }}
+- {name: kafka, port: {{ .Values.kafka.port }}, targetPort: kafka}
+{{- end }}
+{{- end }}

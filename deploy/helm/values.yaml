@@ -1,0 +1,100 @@
+image:
+  # Replace it with the image that you have built from deploy/Dockerfile.
+  repository: registry.example/distlog
+  # Default: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of Secrets.
+  pullSecrets: []
+
+# At least 3. Before you lower it, remove the servers with `distlog-client cluster remove`.
+replicas: 3
+# The first three pods form a cluster if all of them are empty. Turn this off once it runs, at the latest when you add
+# replicas: then no loss of volumes leads to a new, empty cluster.
+bootstrap: true
+
+tls:
+  # The Secret with tls.crt, tls.key and ca.crt. Default: <name>-tls. It must exist, unless cert-manager fills it.
+  secretName: ""
+  certManager:
+    # Such as {name: distlog-ca, kind: Issuer}. The issuer must supply ca.crt, and serve distlog only: whoever gets
+    # a certificate from it can choose a subject.
+    issuerRef: {}
+    # Besides the names of the Services, the pods and the advertised hosts.
+    extraDnsNames: []
+clusterDomain: cluster.local
+
+# `advertise` is the host:port at which clients reach one server. $(POD) stands for the pod's name, as in
+# $(POD).example.com:9092. Default: the pod's name in the cluster's DNS.
+rpc:
+  port: 8400
+  # The servers reach each other at this address, too.
+  advertise: ""
+kafka:
+  enabled: true
+  port: 9092
+  advertise: ""
+http:
+  enabled: true
+  port: 8080
+health:
+  port: 8081
+
+# The Service that leads to any ready server.
+service:
+  type: ClusterIP
+  annotations: {}
+# One Service for each pod, for clients outside Kubernetes. $(POD) also works in the annotations.
+podServices:
+  enabled: false
+  type: LoadBalancer
+  annotations: {}
+
+# Keys of distlogd.yaml. A change restarts the pods, one at a time.
+settings:
+  node.eventLoops: 1
+  shutdown.drain: 20s
+# Longer than shutdown.drain.
+terminationGracePeriodSeconds: 40
+
+# Changes take effect without a restart. The subject is the common name of a client's certificate.
+policy: |
+  p, root, *, produce
+  p, root, *, consume
+  p, root, *, describe
+  p, root, *, create
+  p, root, *, configure
+  p, root, *, truncate
+  p, root, *, delete
+  p, root, *, cursor
+  p, root, *, group
+  p, root, *, cluster.read
+  p, root, *, cluster.admin
+  p, root, *, backup
+  p, root, *, metrics
+# More files for /etc/distlog/config, by name: a JWK set, or revocation lists.
+files: {}
+
+storage:
+  size: 20Gi
+  # Default: the cluster's default class.
+  className: ""
+# No limit on CPU: a throttled leader misses its heartbeats.
+resources:
+  requests: {cpu: "1", memory: 1Gi}
+  limits: {memory: 1Gi}
+
+# Two servers on one machine would fail together. Turn this off to try distlog on a single machine.
+oneServerPerNode: true
+nodeSelector: {}
+tolerations: []
+podAnnotations: {}
+
+networkPolicy:
+  enabled: true
+  # The health port serves metrics without access control, so only this namespace may reach it.
+  monitoringNamespace: monitoring
+# Needs the Prometheus Operator.
+serviceMonitor:
+  enabled: false
+  labels: {}
