@@ -115,17 +115,17 @@ struct AppendQueue {
     queued.insert(write, at: 0)
   }
 
-  /// Removes and returns the queued requests that came from other servers.
+  /// Removes and returns the queued requests that may not be forwarded.
   mutating func takeFromOthers() -> [AppendBatch] {
     var taken: [AppendBatch] = []
     for place in queued.indices {
-      for batch in queued[place].batches where batch.isFromOtherServer {
+      for batch in queued[place].batches where !batch.mayBeForwarded {
         taken.append(batch)
         held -= batch.cost
         queued[place].cost -= batch.cost
         queued[place].requests -= batch.count
       }
-      queued[place].batches.removeAll(where: \.isFromOtherServer)
+      queued[place].batches.removeAll { !$0.mayBeForwarded }
     }
     queued.removeAll(where: \.batches.isEmpty)
     return taken

@@ -10,7 +10,7 @@ import Raft
 /// single record is still fast to verify. The requests are all for the default log, or all for named logs. Only an atomic
 /// append, which has an entry of its own, can be for both.
 struct EntryBuilder {
-  private static let maxBytes = 256 << 10
+  static let maxBytes = 256 << 10
 
   /// What the next request must have to join the open entry.
   private struct Open: Equatable {
@@ -46,7 +46,7 @@ struct EntryBuilder {
   /// The append time of this batch's entries, in nanoseconds since 1970. Never earlier than that of previous entries.
   let logTime: UInt64
   /// The cluster time, by which logs expire; 0 if it is unknown. `logTime` is later if a clock was wrong.
-  private let clock: UInt64
+  let clock: UInt64
   /// The finished entries.
   private(set) var entries: [PendingEntry] = []
   /// Whether a client, given by its subject, creates a log by appending to it.
@@ -147,8 +147,8 @@ struct EntryBuilder {
         write.change(of: name, endingAt: offset, in: logs, hasRecords: records.count > 0), to: logs,
         by: subject)
     } catch {
-      // Clients do not repeat a refused request. A commit proves that this server still leads, and so knows the current state.
-      if entries.isEmpty, open == nil { append(LogChanges()) }
+      // Clients do not repeat a refused request.
+      ensureEntry()
       return .refused(.log(error))
     }
     let (next, isPlain) = (
@@ -272,21 +272,33 @@ struct EntryBuilder {
     }
     var targets = requests.map { target($0.log, for: subject) }
     if let failure = prepare(&targets, for: requests, by: subject) { return failure }
-    end()
-    begin(Open(isNamed: true, stamp: nil, log: 0))
-    for request in requests where request.log == nil { _ = append(request.records, to: 0) }
-    let body = changes.serialized()
-    batch.append(control: body)
-    for (request, target) in zip(requests, targets) where target.log != 0 {
-      _ = append(request.records, to: target.log)
-    }
-    // Only now, so that it counts for the size of no log.
-    control = body
-    end()
+    append(zip(targets, requests).map { ($0.log, $1.records) }, with: changes)
     return nil
   }
 
+  /// Appends validated records and the changes that belong to them as one entry.
+  mutating func append(_ runs: [(log: UInt64, records: BatchRecords)], with changes: LogChanges) {
+    end()
+    begin(Open(isNamed: true, stamp: nil, log: 0))
+    for run in runs where run.log == 0 { _ = append(run.records, to: 0) }
+    let body = changes.serialized()
+    if !body.isEmpty { batch.append(control: body) }
+    for run in runs where run.log != 0 { _ = append(run.records, to: run.log) }
+    // Only now, so that it counts for the size of no log.
+    control = body
+    end()
+  }
+
   // MARK: Validation
+
+  /// Makes the answers wait for a commit. It proves that this server still leads, and so knows the current state.
+  mutating func ensureEntry() { if entries.isEmpty, open == nil { append(LogChanges()) } }
+
+  /// A log's id and end offset, and why it takes no records; nil if it does not exist. `name` is nil for the default log.
+  mutating func existingLog(_ name: String?) -> (id: UInt64, end: UInt64, refusal: LogRefusal?)? {
+    guard let name else { return (0, tail.nextOffset, defaultRefusal) }
+    return unexpired(name).map { ($0.id, nextOffset(of: $0.id), $0.settings.appendRefusal(name)) }
+  }
 
   /// The log that a request is for.
   private struct Target {

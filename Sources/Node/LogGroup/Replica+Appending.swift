@@ -12,9 +12,9 @@ extension Replica {
     let held = appends.held + forwarder.held
     if appends.isClosed {
       refuse(batch, .draining)
-    } else if batch.isFromOtherServer, !core.canPropose {
+    } else if !batch.mayBeForwarded, !core.canPropose {
       refuse(batch, .noLeader)
-    } else if held > 0, held + batch.cost > settings.maxUncommittedBytes {
+    } else if held > 0, held + batch.cost > settings.maxUncommittedBytes, !batch.isSequenced {
       refuse(batch, .overloaded(limit: settings.maxUncommittedBytes))
     } else {
       appends.add(batch, maxBytes: space.window / 2, at: self.now)
@@ -24,7 +24,11 @@ extension Replica {
 
   /// Rejects requests that were not written. The answer waits until earlier requests of the same calls are answered.
   func refuse(_ batch: AppendBatch, _ failure: LogFailure) {
-    batch.refuse(failure)
+    if batch.isSequenced, core.mutant != .refusesRememberedRepeat {
+      batch.refuse(failure, butRepeatsIn: states)
+    } else {
+      batch.refuse(failure)
+    }
     guard !batch.isOrdered || !appends.addRefused(batch, hasForwarded: !forwarder.isEmpty, at: now)
     else { return }
     effects.append(.answer(batch, term: 0))
@@ -94,11 +98,23 @@ extension Replica {
   @inline(never)
   private func build(_ batches: [AppendBatch], in frames: FrameBatch) -> [PendingEntry] {
     var builder = entryBuilder(frames)
+    var sequenced: SequenceWriter?
     for batch in batches {
       batch.writtenAt = now.nanoseconds
       batch.wasForwarded = false
-      builder.place(batch)
+      if batch.isSequenced {
+        if sequenced == nil {
+          let table =
+            core.mutant == .sequencesJudgedByApplied ? applied.sequences : latest.sequences
+          sequenced = SequenceWriter(table, settings.sequenceLimits)
+        }
+        sequenced?.place(batch, in: &builder)
+      } else {
+        sequenced?.flush(to: &builder)
+        builder.place(batch)
+      }
     }
+    sequenced?.flush(to: &builder)
     builder.end()
     return builder.entries
   }

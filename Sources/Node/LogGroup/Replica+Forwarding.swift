@@ -44,7 +44,7 @@ extension Replica {
 
   func failForwarded() { for write in forwarder.abandon() { answer(write) } }
 
-  /// Rejects the queued requests of other servers when this one does not lead. They pass them on to the next leader.
+  /// Rejects the queued requests of other servers and of Kafka's clients when this one does not lead. They find the next leader.
   func refuseFromOthers() {
     for batch in appends.takeFromOthers() { refuse(batch, .noLeader) }
   }

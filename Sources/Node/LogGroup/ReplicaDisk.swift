@@ -122,7 +122,9 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
       }
       // The follower may have the only copy of what this server lacks, so it must keep its log until it has packs.
       if let liveness, lacksRecords(liveness) { state.isPacked = true }
-      if mutant == .snapshotWithoutProducers { state.damage(by: mutant, latest: state) }
+      if mutant == .snapshotWithoutProducers || mutant == .snapshotWithoutSequences {
+        state.damage(by: mutant, latest: state)
+      }
       return StateSnapshot(session: session, position: state.position, bytes: state.serialized())
     }
   }

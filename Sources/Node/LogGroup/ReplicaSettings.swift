@@ -40,6 +40,7 @@ package struct ReplicaSettings: Sendable {
   /// Whether a client, given by its subject, creates a log by appending to it; nil: none does.
   package var mayCreate: (@Sendable (_ subject: String, _ log: String) -> Bool)?
   package var subjectLimits = SubjectLimits()
+  package var sequenceLimits = SequenceLimits()
   /// The wall clock that this server reports to the other voters, in nanoseconds since 1970; nil: `log.clock`. A
   /// server that has been the only voter since its start uses `log.clock` instead, which does not jump ahead with
   /// the wall clock.

@@ -53,7 +53,10 @@ package final class LogServiceCore: Sendable {
     self.cluster = cluster
     self.coldReads = ReaderThread(coldReads)
     self.scans = FilteredScan(runner.log, on: ReaderThread(scans))
-    validator = RequestValidator(limits: limits, clock: clock)
+    validator = RequestValidator(limits: limits, clock: clock) {
+      // The data folder has the level before its entry is applied, also right after a start.
+      max(runner.log.engine.featureLevel, runner.logs.featureLevel)
+    }
   }
 
   package var commands: LogCommands { LogCommands(core: self) }

@@ -83,6 +83,8 @@ struct Dump: ParsableCommand {
     }
     if !record.key.isEmpty { object.set("key", Data(record.key).base64EncodedString()) }
     object.set("value", Data(record.value).base64EncodedString())
+    if record.hasEmptyKey { object.set("hasEmptyKey", true) }
+    if record.hasNullValue { object.set("hasNullValue", true) }
     if !record.headers.isEmpty {
       object.set(
         "headers",
@@ -90,6 +92,7 @@ struct Dump: ParsableCommand {
           var one = JSONObject()
           one.set("name", header.name)
           one.set("value", Data(header.value).base64EncodedString())
+          if header.hasNullValue { one.set("hasNullValue", true) }
           return one
         })
     }

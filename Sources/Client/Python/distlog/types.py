@@ -35,9 +35,21 @@ _StatusDetails = message("google.rpc.Status")
 _ErrorInfo = message("google.rpc.ErrorInfo")
 
 
+class _Null(bytes):
+    def __reduce__(self) -> str:
+        return "NULL"
+
+
+NULL: bytes = _Null()
+"""The value of a header that is null for Kafka's clients. It equals b"", so test for it with `is`."""
+
+
 @dataclass(slots=True)
 class Record:
-    """A record of a log. `offset` and `timestamp` (nanoseconds since 1970) are set by the server, `log` by a read."""
+    """A record of a log. `offset` and `timestamp` (nanoseconds since 1970) are set by the server, `log` by a read.
+
+    Kafka's clients take an empty key for null unless `has_empty_key`, and an empty value only with `has_null_value`.
+    """
 
     value: bytes
     key: bytes = b""
@@ -45,6 +57,8 @@ class Record:
     timestamp: int = 0
     offset: int = -1
     log: str = field(default="", compare=False)
+    has_empty_key: bool = field(default=False, repr=False)
+    has_null_value: bool = field(default=False, repr=False)
 
     def span(self, group: str = "") -> AbstractContextManager[object]:
         """For `with`: the OpenTelemetry span `process`, which continues the trace of the record's producer."""
@@ -164,9 +178,14 @@ def acknowledgement_of(response: Any) -> Acknowledgement:
     return result
 
 
+def headers_of(message: Any) -> list[tuple[str, bytes]]:
+    headers = message.headers
+    return [(header.name, NULL if header.has_null_value else header.value) for header in headers] if headers else []
+
+
 def record_of(message: Any, log: str = "") -> Record:
-    return Record(message.value, message.key, [(header.name, header.value) for header in message.headers],
-                  message.timestamp_unix_nano, message.offset, log)
+    return Record(message.value, message.key, headers_of(message), message.timestamp_unix_nano, message.offset, log,
+                  message.has_empty_key, message.has_null_value)
 
 
 def message_of(record: Record | str | bytes) -> Any:
@@ -177,7 +196,8 @@ def message_of(record: Record | str | bytes) -> Any:
         raise TypeError(f"a record is a distlog.Record, str or bytes, not {type(record).__name__}")
     headers = record.headers.items() if isinstance(record.headers, Mapping) else record.headers
     return _Record(value=bytes_of(record.value), key=bytes_of(record.key), timestamp_unix_nano=record.timestamp,
-                   headers=[{"name": name, "value": bytes_of(value)} for name, value in headers])
+                   headers=[{"name": name, "value": bytes_of(value), "has_null_value": value is NULL} for name, value in headers],
+                   has_empty_key=record.has_empty_key, has_null_value=record.has_null_value or record.value is NULL)
 
 
 def bytes_of(value: str | bytes) -> bytes:

@@ -42,9 +42,12 @@ enum RecordLines {
   }
 
   private static func record(_ line: JSONPart, maxHeaders: Int) throws(OperationError) -> Record {
-    let members = try line.members("value", "key", "headers", "time", "encoding", "offset")
+    let members = try line.members(
+      "value", "key", "headers", "time", "encoding", "offset", "hasEmptyKey", "hasNullValue")
     var record = Record()
     record.value = try value(in: members, of: line)
+    record.hasEmptyKey = try isSet(members["hasEmptyKey"])
+    record.hasNullValue = try isSet(members["hasNullValue"])
     if let key = members["key"]?.unlessNull { record.key = try bytes(key) }
     if let list = members["headers"]?.unlessNull {
       record.headers = try headers(list, limit: maxHeaders)
@@ -73,10 +76,16 @@ enum RecordLines {
       }
     }
     return try list.elements(limit: limit).map { element throws(OperationError) in
-      let members = try element.members("name", "value", "encoding")
+      let members = try element.members("name", "value", "encoding", "hasNullValue")
       guard let name = members["name"] else { throw element.wrong("has no \"name\"") }
-      return try header(name.string(), value(in: members, of: element))
+      var found = try header(name.string(), value(in: members, of: element))
+      found.hasNullValue = try isSet(members["hasNullValue"])
+      return found
     }
+  }
+
+  private static func isSet(_ flag: JSONPart?) throws(OperationError) -> Bool {
+    try flag?.unlessNull?.bool() ?? false
   }
 
   /// A key or the value of a header: by itself, or in an object with its encoding.
@@ -87,6 +96,7 @@ enum RecordLines {
   private static func value(in members: [String: JSONPart], of object: JSONPart)
     throws(OperationError) -> [UInt8]
   {
+    if members["value"]?.unlessNull == nil, try isSet(members["hasNullValue"]) { return [] }
     guard let value = members["value"] else { throw object.wrong("has no \"value\"") }
     switch try members["encoding"]?.unlessNull?.string() ?? (value.isString ? "text" : "json") {
     case "json": return Array(value.bytes)

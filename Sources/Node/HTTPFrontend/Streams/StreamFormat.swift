@@ -118,10 +118,13 @@ struct RecordText {
       Self.write(record.key, as: others, to: &line)
       line.append("},")
     }
+    if record.hasEmptyKey { line.append("\"hasEmptyKey\":true,") }
+    if record.hasNullValue { line.append("\"hasNullValue\":true,") }
     for (place, header) in record.headerViews.enumerated() {
       line.append(place == 0 ? "\"headers\":[{\"name\":" : "{\"name\":")
       Self.quote(header.name, to: &line)
       line.append(",")
+      if header.hasNullValue { line.append("\"hasNullValue\":true,") }
       Self.write(header.value, as: others, to: &line)
       line.append(place == record.headerCount - 1 ? "}]," : "},")
     }
@@ -151,16 +154,17 @@ struct RecordText {
     byte == 0x22 || byte == 0x5C || byte == 0x0A || byte == 0x0D || byte == 0x09
   }
 
-  /// - Parameter text: UTF-8 whose only control characters are tabs and line ends.
+  /// - Parameter text: UTF-8.
   private static func quote(_ text: UnsafeRawBufferPointer, to line: inout OutputBuffer) {
     line.append("\"")
-    copy(text, to: &line, where: isEscaped) {
+    copy(text, to: &line, where: { $0 < 0x20 || $0 == 0x22 || $0 == 0x5C }) {
       switch $0 {
       case 0x0A: #"\n"#
       case 0x0D: #"\r"#
       case 0x09: #"\t"#
       case 0x22: #"\""#
-      default: #"\\"#
+      case 0x5C: #"\\"#
+      default: ($0 < 0x10 ? #"\u000"# : #"\u00"#) + String($0, radix: 16)
       }
     }
     line.append("\"")

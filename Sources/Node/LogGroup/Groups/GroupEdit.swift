@@ -157,8 +157,9 @@ struct GroupEdit {
       ("attempts", "\(slot.attempts)"), ("error", suspect.error),
     ].map { Record.Header(name: "distlog-" + $0.0, value: Array($0.1.utf8)) }
     let kept = letter.record.headers.filter { old in !origin.contains { $0.name == old.name } }
-    letters.append(
-      Record(value: letter.record.value, key: letter.record.key, headers: kept + origin))
+    var copy = letter.record
+    (copy.headers, copy.timestamp, copy.crc32c) = (kept + origin, 0, 0)
+    letters.append(copy)
     group.deadLetters += 1
     slot.advance(to: slot.position + 1, pastRecord: true)
   }

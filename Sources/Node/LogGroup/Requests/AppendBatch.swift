@@ -114,6 +114,10 @@ package final class AppendBatch: @unchecked Sendable {
   package private(set) var isOrdered = false
   /// Whether another server has forwarded these requests for its clients. They are not forwarded again.
   package var isFromOtherServer = false
+  /// Whether the requests are record batches of Kafka's producers, for `SequenceWriter`. They create no logs. Their port limits
+  /// their memory by pausing, since a refusal would reorder them: `overloaded` means that the table of producers is full.
+  package var isSequenced = false
+  var mayBeForwarded: Bool { !isFromOtherServer && !isSequenced }
   /// When the requests arrived, and when they were passed to the disk or to the leader, in nanoseconds of the monotonic
   /// clock. 0: not yet.
   package var receivedAt: UInt64 = 0
@@ -274,6 +278,7 @@ package final class AppendBatch: @unchecked Sendable {
     used = 0
     recordCount = 0
     isOrdered = false
+    isSequenced = false
     receivedAt = 0
     writtenAt = 0
     traces = []

@@ -30,7 +30,7 @@ package final class Appender: @unchecked Sendable {
   /// Requests of pipelined calls received in this iteration of the event loop. They have a batch of their own,
   /// because their responses may have to wait for earlier ones of the same stream.
   private var streamBatch: AppendBatch?
-  /// Earlier batches of this turn, which took no more requests.
+  /// Earlier batches of this turn, which took no more requests, and those of Kafka's producers.
   private var fullBatches: [AppendBatch] = []
   private var spares: [AppendBatch] = []
   private var isTurnScheduled = false
@@ -136,7 +136,7 @@ package final class Appender: @unchecked Sendable {
     let batch = currentBatch(isStream: false)
     records.withViews { views in
       batch.begin()
-      for record in views { batch.add(RecordFields(record)) }
+      for record in views { batch.add(view: record) }
       batch.keep(
         bytes: 0, log: log, condition: AppendBatch.Condition(expectedOffset: expectedOffset),
         for: SingleAppend(subject, done))
@@ -169,7 +169,7 @@ package final class Appender: @unchecked Sendable {
         var record = RecordView()
         for value in values {
           record.value = UnsafeRawBufferPointer(rebasing: bytes[value])
-          batch.add(RecordFields(record))
+          batch.add(view: record)
         }
       }
       if let log {
@@ -186,6 +186,27 @@ package final class Appender: @unchecked Sendable {
     barrier.catchUp { [core] refusal in
       if isSupported { append() } else { done(.failure(refusal ?? core.needsStreamLevel)) }
     }
+  }
+
+  /// The batch for the records of Kafka's producers in this turn. The caller checks rights and records, and adds them at once.
+  package func sequencedBatch() -> AppendBatch {
+    if let last = fullBatches.last, last.isSequenced, !last.isFull { return last }
+    let batch = detachedSequencedBatch()
+    submit(batch)
+    return batch
+  }
+
+  /// A batch like `sequencedBatch` that another thread may fill, for `submit`.
+  package func detachedSequencedBatch() -> AppendBatch {
+    let batch = emptyBatch()
+    batch.isSequenced = true
+    return batch
+  }
+
+  /// Appends the requests of a detached batch after all earlier ones of Kafka's producers.
+  package func submit(_ batch: AppendBatch) {
+    fullBatches.append(batch)
+    endTurnSoon()
   }
 
   /// Reports that a log which expires when idle is read. Returns false if this server cannot.
@@ -255,9 +276,12 @@ package final class Appender: @unchecked Sendable {
     return nextBatch(isStream: isStream)
   }
 
+  private func emptyBatch() -> AppendBatch {
+    spares.popLast() ?? AppendBatch { [weak loop] in loop?.appender.takeBack($0, term: $1) }
+  }
+
   private func nextBatch(isStream: Bool) -> AppendBatch {
-    let next =
-      spares.popLast() ?? AppendBatch { [weak loop] in loop?.appender.takeBack($0, term: $1) }
+    let next = emptyBatch()
     if let full = isStream ? exchange(&streamBatch, with: next) : exchange(&batch, with: next) {
       fullBatches.append(full)
     }

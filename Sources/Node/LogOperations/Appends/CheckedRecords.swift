@@ -13,6 +13,8 @@ package struct CheckedRecords: Sendable {
     let timestamp: UInt64
     let type: UInt32
     let crc32c: UInt32
+    let hasEmptyKey: Bool
+    let hasNullValue: Bool
 
     func view(in bytes: UnsafeRawBufferPointer) -> RecordView {
       var view = RecordView()
@@ -23,6 +25,7 @@ package struct CheckedRecords: Sendable {
       view.timestamp = timestamp
       view.type = type
       view.crc32c = crc32c
+      (view.hasEmptyKey, view.hasNullValue) = (hasEmptyKey, hasNullValue)
       return view
     }
   }
@@ -40,11 +43,14 @@ package struct CheckedRecords: Sendable {
     // Headers are stored as the fields of a record that has nothing else.
     var headers = Record()
     headers.headers = record.headers
+    for (place, header) in record.headers.enumerated() where header.hasNullValue {
+      headers.headers[place].hasNullValue = header.value.isEmpty
+    }
     let entry = Entry(
       value: copy(record.value), key: copy(record.key),
       headers: copy(record.headers.isEmpty ? [] : headers.serialized()),
       headerCount: record.headers.count, timestamp: record.timestampUnixNano, type: record.type,
-      crc32c: record.crc32c)
+      crc32c: record.crc32c, hasEmptyKey: record.hasEmptyKey, hasNullValue: record.hasNullValue)
     if let refusal = bytes.withUnsafeBytes({ validator.refusal(of: entry.view(in: $0), at: nil) }) {
       throw refusal
     }

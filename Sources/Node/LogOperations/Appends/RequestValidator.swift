@@ -3,6 +3,7 @@ import CommitLog
 import LogAPI
 import LogGroup
 import LogState
+import Protobuf
 import Raft
 
 /// Validates the records of all protocols before they are appended: an entry cannot be refused once it is in the log.
@@ -10,11 +11,20 @@ package final class RequestValidator: Sendable {
   let limits: ServiceLimits
   /// Returns the current time in nanoseconds since 1970. Called only for records with a timestamp of their own.
   let clock: @Sendable () -> UInt64
+  /// Returns a level that all members support. Called only for records that tell null from empty.
+  private let featureLevel: @Sendable () -> UInt32
 
-  init(limits: ServiceLimits, clock: @escaping @Sendable () -> UInt64) {
+  init(
+    limits: ServiceLimits, clock: @escaping @Sendable () -> UInt64,
+    featureLevel: @escaping @Sendable () -> UInt32
+  ) {
+    self.featureLevel = featureLevel
     self.limits = limits
     self.clock = clock
   }
+
+  /// The latest timestamp that a record may have now, in nanoseconds since 1970.
+  package var latestTimestamp: UInt64 { clock() &+ limits.timestampAhead }
 
   /// Copies the records of a request into `batch`. If the request is invalid, copies nothing and returns the reason.
   ///
@@ -97,7 +107,7 @@ package final class RequestValidator: Sendable {
       batch.drop()
       return refusal
     }
-    batch.add(RecordFields(record))
+    batch.add(view: record)
     return nil
   }
 
@@ -146,6 +156,7 @@ package final class RequestValidator: Sendable {
       return .invalid(
         field("key"), "\(record.key.count) bytes, the limit is \(limits.keyBytes)")
     }
+    if record.hasEmptyKey || record.hasNullValue, let refusal = refusalOfNulls() { return refusal }
     var headerBytes = 0
     if record.headerCount > 0 {
       switch checkHeaders(of: record, field: field("headers")) {
@@ -171,6 +182,15 @@ package final class RequestValidator: Sendable {
     return nil
   }
 
+  /// Servers of version 1.0 cannot read a header with a flag, and drop the other flags from some responses.
+  @inline(never)
+  private func refusalOfNulls() -> OperationError? {
+    let level = featureLevel()
+    return level >= FeatureLevel.nulls
+      ? nil
+      : .featureLevel(need: FeatureLevel.nulls, have: level, for: "null values and empty keys")
+  }
+
   /// Checks a record's headers. Returns the total bytes of their names and values, or the reason if one is invalid.
   private func checkHeaders(of record: RecordView, field: @autoclosure () -> String) -> Result<
     Int, OperationError
@@ -188,6 +208,7 @@ package final class RequestValidator: Sendable {
             "\(field())[\(index)].name",
             "must have 1 to \(limits.headerNameBytes) printable ASCII characters"))
       }
+      if header.hasNullValue, let refusal = refusalOfNulls() { return .failure(refusal) }
       bytes += header.name.count + header.value.count
     }
     guard bytes <= limits.headerBytes else {
@@ -209,9 +230,29 @@ package final class RequestValidator: Sendable {
   }
 }
 
+extension AppendBatch {
+  @inline(__always)
+  func add(view record: RecordView) {
+    if record.hasEmptyKey || record.hasNullValue { return addWithFlags(record) }
+    add(RecordFields(record))
+  }
+
+  @inline(never)
+  private func addWithFlags(_ record: RecordView) {
+    var flags = LogAPI.Record()
+    flags.hasEmptyKey = record.hasEmptyKey && record.key.isEmpty
+    flags.hasNullValue = record.hasNullValue && record.value.isEmpty
+    (Array(record.headers) + flags.serialized()).withUnsafeBytes { headersAndFlags in
+      var fields = RecordFields(record)
+      fields.headers = headersAndFlags
+      add(fields)
+    }
+  }
+}
+
 extension RecordFields {
   @inline(__always)
-  init(_ record: RecordView) {
+  fileprivate init(_ record: RecordView) {
     self.init(
       value: record.value, key: record.key, headers: record.headers, timestamp: record.timestamp,
       crc32c: record.crc32c)

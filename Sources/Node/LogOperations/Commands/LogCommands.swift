@@ -48,6 +48,10 @@ package struct LogCommands: Sendable {
     _ call: ForwardedCall,
     permits: @escaping @Sendable (_ subject: String, LogMethod, _ log: String?) -> Bool
   ) async throws(OperationError) -> [UInt8] {
+    if call.method == Self.producerIDMethod {
+      let requester = Requester(call.subject) { _, _ in permits(call.subject, .initProducer, nil) }
+      return try await newProducerHere(by: requester.rights(.initProducer, on: nil)).serialized()
+    }
     guard let method = LogMethod(rawValue: call.method) else {
       throw OperationError(.unimplemented, "the leader's version does not know \(call.method)")
     }

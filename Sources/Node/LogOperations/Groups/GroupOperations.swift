@@ -201,9 +201,10 @@ extension LogAPI.Record {
     let stored = found.record
     (value, key, offset, term) = (stored.value, stored.key, stored.offset, stored.term)
     (timestampUnixNano, crc32c) = (stored.timestamp, stored.crc32c)
+    (hasEmptyKey, hasNullValue) = (stored.hasEmptyKey, stored.hasNullValue)
     headers = stored.headers.map { old in
       var header = Header()
-      (header.name, header.value) = (old.name, old.value)
+      (header.name, header.value, header.hasNullValue) = (old.name, old.value, old.hasNullValue)
       return header
     }
   }

@@ -20,8 +20,8 @@ class Work(Record):
 
     def __init__(self, message: Any, log: str, slot: int, epoch: int, attempt: int,
                  encode: Callable[[Record | str | bytes], Any]) -> None:
-        super().__init__(message.value, message.key, [(header.name, header.value) for header in message.headers],
-                         message.timestamp_unix_nano, message.offset, log)
+        super().__init__(message.value, message.key, headers_of(message), message.timestamp_unix_nano, message.offset, log,
+                         message.has_empty_key, message.has_null_value)
         self.slot, self.epoch, self.attempt = slot, epoch, attempt
         self._encode = encode
         self._outputs: dict[str, list[Any]] = {}

@@ -1,0 +1,17 @@
+/// How many Kafka producers are remembered, and for how long. A producer counts once for each log. The leader's values decide.
+package struct SequenceLimits: Sendable {
+  package var producers = 100_000
+  package var producersOfSubject = 25_000
+  /// How long a producer is remembered after its last batch even if new ones have to wait, in nanoseconds.
+  package var window: UInt64 = 15 * 60 * 1_000_000_000
+  /// The same while the table is not full.
+  package var lifetime: UInt64 = 7 * 24 * 3_600 * 1_000_000_000
+
+  package init() {}
+
+  /// Rounded up, so that few batches change the order of the idle producers.
+  func idleFrom(after time: UInt64) -> UInt64 {
+    let step = max(1, window / 15)
+    return (time / step + 1) &* step
+  }
+}

@@ -1,0 +1,107 @@
+import ClusterProtocol
+import LogState
+import Raft
+
+/// Validates the record batches of Kafka's producers against the log's end, and collects them for one entry (rule 51). Their
+/// stamps stand before their records, so the entry is built only by `flush`.
+struct SequenceWriter {
+  /// About the size of a stamp without its subject, and of a part's header.
+  private static let bytesOfBatch = 256
+
+  /// Includes the collected batches.
+  private var table: SequenceTable
+  private let limits: SequenceLimits
+  private var changes = LogChanges()
+  private var batches: [(log: UInt64, records: BatchRecords)] = []
+  /// The number of collected records of each log.
+  private var counts: [UInt64: UInt64] = [:]
+  private var bytes = 0
+  private var hasRefused = false
+
+  init(_ table: SequenceTable, _ limits: SequenceLimits) {
+    self.table = table
+    self.limits = limits
+  }
+
+  mutating func place(_ requests: AppendBatch, in builder: inout EntryBuilder) {
+    requests.placeEach { request, condition, subject, records in
+      let size = request.bytes + subject.utf8.count + Self.bytesOfBatch
+      if bytes + size > EntryBuilder.maxBytes { flush(to: &builder) }
+      bytes += size
+      let placement = place(
+        records, requests.log(of: request), condition?.producer, subject, &builder)
+      if case .refused = placement { hasRefused = true }
+      return placement
+    }
+  }
+
+  /// Appends the collected batches. Must be called before `builder` gets other records.
+  mutating func flush(to builder: inout EntryBuilder) {
+    if !batches.isEmpty { builder.append(batches, with: changes) }
+    // A client that is told of a wrong sequence numbers its batches anew. A deposed leader must not cause that.
+    if hasRefused { builder.ensureEntry() }
+    (changes, batches, counts, bytes) = (LogChanges(), [], [:], 0)
+  }
+
+  private mutating func place(
+    _ records: BatchRecords, _ name: String?, _ stamp: ProducerStamp?, _ subject: String,
+    _ builder: inout EntryBuilder
+  ) -> AppendBatch.Placement {
+    guard let log = builder.existingLog(name) else { return .refused(.log(.notFound(name ?? ""))) }
+    let (offset, count) = (log.end + counts[log.id, default: 0], UInt64(records.count))
+    if let stamp {
+      let producer = table[.init(log: log.id, producer: stamp.id, subject: subject)]
+      switch (producer.validate(stamp, count: count), log.refusal) {
+      case (.duplicate(let offset), _): return .duplicate(firstOffset: offset)
+      case (.refuse(.tooOld), _): return .refused(.producer(.tooOld))
+      case (_, let refusal?): return .refused(.log(refusal))
+      case (.refuse(let why), nil): return .refused(.producer(why))
+      case (.append, nil): break
+      }
+      if !producer.isKnown, let limit = admit(subject, at: builder.clock, builder.mutant) {
+        return .refused(.overloaded(limit: limit))
+      }
+      var change = ProducerBatches(producer.key)
+      change.epoch = stamp.epoch
+      change.idleFrom = limits.idleFrom(after: builder.clock > 0 ? builder.clock : builder.logTime)
+      change.batches = [producer.next(in: stamp.epoch), count, offset]
+      add(change)
+    } else if let refusal = log.refusal {
+      return .refused(.log(refusal))
+    }
+    batches.append((log.id, records))
+    counts[log.id, default: 0] += count
+    return .placed(firstOffset: offset, timestamp: 0)
+  }
+
+  /// Forgets idle producers for a new one. If it has to wait, changes nothing and returns the limit that is reached.
+  private mutating func admit(_ subject: String, at now: UInt64, _ mutant: RaftMutant?) -> Int? {
+    let window = mutant == .sequencesForgottenEarly ? 0 : limits.window
+    if table.subjects[subject] >= limits.producersOfSubject {
+      guard forget(table.idlest(of: subject), idleFor: window, at: now) else {
+        return limits.producersOfSubject
+      }
+    } else if table.count >= limits.producers {
+      guard forget(table.idlest(), idleFor: window, at: now) else { return limits.producers }
+    }
+    // More than one, so that the table shrinks after a burst.
+    for _ in 0..<8 {
+      guard forget(table.idlest(), idleFor: limits.lifetime, at: now) else { break }
+    }
+    return nil
+  }
+
+  private mutating func forget(_ producer: ProducerSequence?, idleFor time: UInt64, at now: UInt64)
+    -> Bool
+  {
+    guard let producer, now - min(now, producer.idleFrom) >= time else { return false }
+    add(ProducerBatches(producer.key))
+    bytes += producer.key.subject.utf8.count + Self.bytesOfBatch
+    return true
+  }
+
+  private mutating func add(_ change: ProducerBatches) {
+    table.apply(change)
+    changes.sequences.append(change)
+  }
+}

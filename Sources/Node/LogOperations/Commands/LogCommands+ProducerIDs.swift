@@ -1,0 +1,33 @@
+import GroupAccess
+import LogAPI
+import LogGroup
+import Protobuf
+
+/// Ids for Kafka's producers. They take no place in any table until they write.
+extension LogCommands {
+  /// The method of the `ForwardedCall`. It has no request, and the response of `InitProducer`.
+  static let producerIDMethod = "NewProducerID"
+
+  /// An id that no producer of this cluster has had, also before a restore. Needs the rights of `InitProducer`.
+  package func newProducerID(by requester: Requester) async throws(OperationError) -> UInt64 {
+    let rights = requester.rights(.initProducer, on: nil)
+    return try await anywhere(Self.producerIDMethod, [], mayForward: requester.mayForward, rights) {
+      () throws(OperationError) in
+      try await newProducerHere(by: rights)
+    } decode: { response throws(OperationError) in
+      try decode(response: response)
+    }.producerID
+  }
+
+  func newProducerHere(by rights: CallRights) async throws(OperationError) -> InitProducerResponse {
+    try rights.check()
+    let outcome = await core.runner.request(.newProducerID, by: rights)
+    if case .producer(let id, let epoch) = outcome {
+      return InitProducerResponse(producerID: id, producerEpoch: epoch)
+    }
+    guard let failure = core.runner.failure(of: outcome) else {
+      preconditionFailure("a request for a producer id has the outcome \(outcome)")
+    }
+    throw OperationError(failure)
+  }
+}

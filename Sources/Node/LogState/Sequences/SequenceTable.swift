@@ -1,0 +1,93 @@
+package import ClusterProtocol
+
+/// The last batches of Kafka's idempotent producers, by log and producer. Part of the replicated state (rule 51).
+///
+/// It has no limits of its own: the leader's entries say which producers are forgotten.
+package struct SequenceTable: Sendable {
+  /// Orders producers by how long they are idle.
+  private struct Age: Comparable, Keyed {
+    /// Empty in the order of all producers.
+    let subject: [UInt8]
+    let idleFrom: UInt64
+    let producer: ProducerSequence.Key
+
+    var key: Age { self }
+
+    static func < (left: Age, right: Age) -> Bool {
+      left.subject == right.subject
+        ? (left.idleFrom, left.producer) < (right.idleFrom, right.producer)
+        : left.subject.lexicographicallyPrecedes(right.subject)
+    }
+  }
+
+  private var producers = SortedTree<ProducerSequence>()
+  /// Invariant: has each producer once without a subject, and once with its own.
+  private var ages = SortedTree<Age>()
+  package private(set) var subjects = SubjectCounts()
+
+  package init(_ states: [ProducerBatches] = []) { for state in states { apply(state) } }
+
+  package var count: Int { producers.count }
+
+  /// The changes that create this table, in the order of their keys.
+  package var states: [ProducerBatches] { producers.all.map(\.state) }
+
+  package subscript(key: ProducerSequence.Key) -> ProducerSequence {
+    producers[key] ?? ProducerSequence(key)
+  }
+
+  /// The producer that is idle for longest: of a subject, or of all.
+  package func idlest(of subject: String = "") -> ProducerSequence? {
+    let start = Age(
+      subject: Array(subject.utf8), idleFrom: 0, producer: .init(log: 0, producer: 0, subject: ""))
+    var found: ProducerSequence?
+    ages.forEach(from: start) { age in
+      if age.subject == start.subject { found = producers[age.producer] }
+      return false
+    }
+    return found
+  }
+
+  package mutating func apply(_ change: ProducerBatches) {
+    let key = ProducerSequence.Key(
+      log: change.log, producer: change.producer, subject: change.subject)
+    guard !change.batches.isEmpty else { return remove(key) }
+    let before = producers[key]?.idleFrom
+    if before == nil {
+      producers.insert(ProducerSequence(key))
+      subjects.add(1, to: key.subject)
+    }
+    producers.change(key) { $0.add(change) }
+    guard before != change.idleFrom else { return }
+    if let before { for age in Self.ages(of: key, before) { ages.remove(age) } }
+    for age in Self.ages(of: key, change.idleFrom) { ages.insert(age) }
+  }
+
+  package mutating func removeAll(of log: UInt64) {
+    var keys: [ProducerSequence.Key] = []
+    producers.forEach(from: .init(log: log, producer: 0, subject: "")) { producer in
+      if producer.key.log == log { keys.append(producer.key) }
+      return producer.key.log == log
+    }
+    for key in keys { remove(key) }
+  }
+
+  private mutating func remove(_ key: ProducerSequence.Key) {
+    guard let idleFrom = producers[key]?.idleFrom else { return }
+    producers.remove(key)
+    subjects.add(-1, to: key.subject)
+    for age in Self.ages(of: key, idleFrom) { ages.remove(age) }
+  }
+
+  private static func ages(of key: ProducerSequence.Key, _ idleFrom: UInt64) -> [Age] {
+    [[], Array(key.subject.utf8)].map { Age(subject: $0, idleFrom: idleFrom, producer: key) }
+  }
+}
+
+extension ProducerBatches {
+  /// The change that forgets a producer, unless batches are added to it.
+  package init(_ key: ProducerSequence.Key) {
+    self.init()
+    (log, producer, subject) = (key.log, key.producer, key.subject)
+  }
+}
