@@ -30,7 +30,8 @@ extension GroupRunner {
     }
     switch (command, outcome) {
     // These commands have not changed the status.
-    case (.initProducer, _), (.changeCursor, _), (.changeLog, _), (.group, _), (.kafkaGroup, _),
+    case (.initProducer, _), (.newProducerID, _), (.changeCursor, _), (.changeLog, _), (.group, _),
+      (.kafkaGroup, _),
       (_, .refused(.caller)):
       break
     // `wait` publishes the status that includes the change.

@@ -61,6 +61,11 @@ extension Replica {
       propose(
         .producers, ProducerEntry(id: next.id, epoch: next.epoch, subject: subject, name: name))
       return .producer(id: next.id, epoch: next.epoch)
+    case .newProducerID:
+      guard latest.featureLevel >= FeatureLevel.sequences else { throw .featureLevel }
+      // The entry changes nothing. Its commit uses up its number.
+      propose(.groups, LogChanges())
+      return .producer(id: latest.histories.number(of: latest.position.index), epoch: 0)
     case .moveStart(let start):
       guard start.offset <= committedEnd else { throw .raft(.notReady) }
       require(start.index <= committedIndex, "the log cannot start after the commit index")

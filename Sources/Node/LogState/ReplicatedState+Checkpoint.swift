@@ -14,6 +14,7 @@ extension ReplicatedState {
     tail.maxTimestamp = checkpoint.maxTimestamp
     self.init(tail: tail, members: checkpoint.members)
     producers = ProducerTable(checkpoint.producers)
+    sequences = SequenceTable(checkpoint.sequences)
     start = checkpoint.start ?? LogStart()
     settings = checkpoint.settings ?? LogSettings()
     featureLevel = checkpoint.featureLevel
@@ -36,6 +37,7 @@ extension ReplicatedState {
     checkpoint.logTime = tail.lastLogTime
     checkpoint.maxTimestamp = tail.maxTimestamp
     checkpoint.members = members
+    checkpoint.sequences = sequences.states
     checkpoint.start = start
     checkpoint.settings = settings
     checkpoint.featureLevel = featureLevel

@@ -7,6 +7,7 @@ package import Raft
 package struct ReplicatedState: Sendable {
   package internal(set) var tail: LogTail
   package internal(set) var producers = ProducerTable()
+  package internal(set) var sequences = SequenceTable()
   package internal(set) var cursors = CursorTable()
   package internal(set) var logs = LogTable()
   package internal(set) var histories = Histories()
@@ -133,12 +134,14 @@ package struct ReplicatedState: Sendable {
   /// Does what a deliberate bug does to a state outside of `apply`.
   package mutating func damage(by mutant: RaftMutant?, latest: ReplicatedState) {
     if mutant == .snapshotWithoutProducers { producers = ProducerTable() }
+    if mutant == .snapshotWithoutSequences { sequences = SequenceTable() }
     if mutant == .logStartBeforeCommit { start = latest.start }
   }
 
   private mutating func applyChanges(in entry: PendingEntry, skipsLogs: Bool) {
     guard let all = try? LogChanges(serialized: entry.body) else { return }
     for change in all.groups { groups.apply(change) }
+    for change in all.sequences { sequences.apply(change) }
     guard !skipsLogs else { return }
     if !groups.isEmpty { groups.removeAll(of: Set(all.changes.filter(\.deletes).map(\.log))) }
     for change in all.changes {
@@ -146,7 +149,9 @@ package struct ReplicatedState: Sendable {
         deletions.note(change, of: logs, groups, in: entry.header.index)
       }
       logs.apply(change, in: entry.header.index, at: entry.header.logTime)
-      if change.deletes { cursors.removeAll(of: change.log) }
+      guard change.deletes else { continue }
+      cursors.removeAll(of: change.log)
+      sequences.removeAll(of: change.log)
     }
   }
 }

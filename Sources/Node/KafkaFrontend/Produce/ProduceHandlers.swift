@@ -1,5 +1,48 @@
-final class ProduceHandlers {
-  init(_ loop: KafkaLoop) {}
+import KafkaWire
+import LogAPI
+import LogOperations
+import RPC
 
-  func add(to routes: inout KafkaRoutes) {}
+/// Serves Produce and InitProducerId on one event loop.
+final class ProduceHandlers {
+  private let window: ProduceWindow
+
+  init(_ loop: KafkaLoop) { window = ProduceWindow(maxBytes: loop.configuration.memory.limit / 32) }
+
+  func add(to routes: inout KafkaRoutes) {
+    routes.add(produce)
+    routes.add(initProducerId)
+  }
+
+  private func produce(_ request: KafkaProduceRequest, _ call: KafkaCall<KafkaProduceResponse>) {
+    let count = request.topicData.reduce(0) { $0 + max(1, $1.partitionData.count) }
+    guard count <= ProduceLimits.partitions else {
+      return call.closeConnection(
+        "a Produce request has \(count) partitions; the limit is \(ProduceLimits.partitions)")
+    }
+    guard call.reserve(count * ProduceLimits.bytesOfPartition) else {
+      return call.closeConnection("the server has no memory for a Produce request")
+    }
+    ProduceRun(request, call, window).start()
+  }
+
+  /// Clients ask any server, so this request is forwarded. If its outcome is unknown, only an id is lost.
+  private func initProducerId(
+    _ request: KafkaInitProducerIdRequest, _ call: KafkaCall<KafkaInitProducerIdResponse>
+  ) {
+    guard request.transactionalId?.isEmpty ?? true else {
+      return call.respond(.init(errorCode: BatchRefusal.transactional.code))
+    }
+    guard call.authorize(.initProducer, on: nil) else {
+      return call.respond(.init(errorCode: .clusterAuthorizationFailed))
+    }
+    call.respond(after: {
+      [commands = call.loop.core.commands, requester = call.forwardingRequester] in
+      guard let id = try? await commands.newProducerID(by: requester) else {
+        // Other codes make the Java client look for the coordinator of a transaction.
+        return .init(errorCode: .coordinatorLoadInProgress)
+      }
+      return .init(producerId: Int64(clamping: id), producerEpoch: 0)
+    })
+  }
 }

@@ -5,6 +5,8 @@ package import LogState
 package enum Command: Sendable {
   /// Create a producer id. A named producer that exists gets its next epoch.
   case initProducer(subject: String, name: String)
+  /// Create an id for a Kafka producer.
+  case newProducerID
   /// Move the log's start forward. No effect if the log already starts there or later.
   case moveStart(LogStart)
   /// Change the default log's settings. A value of 0 leaves that setting unchanged.
@@ -22,7 +24,7 @@ package enum Command: Sendable {
   /// Whether a full disk refuses the command. The others can lead to free space.
   var needsRoom: Bool {
     switch self {
-    case .initProducer: true
+    case .initProducer, .newProducerID: true
     case .changeCursor(let change): change.nextOffset != nil
     case .changeLog(let request):
       if case .create = request.action { true } else { request.setsPartitions }

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from ..types import Record
+from ..types import Record, headers_of
 
 # Of the outputs of one record, as in the Swift library.
 _MAX_LOGS, _MAX_RECORDS, _MAX_BYTES = 50, 5000, 3 << 20

@@ -1,0 +1,57 @@
+import KafkaWire
+import LogAPI
+import LogGroup
+import LogOperations
+import LogState
+
+/// Why a record batch gets no offset. Unless the code is `requestTimedOut`, this attempt has stored nothing.
+struct BatchRefusal: Error {
+  let code: KafkaErrorCode
+  let message: String
+
+  /// Kafka has no code for "not supported" here. This one is fatal in all clients.
+  static let transactional = BatchRefusal(
+    .transactionalIdAuthorizationFailed, "transactions are not supported: unset transactional.id")
+
+  /// Clients retry this code, and know that nothing was stored.
+  static func later(_ reason: String) -> BatchRefusal { BatchRefusal(.notLeaderOrFollower, reason) }
+
+  init(_ code: KafkaErrorCode, _ message: String) {
+    self.code = code
+    self.message = message
+  }
+
+  init(_ error: KafkaWireError) { self.init(error.errorCode, error.description) }
+
+  init(_ failure: LogFailure) {
+    switch failure {
+    case .producer(.tooOld):
+      // Clients take this for success. After a sequence error they would store the batch again.
+      self.init(.duplicateSequenceNumber, "the batch is stored, but is not among the last five")
+    case .producer(.unknown):
+      self.init(
+        .unknownProducerId, "the partition remembers no batch of this producer: begin at sequence 0"
+      )
+    case .producer(.fenced(let epoch)):
+      self.init(.invalidProducerEpoch, "the producer has written with the later epoch \(epoch)")
+    case .producer(.gap(let expected)):
+      self.init(.outOfOrderSequenceNumber, "the next sequence number is \(expected)")
+    case .overloaded(let limit):
+      self.init(
+        .kafkaStorageError,
+        "the limit of \(limit) idempotent producers, counted for each partition, is reached: "
+          + "new ones wait until one has been idle for 15 minutes")
+    default: self.init(KafkaErrorCode(failure), OperationError(failure).report.message)
+    }
+  }
+
+  var effect: SequenceErrorFilter.Outcome {
+    switch code {
+    case .outOfOrderSequenceNumber, .unknownProducerId: .sequenceError
+    case .notLeaderOrFollower, .requestTimedOut, .kafkaStorageError, .unknownTopicOrPartition,
+      .corruptMessage:
+      .retried
+    default: .other
+    }
+  }
+}
