@@ -114,8 +114,9 @@ let node: [Target] = [
     "Page/record.js", "Page/lists.js", "Page/consumers.js", "Page/server.js", "Page/view.js"),
   layer(
     "Node", "KafkaFrontend",
-    uses: "GRPCWire", "KafkaWire", "Metrics", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
-    "TLS", "RPC", "LogState", "LogGroup", "GroupAccess", "LogOperations", "AccessGate",
+    uses: "Protobuf", "GRPCWire", "Metrics", "KafkaWire", "Raft", "ClusterProtocol", "LogAPI",
+    "CommitLog", "TLS", "Compression", "RPC", "LogState", "LogGroup", "GroupAccess",
+    "LogOperations", "AccessGate",
     products: nio + logging),
   layer(
     "Node", "Ports",
@@ -189,7 +190,9 @@ let tests: [Target] = [
   test("AccessControlTests", uses: "AccessControl"),
   test("JSONTests", uses: "JSON"),
   test("MetricsTests", uses: "Metrics"),
-  test("LogStateTests", uses: "Raft", "LogState"),
+  test(
+    "LogStateTests",
+    uses: "Raft", "ClusterProtocol", "LogState"),
   test(
     "LogGroupTests",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup",
