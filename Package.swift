@@ -192,7 +192,7 @@ let tests: [Target] = [
   test("MetricsTests", uses: "Metrics"),
   test(
     "LogStateTests",
-    uses: "Raft", "ClusterProtocol", "LogState"),
+    uses: "Raft", "LogState"),
   test(
     "LogGroupTests",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup",

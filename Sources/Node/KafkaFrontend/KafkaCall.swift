@@ -127,6 +127,11 @@ class AnyKafkaCall {
     connection.memory.count(-bytes)
   }
 
+  /// Runs `work` at once or, if the event loop is busy, when it is the caller's turn.
+  func runFairly(_ work: @escaping () -> Void) {
+    connection.port.turns.run(for: connection.callerName, at: api.name, work)
+  }
+
   /// Runs `work` on another thread when it is the caller's turn, then `done` unless the call is over.
   func inBackground<Value: Sendable>(
     _ work: @escaping @Sendable () -> Value, then done: @escaping (Value) -> Void
