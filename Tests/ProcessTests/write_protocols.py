@@ -43,7 +43,7 @@ def invalid_requests_name_their_field(node):
     invalid(produce, pb.ProduceRequest(), "record: the request has no record: set `record` or `records`")
     invalid(produce, request("a b", b"x"), f"log: a log {NAME_RULE}")
     invalid(produce, pb.ProduceRequest(records=[pb.Record(), pb.Record(headers=[pb.Header()])]),
-            "records[1].headers[0].name: must have 1 to 256 printable ASCII characters")
+            "records[1].headers[0].name: must have 1 to 256 bytes of printable characters")
     invalid(client.log.ProduceAll, pb.ProduceAllRequest(requests=[request("", b"x"), request("default", b"x")]),
             "requests[1].log: an earlier request has the same log: join their records")
     invalid(logs.CreateLog, pb.CreateLogRequest(), f"name: a log {NAME_RULE}")

@@ -2,7 +2,7 @@
 public struct Record: Sendable, Equatable {
   /// A named value that is stored with a record. Names may repeat, and the order is preserved.
   public struct Header: Sendable, Equatable {
-    /// The header's name: 1 to 256 printable ASCII characters. Kafka's producers may write any name.
+    /// The header's name: 1 to 256 bytes of printable characters. Kafka's producers may write any name.
     public var name: String
     /// The header's content; any bytes.
     public var value: [UInt8]

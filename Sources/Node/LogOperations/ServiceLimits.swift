@@ -6,7 +6,7 @@ package struct ServiceLimits: Sendable {
   package var keyBytes = 64 << 10
   /// Maximum number of headers per record.
   package var headers = 64
-  /// Maximum bytes of a header name, which must be printable ASCII.
+  /// Maximum bytes of a header name, which must have no ASCII control characters.
   package var headerNameBytes = 256
   /// Maximum bytes of all header names and values of a record.
   package var headerBytes = 64 << 10

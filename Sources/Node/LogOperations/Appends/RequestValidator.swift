@@ -201,12 +201,12 @@ package final class RequestValidator: Sendable {
     var bytes = 0
     for (index, header) in record.headerViews.enumerated() {
       guard (1...limits.headerNameBytes).contains(header.name.count),
-        header.name.allSatisfy({ (0x20...0x7e).contains($0) })
+        header.name.allSatisfy({ $0 >= 0x20 && $0 != 0x7f })
       else {
         return .failure(
           .invalid(
             "\(field())[\(index)].name",
-            "must have 1 to \(limits.headerNameBytes) printable ASCII characters"))
+            "must have 1 to \(limits.headerNameBytes) bytes of printable characters"))
       }
       if header.hasNullValue, let refusal = refusalOfNulls() { return .failure(refusal) }
       bytes += header.name.count + header.value.count
