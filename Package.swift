@@ -85,8 +85,8 @@ let node: [Target] = [
     products: nio),
   layer(
     "Node", "LogOperations",
-    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving",
-    "LogState", "LogGroup", "GroupAccess", products: [nioCore]),
+    uses: "Protobuf", "GRPCWire", "KafkaWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
+    "Serving", "LogState", "LogGroup", "GroupAccess", products: [nioCore]),
   layer(
     "Node", "GRPCFrontend",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving",
@@ -107,8 +107,8 @@ let node: [Target] = [
     products: nio + logging),
   layer(
     "Node", "HTTPFrontend",
-    uses: "Protobuf", "GRPCWire", "JSON", "LogAPI", "Serving", "HTTP1", "LogGroup", "LogOperations",
-    "AccessGate", "Observability",
+    uses: "Protobuf", "GRPCWire", "JSON", "LogAPI", "Serving", "HTTP1", "LogState", "LogGroup",
+    "LogOperations", "AccessGate", "Observability",
     products: nio + logging,
     embedding: "Page/page.html", "Page/page.css", "Page/page.js", "Page/records.js",
     "Page/record.js", "Page/lists.js", "Page/consumers.js", "Page/server.js", "Page/view.js"),
