@@ -66,7 +66,7 @@ final class Group {
   var damagesPieces: Int?
   private var letters: [Letter] = []
   private var last: UInt64 = 0
-  private var outcomes: [UInt64: CommandOutcome] = [:]
+  private(set) var outcomes: [UInt64: CommandOutcome] = [:]
   private var random: SeededRandom
 
   init(

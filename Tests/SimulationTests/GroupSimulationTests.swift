@@ -29,4 +29,21 @@ import Testing
     #expect(
       (1...20).contains { run($0, .groups, mutant).breach?.contains(": \(breach): ") == true })
   }
+
+  @Test func `a group of Kafka clients works under faults, the same way for the same seed`() {
+    let verdict = run(1, .groups)
+    #expect(verdict.breach == nil && verdict.kafkaOffsets > 4, "\(verdict)")
+    #expect(run(1, .groups).description == verdict.description)
+  }
+
+  @Test(arguments: [
+    (RaftMutant.offsetsIgnoreGeneration, "not fenced"), (.generationBeforeCommit, "not committed"),
+    (.rebalanceEndsEarly, "two owners"), (.failoverEndsSessions, "removed early"),
+  ])
+  func `each guarantee of a group of Kafka clients has a mutant that violates it`(
+    _ mutant: RaftMutant, _ breach: String
+  ) {
+    let seeds = stride(from: UInt64(1), to: 40, by: 2)
+    #expect(seeds.contains { run($0, .groups, mutant).breach?.contains(": \(breach): ") == true })
+  }
 }

@@ -19,6 +19,7 @@ struct EventQueue {
     case cursor(isSecond: Bool)
     case namedLogs
     case group
+    case kafkaConsumers
     /// A client's request times out if it is not answered yet.
     case timeout(operation: UInt64)
     case start(node: Int)

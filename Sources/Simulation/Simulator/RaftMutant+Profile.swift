@@ -45,6 +45,9 @@ extension MutantName {
       .space
     case .forwardsAgain: .net
     case .groupIgnoresEpoch, .groupIgnoresStart, .groupRepeatAppends, .groupSkipsOnTakeover: .groups
+    case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,
+      .failoverEndsSessions:
+      .groups
     default: nil
     }
   }

@@ -27,6 +27,7 @@ struct Replay {
   private(set) var cursor: CursorState?
   private var logs = ReplayedLogs()
   private var group = ReplayedGroup()
+  private var kafkaGroup = ReplayedKafkaGroup()
   /// Whether the members come from an entry. If not, they are the initial members.
   private(set) var hasMembers = false
 
@@ -59,7 +60,8 @@ struct Replay {
       featureLevel = body.level
     case .cursors:
       guard let body = try? CursorsEntry(serialized: body) else { return }
-      cursor = body.cursors.last
+      cursor = body.cursors.last { $0.name == CursorClients.name } ?? cursor
+      kafkaGroup.apply(body)
     case .configuration:
       guard let body = try? MembersEntry(serialized: body) else { return }
       members = body.members
@@ -107,6 +109,7 @@ struct Replay {
       return "the cursor differs"
     }
     guard group.matches(state.groups[GroupJob.name]) else { return "the consumer group differs" }
+    guard kafkaGroup.matches(state) else { return "the group of Kafka clients differs" }
     let table = state.producers.producers
     guard table.count == producers.count else {
       return "it has \(table.count) producers, not \(producers.count)"

@@ -39,6 +39,8 @@ extension Simulation {
     package var namedAppends = 0
     /// Number of checked outputs of the consumer group.
     package var groupOutputs = 0
+    /// Number of checked offsets of the group of Kafka clients.
+    package var kafkaOffsets = 0
     package var backups = 0
     /// Number of times that damaged entries were replaced by copies from other nodes.
     package var repairs = 0
@@ -69,6 +71,7 @@ extension Simulation {
         + "\(faults) faults, \(elections) elections, \(acknowledged) of \(proposed) acknowledged, "
         + "\(namedAppends) appends to named logs, \(reads) reads, \(consumed) consumed, \(backups) backups, \(repairs) repairs, \(removals) damaged segments removed, \(diskChecks) disk checks, \(changes) membership changes, \(trims) log start moves, \(segments) segments removed, \(packed) packed, \(fetches) fetches, \(snapshots) snapshots, \(wipes) disks replaced, "
         + (groupOutputs > 0 ? "\(groupOutputs) group outputs, " : "")
+        + (kafkaOffsets > 0 ? "\(kafkaOffsets) Kafka offsets, " : "")
         + "trace \(String(traceHash, radix: 16))"
     }
   }

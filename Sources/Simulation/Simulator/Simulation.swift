@@ -22,6 +22,7 @@ package struct Simulation {
   var named: NamedClients
   /// Nil outside the profile `groups`.
   var group: GroupClients?
+  var kafkaConsumers: KafkaConsumers?
   /// Whether a node has sent a later snapshot than it should, because its earlier checkpoints were damaged.
   var hasLateSnapshots = false
   var now: UInt64 = 0
@@ -103,6 +104,7 @@ package struct Simulation {
     queue.add(.cursor(isSecond: false), at: 1_000_000_000)
     if hasNamedLogs { queue.add(.namedLogs, at: 1_000_000_000) }
     if group != nil { queue.add(.group, at: 500_000_000) }
+    startKafkaConsumers()
     queue.add(.progressCheck, at: Simulation.progressInterval)
     // A member that accepts its leader only in the last second has no time left to catch up.
     run(until: options.duration - Plan.second)
@@ -118,6 +120,7 @@ package struct Simulation {
       if hasMemberIgnoringLeader { run(until: lastStart + nonMembersTimeout) }
     }
     waitForGroup()
+    waitForKafkaConsumers()
     waitForSpace()
     waitForSlowReplication()
     (verdict.proposed, verdict.acknowledged) = counted
@@ -163,6 +166,7 @@ package struct Simulation {
     case .cursor(let isSecond): commitCursor(isSecond: isSecond)
     case .namedLogs: useNamedLogs()
     case .group: useGroup()
+    case .kafkaConsumers: useKafkaConsumers()
     case .timeout(let operation): timeOut(operation)
     case .start(let node): if !nodes[node].isUp, !nodes[node].isUnrepairable { start(node) }
     case .crash(let node, let incarnation, let time): finishAmbush(node, incarnation, time)

@@ -47,6 +47,7 @@ struct Workload {
     case initNamedProducer
     case cursor(CursorChange)
     indirect case group(WorkerPool.Message)
+    indirect case kafkaGroup(KafkaConsumers.Call)
   }
 
   var producers: [Producer]
@@ -235,6 +236,7 @@ extension Simulation {
       named.stamp = ProducerStamp(id: id, epoch: epoch, sequence: 0)
     case .cursor(let change)?: committedCursor(change, outcome)
     case .group(let message)?: group?.answered(message, outcome, at: now)
+    case .kafkaGroup(let call)?: answered(call, outcome)
     case .change?: if outcome == .done { verdict.changes += 1 }
     case .moveStart?, nil: break
     case let other?: oracle.fail("\(other) got the response of a command: \(outcome)")
@@ -341,7 +343,7 @@ extension Simulation {
     case .initProducer(let producer), .again(let producer, _):
       changeTarget(producer)
       answered(producer)
-    case .read, .change, .moveStart, .cursor, .initNamedProducer, .group: break
+    case .read, .change, .moveStart, .cursor, .initNamedProducer, .group, .kafkaGroup: break
     }
   }
 }
