@@ -155,7 +155,8 @@ package final class Agent: Sendable {
     ) { reporter.report($0) }
     running.withLock { $0.runner = runner }
     let membership = MembershipKeeper(
-      configuration, at: ports.advertised, runner, endpoint, logger)
+      configuration, at: ports.advertised, kafka: ports.kafkaAddresses?.advertised, runner,
+      endpoint, logger)
     await serve(runner)
     running.withLock {
       $0.membership = membership
@@ -172,6 +173,7 @@ package final class Agent: Sendable {
       + readiness.methods
       + (configuration.reflection ? try GRPCService.reflection() : [])
     try await ports.openForClients(certificates, methods, segments: segments, frontend.forClients)
+    try await ports.openForKafka(certificates, gate, slot)
     return ports.advertised
   }
 
@@ -180,6 +182,7 @@ package final class Agent: Sendable {
     let groups = await service?.core.groups.summaries(limit: GroupHealth.maxSeries) ?? []
     let rest = service?.core.groups.total(after: GroupHealth.maxSeries).map { [$0] } ?? []
     return await metrics.text(ports.rpc, runner, version: configuration.version)
+      + ports.kafkaMetrics
       + GroupHealth.metrics(groups + rest, at: wallClock())
   }
 
