@@ -180,7 +180,7 @@ package final class Agent: Sendable {
   private func metricsText() async -> String {
     let (runner, service) = running.withLock { ($0.runner, $0.service) }
     let groups = await service?.core.groups.summaries(limit: GroupHealth.maxSeries) ?? []
-    let rest = service?.core.groups.total(after: GroupHealth.maxSeries).map { [$0] } ?? []
+    let rest = await service?.core.groups.total(after: GroupHealth.maxSeries).map { [$0] } ?? []
     return await metrics.text(ports.rpc, runner, version: configuration.version)
       + ports.kafkaMetrics
       + GroupHealth.metrics(groups + rest, at: wallClock())

@@ -3,6 +3,7 @@ import HTTP1
 import JSON
 import LogAPI
 import LogOperations
+import LogState
 
 /// Groups and cursors as JSON, for the page /ui and for scripts.
 extension HTTPFrontend {
@@ -28,7 +29,7 @@ extension HTTPFrontend {
   func group(_ reply: Reply, _ caller: Caller) {
     var request = DescribeGroupRequest()
     request.group = reply.request.parameter("name") ?? ""
-    guard LogName.isValid(request.group) else {
+    guard KafkaGroupName.isValid(request.group) else {
       return reply.fail(.badRequest("name must be that of a group, which has \(LogName.rule)"))
     }
     guard let service = service(reply) else { return }
@@ -61,16 +62,30 @@ extension JSONObject {
       set("updated", time: group.updatedUnixNano)
       set("oldestWaiting", time: group.oldestWaitingUnixNano)
       set("memberCount", group.memberCount)
+      if let kafka = group.kafka {
+        set("kafkaState", kafka.state)
+        return
+      }
       set("blockedSlots", group.blockedSlots)
       set("deadLetters", group.deadLetters)
       set("deadLetterLog", group.config?.deadLetterLog ?? "")
     }
   }
 
+  private init(partition: KafkaPartitionInfo) {
+    self.init()
+    set("log", partition.log)
+    set("endOffset", partition.endOffset)
+    set("lag", partition.lag)
+    set("member", partition.member)
+  }
+
   fileprivate init(details group: GroupInfo) {
     self.init(consumer: .group(group))
-    // Positions are offsets only if the source is one log.
-    if let logs = group.config?.logs, logs.count == 1, LogName.isLog(logs[0]) {
+    if let kafka = group.kafka {
+      set("partitions", kafka.partitions.map(JSONObject.init(partition:)))
+    } else if let logs = group.config?.logs, logs.count == 1, LogName.isLog(logs[0]) {
+      // Positions are offsets only if the source is one log.
       set("nextOffset", group.slots.compactMap { $0.state?.position }.min() ?? 0)
     }
     set(

@@ -2,6 +2,7 @@ import ClusterProtocol
 import GroupAccess
 package import LogAPI
 import LogGroup
+import LogState
 import Raft
 
 /// Finds and lists cursors: positions of consumers, which the cluster stores. Any thread.
@@ -23,7 +24,7 @@ package struct Cursors: Sendable {
 
   /// Asks the leader first how far the log is committed: an older position would make the consumer repeat records.
   package func get(_ request: GetCursorRequest) async throws(OperationError) -> CursorInfo {
-    try Self.check(request.log, request.name)
+    if !Self.isOffset(request.name) { try Self.check(request.log, request.name) }
     guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
     let log = try core.log(named: request.log)
     guard let cursor = await core.runner.cursor(named: request.name, of: log.id) else {
@@ -74,8 +75,14 @@ package struct Cursors: Sendable {
     return page(found, limit: limit)
   }
 
+  /// The offsets of Kafka's groups can be read as cursors, but only their coordinator changes them.
+  private static func isOffset(_ name: String) -> Bool {
+    KafkaGroupName.group(ofCursor: name).map(KafkaGroupName.isPrefix) ?? false
+  }
+
   private func checkNames(in request: ListCursorsRequest) throws(OperationError) {
     for (field, name) in [("prefix", request.prefix), ("after", request.after)] {
+      if Self.isOffset(name) { continue }
       guard name.isEmpty || LogName.isValid(name) else { throw .invalid(field, Self.nameRule) }
     }
   }

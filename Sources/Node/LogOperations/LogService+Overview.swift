@@ -1,6 +1,7 @@
 import ClusterProtocol
 import GroupAccess
 package import LogAPI
+import LogState
 package import NIOCore
 import Synchronization
 
@@ -53,7 +54,7 @@ extension LogService {
     guard seesGroups || caller.mayCall(.listCursors, on: nil) else {
       throw .aclDenied(subject: caller.subject, action: "describe", object: "*")
     }
-    guard LogName.isPrefix(prefix) else { return (Ranking(items: [], total: 0), seesGroups) }
+    guard KafkaGroupName.isPrefix(prefix) else { return (Ranking(items: [], total: 0), seesGroups) }
     var (request, groups) = (ListGroupsRequest(), [ConsumerSummary]())
     request.prefix = prefix
     while true {
@@ -65,6 +66,9 @@ extension LogService {
     let states = await core.runner.cursors()
     return try await inTurn(of: caller.subject, on: eventLoop) { [core, groups] in
       let cursors = states.compactMap { state -> ConsumerSummary? in
+        // A group's row stands for its offsets.
+        let group = KafkaGroupName.group(ofCursor: state.name)
+        if let group, caller.permits("group", group) { return nil }
         guard state.name.hasPrefix(prefix), let log = core.log(id: state.log),
           caller.mayCall(.listCursors, on: log.name)
         else { return nil }

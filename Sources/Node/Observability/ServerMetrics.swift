@@ -118,7 +118,8 @@ package final class ServerMetrics: Sendable {
   private static let maxSeries = 1_000
 
   private func writeCursors(_ runner: GroupRunner, to text: inout MetricsText) async {
-    let cursors = await runner.cursors()
+    // Kafka's offsets count for their groups. Here they would crowd out the other cursors.
+    let cursors = await runner.cursors().filter { !$0.isKafkaOffset }
     guard !cursors.isEmpty else { return }
     let logs = runner.logs.named
     func offsets(_ cursor: CursorState) -> Range<UInt64> {

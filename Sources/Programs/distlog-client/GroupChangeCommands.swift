@@ -107,7 +107,7 @@ struct GroupDeleteCommand: Verb {
     discussion: """
         distlog-client group delete billing --yes
 
-      Its members end with an error. A new member starts again at the oldest record.
+      Its members end with an error. A new member starts again at the oldest record. A group of Kafka clients must be empty.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions

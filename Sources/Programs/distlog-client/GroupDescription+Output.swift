@@ -13,6 +13,7 @@ extension GroupDescription {
   }
 
   var json: JSONObject {
+    if let kafka { return kafka.json(of: self) }
     var object = JSONObject()
     object.set("name", name)
     object.set("logs", logs)
@@ -36,6 +37,7 @@ extension GroupDescription {
   }
 
   var table: String {
+    if let kafka { return kafka.table(of: self) }
     var table = Table([("FIELD", .left), ("VALUE", .left)])
     table.add(["name", name])
     table.add(["logs", logs.joined(separator: ",")])

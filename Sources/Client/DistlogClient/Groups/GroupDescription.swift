@@ -68,10 +68,13 @@ public struct GroupDescription: Sendable, Equatable {
   public var members: [Member]
   /// The slots; empty in a list of groups.
   public var slots: [Slot]
+  /// Set for a group of Kafka clients, which has no slots and no options. `Member.slotCount` counts partitions.
+  public var kafka: KafkaGroupDescription?
 
   init(_ info: GroupInfo) {
     let config = info.config ?? GroupConfig()
     name = info.name
+    kafka = info.kafka.map(KafkaGroupDescription.init)
     logs = config.logs
     options.slots = Int(config.slots)
     options.ordersByLog = config.byLog

@@ -28,11 +28,13 @@ function deadLetters({ deadLetters: count, deadLetterLog }) {
 }
 
 function facts(consumer) {
-  const members = consumer.members?.map((member) => `${member.name || member.id} (${member.subject}): ${plural(member.slots, "slot")}`);
+  const share = consumer.kafkaState ? "partition" : "slot";
+  const members = consumer.members?.map((member) => `${member.name || member.id} (${member.subject}): ${plural(member.slots, share)}`);
   return [
     ["State", state(consumer)], ["Reads", consumer.logs.join(", ")], ["Lag", plural(consumer.lag, "record")], ["Last commit", ago(consumer.updated)],
     ["Oldest waiting record", ago(consumer.oldestWaiting)], ["Members", members?.join("\n")], ["Dead letters", deadLetters(consumer)],
-    ["Dead-letter log", members && (consumer.deadLetterLog || "none: a failing record is retried until it succeeds or is skipped")],
+    ["State in Kafka", consumer.kafkaState],
+    ["Dead-letter log", members && !consumer.kafkaState && (consumer.deadLetterLog || "none: a failing record is retried until it succeeds or is skipped")],
   ].filter(([, text]) => text);
 }
 
@@ -51,7 +53,9 @@ async function readInto(row, { log, offset }, signal) {
 
 async function showWaiting(consumer, signal) {
   const next = consumer.lag && consumer.nextOffset !== undefined ? [{ log: consumer.logs[0], offset: consumer.nextOffset + consumer.lost }] : [];
-  const places = consumer.blocked?.length ? consumer.blocked : next;
+  const behind = consumer.partitions?.filter(({ lag }) => lag).sort((one, other) => other.lag - one.lag).slice(0, PREVIEWS)
+    .map(({ log, endOffset, lag }) => ({ log, offset: endOffset - lag }));
+  const places = consumer.blocked?.length ? consumer.blocked : behind ?? next;
   fill($("waiting"), places.map((place, row) => {
     const action = () => readInto(row, place, signal).then((record) => record && openRecord(place.log, record));
     return [
@@ -87,7 +91,7 @@ function remark({ total, groupsHidden }) {
 
 export function watchConsumers() {
   pagedTable("consumers", {}, (consumers) => consumers.map((consumer) => [
-    { text: consumer.name, title: consumer.name, action: () => openConsumer(consumer) }, consumer.kind,
+    { text: consumer.name, title: consumer.name, action: () => openConsumer(consumer) }, consumer.kafkaState ? "Kafka group" : consumer.kind,
     { text: consumer.logs.join(", "), title: consumer.logs.join(", ") }, number(consumer.lag), ago(consumer.updated), state(consumer), deadLetters(consumer),
   ]), remark);
 }

@@ -1,5 +1,19 @@
+import KafkaWire
+
+/// The requests about groups and their offsets.
 final class GroupHandlers {
   init(_ loop: KafkaLoop) {}
 
-  func add(to routes: inout KafkaRoutes) {}
+  func add(to routes: inout KafkaRoutes) {
+    routes.add(MemberRequests.join)
+    routes.add(MemberRequests.sync)
+    routes.add(MemberRequests.heartbeat)
+    routes.add(MemberRequests.leave)
+    routes.add(OffsetRequests.commit)
+    routes.add(OffsetRequests.fetch)
+    routes.add(OffsetRequests.delete)
+    routes.add(GroupAdministration.describe)
+    routes.add(GroupAdministration.list)
+    routes.add(GroupAdministration.delete)
+  }
 }

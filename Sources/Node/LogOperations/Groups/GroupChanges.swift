@@ -195,7 +195,10 @@ package struct GroupChanges {
   // MARK: Operators
 
   func delete() async throws(OperationError) -> DeleteGroupResponse {
-    let group = try await existing()
+    guard let group = try await find() else {
+      if try await core.kafkaGroups.deleteIfPresent(name, by: caller) { return .init() }
+      throw .noSuchGroup(name)
+    }
     _ = try await submit(
       .delete, to: group, by: caller.require(needs(toHold: group.source), in: name))
     return DeleteGroupResponse()
@@ -245,8 +248,9 @@ package struct GroupChanges {
   }
 
   private func existing() async throws(OperationError) -> ConsumerGroup {
-    guard let group = try await find() else { throw .noSuchGroup(name) }
-    return group
+    if let group = try await find() { return group }
+    let isKafka = try await core.kafkaGroups.known().groups[name] != nil
+    throw OperationError(isKafka ? .kafkaGroup : .notFound, of: name)
   }
 
   /// The coordinator checks this, too. But its refusals cost an entry, which a caller who may only look must not cause.

@@ -60,7 +60,7 @@ package struct GroupOperations: Sendable {
     _ command: Command, _ original: [UInt8]?, by caller: Requester,
     own: (Command.Response) -> Response, forwarded: ([UInt8]) throws(OperationError) -> Response
   ) async throws(OperationError) -> Response {
-    try Self.check(command.group)
+    try Self.check(command.group, mayBeKafka: Command.method == .delete)
     let rights = try caller.require([], in: command.group)
     try await requireLevel()
     return try await core.commands.anywhere(
@@ -76,11 +76,13 @@ package struct GroupOperations: Sendable {
   package func describe(
     _ request: DescribeGroupRequest, by caller: Requester
   ) async throws(OperationError) -> GroupInfo {
-    try Self.check(request.group)
+    try Self.check(request.group, mayBeKafka: true)
     try caller.require([], in: request.group)
     guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
     guard let group = core.runner.logs.groups[request.group] else {
-      throw .noSuchGroup(request.group)
+      let kafka = try await core.kafkaGroups.known()
+      guard let group = kafka.groups[request.group] else { throw .noSuchGroup(request.group) }
+      return await kafka.details(of: group, for: caller)
     }
     var info = await details(of: group, for: caller)
     var bytes = 0
@@ -102,7 +104,7 @@ package struct GroupOperations: Sendable {
     _ request: ListGroupsRequest, by caller: Requester
   ) async throws(OperationError) -> ListGroupsResponse {
     for (field, text) in [("prefix", request.prefix), ("after", request.after)]
-    where !LogName.isPrefix(text) {
+    where !KafkaGroupName.isPrefix(text) {
       throw .invalid(field, "a group name has \(LogName.rule)")
     }
     if core.runner.status.leader != nil { _ = await core.runner.linearizableEnd() }
@@ -113,12 +115,22 @@ package struct GroupOperations: Sendable {
       if caller.permits("group", group.name) { found.append(group) }
       return found.count <= limit
     }
-    var response = ListGroupsResponse()
-    for group in found.prefix(limit) {
-      guard !Task.isCancelled else { throw .deadlineExceeded }
-      response.groups.append(await summary(of: group, for: caller.subject))
+    let kafka = try await core.kafkaGroups.known()
+    var names = Set(found.map(\.name))
+    kafka.groups.forEach(request.prefix, after: request.after) { group in
+      if caller.permits("group", group.name) { names.insert(group.name) }
+      return names.count <= found.count + limit
     }
-    response.more = found.count > limit
+    var response = ListGroupsResponse()
+    for name in names.sorted().prefix(limit) {
+      guard !Task.isCancelled else { throw .deadlineExceeded }
+      if let group = kafka.groups[name] {
+        response.groups.append(await kafka.summary(of: group, for: caller.subject))
+      } else if let group = found.first(where: { $0.name == name }) {
+        response.groups.append(await summary(of: group, for: caller.subject))
+      }
+    }
+    response.more = names.count > limit
     return response
   }
 
@@ -127,6 +139,10 @@ package struct GroupOperations: Sendable {
     var all: [GroupInfo] = []
     for group in core.runner.logs.groups.all.prefix(limit) {
       all.append(await summary(of: group, for: ""))
+    }
+    guard let kafka = try? await core.kafkaGroups.known() else { return all }
+    for group in kafka.groups.all.prefix(limit - all.count) {
+      all.append(await kafka.summary(of: group, for: ""))
     }
     return all
   }
@@ -186,7 +202,8 @@ package struct GroupOperations: Sendable {
     throw core.needsLevel(FeatureLevel.groups, for: "consumer groups")
   }
 
-  private static func check(_ name: String) throws(OperationError) {
+  private static func check(_ name: String, mayBeKafka: Bool) throws(OperationError) {
+    if mayBeKafka, KafkaGroupName.isValid(name) { return }
     guard LogName.isValid(name) else { throw .invalid("group", "a group name has \(LogName.rule)") }
   }
 }

@@ -27,6 +27,10 @@ package enum KafkaGroupName {
     return String(decoding: bytes, as: UTF8.self)
   }
 
+  package static func isValid(_ name: String) -> Bool {
+    isPrefix(name) && escaping(id(of: name)) == name
+  }
+
   /// Whether `text`, which may be empty, has the length and the characters of an escaped name.
   package static func isPrefix(_ text: String) -> Bool {
     text.utf8.count <= 3 * maxBytes

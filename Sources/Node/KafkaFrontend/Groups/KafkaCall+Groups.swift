@@ -1,0 +1,94 @@
+import KafkaWire
+import LogGroup
+import LogOperations
+import LogState
+
+/// What all requests about groups have in common.
+extension KafkaCall {
+  /// Why this call cannot use a group here; nil if it can.
+  func refusal(ofGroup id: String) -> KafkaErrorCode? {
+    guard let name = KafkaGroupName.escaping(id) else { return .invalidGroupId }
+    guard authorize("group", on: name) else { return .groupAuthorizationFailed }
+    return loop.isLeading ? nil : .notCoordinator
+  }
+
+  /// The escaped name of a group that this call may use. Otherwise responds.
+  func admit(group id: String, or failure: (KafkaErrorCode) -> Response) -> String? {
+    guard let code = refusal(ofGroup: id) else { return KafkaGroupName.escaping(id) }
+    respond(failure(code))
+    return nil
+  }
+
+  /// Asks the coordinator, and responds.
+  /// - Parameter unknown: the error if the outcome is unknown. Clients give up on a timeout of a member's request.
+  func coordinate(
+    _ action: KafkaGroupRequest.Action, in name: String, as claim: KafkaMemberClaim = .init(),
+    unknown: KafkaErrorCode = .notCoordinator, or failure: @escaping (KafkaErrorCode) -> Response,
+    then response: @escaping (KafkaGroupOutcome) -> Response
+  ) {
+    run {
+      [groups = loop.core.kafkaGroups, requester] () -> Result<KafkaGroupOutcome, OperationError> in
+      do throws(OperationError) {
+        return .success(try await groups.run(action, in: name, as: claim, by: requester))
+      } catch {
+        return .failure(error)
+      }
+    } then: { [self] result in
+      guard !isOver else { return }
+      switch result {
+      case .failure(let error): respond(failure(KafkaErrorCode(ofGroup: error, unknown: unknown)))
+      case .success(.failed(let refusal)): respond(failure(KafkaErrorCode(ofGroup: refusal)))
+      case .success(let outcome): respond(response(outcome))
+      }
+    }
+  }
+
+  /// Responds from a linearizable read, if the memory budget has room for the response's bytes.
+  func readGroups(
+    or failure: @escaping (KafkaErrorCode) -> Response,
+    _ read: @escaping @Sendable (KafkaGroupView) async -> (response: Response, bytes: Int)
+  ) {
+    run { [groups = loop.core.kafkaGroups] () -> (response: Response, bytes: Int)? in
+      guard let view = try? await groups.current() else { return nil }
+      return await read(view)
+    } then: { [self] result in
+      guard let result else { return respond(failure(.notCoordinator)) }
+      guard reserve(result.bytes) else { return respond(failure(.coordinatorLoadInProgress)) }
+      release(result.bytes)
+      respond(result.response)
+    }
+  }
+}
+
+extension KafkaErrorCode {
+  init(ofGroup refusal: KafkaGroupRefusal?) {
+    self =
+      switch refusal {
+      case nil: .none
+      case .unknownMember: .unknownMemberId
+      case .fencedInstance: .fencedInstanceId
+      case .otherGeneration: .illegalGeneration
+      case .rebalancing: .rebalanceInProgress
+      case .noCommonProtocol, .nativeGroup: .inconsistentGroupProtocol
+      case .notFound: .groupIdNotFound
+      case .notEmpty: .nonEmptyGroup
+      case .tooMany: .groupMaxSizeReached
+      case .noSuchLog: .unknownTopicOrPartition
+      case .beyondEnd: .offsetOutOfRange
+      case .interrupted: .coordinatorNotAvailable
+      }
+  }
+
+  init(ofGroup error: OperationError, unknown: KafkaErrorCode) {
+    self = error.isNotWritten ? KafkaErrorCode(error, of: .group) : unknown
+    // Not all clients expect this code for a sync or a heartbeat.
+    if self == .coordinatorLoadInProgress { self = .coordinatorNotAvailable }
+  }
+}
+
+extension KafkaGroupOutcome {
+  /// For each offset or member of the request.
+  var codes: [KafkaErrorCode] {
+    if case .each(let refusals) = self { refusals.map { KafkaErrorCode(ofGroup: $0) } } else { [] }
+  }
+}

@@ -1,0 +1,123 @@
+import ClusterProtocol
+import KafkaWire
+import LogGroup
+import LogOperations
+import LogState
+
+/// JoinGroup, SyncGroup, Heartbeat and LeaveGroup.
+enum MemberRequests {
+  private static let sessionMs: ClosedRange<Int32> = 1_000...3_600_000
+  private static let maxProtocols = 16
+  /// Of an instance, a protocol and its type. A longer client id is cut.
+  private static let maxNameBytes = 255
+
+  static func join(_ request: KafkaJoinGroupRequest, _ call: KafkaCall<KafkaJoinGroupResponse>) {
+    let claim = KafkaMemberClaim(request.memberId, instance: request.groupInstanceId)
+    let failure = { KafkaJoinGroupResponse(errorCode: $0, memberId: claim.id) }
+    guard let name = call.admit(group: request.groupId, or: failure) else { return }
+    guard mayChangeMembers(call) else { return call.respond(failure(.groupAuthorizationFailed)) }
+    guard sessionMs.contains(request.sessionTimeoutMs) else {
+      return call.respond(failure(.invalidSessionTimeout))
+    }
+    guard request.protocols.count <= maxProtocols,
+      ([claim.instance, request.protocolType] + request.protocols.map(\.name))
+        .allSatisfy({ $0.utf8.count <= maxNameBytes })
+    else { return call.respond(failure(.invalidRequest)) }
+    var join = KafkaJoin(member(request, call), protocolType: request.protocolType)
+    join.takesIDFirst = call.version >= 4
+    if request.protocolType == KafkaGroup.consumerType {
+      join.isSameWork = { topics(of: $0) == topics(of: $1) }
+    }
+    call.onDrain = { [weak call] in call?.respond(failure(.notCoordinator)) }
+    call.coordinate(.join(join), in: name, as: claim, or: failure) { outcome in
+      if case .idRequired(let id) = outcome {
+        return .init(errorCode: .memberIdRequired, memberId: id)
+      }
+      guard case .joined(let new) = outcome else { return failure(.unknownServerError) }
+      return KafkaJoinGroupResponse(
+        generationId: new.number, protocolName: new.protocolName, leader: new.leader,
+        memberId: new.member,
+        members: new.members.map {
+          .init(
+            memberId: $0.id, groupInstanceId: $0.instance.isEmpty ? nil : $0.instance,
+            metadata: $0.metadata(for: new.protocolName) ?? [])
+        })
+    }
+  }
+
+  static func sync(_ request: KafkaSyncGroupRequest, _ call: KafkaCall<KafkaSyncGroupResponse>) {
+    let failure = { KafkaSyncGroupResponse(errorCode: $0) }
+    guard let name = call.admit(group: request.groupId, or: failure) else { return }
+    guard request.assignments.count <= KafkaGroup.maxMembers else {
+      return call.respond(failure(.invalidRequest))
+    }
+    let claim = KafkaMemberClaim(
+      request.memberId, instance: request.groupInstanceId, generation: request.generationId)
+    let assignments = Dictionary(request.assignments.map { ($0.memberId, $0.assignment) }) { $1 }
+    call.onDrain = { [weak call] in call?.respond(failure(.notCoordinator)) }
+    call.coordinate(.sync(assignments), in: name, as: claim, or: failure) { outcome in
+      guard case .assigned(let bytes) = outcome else { return failure(.unknownServerError) }
+      return KafkaSyncGroupResponse(assignment: bytes)
+    }
+  }
+
+  static func heartbeat(_ request: KafkaHeartbeatRequest, _ call: KafkaCall<KafkaHeartbeatResponse>)
+  {
+    let response = { KafkaHeartbeatResponse(errorCode: $0) }
+    guard let name = call.admit(group: request.groupId, or: response) else { return }
+    let claim = KafkaMemberClaim(
+      request.memberId, instance: request.groupInstanceId, generation: request.generationId)
+    call.coordinate(.heartbeat, in: name, as: claim, or: response) { _ in response(.none) }
+  }
+
+  static func leave(_ request: KafkaLeaveGroupRequest, _ call: KafkaCall<KafkaLeaveGroupResponse>) {
+    let failure = { KafkaLeaveGroupResponse(errorCode: $0) }
+    guard let name = call.admit(group: request.groupId, or: failure) else { return }
+    guard mayChangeMembers(call) else { return call.respond(failure(.groupAuthorizationFailed)) }
+    guard request.members.count <= KafkaGroup.maxMembers else {
+      return call.respond(failure(.invalidRequest))
+    }
+    let isSingle = call.version < 3
+    let claims =
+      isSingle
+      ? [KafkaMemberClaim(request.memberId)]
+      : request.members.map { KafkaMemberClaim($0.memberId, instance: $0.groupInstanceId) }
+    call.coordinate(.leave(claims), in: name, or: failure) { outcome in
+      if isSingle { return KafkaLeaveGroupResponse(errorCode: outcome.codes[0]) }
+      return KafkaLeaveGroupResponse(
+        members: zip(request.members, outcome.codes).map {
+          .init(memberId: $0.memberId, groupInstanceId: $0.groupInstanceId, errorCode: $1)
+        })
+    }
+  }
+
+  /// The topics in a consumer's subscription; nil if it is malformed.
+  static func topics(of subscription: [UInt8]) -> Set<String>? {
+    (try? ConsumerSubscription(subscription)).map { Set($0.topics) }
+  }
+
+  /// The action `group` alone is for looking at groups.
+  private static func mayChangeMembers<Response>(_ call: KafkaCall<Response>) -> Bool {
+    call.permits("cursor", on: nil) || call.authorize("consume", on: nil)
+  }
+
+  private static func member(
+    _ request: KafkaJoinGroupRequest, _ call: KafkaCall<KafkaJoinGroupResponse>
+  ) -> KafkaMemberState {
+    var member = KafkaMemberState()
+    member.client = String(decoding: call.clientId.utf8.prefix(maxNameBytes), as: UTF8.self)
+    let random = (0..<2).map { _ in String(UInt64.random(in: 1 << 63 ... .max), radix: 16) }
+    member.id = "\(request.groupInstanceId ?? member.client)-\(random.joined())"
+    member.host = call.clientHost
+    member.sessionMs = UInt32(request.sessionTimeoutMs)
+    // Version 0 has no rebalance timeout.
+    member.rebalanceMs =
+      request.rebalanceTimeoutMs > 0 ? UInt32(request.rebalanceTimeoutMs) : member.sessionMs
+    member.protocols = request.protocols.map { given in
+      var stored = KafkaMemberProtocol()
+      (stored.name, stored.metadata) = (given.name, given.metadata)
+      return stored
+    }
+    return member
+  }
+}

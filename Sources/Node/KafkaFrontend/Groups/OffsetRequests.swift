@@ -1,0 +1,211 @@
+import ClusterProtocol
+import KafkaWire
+import LogAPI
+import LogGroup
+import LogOperations
+import LogState
+
+/// OffsetCommit, OffsetFetch and OffsetDelete.
+enum OffsetRequests {
+  /// Of one request that changes offsets, which must fit into an entry.
+  private static let maxPartitions = 10_000
+  private static let maxBytes = 4 << 20
+
+  static func commit(
+    _ request: KafkaOffsetCommitRequest, _ call: KafkaCall<KafkaOffsetCommitResponse>
+  ) {
+    var results = PartitionResults()
+    func response(_ codes: some Sequence<KafkaErrorCode>) -> KafkaOffsetCommitResponse {
+      // Clients know only this error for a commit beyond a limit.
+      let next = results.merged(
+        with: codes.lazy.map { $0 == .groupMaxSizeReached ? .invalidCommitOffsetSize : $0 })
+      return KafkaOffsetCommitResponse(
+        topics: request.topics.map { topic in
+          .init(
+            name: topic.name,
+            partitions: topic.partitions.map {
+              .init(partitionIndex: $0.partitionIndex, errorCode: next())
+            })
+        })
+    }
+    let count = request.topics.reduce(0) { $0 + max(1, $1.partitions.count) }
+    let failure = { (code: KafkaErrorCode) in response(repeatElement(code, count: count)) }
+    guard let name = call.admit(group: request.groupId, or: failure) else { return }
+    guard count <= maxPartitions else { return call.respond(failure(.invalidCommitOffsetSize)) }
+    var offsets: [KafkaOffset] = []
+    for topic in request.topics {
+      let denial: KafkaErrorCode? =
+        call.authorize("cursor", on: topic.name) ? nil : .topicAuthorizationFailed
+      for partition in topic.partitions {
+        let metadata = partition.committedMetadata ?? ""
+        let refusal =
+          denial
+          ?? (metadata.utf8.count > KafkaOffset.maxMetadataBytes ? .offsetMetadataTooLarge : nil)
+        guard let log = results.add(topic.name, partition.partitionIndex, refusal) else { continue }
+        // Clients read a negative offset as none.
+        offsets.append(
+          KafkaOffset(log, next: UInt64(exactly: partition.committedOffset), metadata: metadata))
+      }
+    }
+    guard !offsets.isEmpty else { return call.respond(response([])) }
+    let each = name.utf8.count + call.subject.utf8.count
+    guard offsets.reduce(0, { $0 + each + $1.metadata.utf8.count }) <= maxBytes else {
+      return call.respond(failure(.invalidCommitOffsetSize))
+    }
+    let claim = KafkaMemberClaim(
+      request.memberId, instance: request.groupInstanceId,
+      generation: request.generationIdOrMemberEpoch)
+    call.coordinate(.commit(offsets), in: name, as: claim, unknown: .requestTimedOut, or: failure) {
+      response($0.codes)
+    }
+  }
+
+  static func fetch(_ request: KafkaOffsetFetchRequest, _ call: KafkaCall<KafkaOffsetFetchResponse>)
+  {
+    typealias Topic = KafkaOffsetFetchResponse.Topic
+    // Before version 2, only partitions have an error.
+    let failure = { (code: KafkaErrorCode) in
+      KafkaOffsetFetchResponse(
+        topics: (request.topics ?? []).map { Topic($0, code) }, errorCode: code)
+    }
+    guard let name = call.admit(group: request.groupId, or: failure) else { return }
+    guard request.topics?.count ?? 0 <= maxPartitions else {
+      return call.respond(failure(.invalidRequest))
+    }
+    let asked = request.topics?.map { ($0, call.authorize(LogMethod.getCursor, on: $0.name)) }
+    call.readGroups(or: failure) { [permits = call.callerPermits] view in
+      let topics =
+        asked?.map { topic, isAllowed -> Topic in
+          guard isAllowed else { return Topic(topic, .topicAuthorizationFailed) }
+          return Topic(
+            name: topic.name,
+            partitions: topic.partitionIndexes.map {
+              .init($0, view.offset(of: name, topic: topic.name, partition: $0))
+            })
+        }
+        ?? allOffsets(of: name, in: view).filter { topic in
+          LogMethod.getCursor.actions.contains { permits($0, topic.name) }
+        }
+      let bytes = topics.lazy.flatMap(\.partitions).reduce(0) {
+        $0 + 20 + ($1.metadata?.utf8.count ?? 0)
+      }
+      // Only a request that repeats partitions gets there.
+      guard bytes <= CursorTable.maxOffsetBytes else {
+        let refused = (request.topics ?? []).map { Topic($0, .invalidRequest) }
+        return (KafkaOffsetFetchResponse(topics: refused, errorCode: .invalidRequest), 0)
+      }
+      return (KafkaOffsetFetchResponse(topics: topics), bytes)
+    }
+  }
+
+  static func delete(
+    _ request: KafkaOffsetDeleteRequest, _ call: KafkaCall<KafkaOffsetDeleteResponse>
+  ) {
+    let failure = { KafkaOffsetDeleteResponse(errorCode: $0) }
+    guard let name = call.admit(group: request.groupId, or: failure) else { return }
+    guard request.topics.reduce(0, { $0 + max(1, $1.partitions.count) }) <= maxPartitions else {
+      return call.respond(failure(.invalidRequest))
+    }
+    let allowed = request.topics.map { call.authorize("cursor", on: $0.name) }
+    call.readGroups(or: failure) {
+      [groups = call.loop.core.kafkaGroups, caller = call.requester] view in
+      guard let group = view.groups[name] else { return (.init(errorCode: .groupIdNotFound), 0) }
+      guard let subscribed = subscribedTopics(of: group) else {
+        return (.init(errorCode: .nonEmptyGroup), 0)
+      }
+      var (results, logs) = (PartitionResults(), [String]())
+      for (topic, isAllowed) in zip(request.topics, allowed) {
+        let refusal: KafkaErrorCode? =
+          !isAllowed
+          ? .topicAuthorizationFailed
+          : subscribed.contains(topic.name) ? .groupSubscribedToTopic : nil
+        logs += topic.partitions.compactMap { results.add(topic.name, $0.partitionIndex, refusal) }
+      }
+      var outcome = KafkaGroupOutcome.done
+      do throws(OperationError) {
+        let claim = KafkaMemberClaim(generation: group.generation)
+        if !logs.isEmpty {
+          outcome = try await groups.run(.deleteOffsets(logs), in: name, as: claim, by: caller)
+        }
+      } catch {
+        return (.init(errorCode: KafkaErrorCode(ofGroup: error, unknown: .requestTimedOut)), 0)
+      }
+      if case .failed(let refusal) = outcome {
+        return (.init(errorCode: KafkaErrorCode(ofGroup: refusal)), 0)
+      }
+      let next = results.merged(with: outcome.codes)
+      let topics = request.topics.map { topic in
+        KafkaOffsetDeleteResponse.Topic(
+          name: topic.name,
+          partitions: topic.partitions.map {
+            .init(partitionIndex: $0.partitionIndex, errorCode: next())
+          })
+      }
+      return (.init(topics: topics), 0)
+    }
+  }
+
+  private static func allOffsets(of group: String, in view: KafkaGroupView)
+    -> [KafkaOffsetFetchResponse.Topic]
+  {
+    var byTopic: [String: [KafkaOffsetFetchResponse.Partition]] = [:]
+    for (log, cursor) in view.offsets(of: group) {
+      let (topic, partition) = LogName.split(log.name)
+      byTopic[topic, default: []].append(.init(partition, cursor))
+    }
+    return byTopic.sorted { $0.key < $1.key }.map { name, partitions in
+      .init(name: name, partitions: partitions.sorted { $0.partitionIndex < $1.partitionIndex })
+    }
+  }
+
+  /// Nil if the topics of some member are unknown.
+  private static func subscribedTopics(of group: KafkaGroup) -> Set<String>? {
+    var all: Set<String> = []
+    for subscription in group.members.flatMap(\.protocols) {
+      guard group.hasConsumers, let topics = MemberRequests.topics(of: subscription.metadata) else {
+        return nil
+      }
+      all.formUnion(topics)
+    }
+    return all
+  }
+}
+
+/// The errors of a request's partitions, in their order. Some are known before the coordinator is asked about the others.
+private struct PartitionResults {
+  private var known: [KafkaErrorCode?] = []
+
+  /// Returns the partition's log if the coordinator decides.
+  mutating func add(_ topic: String, _ index: Int32, _ refusal: KafkaErrorCode?) -> String? {
+    let log = refusal == nil ? LogName.partition(index, of: topic) : nil
+    known.append(log == nil ? refusal ?? .unknownTopicOrPartition : nil)
+    return log
+  }
+
+  /// A function that returns one partition's error after the other.
+  func merged(with others: some Sequence<KafkaErrorCode>) -> () -> KafkaErrorCode {
+    var (known, others) = (known.makeIterator(), others.makeIterator())
+    return {
+      if case let code?? = known.next() { return code }
+      return others.next() ?? .unknownServerError
+    }
+  }
+}
+
+extension KafkaOffsetFetchResponse.Topic {
+  fileprivate init(_ asked: KafkaOffsetFetchRequest.Topic, _ code: KafkaErrorCode) {
+    self.init(
+      name: asked.name,
+      partitions: asked.partitionIndexes.map {
+        .init(partitionIndex: $0, metadata: "", errorCode: code)
+      })
+  }
+}
+
+extension KafkaOffsetFetchResponse.Partition {
+  fileprivate init(_ index: Int32, _ cursor: CursorState?) {
+    self.init(
+      partitionIndex: index, committedOffset: cursor.map { Int64(clamping: $0.nextOffset) } ?? -1,
+      metadata: cursor?.metadata ?? "")
+  }
+}

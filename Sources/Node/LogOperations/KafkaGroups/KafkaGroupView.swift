@@ -1,0 +1,107 @@
+package import ClusterProtocol
+import CommitLog
+import KafkaWire
+import LogAPI
+package import LogState
+
+/// The groups of Kafka clients and their offsets, as of one committed entry.
+package struct KafkaGroupView: Sendable {
+  /// These keep a response below 4 MiB.
+  private static let maxPartitions = 5_000
+  private static let maxTopics = 100
+  /// The oldest waiting record is looked for in so many partitions: those that have not moved for the longest time.
+  private static let maxLookups = 4
+
+  package let groups: KafkaGroupTable
+  let cursors: CursorTable
+  let core: LogServiceCore
+
+  package func offset(of group: String, topic: String, partition: Int32) -> CursorState? {
+    core.log(topic: topic, partition: partition).flatMap {
+      cursors[KafkaGroupName.cursorPrefix + group, of: $0.id]
+    }
+  }
+
+  package func offsets(of group: String) -> [(log: LogHandle, cursor: CursorState)] {
+    let name = KafkaGroupName.cursorPrefix + group
+    return cursors.logs(ofGroup: group).compactMap { id in
+      guard let log = core.log(id: id), let cursor = cursors[name, of: id] else { return nil }
+      return (log, cursor)
+    }
+  }
+
+  /// Reads no disk, and so lacks the age.
+  func counts(of group: KafkaGroup) -> GroupInfo {
+    var (info, kafka, config) = (GroupInfo(), KafkaGroupInfo(), GroupConfig())
+    (kafka.state, kafka.generation) = (group.phase.name, UInt32(group.generation))
+    (kafka.protocolType, kafka.protocolName) = (group.protocolType, group.protocolName)
+    var topics: Set<String> = []
+    for (log, cursor) in offsets(of: group.name) {
+      topics.insert(LogName.topic(of: log.name))
+      info.lag += cursor.lag(in: log.offsets)
+      info.lost += cursor.lost(before: log.offsets)
+      info.updatedUnixNano = max(info.updatedUnixNano, cursor.updated)
+    }
+    config.logs = Array(topics.sorted().prefix(Self.maxTopics))
+    (info.name, info.memberCount) = (group.name, UInt32(group.members.count))
+    (info.kafka, info.config) = (kafka, config)
+    return info
+  }
+
+  func summary(of group: KafkaGroup, for subject: String) async -> GroupInfo {
+    var info = counts(of: group)
+    guard info.lag > 0 else { return info }
+    let behind = offsets(of: group.name).filter { $0.cursor.lag(in: $0.log.offsets) > 0 }
+    var times: [UInt64] = []
+    for (log, cursor) in behind.sorted(by: { $0.cursor.updated < $1.cursor.updated }).prefix(
+      Self.maxLookups)
+    {
+      var origin = GroupOrigin()
+      (origin.logs, origin.log) = ([log.name], log.id)
+      let time = try? await core.lookUp(in: GroupSource(origin), for: subject) {
+        (lookup) throws(CommitLogError) in try lookup.backlog(from: cursor.nextOffset).oldest
+      }
+      if let time, time > 0 { times.append(time) }
+    }
+    info.oldestWaitingUnixNano = times.min() ?? 0
+    return info
+  }
+
+  func details(of group: KafkaGroup, for caller: Requester) async -> GroupInfo {
+    var info = await summary(of: group, for: caller.subject)
+    var owners: [UInt64: String] = [:]
+    for (place, state) in group.members.enumerated() {
+      var member = GroupMemberInfo()
+      (member.memberID, member.name, member.subject) = (UInt64(place + 1), state.id, state.subject)
+      let assignment = group.hasConsumers ? try? ConsumerAssignment(state.assignment) : nil
+      for topic in assignment?.topics ?? [] {
+        member.slots += UInt32(topic.partitions.count)
+        for index in topic.partitions.prefix(Self.maxPartitions) {
+          if let log = core.log(topic: topic.name, partition: index) { owners[log.id] = state.id }
+        }
+      }
+      info.members.append(member)
+    }
+    let logs = Set(owners.keys).union(cursors.logs(ofGroup: group.name)).compactMap(core.log(id:))
+      .filter { caller.mayCall(.getCursor, on: $0.name) }
+      .map { (order: LogName.split($0.name), log: $0) }.sorted { $0.order < $1.order }
+    info.kafka?.partitions = logs.prefix(Self.maxPartitions).map { _, log in
+      var partition = KafkaPartitionInfo()
+      (partition.log, partition.endOffset) = (log.name, log.offsets.upperBound)
+      partition.member = owners[log.id] ?? ""
+      if let cursor = cursors[KafkaGroupName.cursorPrefix + group.name, of: log.id] {
+        (partition.isCommitted, partition.nextOffset) = (true, cursor.nextOffset)
+        partition.lag = cursor.lag(in: log.offsets)
+      }
+      return partition
+    }
+    return info
+  }
+}
+
+extension KafkaGroup {
+  /// The protocol type whose subscriptions and assignments name topics.
+  package static let consumerType = "consumer"
+
+  package var hasConsumers: Bool { protocolType == Self.consumerType }
+}
