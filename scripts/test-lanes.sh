@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # usage: scripts/test-lanes.sh SIDE
 # Runs all tests. Swift tests that fit SIDE only compute: they run side by side, in the time that the others leave. The other Swift
-# tests run one after the other, in one of the lanes of Tests/Python/run.py.
+# tests run one after the other and on the test clock, in one of the lanes of Tests/Python/run.py.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -16,7 +16,7 @@ trap 'jobs -pr | xargs -r kill; rm -rf "$logs"' EXIT
 timeout 2h chrt --idle 0 "${tests[@]}" --filter "$side" >"$logs/side" 2>&1 &
 computing=$!
 code=0
-.tools/venv/bin/python -B Tests/Python/run.py --first "${tests[*]@Q} --no-parallel --skip ${side@Q}" 2>&1 | tee "$logs/lanes" || code=$?
+.tools/venv/bin/python -B Tests/Python/run.py --first ".tools/venv/bin/python Tests/Python/testclock.py ${tests[*]@Q} --no-parallel --skip ${side@Q}" 2>&1 | tee "$logs/lanes" || code=$?
 wait "$computing" || {
   code=$?
   echo "FAILED the tests that only compute: exit code $code" >>"$logs/side"

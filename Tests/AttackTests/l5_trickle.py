@@ -12,6 +12,7 @@ import time
 import attack
 import checks
 import rawgrpc
+import testclock
 from attack import (CONSUME, CONSUME_STREAM, DATA, END_STREAM, HEADERS, PRODUCE, frame, u32)
 from checks import equal, true
 from stubs import log_pb2
@@ -36,19 +37,19 @@ def connections_with_slow_prefaces_or_header_blocks_are_dropped(target):
         if number % 2:  # in CONTINUATION frames of one byte each
             whole = frame(HEADERS, 0, 1, block[:3]) + b"".join(frame(9, 0, 1, block[n:n + 1]) for n in range(3, 40))
         trickles[peer] = whole[12:]
-    begun, sent, dropped = time.monotonic(), 0, {}
+    begun, sent, dropped = testclock.now(), 0, {}
     everyone = silent + list(trickles)
-    while len(dropped) < len(everyone) and time.monotonic() - begun < checks.HANG:
+    while len(dropped) < len(everyone) and testclock.now() - begun < checks.HANG:
         for peer in everyone:
             if peer not in dropped:
                 if peer in trickles:
                     peer.send(trickles[peer][sent:sent + 1])
                 peer.drain(0.001)
                 if peer.closed:
-                    dropped[peer] = time.monotonic() - begun
+                    dropped[peer] = testclock.now() - begun
         target.fresh_call()
         sent += 1
-        time.sleep(max(0, begun + sent - time.monotonic()))
+        testclock.sleep(begun + sent - testclock.now())
     left = {name: sum(1 for peer in group if peer not in dropped)
             for name, group in (("silent", silent), ("preface", prefaces), ("header block", blocks))}
     equal(left, {"silent": 0, "preface": 0, "header block": 0}, "still open")
@@ -58,6 +59,7 @@ def connections_with_slow_prefaces_or_header_blocks_are_dropped(target):
 
 
 @check
+@testclock.idle_time()
 def slow_request_bodies_use_little_memory_and_end_at_their_deadline(target):
     before = target.server.resident_bytes()
     with target.peer() as peer:
@@ -138,7 +140,7 @@ def unread_unary_responses_use_little_memory_and_are_dropped(target):
 
 def is_memory_stable(server):
     first = server.resident_bytes()
-    time.sleep(0.3)
+    testclock.rest(0.3)
     return abs(server.resident_bytes() - first) < 64 << 10
 
 

@@ -1,5 +1,5 @@
 """No request blocks an event loop. Twice the input costs at most 2.5 times the CPU time, for each method, field and kind of
-input, and other clients are served meanwhile.
+input, and other clients are served meanwhile. Only a benchmark judges the costs. A test sends each input once, and expects an answer.
 
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s13_costs.py [--strict] [NAME...]
 """
@@ -51,6 +51,9 @@ class Caller:
 def grows_faster(measure):
     """Calls `measure` for an input and for its double. Returns both results as text if the cost grows too much, even in the
     best of three attempts."""
+    if not checks.STRICT:
+        measure(2)
+        return None
     for _ in range(3):
         once, twice = measure(1), measure(2)
         if twice <= 2.5 * once + NOISE:
@@ -60,7 +63,7 @@ def grows_faster(measure):
 
 def costly(caller, path, cases):
     """The cases that must be measured alone. Most are so cheap that a group of them costs next to nothing."""
-    if caller.call(path, [make(2 * SIZE) for _, make in cases]) <= CHEAP:
+    if caller.call(path, [make(2 * SIZE) for _, make in cases]) <= CHEAP or not checks.STRICT:
         return []
     if len(cases) == 1:
         return cases

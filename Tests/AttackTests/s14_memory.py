@@ -5,10 +5,10 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s14_memory.py 
 
 import struct
 import sys
-import time
 
 import attack
 import checks
+import testclock
 from attack import (CONSUME_STREAM, DATA, END_HEADERS, END_STREAM, GET_SERVERS, HEADERS, MIB, PRODUCE, PRODUCE_STREAM, SETTINGS,
                     frame, u32)
 from checks import equal, true
@@ -173,7 +173,7 @@ def open_streams_and_unread_responses_share_the_memory_limit(target):
                 start = frame(DATA, 0, stream, body[:-100]) if len(body) > 100 else b""
                 peer.send(peer.open(stream, path) + start + frame(DATA, end, stream, body[-100:]))
             peer.settle()
-        time.sleep(1.5)  # lets the memory grow; the server measures it once a second
+        testclock.rest(1.5)  # the server measures its memory once a second
         # The C library keeps some of the freed memory.
         checks.within(5, lambda: server.resident_bytes() - before < LIMIT * 5 // 4, f"{name} keep to the limit")
         held = server.resident_bytes() - before

@@ -3,9 +3,10 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s16_ended_calls.py [--strict] [--long] [NAME...]
 """
 
+# bench:
+
 import pathlib
 import sys
-import time
 
 import attack
 import checks
@@ -38,21 +39,16 @@ def server_with_log(target, name, mebibytes):
 
 
 def cpu_seconds_of(server, work):
-    """CPU seconds from the start of `work` until the server is idle again, which may take 15 s at most."""
+    """CPU seconds from the start of `work` until the server is idle again."""
     begun = server.cpu_seconds()
     work()
-
-    def idles():
-        before = server.cpu_seconds()
-        time.sleep(0.2)
-        return server.cpu_seconds() - before < 0.04
-    checks.within(15, idles, "the server is idle again")
+    server.await_sleep()
     return server.cpu_seconds() - begun
 
 
 @check
 def reads_are_dropped_when_their_call_has_ended(target):
-    """So many that they would take half a minute."""
+    """In a benchmark, so many that they would take half a minute."""
     other = server_with_log(target, "ended", 16)
     for path, request in [
             (CHECKSUM, log_pb2.ChecksumRequest()),
@@ -64,7 +60,7 @@ def reads_are_dropped_when_their_call_has_ended(target):
                 for _ in range(10):
                     equal(connection.reply(connection.start(path, octets), 30).status, OK, f"status of {path}")
             one = cpu_seconds_of(other.server, whole) / 10
-            count = max(AT_ONCE, int(30 / one))
+            count = max(AT_ONCE, int(30 / one)) if checks.STRICT else 2 * AT_ONCE
 
             def ended():
                 for begin in range(0, count, AT_ONCE):
@@ -73,7 +69,7 @@ def reads_are_dropped_when_their_call_has_ended(target):
                     true(codes <= {OK, DEADLINE_EXCEEDED}, f"codes {codes}")
             took = cpu_seconds_of(other.server, ended)
         attack.figure(f"{path}: {one * 1000:.1f} ms of CPU for one; {count} that ended early took {took:.1f} s")
-        true(took < count * one / 4, f"{count} ended calls of {path} took {took:.1f} s, {one * 1000:.1f} ms for a whole one")
+        checks.in_time(took, count * one / 4, f"the work for {count} ended calls of {path}")
         other.fresh_call()
     equal(other.server.terminate(), OK, "exit code")
 

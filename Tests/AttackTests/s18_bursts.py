@@ -14,6 +14,7 @@ import attack
 import checks
 import clusters
 import s6_tokens
+import testclock
 from attack import CONSUME, CONSUME_STREAM, DATA, END_HEADERS, END_STREAM, GET_SERVERS, HEADERS, MIB, PRODUCE, frame, u32
 from checks import equal, true
 from logclient import Client
@@ -68,11 +69,12 @@ def check_others_during(target, burst, at_follower=False):
         if trigger:
             trigger()
         slowest = 0
-        while not slowest or time.monotonic() < end:
-            begun, used = time.monotonic(), leader.cpu_seconds()
+        while not slowest or testclock.now() < end:
+            begun, used = testclock.now(), leader.cpu_seconds()
             equal(other.reply(other.start(GET_SERVERS, b""), 60).status, 0, "status")
-            slowest = max(slowest, time.monotonic() - begun)
-            true(leader.cpu_seconds() - used < MOST_WORK, "the burst was served before another client had its turn")
+            slowest = max(slowest, testclock.now() - begun)
+            checks.in_time(leader.cpu_seconds() - used, MOST_WORK, "the work before another client had its turn")
+            time.sleep(0.005)
     attack.figure(f"{CONNECTIONS * AT_ONCE} calls at once: another client waited {slowest * 1000:.0f} ms at most")
     checks.in_time(slowest, SLOWEST, "another client's call")
     found = cluster.leader()
@@ -84,12 +86,12 @@ def check_others_during(target, burst, at_follower=False):
 @check
 def calls_that_end_at_the_same_deadline_do_not_block_others(target):
     def burst(victim):
-        due = time.monotonic() + 10
+        due = testclock.now() + CONNECTIONS / 13
         victim.kept = []
         for _ in range(CONNECTIONS):
-            left = max(1, int((due - time.monotonic()) * 1000))
+            left = max(1, int((due - testclock.now()) * 1000))
             victim.kept += opened(victim, 1, headers(GET_SERVERS, ("grpc-timeout", f"{left}m")))
-        return max(due, time.monotonic()) + 2, None
+        return max(due, testclock.now()) + 2, None
     check_others_during(target, burst)
 
 
@@ -106,7 +108,7 @@ def waking_thousands_of_readers_does_not_block_others(target):
             one = log_pb2.ProduceRequest(record=log_pb2.Record(value=b"one")).SerializeToString()
             with victim.connect(timeout=60) as connection:
                 equal(connection.reply(connection.start(PRODUCE, one), 60).status, 0, "status")
-        return time.monotonic() + 3, trigger
+        return testclock.now() + 3, trigger
     check_others_during(target, burst)
 
 
@@ -118,7 +120,7 @@ def thousands_of_timers_do_not_block_others(target):
         waiting = opened(victim, 30, headers(CONSUME), log_pb2.ConsumeRequest(start=log_pb2.START_NEXT, wait_ms=300_000).SerializeToString())
         for peer in waiting:
             peer.settle(60)
-        return time.monotonic() + 3, lambda: [peer.socket.close() for peer in reversed(waiting)]
+        return testclock.now() + 3, lambda: [peer.socket.close() for peer in reversed(waiting)]
     check_others_during(target, burst)
 
 
@@ -177,7 +179,7 @@ def readers_at_far_offsets_do_not_slow_down_writes(target):
             for stream, offset in zip(range(1, 2 * AT_ONCE, 2), offsets)))
         peer.settle(60)
     beside = cost()
-    true(beside < 4 * alone, f"writes take {beside / alone:.0f} times the CPU")
+    checks.in_time(beside, 4 * alone, "the work for writes beside the readers")
     server.kill()
 
 
@@ -198,7 +200,7 @@ def start_producers(victim, connections):
     def trigger():
         for peer in peers:
             peer.send(rest)
-    return time.monotonic() + 4, trigger
+    return testclock.now() + 4, trigger
 
 
 def largest_commit(number):
@@ -230,7 +232,7 @@ def changes_at_a_follower_are_limited_as_at_the_leader(target):
             peer.drain(0.01)
             return any("are queued" in answer.get("grpc-message", "") for answer in peer.answers.values())
         checks.within(5, lambda: any(map(is_refused, peers)), "changes are refused")
-        return time.monotonic() + 0.2, None
+        return testclock.now() + 0.2, None
     check_others_during(target, burst, at_follower=True)
 
 

@@ -131,7 +131,7 @@ def abandoned_requests_for_metrics_leave_no_work_behind(target):
             connection.close()
     begun = server.cpu_seconds()
     equal(web.ask(health, path="/metrics", timeout=120).status, 200, "status")
-    true(server.cpu_seconds() - begun < 20 * one + 0.2, f"the next request came after {(server.cpu_seconds() - begun) / one:.0f} times its own work")
+    checks.in_time(server.cpu_seconds() - begun, 20 * one + 0.2, "the work until the next answer")
     server.kill()
 
 
@@ -211,7 +211,8 @@ def text_from_clients_costs_little(target):
         equal(web.ask(port, "POST", body=body, tls=tls).status, 400)
         return server.cpu_seconds() - before
 
-    true(any(cost(2 * MIB) <= 2.5 * cost(MIB) + 0.1 for _ in range(3)), "twice the name costs more than 2.5 times the time")
+    excess = min(cost(2 * MIB) - 2.5 * cost(MIB) for _ in range(3 if checks.STRICT else 1))
+    checks.in_time(excess, 0.1, "for twice the name, the work beyond 2.5 times")
     for filler in (b"[],", b"0,", b'{"":0},'):
         body = b'{"record":{"value":""},"x":[' + filler * (4_100_000 // len(filler)) + b"0]}"
         before = server.cpu_seconds()

@@ -17,6 +17,7 @@ import aclmodel
 import attack
 import checks
 import stubs
+import testclock
 import web
 from checks import equal, true, within
 from stubs import log_pb2, log_pb2_grpc
@@ -182,6 +183,8 @@ def tokens_of_each_kind_of_key_are_accepted_and_forged_ones_refused(target):
 
 
 @check
+@testclock.idle_time()
+@testclock.with_date()
 def a_stream_ends_with_its_token_and_with_the_key_of_its_token(target):
     server = start(target, "ends", b"p, token:root, *, consume\np, root, *, produce\n")
 
@@ -198,7 +201,7 @@ def a_stream_ends_with_its_token_and_with_the_key_of_its_token(target):
         return call
 
     # The server accepts a token for 30 s after its end, as clocks differ.
-    expiring = [stream(token(exp=int(time.time()) - 27), method) for method in (consume, watch)]
+    expiring = [stream(token(exp=int(testclock.date()) - 27), method) for method in (consume, watch)]
     lasting, revoked = stream(token()), [stream(token(algorithm="RS256"), method) for method in (consume, watch)]
     for call in expiring:
         equal(stubs.failure(lambda: list(call)).code, grpc.StatusCode.UNAUTHENTICATED, "status of the expired token")

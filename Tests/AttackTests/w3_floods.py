@@ -9,7 +9,6 @@ import _ssl
 import ctypes
 import struct
 import sys
-import time
 
 import attack
 import checks
@@ -117,7 +116,7 @@ def unread_streams(target, before, request):
             stream = 1 + 2 * number
             octets += peer.open(stream, CONSUME_STREAM) + frame(DATA, 1, stream, b"\0" + u32(len(request)) + request)
         peer.send(octets)
-    time.sleep(1)  # there is no event for the moment when the server stops writing
+    target.server.await_sleep()  # it has written all that it can
     target.fresh_call()
     held = (target.server.resident_bytes() - before) / len(peers)
     for peer in peers:
@@ -182,7 +181,7 @@ def a_client_that_reads_no_ping_responses_is_disconnected(target):
     before = target.server.resident_bytes()
     with target.peer() as peer:
         sent, most = 0, before
-        peer.socket.settimeout(5)
+        peer.socket.settimeout(checks.HANG)
         while sent < 200_000:
             try:
                 peer.socket.sendall(frame(PING, 0, 0, b"no thank") * 500)

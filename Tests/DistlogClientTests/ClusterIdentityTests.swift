@@ -29,91 +29,85 @@ import Testing
   }()
 
   @Test func `a client that knows its cluster sends no records to another cluster`() async throws {
-    try await stretching { factor in
-      let written = Occurrence()
-      let methods = [
-        RPCMethod.produce { _ in
-          written.happened()
-          return Ending(.ok, after: ProduceResponse().serialized())
-        },
-        RPCMethod(path: LogMethod.findOffset.path, shape: .unary) { _ in
-          Ending(.ok, after: FindOffsetResponse().serialized())
-        },
-      ]
-      var servers: [ScriptedServer] = []
-      for cluster in ["one", "two"] {
-        // With a leader in both, the client would use neither.
-        let list = Self.getServers(
-          cluster: cluster, leader: cluster == "one" ? "node1" : "", Self.leader)
-        servers.append(try await ScriptedServer.start(methods + [list]))
-      }
-      let client = try ScriptedServer.client(of: servers.map(\.port), timeout: .seconds(2 * factor))
-      try await bounded { _ = try await client.produce([ClientRecord("in the first")]) }
-      try await servers[0].stop()
-      let errors = try await bounded {
-        [
-          await #expect(throws: DistlogError.self) {
-            try await client.produce([ClientRecord("not in the second")])
-          },
-          await #expect(throws: DistlogError.self) { try await client.findOffset(at: 0) },
-        ]
-      }
-      for error in errors {
-        #expect(error?.reason == "CLUSTER_MISMATCH")
-        #expect(error?.metadata == ["found": "two", "expected": "one"])
-        #expect(error?.isOutcomeUnknown == false)
-      }
-      #expect(written.times == 1)
-      await client.close()
-      try await servers[1].stop()
+    let written = Occurrence()
+    let methods = [
+      RPCMethod.produce { _ in
+        written.happened()
+        return Ending(.ok, after: ProduceResponse().serialized())
+      },
+      RPCMethod(path: LogMethod.findOffset.path, shape: .unary) { _ in
+        Ending(.ok, after: FindOffsetResponse().serialized())
+      },
+    ]
+    var servers: [ScriptedServer] = []
+    for cluster in ["one", "two"] {
+      // With a leader in both, the client would use neither.
+      let list = Self.getServers(
+        cluster: cluster, leader: cluster == "one" ? "node1" : "", Self.leader)
+      servers.append(try await ScriptedServer.start(methods + [list]))
     }
+    let client = try ScriptedServer.client(of: servers.map(\.port), timeout: .seconds(2))
+    try await bounded { _ = try await client.produce([ClientRecord("in the first")]) }
+    try await servers[0].stop()
+    let errors = try await bounded {
+      [
+        await #expect(throws: DistlogError.self) {
+          try await client.produce([ClientRecord("not in the second")])
+        },
+        await #expect(throws: DistlogError.self) { try await client.findOffset(at: 0) },
+      ]
+    }
+    for error in errors {
+      #expect(error?.reason == "CLUSTER_MISMATCH")
+      #expect(error?.metadata == ["found": "two", "expected": "one"])
+      #expect(error?.isOutcomeUnknown == false)
+    }
+    #expect(written.times == 1)
+    await client.close()
+    try await servers[1].stop()
   }
 
   @Test func `a reader that finds only another cluster fails with CLUSTER_MISMATCH`() async throws {
-    try await stretching { factor in
-      var servers: [ScriptedServer] = []
-      let isServed = Occurrence()
-      for cluster in ["one", "two"] {
-        servers.append(
-          try await ScriptedServer.start([
-            Self.getServers(cluster: cluster, leader: cluster == "one" ? "node1" : "", Self.leader),
-            .consumeStream { _ in Script { _, _, _ in isServed.happened() } },
-          ]))
-      }
-      let client = try ScriptedServer.client(of: servers.map(\.port), timeout: .seconds(2 * factor))
-      let error = try await bounded { [first = servers[0]] in
-        let reader = Task { try await client.consume().first { _ in true } }
-        await isServed.wait()
-        try await first.stop()
-        return await #expect(throws: DistlogError.self) { try await reader.value }
-      }
-      #expect(error?.reason == "CLUSTER_MISMATCH")
-      #expect(isServed.times == 1)
-      await client.close()
-      try await servers[1].stop()
+    var servers: [ScriptedServer] = []
+    let isServed = Occurrence()
+    for cluster in ["one", "two"] {
+      servers.append(
+        try await ScriptedServer.start([
+          Self.getServers(cluster: cluster, leader: cluster == "one" ? "node1" : "", Self.leader),
+          .consumeStream { _ in Script { _, _, _ in isServed.happened() } },
+        ]))
     }
+    let client = try ScriptedServer.client(of: servers.map(\.port), timeout: .seconds(2))
+    let error = try await bounded { [first = servers[0]] in
+      let reader = Task { try await client.consume().first { _ in true } }
+      await isServed.wait()
+      try await first.stop()
+      return await #expect(throws: DistlogError.self) { try await reader.value }
+    }
+    #expect(error?.reason == "CLUSTER_MISMATCH")
+    #expect(isServed.times == 1)
+    await client.close()
+    try await servers[1].stop()
   }
 
   @Test func `a request is repeated on the next server if the first one hangs`() async throws {
-    try await stretching { factor in
-      let hanging = try await ScriptedServer.start([
-        RPCMethod(path: LogMethod.findOffset.path, shape: .unary) { _ in Script { _, _, _ in } }
-      ])
-      let healthy = try await ScriptedServer.start([
-        RPCMethod(path: LogMethod.findOffset.path, shape: .unary) { _ in
-          var found = FindOffsetResponse()
-          found.offset = 7
-          return Ending(.ok, after: found.serialized())
-        }
-      ])
-      let client = try ScriptedServer.client(
-        of: [hanging.port, healthy.port], timeout: .seconds(2 * factor))
-      let found = try await bounded { try await client.findOffset(at: 0).offset }
-      #expect(found == 7)
-      await client.close()
-      try await hanging.stop()
-      try await healthy.stop()
-    }
+    let hanging = try await ScriptedServer.start([
+      RPCMethod(path: LogMethod.findOffset.path, shape: .unary) { _ in Script { _, _, _ in } }
+    ])
+    let healthy = try await ScriptedServer.start([
+      RPCMethod(path: LogMethod.findOffset.path, shape: .unary) { _ in
+        var found = FindOffsetResponse()
+        found.offset = 7
+        return Ending(.ok, after: found.serialized())
+      }
+    ])
+    let client = try ScriptedServer.client(
+      of: [hanging.port, healthy.port], timeout: .seconds(2))
+    let found = try await bounded { try await client.findOffset(at: 0).offset }
+    #expect(found == 7)
+    await client.close()
+    try await hanging.stop()
+    try await healthy.stop()
   }
 
   @Test func `status queries go to members, and to a non-member only if there is no other server`()
@@ -173,42 +167,38 @@ import Testing
   }
 
   @Test func `a backup fails if the server stops sending`() async throws {
-    try await stretching { factor in
-      let method = RPCMethod(path: LogMethod.backup.path, shape: .serverStreaming) { _ in
-        Script { _, _, call in
-          var chunk = BackupChunk()
-          chunk.data = [1]
-          call.send(chunk)
-        }
+    let method = RPCMethod(path: LogMethod.backup.path, shape: .serverStreaming) { _ in
+      Script { _, _, call in
+        var chunk = BackupChunk()
+        chunk.data = [1]
+        call.send(chunk)
       }
-      let error = try await ScriptedServer.with([method], timeout: .seconds(factor)) { client in
-        await #expect(throws: DistlogError.self) { try await client.backup { _ in } }
-      }
-      #expect(error?.code == "DEADLINE_EXCEEDED")
-      #expect(error?.origin == .client)
     }
+    let error = try await ScriptedServer.with([method], timeout: .seconds(1)) { client in
+      await #expect(throws: DistlogError.self) { try await client.backup { _ in } }
+    }
+    #expect(error?.code == "DEADLINE_EXCEEDED")
+    #expect(error?.origin == .client)
   }
 
   @Test func `a client reports once that it is waiting for a leader`() async throws {
-    try await stretching { factor in
-      let later = Status(.unavailable, "no server leads", reason: "NO_LEADER")
-      let server = try await ScriptedServer.start([
-        RPCMethod(path: LogMethod.initProducer.path, shape: .unary) { _ in Ending(later) }
-      ])
-      let longest = Mutex<[Duration]>([])
-      let client = try ScriptedServer.client(of: [server.port], timeout: .seconds(4 * factor)) {
-        what, time in
-        #expect(what == .leader)
-        longest.withLock { $0.append(time) }
-      }
-      let error = try await bounded {
-        await #expect(throws: DistlogError.self) { try await client.producer() }
-      }
-      #expect(error?.reason == "NO_LEADER")
-      let told = longest.withLock { $0 }
-      #expect(told.count == 1 && told[0] <= .seconds(4 * factor - 2))
-      await client.close()
-      try await server.stop()
+    let later = Status(.unavailable, "no server leads", reason: "NO_LEADER")
+    let server = try await ScriptedServer.start([
+      RPCMethod(path: LogMethod.initProducer.path, shape: .unary) { _ in Ending(later) }
+    ])
+    let longest = Mutex<[Duration]>([])
+    let client = try ScriptedServer.client(of: [server.port], timeout: .seconds(4)) {
+      what, time in
+      #expect(what == .leader)
+      longest.withLock { $0.append(time) }
     }
+    let error = try await bounded {
+      await #expect(throws: DistlogError.self) { try await client.producer() }
+    }
+    #expect(error?.reason == "NO_LEADER")
+    let told = longest.withLock { $0 }
+    #expect(told.count == 1 && told[0] <= .seconds(2))
+    await client.close()
+    try await server.stop()
   }
 }

@@ -17,51 +17,49 @@ import Testing
   @Test func `after a leader has hung, the next request goes to the new leader`()
     async throws
   {
-    try await stretching { factor in
-      let leader = Mutex(0)
-      let ports = Mutex<[Int]>([])
-      let list: @Sendable () -> [Server] = {
-        let leads = leader.withLock { $0 }
-        return ports.withLock { $0 }.enumerated().map { index, port in
-          var server = Server()
-          server.id = "node\(index)"
-          server.rpcAddr = "127.0.0.1:\(port)"
-          server.isLeader = index == leads
-          return server
-        }
+    let leader = Mutex(0)
+    let ports = Mutex<[Int]>([])
+    let list: @Sendable () -> [Server] = {
+      let leads = leader.withLock { $0 }
+      return ports.withLock { $0 }.enumerated().map { index, port in
+        var server = Server()
+        server.id = "node\(index)"
+        server.rpcAddr = "127.0.0.1:\(port)"
+        server.isLeader = index == leads
+        return server
       }
-      let frozen = try await ScriptedServer.start(
-        [
-          .produce(Self.silence),
-          RPCMethod(path: LogMethod.getServers.path, shape: .unary) { _ in
-            Script { _, _, call in
-              // Does not answer any more once the other server leads.
-              guard leader.withLock({ $0 }) == 0 else { return }
-              var response = GetServersResponse()
-              response.servers = list()
-              call.send(response)
-              call.finish(.ok)
-            }
-          },
-        ])
-      let other = try await ScriptedServer.start(
-        [.produce { _ in Ending(.ok, after: ProduceResponse().serialized()) }], servers: list)
-      ports.withLock { $0 = [frozen.port, other.port] }
-      let client = try ScriptedServer.client(
-        of: [frozen.port, other.port], timeout: .seconds(3 * factor))
-      try await bounded {
-        let error = await #expect(throws: DistlogError.self) {
-          try await client.produce([ClientRecord("taken by the frozen leader")])
-        }
-        #expect(error?.isOutcomeUnknown == true)
-        leader.withLock { $0 = 1 }
-        let written = try await client.produce([ClientRecord("taken by its successor")])
-        #expect(written.offsets == 0...0)
-      }
-      await client.close()
-      try await frozen.stop()
-      try await other.stop()
     }
+    let frozen = try await ScriptedServer.start(
+      [
+        .produce(Self.silence),
+        RPCMethod(path: LogMethod.getServers.path, shape: .unary) { _ in
+          Script { _, _, call in
+            // Does not answer any more once the other server leads.
+            guard leader.withLock({ $0 }) == 0 else { return }
+            var response = GetServersResponse()
+            response.servers = list()
+            call.send(response)
+            call.finish(.ok)
+          }
+        },
+      ])
+    let other = try await ScriptedServer.start(
+      [.produce { _ in Ending(.ok, after: ProduceResponse().serialized()) }], servers: list)
+    ports.withLock { $0 = [frozen.port, other.port] }
+    let client = try ScriptedServer.client(
+      of: [frozen.port, other.port], timeout: .seconds(3))
+    try await bounded {
+      let error = await #expect(throws: DistlogError.self) {
+        try await client.produce([ClientRecord("taken by the frozen leader")])
+      }
+      #expect(error?.isOutcomeUnknown == true)
+      leader.withLock { $0 = 1 }
+      let written = try await client.produce([ClientRecord("taken by its successor")])
+      #expect(written.offsets == 0...0)
+    }
+    await client.close()
+    try await frozen.stop()
+    try await other.stop()
   }
 
   private static func initProducer(_ answer: @escaping @Sendable () -> Status) -> RPCMethod {
@@ -81,20 +79,18 @@ import Testing
   @Test func `a server that sends a retry delay is not asked again before the delay is over`()
     async throws
   {
-    try await stretching { factor in
-      let asked = Occurrence()
-      let later = Status(
-        .unavailable, "no server leads", reason: "NO_LEADER", retryAfter: .seconds(600))
-      let method = Self.initProducer {
-        asked.happened()
-        return later
-      }
-      let error = try await ScriptedServer.with([method], timeout: .seconds(factor)) { client in
-        await #expect(throws: DistlogError.self) { try await client.producer() }
-      }
-      #expect(error?.reason == "NO_LEADER")
-      #expect(asked.times == 1)
+    let asked = Occurrence()
+    let later = Status(
+      .unavailable, "no server leads", reason: "NO_LEADER", retryAfter: .seconds(600))
+    let method = Self.initProducer {
+      asked.happened()
+      return later
     }
+    let error = try await ScriptedServer.with([method], timeout: .seconds(1)) { client in
+      await #expect(throws: DistlogError.self) { try await client.producer() }
+    }
+    #expect(error?.reason == "NO_LEADER")
+    #expect(asked.times == 1)
   }
 
   @Test func `the retry delay for an election ends when a leader is elected`() async throws {
@@ -123,23 +119,21 @@ import Testing
   @Test func `without a leader, idempotent and other producers fail with NO_LEADER`()
     async throws
   {
-    try await stretching { factor in
-      let two = ["one", "two"].map { name in
-        var server = Server()
-        (server.id, server.rpcAddr) = (name, "127.0.0.1:1")
-        return server
-      }
-      let none = Self.initProducer { Status(.unavailable, "no server leads", reason: "NO_LEADER") }
-      try await ScriptedServer.with([none], timeout: .seconds(factor), servers: { two }) { client in
-        for isIdempotent in [true, false] {
-          var options = ProducerOptions()
-          options.isIdempotent = isIdempotent
-          let error = await #expect(throws: DistlogError.self) {
-            try await client.producer(options)
-          }
-          #expect(error?.reason == "NO_LEADER")
-          #expect(error?.isOutcomeUnknown == false)
+    let two = ["one", "two"].map { name in
+      var server = Server()
+      (server.id, server.rpcAddr) = (name, "127.0.0.1:1")
+      return server
+    }
+    let none = Self.initProducer { Status(.unavailable, "no server leads", reason: "NO_LEADER") }
+    try await ScriptedServer.with([none], timeout: .seconds(1), servers: { two }) { client in
+      for isIdempotent in [true, false] {
+        var options = ProducerOptions()
+        options.isIdempotent = isIdempotent
+        let error = await #expect(throws: DistlogError.self) {
+          try await client.producer(options)
         }
+        #expect(error?.reason == "NO_LEADER")
+        #expect(error?.isOutcomeUnknown == false)
       }
     }
   }
@@ -147,50 +141,46 @@ import Testing
   @Test func `if the time is up before a server has answered, its earlier NO_LEADER is reported`()
     async throws
   {
-    try await stretching { factor in
-      let asked = Occurrence()
-      let server = try await ScriptedServer.start([
-        Self.initProducer {
-          asked.happened()
-          return Status(.unavailable, "no server leads", reason: "NO_LEADER")
-        },
-        RPCMethod(path: LogMethod.getServers.path, shape: .unary) { call in
-          // Hangs as soon as it has reported that there is no leader.
-          guard asked.times == 0 else { return Self.silence(call) }
-          var list = GetServersResponse()
-          list.servers = [Server(), Server()]
-          return Ending(.ok, after: list.serialized())
-        },
-      ])
-      let down = try await ScriptedServer.start([])
-      try await down.stop()
-      let client = try ScriptedServer.client(
-        of: [server.port, down.port], timeout: .seconds(2 * factor))
-      let error = try await bounded {
-        await #expect(throws: DistlogError.self) { try await client.producer() }
-      }
-      #expect(error?.reason == "NO_LEADER")
-      await client.close()
-      try await server.stop()
+    let asked = Occurrence()
+    let server = try await ScriptedServer.start([
+      Self.initProducer {
+        asked.happened()
+        return Status(.unavailable, "no server leads", reason: "NO_LEADER")
+      },
+      RPCMethod(path: LogMethod.getServers.path, shape: .unary) { call in
+        // Hangs as soon as it has reported that there is no leader.
+        guard asked.times == 0 else { return Self.silence(call) }
+        var list = GetServersResponse()
+        list.servers = [Server(), Server()]
+        return Ending(.ok, after: list.serialized())
+      },
+    ])
+    let down = try await ScriptedServer.start([])
+    try await down.stop()
+    let client = try ScriptedServer.client(
+      of: [server.port, down.port], timeout: .seconds(2))
+    let error = try await bounded {
+      await #expect(throws: DistlogError.self) { try await client.producer() }
     }
+    #expect(error?.reason == "NO_LEADER")
+    await client.close()
+    try await server.stop()
   }
 
   @Test func `a server that is down is reported as UNREACHABLE, even if another name is unknown`()
     async throws
   {
-    try await stretching { factor in
-      let free = try await ScriptedServer.start([])
-      try await free.stop()
-      var configuration = try ScriptedServer.client(of: [free.port]).configuration
-      configuration.servers.append(ServerAddress(host: "no-such-name.invalid", port: 9))
-      configuration.timeout = .milliseconds(600 * factor)
-      for _ in 0..<2 {
-        configuration.servers.reverse()
-        let client = try DistlogClient(configuration)
-        let error = await #expect(throws: DistlogError.self) { try await client.producer() }
-        #expect(error?.reason == "UNREACHABLE", "\(configuration.servers)")
-        await client.close()
-      }
+    let free = try await ScriptedServer.start([])
+    try await free.stop()
+    var configuration = try ScriptedServer.client(of: [free.port]).configuration
+    configuration.servers.append(ServerAddress(host: "no-such-name.invalid", port: 9))
+    configuration.timeout = .milliseconds(600)
+    for _ in 0..<2 {
+      configuration.servers.reverse()
+      let client = try DistlogClient(configuration)
+      let error = await #expect(throws: DistlogError.self) { try await client.producer() }
+      #expect(error?.reason == "UNREACHABLE", "\(configuration.servers)")
+      await client.close()
     }
   }
 
@@ -249,29 +239,27 @@ import Testing
   @Test func `if two servers name each other as leader, a request ends at its timeout`()
     async throws
   {
-    try await stretching { factor in
-      let ports = Mutex<[Int]>([])
-      func pointing(to index: Int) -> RPCMethod {
-        .produce { _ in
-          let address = "127.0.0.1:\(ports.withLock { $0 }[index])"
-          return Ending(
-            Status(
-              .unavailable, "not me", reason: "NOT_LEADER", metadata: [("leader_addr", address)]))
-        }
+    let ports = Mutex<[Int]>([])
+    func pointing(to index: Int) -> RPCMethod {
+      .produce { _ in
+        let address = "127.0.0.1:\(ports.withLock { $0 }[index])"
+        return Ending(
+          Status(
+            .unavailable, "not me", reason: "NOT_LEADER", metadata: [("leader_addr", address)]))
       }
-      let servers = [
-        try await ScriptedServer.start([pointing(to: 1)]),
-        try await ScriptedServer.start([pointing(to: 0)]),
-      ]
-      ports.withLock { $0 = servers.map(\.port) }
-      let client = try ScriptedServer.client(of: servers.map(\.port), timeout: .seconds(factor))
-      let error = try await bounded {
-        await #expect(throws: DistlogError.self) { try await client.produce([ClientRecord("one")]) }
-      }
-      // Both are correct: on a slow machine, the last attempt may get no answer.
-      #expect(error?.reason == "NOT_LEADER" || error?.isOutcomeUnknown == true)
-      await client.close()
-      for server in servers { try await server.stop() }
     }
+    let servers = [
+      try await ScriptedServer.start([pointing(to: 1)]),
+      try await ScriptedServer.start([pointing(to: 0)]),
+    ]
+    ports.withLock { $0 = servers.map(\.port) }
+    let client = try ScriptedServer.client(of: servers.map(\.port), timeout: .seconds(1))
+    let error = try await bounded {
+      await #expect(throws: DistlogError.self) { try await client.produce([ClientRecord("one")]) }
+    }
+    // Both are correct: on a slow machine, the last attempt may get no answer.
+    #expect(error?.reason == "NOT_LEADER" || error?.isOutcomeUnknown == true)
+    await client.close()
+    for server in servers { try await server.stop() }
   }
 }

@@ -69,19 +69,17 @@ import Testing
   }()
 
   @Test func `a failed request counts as not written only if its error proves it`() async throws {
-    try await stretching { factor in
-      let method = RPCMethod.produce { _ in
-        Script { message, _, call in call.finish(Self.cases[Self.number(in: message)].status) }
-      }
-      // The client repeats requests that were not written until the timeout.
-      try await ScriptedServer.with([method], timeout: .milliseconds(300 * factor)) { client in
-        for (number, one) in Self.cases.enumerated() {
-          let error = await #expect(throws: DistlogError.self) {
-            try await client.produce([ClientRecord("\(number)")])
-          }
-          let saysNotWritten = error?.isOutcomeUnknown == false
-          #expect(!saysNotWritten || !one.mayBeWritten, "\(one.status)")
+    let method = RPCMethod.produce { _ in
+      Script { message, _, call in call.finish(Self.cases[Self.number(in: message)].status) }
+    }
+    // The client repeats requests that were not written until the timeout.
+    try await ScriptedServer.with([method], timeout: .milliseconds(300)) { client in
+      for (number, one) in Self.cases.enumerated() {
+        let error = await #expect(throws: DistlogError.self) {
+          try await client.produce([ClientRecord("\(number)")])
         }
+        let saysNotWritten = error?.isOutcomeUnknown == false
+        #expect(!saysNotWritten || !one.mayBeWritten, "\(one.status)")
       }
     }
   }
@@ -141,16 +139,14 @@ import Testing
   func `when a stream ends, answered records are acknowledged and the others are in doubt`(
     answered: Int
   ) async throws {
-    try await stretching { factor in
-      let method = Self.stream { Self.cases[$0].status }
-      try await ScriptedServer.with([method], timeout: .seconds(5 * factor)) { client in
-        for (number, one) in Self.cases.enumerated() {
-          let errors = try await Self.outcomes(client, number, answered: answered)
-          #expect(errors.prefix(answered).allSatisfy { $0 == nil }, "\(one.status)")
-          // The status is about one request. The others may have been written.
-          #expect(
-            errors.dropFirst(answered).allSatisfy { $0?.isOutcomeUnknown == true }, "\(one.status)")
-        }
+    let method = Self.stream { Self.cases[$0].status }
+    try await ScriptedServer.with([method], timeout: .seconds(5)) { client in
+      for (number, one) in Self.cases.enumerated() {
+        let errors = try await Self.outcomes(client, number, answered: answered)
+        #expect(errors.prefix(answered).allSatisfy { $0 == nil }, "\(one.status)")
+        // The status is about one request. The others may have been written.
+        #expect(
+          errors.dropFirst(answered).allSatisfy { $0?.isOutcomeUnknown == true }, "\(one.status)")
       }
     }
   }
@@ -158,17 +154,15 @@ import Testing
   @Test func `unanswered records of a stream count as not written only if the server says so`()
     async throws
   {
-    try await stretching { factor in
-      let retry = Status(.permissionDenied, "", reason: "ACL_DENIED").markingUnansweredNotWritten
-      let method = Self.stream(retry: retry) { Self.cases[$0].status.markingUnansweredNotWritten }
-      try await ScriptedServer.with([method], timeout: .seconds(5 * factor)) { client in
-        for (number, one) in Self.cases.enumerated() where one.status.errorInfo() != nil {
-          let errors = try await Self.outcomes(client, number, answered: 1)
-          #expect(errors[0] == nil, "\(one.status)")
-          let isSaid = one.status.markingUnansweredNotWritten.unansweredNotWritten
-          for error in errors.dropFirst() where error?.isOutcomeUnknown == false {
-            #expect(isSaid, "\(one.status)")
-          }
+    let retry = Status(.permissionDenied, "", reason: "ACL_DENIED").markingUnansweredNotWritten
+    let method = Self.stream(retry: retry) { Self.cases[$0].status.markingUnansweredNotWritten }
+    try await ScriptedServer.with([method], timeout: .seconds(5)) { client in
+      for (number, one) in Self.cases.enumerated() where one.status.errorInfo() != nil {
+        let errors = try await Self.outcomes(client, number, answered: 1)
+        #expect(errors[0] == nil, "\(one.status)")
+        let isSaid = one.status.markingUnansweredNotWritten.unansweredNotWritten
+        for error in errors.dropFirst() where error?.isOutcomeUnknown == false {
+          #expect(isSaid, "\(one.status)")
         }
       }
     }

@@ -93,23 +93,21 @@ extension RealServerTests {
     }
 
     @Test func `after a failure, buffered and new records fail with an error`() async throws {
-      try await stretching { factor in
-        let server = try await RealServer()
-        let client = try server.client(timeout: .seconds(10 * factor))  // the test waits for it
-        var options = ProducerOptions()
-        options.linger = .seconds(600)
-        let producer = try await client.producer(options)
-        let gathered = try await producer.send(ClientRecord("one"))
-        server.process.kill()
-        // The producer notices this at the latest when it sends the record.
-        await #expect(throws: DistlogError.self) {
-          try await producer.flush()
-          try await producer.finish()
-        }
-        await #expect(throws: DistlogError.self) { try await gathered.offset() }
-        await #expect(throws: DistlogError.self) { try await producer.send(ClientRecord("two")) }
-        await client.close()
+      let server = try await RealServer()
+      let client = try server.client(timeout: .seconds(2))  // the test waits for it
+      var options = ProducerOptions()
+      options.linger = .seconds(600)
+      let producer = try await client.producer(options)
+      let gathered = try await producer.send(ClientRecord("one"))
+      server.process.kill()
+      // The producer notices this at the latest when it sends the record.
+      await #expect(throws: DistlogError.self) {
+        try await producer.flush()
+        try await producer.finish()
       }
+      await #expect(throws: DistlogError.self) { try await gathered.offset() }
+      await #expect(throws: DistlogError.self) { try await producer.send(ClientRecord("two")) }
+      await client.close()
     }
   }
 }

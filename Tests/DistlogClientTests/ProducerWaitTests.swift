@@ -20,53 +20,49 @@ import Testing
   func `an idle producer goes on after two lost connections, more than a timeout apart`()
     async throws
   {
-    try await stretching { factor in
-      let log = FakeLog()
-      let server = try await ScriptedServer.start([
-        .produceStream { _ in
-          Script { message, _, call in log.write(message).map { call.send($0) } }
-        }
-      ])
-      let proxy = try await CuttingProxy(to: server.port)
-      let timeout = Duration.seconds(2 * factor)
-      let client = try ScriptedServer.client(of: [proxy.port], timeout: timeout)
-      let offsets = try await bounded {
-        let producer = try await client.producer(Self.options())
-        let first = try await producer.send(ClientRecord("first")).offset()
-        await proxy.cut()
-        // The time between the two losses must be longer than the timeout.
-        try await Task.sleep(for: timeout * 1.2)
-        await proxy.cut()
-        // A producer that gives up would do so within this time.
-        try await Task.sleep(for: .milliseconds(300))
-        let second = try await producer.send(ClientRecord("second")).offset()
-        try await producer.finish()
-        return [first, second]
+    let log = FakeLog()
+    let server = try await ScriptedServer.start([
+      .produceStream { _ in
+        Script { message, _, call in log.write(message).map { call.send($0) } }
       }
-      #expect(offsets == [0, 1])
-      #expect(log.values == ["first", "second"])
-      await client.close()
-      try await proxy.stop()
-      try await server.stop()
+    ])
+    let proxy = try await CuttingProxy(to: server.port)
+    let timeout = Duration.seconds(2)
+    let client = try ScriptedServer.client(of: [proxy.port], timeout: timeout)
+    let offsets = try await bounded {
+      let producer = try await client.producer(Self.options())
+      let first = try await producer.send(ClientRecord("first")).offset()
+      await proxy.cut()
+      // The time between the two losses must be longer than the timeout.
+      try await Task.sleep(for: timeout * 1.2)
+      await proxy.cut()
+      // A producer that gives up would do so within this time.
+      try await Task.sleep(for: .milliseconds(300))
+      let second = try await producer.send(ClientRecord("second")).offset()
+      try await producer.finish()
+      return [first, second]
     }
+    #expect(offsets == [0, 1])
+    #expect(log.values == ["first", "second"])
+    await client.close()
+    try await proxy.stop()
+    try await server.stop()
   }
 
   @Test func `a request that is never answered fails at its timeout, even after a failed attempt`()
     async throws
   {
-    try await stretching { factor in
-      let calls = Occurrence()
-      let stream = RPCMethod.produceStream { _ in
-        if calls.happened() == 1 { return Ending(Self.brokeOff) }
-        return Script { _, _, _ in }
-      }
-      let error = try await ScriptedServer.with([stream], timeout: .seconds(factor)) { client in
-        let receipt = try await client.producer(Self.options()).send(ClientRecord("one"))
-        return await #expect(throws: DistlogError.self) { try await receipt.offset() }
-      }
-      #expect(error?.code == "DEADLINE_EXCEEDED")
-      #expect(error?.isOutcomeUnknown == true)
+    let calls = Occurrence()
+    let stream = RPCMethod.produceStream { _ in
+      if calls.happened() == 1 { return Ending(Self.brokeOff) }
+      return Script { _, _, _ in }
     }
+    let error = try await ScriptedServer.with([stream], timeout: .seconds(1)) { client in
+      let receipt = try await client.producer(Self.options()).send(ClientRecord("one"))
+      return await #expect(throws: DistlogError.self) { try await receipt.offset() }
+    }
+    #expect(error?.code == "DEADLINE_EXCEEDED")
+    #expect(error?.isOutcomeUnknown == true)
   }
 
   @Test func `finish does not wait for a server that never ends the stream`() async throws {

@@ -42,34 +42,32 @@ import Testing
   func `an idle reader goes on after two lost connections, more than a timeout apart`()
     async throws
   {
-    try await stretching { factor in
-      let calls = Occurrence()
-      let server = try await ScriptedServer.start([
-        .consumeStream { call in
-          let number = calls.happened()
-          return Script { _, _, call in
-            if number < 3 { Self.idle(call) } else { call.send(Self.batch(0)) }
-          }
+    let calls = Occurrence()
+    let server = try await ScriptedServer.start([
+      .consumeStream { call in
+        let number = calls.happened()
+        return Script { _, _, call in
+          if number < 3 { Self.idle(call) } else { call.send(Self.batch(0)) }
         }
-      ])
-      let proxy = try await CuttingProxy(to: server.port)
-      let timeout = Duration.seconds(3 * factor)
-      let client = try ScriptedServer.client(of: [proxy.port], timeout: timeout)
-      let offset = try await bounded {
-        let reader = Task { try await client.consume().first { _ in true }?.offset }
-        await calls.wait(times: 1)
-        await proxy.cut()
-        await calls.wait(times: 2)
-        // The time between the two losses must be longer than the timeout.
-        try await Task.sleep(for: timeout * 1.2)
-        await proxy.cut()
-        return try await reader.value
       }
-      #expect(offset == 0)
-      await client.close()
-      try await proxy.stop()
-      try await server.stop()
+    ])
+    let proxy = try await CuttingProxy(to: server.port)
+    let timeout = Duration.seconds(3)
+    let client = try ScriptedServer.client(of: [proxy.port], timeout: timeout)
+    let offset = try await bounded {
+      let reader = Task { try await client.consume().first { _ in true }?.offset }
+      await calls.wait(times: 1)
+      await proxy.cut()
+      await calls.wait(times: 2)
+      // The time between the two losses must be longer than the timeout.
+      try await Task.sleep(for: timeout * 1.2)
+      await proxy.cut()
+      return try await reader.value
     }
+    #expect(offset == 0)
+    await client.close()
+    try await proxy.stop()
+    try await server.stop()
   }
 
   @Test func `closing the client ends a reader`() async throws {
@@ -124,82 +122,76 @@ import Testing
   @Test func `a reader leaves a server that hangs, even if the server has two addresses`()
     async throws
   {
-    try await stretching { factor in
-      let isHanging = Atomic(false)
-      let calls = Occurrence()
-      func server(hangs: Bool) async throws -> ScriptedServer {
-        try await ScriptedServer.start([
-          RPCMethod(path: LogMethod.getServers.path, shape: .unary) { _ in
-            guard hangs, isHanging.load(ordering: .relaxed) else {
-              var list = GetServersResponse()
-              list.servers = [Server()]
-              return Ending(.ok, after: list.serialized())
-            }
-            return Script { _, _, _ in }
-          },
-          // The client sends this request to all servers, and so opens a connection to each address.
-          RPCMethod(path: LogMethod.findOffset.path, shape: .unary) { _ in
-            calls.happened()
-            return Ending(Status(.unavailable, "ask another"))
-          },
-          .consumeStream { _ in
-            Script { _, _, call in
-              if !hangs { return call.send(Self.batch(0)) }
-              isHanging.store(true, ordering: .relaxed)
-            }
-          },
-        ])
-      }
-      let (hanging, healthy) = (try await server(hangs: true), try await server(hangs: false))
-      let proxies = [
-        try await CuttingProxy(to: hanging.port), try await CuttingProxy(to: hanging.port),
-      ]
-      let client = try ScriptedServer.client(
-        of: proxies.map(\.port) + [healthy.port], timeout: .seconds(2 * factor))
-      let offset = try await bounded {
-        await #expect(throws: DistlogError.self) { try await client.findOffset(at: 0) }
-        #expect(calls.times == 3)
-        return try await client.consume().first { _ in true }?.offset
-      }
-      #expect(offset == 0)
-      await client.close()
-      for proxy in proxies { try await proxy.stop() }
-      try await hanging.stop()
-      try await healthy.stop()
+    let isHanging = Atomic(false)
+    let calls = Occurrence()
+    func server(hangs: Bool) async throws -> ScriptedServer {
+      try await ScriptedServer.start([
+        RPCMethod(path: LogMethod.getServers.path, shape: .unary) { _ in
+          guard hangs, isHanging.load(ordering: .relaxed) else {
+            var list = GetServersResponse()
+            list.servers = [Server()]
+            return Ending(.ok, after: list.serialized())
+          }
+          return Script { _, _, _ in }
+        },
+        // The client sends this request to all servers, and so opens a connection to each address.
+        RPCMethod(path: LogMethod.findOffset.path, shape: .unary) { _ in
+          calls.happened()
+          return Ending(Status(.unavailable, "ask another"))
+        },
+        .consumeStream { _ in
+          Script { _, _, call in
+            if !hangs { return call.send(Self.batch(0)) }
+            isHanging.store(true, ordering: .relaxed)
+          }
+        },
+      ])
     }
+    let (hanging, healthy) = (try await server(hangs: true), try await server(hangs: false))
+    let proxies = [
+      try await CuttingProxy(to: hanging.port), try await CuttingProxy(to: hanging.port),
+    ]
+    let client = try ScriptedServer.client(
+      of: proxies.map(\.port) + [healthy.port], timeout: .seconds(2))
+    let offset = try await bounded {
+      await #expect(throws: DistlogError.self) { try await client.findOffset(at: 0) }
+      #expect(calls.times == 3)
+      return try await client.consume().first { _ in true }?.offset
+    }
+    #expect(offset == 0)
+    await client.close()
+    for proxy in proxies { try await proxy.stop() }
+    try await hanging.stop()
+    try await healthy.stop()
   }
 
   @Test func `if two servers hang, a reader still has time for the third`()
     async throws
   {
-    try await stretching { factor in
-      let timeout = Duration.seconds(2 * factor)
-      func server(hangs: Bool) async throws -> ScriptedServer {
-        try await ScriptedServer.start([
-          .consumeStream { _ in
-            Script { _, _, call in if !hangs { call.send(Self.batch(0)) } }
-          }
-        ])
-      }
-      let servers = [
-        try await server(hangs: true), try await server(hangs: true),
-        try await server(hangs: false),
-      ]
-      let client = try ScriptedServer.client(of: servers.map(\.port), timeout: timeout)
-      let offset = try await bounded { try await client.consume().first { _ in true }?.offset }
-      #expect(offset == 0)
-      await client.close()
-      for server in servers { try await server.stop() }
+    let timeout = Duration.seconds(2)
+    func server(hangs: Bool) async throws -> ScriptedServer {
+      try await ScriptedServer.start([
+        .consumeStream { _ in
+          Script { _, _, call in if !hangs { call.send(Self.batch(0)) } }
+        }
+      ])
     }
+    let servers = [
+      try await server(hangs: true), try await server(hangs: true),
+      try await server(hangs: false),
+    ]
+    let client = try ScriptedServer.client(of: servers.map(\.port), timeout: timeout)
+    let offset = try await bounded { try await client.consume().first { _ in true }?.offset }
+    #expect(offset == 0)
+    await client.close()
+    for server in servers { try await server.stop() }
   }
 
   @Test func `a read that no server answers fails at its timeout`() async throws {
-    try await stretching { factor in
-      let stream = RPCMethod.consumeStream { _ in Script { _, _, _ in } }
-      let error = try await ScriptedServer.with([stream], timeout: .seconds(6 * factor)) { client in
-        await #expect(throws: DistlogError.self) { try await client.consume().first { _ in true } }
-      }
-      #expect(error?.reason == "STREAM_STALLED")
+    let stream = RPCMethod.consumeStream { _ in Script { _, _, _ in } }
+    let error = try await ScriptedServer.with([stream], timeout: .seconds(6)) { client in
+      await #expect(throws: DistlogError.self) { try await client.consume().first { _ in true } }
     }
+    #expect(error?.reason == "STREAM_STALLED")
   }
 }

@@ -75,32 +75,30 @@ extension RealServerTests {
     }
 
     @Test func `heartbeats advance the position at which a filtered read goes on`() async throws {
-      try await stretching { factor in
-        let server = try await RealServer()
-        let writer = try server.client()
-        try await writer.produce((0..<7).map { ClientRecord("\($0)", key: "other") })
-        let reader = try server.client(timeout: .seconds(6 * factor))  // six heartbeats in it
-        var options = ConsumeOptions()
-        options.key = Array("wanted".utf8)
-        options.start = .offset(1)
-        let session = reader.session(options)
-        try await session.begin()
-        let limit = ContinuousClock.now + .seconds(60)
-        while session.start != .offset(7), .now < limit {
-          try await Task.sleep(for: .milliseconds(5))
-        }
-        let (starts, told) = AsyncStream.makeStream(of: ConsumeOptions.Start.self)
-        session.onReconnect = { _, start in told.yield(start) }
-        try await server.killAndRestart()
-        try await writer.produce([ClientRecord("7", key: "wanted")])
-        #expect(try await session.next()?.nextOffset == 7)
-        let batch = try await session.next()
-        #expect(try batch?.records().map(\.offset) == [7])
-        let start = await starts.first { _ in true }
-        #expect(start == .offset(7))
-        await reader.close()
-        await writer.close()
+      let server = try await RealServer()
+      let writer = try server.client()
+      try await writer.produce((0..<7).map { ClientRecord("\($0)", key: "other") })
+      let reader = try server.client(timeout: .seconds(6))  // six heartbeats in it
+      var options = ConsumeOptions()
+      options.key = Array("wanted".utf8)
+      options.start = .offset(1)
+      let session = reader.session(options)
+      try await session.begin()
+      let limit = ContinuousClock.now + .seconds(60)
+      while session.start != .offset(7), .now < limit {
+        try await Task.sleep(for: .milliseconds(5))
       }
+      let (starts, told) = AsyncStream.makeStream(of: ConsumeOptions.Start.self)
+      session.onReconnect = { _, start in told.yield(start) }
+      try await server.killAndRestart()
+      try await writer.produce([ClientRecord("7", key: "wanted")])
+      #expect(try await session.next()?.nextOffset == 7)
+      let batch = try await session.next()
+      #expect(try batch?.records().map(\.offset) == [7])
+      let start = await starts.first { _ in true }
+      #expect(start == .offset(7))
+      await reader.close()
+      await writer.close()
     }
 
     @Test func `an older position from a server never moves a reader back`() {

@@ -29,15 +29,13 @@ import Testing
 
   @Test(arguments: [true, false])
   func `a search says whether it ended before all servers had answered`(hangs: Bool) async throws {
-    try await stretching { factor in
-      let servers = [ServerAddress(host: "a"), ServerAddress(host: "b")]
-      let limit = ContinuousClock.now + (hangs ? .seconds(factor) : .seconds(60))
-      let search = await ServerSearch.run(servers, before: limit) { server in
-        if hangs, server.host == "b" { try? await Task.sleep(for: .seconds(600)) }
-        return .failure(Self.down(server.host))
-      }
-      #expect(search.isTimeUp == hangs)
-      #expect(search.failures == [Self.down("a")] + (hangs ? [] : [Self.down("b")]))
+    let servers = [ServerAddress(host: "a"), ServerAddress(host: "b")]
+    let limit = ContinuousClock.now + (hangs ? .seconds(1) : .seconds(60))
+    let search = await ServerSearch.run(servers, before: limit) { server in
+      if hangs, server.host == "b" { try? await Task.sleep(for: .seconds(600)) }
+      return .failure(Self.down(server.host))
     }
+    #expect(search.isTimeUp == hangs)
+    #expect(search.failures == [Self.down("a")] + (hangs ? [] : [Self.down("b")]))
   }
 }

@@ -66,28 +66,24 @@ import Testing
   @Test func `a reader without a new token asks once a second, and fails with TOKEN_EXPIRED`()
     async throws
   {
-    try await stretching { factor in
-      let (error, waits, refusals) = try await failure(timeout: .seconds(3 * factor)) { client in
-        _ = try await client.consume().first { _ in true }
-      }
-      #expect(error?.reason == "TOKEN_EXPIRED")
-      #expect(error?.message == "the access token has expired")
-      #expect(waits == [.accessToken(file: nil)])
-      #expect(refusals <= 3 * factor)
+    let (error, waits, refusals) = try await failure(timeout: .seconds(3)) { client in
+      _ = try await client.consume().first { _ in true }
     }
+    #expect(error?.reason == "TOKEN_EXPIRED")
+    #expect(error?.message == "the access token has expired")
+    #expect(waits == [.accessToken(file: nil)])
+    #expect(refusals <= 3)
   }
 
   @Test func `a producer without a new token asks once a second, and fails with TOKEN_EXPIRED`()
     async throws
   {
-    try await stretching { factor in
-      let (error, waits, refusals) = try await failure(timeout: .seconds(4 * factor)) { client in
-        _ = try await client.producer().send(ClientRecord("one")).offset()
-      }
-      #expect(error?.reason == "TOKEN_EXPIRED")
-      #expect(waits == [.accessToken(file: nil)])
-      #expect(refusals <= 4 * factor)
+    let (error, waits, refusals) = try await failure(timeout: .seconds(4)) { client in
+      _ = try await client.producer().send(ClientRecord("one")).offset()
     }
+    #expect(error?.reason == "TOKEN_EXPIRED")
+    #expect(waits == [.accessToken(file: nil)])
+    #expect(refusals <= 4)
   }
 
   @Test func `a reader goes on when its file has a new token`() async throws {

@@ -14,6 +14,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 import checks
 import rawgrpc
 import servers
+import testclock
 from checks import equal, true
 from rawgrpc import DATA, END_STREAM, Connection, frame, message
 from stubs import log_pb2
@@ -253,6 +254,7 @@ def a_record_is_never_appended_twice_when_its_deadline_expires(c):
 
 
 @check
+@testclock.idle_time()
 def streams_over_the_limit_are_refused_and_the_others_served(c):
     end = c.end()
     with c.connect() as connection:

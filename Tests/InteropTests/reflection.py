@@ -72,11 +72,12 @@ def every_method_listed_by_reflection_is_implemented(channel):
         found = [one for file in files if file.package == package for one in file.service if one.name == name]
         equal(len(found), 1, f"declarations of {service}")
         for method in found[0].method:
+            # No method waits after a malformed request.
             call = channel.stream_stream(f"/{service}/{method.name}")
             try:
-                list(call(iter([b""]), timeout=0.5))
+                next(call(iter([b"\xff"]), timeout=checks.HANG), None)
             except grpc.RpcError as error:
-                true(error.code() != grpc.StatusCode.UNIMPLEMENTED, f"{service}/{method.name}")
+                true(error.code() not in (grpc.StatusCode.UNIMPLEMENTED, grpc.StatusCode.DEADLINE_EXCEEDED), f"{service}/{method.name}")
             served += 1
     true(served >= 13, f"{served} methods")
 

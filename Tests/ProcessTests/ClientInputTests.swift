@@ -41,10 +41,12 @@ extension RealProcesses {
       let pipe = try await ClientRun.script(
         """
         mkfifo fifo  # nobody writes to it at first
-        timeout -k 10 1 "$@" produce --file fifo; echo $?
+        "$@" produce --file fifo &
+        until readlink /proc/$!/fd/* | grep -q '/fifo$'; do sleep 0.05; done
+        kill $!; wait $!; echo $?
         (echo three; echo four) > fifo & "$@" produce --file fifo; echo $?
         """, server, in: folder)
-      #expect(pipe.output == "124\n0\n", "\(pipe.errorOutput)")
+      #expect(pipe.output == "130\n0\n", "\(pipe.errorOutput)")
     }
 
     @Test func `a rejected record ends the client even if no more input follows`() async throws {

@@ -20,6 +20,7 @@ import grpc
 import checks
 import clusters
 import servers
+import testclock
 from checks import equal, true, within
 from observed import HEALTH, samples, value
 from stubs import log_pb2, log_pb2_grpc
@@ -96,7 +97,7 @@ def an_open_loop_charges_a_stall_to_every_request_that_it_delays(cluster):
     within(20, lambda: end(cluster) > start, "the first record")
     for node in cluster.nodes:
         node.freeze()
-    time.sleep(1)  # the stall that is measured
+    testclock.sleep(1)  # the stall that is measured
     for node in cluster.nodes:
         node.signal(signal.SIGCONT)
     found = result(process)
@@ -107,6 +108,7 @@ def an_open_loop_charges_a_stall_to_every_request_that_it_delays(cluster):
 
 
 @check
+@testclock.idle_time()
 def an_outage_shows_in_the_result(cluster):
     start = end(cluster)
     writer = begin(cluster, "produce", "--rate", "100", "--warmup", "0s", "--duration", "1m", "--timeout", "2s", "-o", "json")

@@ -10,6 +10,7 @@ would notice errors.
 """
 
 # no test: it takes many minutes
+# long: --minutes 10
 
 import argparse
 import collections
@@ -26,6 +27,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 import checks
 import clusters
 import servers
+import testclock
 from checks import equal, true, within
 from longclients import Follower, Producer, Surroundings
 from proxies import Proxies
@@ -127,7 +129,7 @@ def kill(run):
 def freeze(run):
     node = run.victim()
     node.freeze()
-    time.sleep(1.2 * run.options.timeout)
+    testclock.sleep(1.2 * run.options.timeout)
     node.signal(signal.SIGCONT)
 
 

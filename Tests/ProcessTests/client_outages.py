@@ -10,13 +10,13 @@ import socket
 import subprocess
 import sys
 import threading
-import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
 import checks
 import clusters
 import servers
+import testclock
 from checks import equal, true, within
 from proxies import Proxies
 
@@ -78,25 +78,25 @@ def check_both_continue(producer, follower, what):
 
 
 @check
-@checks.stretching
-def clients_reconnect_when_their_connection_falls_silent(cluster, factor):
+@testclock.idle_time()
+def clients_reconnect_when_their_connection_falls_silent(cluster):
     """As behind a firewall that has forgotten the connection: neither side is notified, and new connections work."""
-    producer, follower = pair(cluster, TIMEOUT * factor)
+    producer, follower = pair(cluster, TIMEOUT)
     true(cluster.proxies.silence() >= 2, "both go through the proxy")
     check_both_continue(producer, follower, "silence")
 
 
 @check
-@checks.stretching
-def clients_that_were_suspended_reconnect_and_continue(cluster, factor):
+@testclock.idle_time()
+def clients_that_were_suspended_reconnect_and_continue(cluster):
     """The clients are stopped for longer than their timeout. When they continue, their connections are gone."""
-    producer, follower = pair(cluster, TIMEOUT * factor)
+    producer, follower = pair(cluster, TIMEOUT)
     for client in (producer, follower):
         client.process.send_signal(signal.SIGSTOP)
         # A client that still runs would notice the outage, and its timeout would begin before the pause.
         os.waitpid(client.process.pid, os.WUNTRACED)
     cluster.nodes[0].kill()
-    time.sleep(TIMEOUT * factor * 1.5)  # how long the clients are stopped, not a wait for an event
+    testclock.sleep(TIMEOUT * 1.5)  # how long the clients are stopped, not a wait for an event
     cluster.start()
     cluster.leader()
     for client in (producer, follower):

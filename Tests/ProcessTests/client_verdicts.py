@@ -10,12 +10,12 @@ import queue
 import socket
 import sys
 import threading
-import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
 import checks
 import servers
+import testclock
 from checks import equal
 from logclient import Client
 from reader_gaps import alone, running
@@ -32,14 +32,14 @@ def slow_link(server, round_trip, bytes_a_second):
         due = 0
         with contextlib.suppress(OSError):
             while data := source.recv(4096):
-                due = max(due, time.monotonic() + round_trip / 2) + len(data) / bytes_a_second
+                due = max(due, testclock.now() + round_trip / 2) + len(data) / bytes_a_second
                 packets.put((due, data))
         packets.put(None)
 
     def deliver(packets, target):
         with contextlib.suppress(OSError):
             for due, data in iter(packets.get, None):
-                time.sleep(max(0, due - time.monotonic()))
+                testclock.sleep(due - testclock.now())
                 target.sendall(data)
             target.shutdown(socket.SHUT_WR)
 
@@ -85,6 +85,7 @@ def produce_goes_on_in_a_log_that_is_created_again(workspace):
 
 
 @check
+@testclock.idle_time()
 def a_message_may_take_longer_than_the_timeout(workspace):
     cluster, server = alone(workspace)
     line = b"x" * 1_000_000 + b"\n"

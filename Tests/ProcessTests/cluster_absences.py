@@ -18,6 +18,7 @@ import checks
 import clusters
 import servers
 import stubs
+import testclock
 from checks import equal, true, within
 from clusters import LONG, servers_of
 from stubs import log_pb2, log_pb2_grpc
@@ -197,10 +198,8 @@ def adding_a_server_that_refuses_the_leaders_certificate_names_the_cause(cluster
 
 
 @check
-@checks.stretching
-def a_reader_continues_at_another_server_when_its_server_hangs(cluster, factor):
-    for node in cluster.up():
-        node.signal(signal.SIGCONT)  # an earlier attempt may have left one frozen
+@testclock.idle_time()
+def a_reader_continues_at_another_server_when_its_server_hangs(cluster):
     for leads in (False, True):
         leader = cluster.leader()
         hangs = leader if leads else next(node for node in cluster.nodes if node is not leader)
@@ -210,7 +209,7 @@ def a_reader_continues_at_another_server_when_its_server_hangs(cluster, factor):
         end = end_of(hangs)
         # One reader never ends, the other one ends after the next two records.
         reads = {2: ("tail", "--from", "tail:2"), 1: ("consume", "--from", "tail:1", "--to", str(end + 2))}
-        readers = {seen: Reader(cluster, *words, "--format", "%o", first=[hangs, *others], timeout=f"{3 * factor}s") for seen, words in reads.items()}
+        readers = {seen: Reader(cluster, *words, "--format", "%o", first=[hangs, *others], timeout="3s") for seen, words in reads.items()}
         for seen, reader in readers.items():
             reader.has([str(offset) for offset in range(end - seen, end)], "before")
         hangs.freeze()

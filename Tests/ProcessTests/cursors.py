@@ -26,6 +26,7 @@ import distlog
 import faults
 import servers
 import stubs
+import testclock
 from checks import equal, true, within
 from stubs import log_pb2, log_pb2_grpc
 
@@ -323,13 +324,11 @@ def consumers_leave_a_server_whose_disk_hangs(workspace, options):
     disks[slow]["delay"] = 3600 * 10 ** 9
     with stubs.channel(slow.address, cluster.root) as channel:
         log = log_pb2_grpc.LogStub(channel)
-
-        @checks.stretching
-        def write_and_read(_):
-            log.Produce(log_pb2.ProduceRequest(record=log_pb2.Record(value=b"after")), timeout=30)
-            # It does not wait the 5 s for the record that this server has acknowledged.
-            return log.Consume(log_pb2.ConsumeRequest(offset=0), timeout=4)
-        equal(write_and_read().record.value, b"before", "value")
+        with testclock.idle_time():
+            log.Produce(log_pb2.ProduceRequest(record=log_pb2.Record(value=b"after")), timeout=checks.HANG)
+            begun = testclock.now()
+            equal(log.Consume(log_pb2.ConsumeRequest(offset=0), timeout=checks.HANG).record.value, b"before", "value")
+            true(testclock.now() - begun < 4, "it has waited its 5 s for the record that it has acknowledged")
     equal(cluster.read_past_faults("consume", "--to", "2", servers_at=slow.address), b"before\nafter\n", "records")
 
 

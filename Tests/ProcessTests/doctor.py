@@ -13,6 +13,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 import authority
 import checks
 import servers
+import testclock
 from authority import Authority, replace
 from checks import equal, true
 
@@ -118,6 +119,7 @@ def a_plain_http_server_listens(setup):
 
 
 @check
+@testclock.idle_time()
 def the_port_is_open_but_does_not_answer(setup):
     with socket.create_server(("127.0.0.1", 0)) as mute:
         setup.expect_failure("TLS, HTTP/2 and gRPC", ["did not answer within"], 69,
@@ -160,11 +162,11 @@ def the_ca_file_is_missing(setup):
 
 
 @check
-@checks.stretching
-def the_servers_certificate_has_expired(setup, factor):
-    with checks.lifetime(3 * factor - 1):  # certificates count whole seconds
-        setup.files("old-node", setup.ca.leaf("node1", lasts=datetime.timedelta(seconds=3 * factor)))
-        server = setup.serve(f"old{factor}", node="old-node")
+@testclock.idle_time()
+@testclock.with_date()
+def the_servers_certificate_has_expired(setup):
+    setup.files("old-node", setup.ca.leaf("node1", lasts=datetime.timedelta(seconds=3)))
+    server = setup.serve("old", node="old-node")
     checks.within(10, lambda: setup.run(address=f"localhost:{server.port}")[0] == 76, "it expires")
     setup.expect_failure("TLS, HTTP/2 and gRPC", ["has expired on"], 76, address=f"localhost:{server.port}")
     equal(server.terminate(), 0)

@@ -20,6 +20,7 @@ import jwt
 import checks
 import clusters
 import servers
+import testclock
 from checks import equal, true, within
 
 check = checks.Checks()
@@ -312,30 +313,30 @@ def short_token(workspace, seconds):
     """An access token for alice that servers accept for `seconds`. They let clocks differ by 30 s."""
     key = (workspace.certificates / "tokens-key.pem").read_text()
     key_set = json.loads((workspace.certificates / "tokens.jwks").read_text())
-    claims = {"sub": "alice", "iss": "distlog-dev", "aud": "distlog", "exp": int(time.time()) + seconds - 30}
+    claims = {"sub": "alice", "iss": "distlog-dev", "aud": "distlog", "exp": int(testclock.date()) + seconds - 30}
     return jwt.encode(claims, key, algorithm="ES256", headers={"kid": key_set["keys"][0]["kid"]})
 
 
 @check
-@checks.stretching
-def a_consumer_waits_for_a_new_access_token(cli, factor):
+@testclock.idle_time()
+@testclock.with_date()
+def a_consumer_waits_for_a_new_access_token(cli):
     workspace = cli.workspace
     rules, token = workspace.path / "tokens.csv", workspace.path / "token"
     rules.write_text("p, token:alice, *, produce\np, token:alice, *, consume\n")
     server = workspace.server(
         "--tls-client-auth", "optional", "--auth-jwt-jwks", str(workspace.certificates / "tokens.jwks"),
-        "--auth-jwt-issuer", "distlog-dev", "--auth-jwt-audience", "distlog", "--acl-policy", str(rules), data=f"tokens{factor}")
+        "--auth-jwt-issuer", "distlog-dev", "--auth-jwt-audience", "distlog", "--acl-policy", str(rules), data="tokens")
     server.start()
     alice = {"DISTLOG_SERVERS": f"localhost:{server.port}", "DISTLOG_TOKEN_FILE": str(token)}
     token.write_text(short_token(workspace, 600))
     cli.run("produce", "one", **alice)
-    token.write_text(short_token(workspace, 10 * factor))
+    token.write_text(short_token(workspace, 4))
     reader = subprocess.Popen(
         [servers.program("distlog-client"), "consume", "--follow", "--timeout", "1h"], env=cli.environment | alice,
         stdout=subprocess.PIPE, stderr=subprocess.PIPE)
     try:
-        with checks.lifetime(10 * factor - 2):
-            equal(reader.stdout.readline(), b"one\n")
+        equal(reader.stdout.readline(), b"one\n")
         said = reader.stderr.readline().decode()
         true("the access token has expired; waiting up to " in said and said.endswith(f" in {token}\n"), said)
         token.write_text(short_token(workspace, 600))
@@ -344,8 +345,8 @@ def a_consumer_waits_for_a_new_access_token(cli, factor):
     finally:
         reader.kill()
         reader.communicate()
-    token.write_text(short_token(workspace, 5 * factor))
-    said = cli.run("consume", "--follow", "--timeout", f"{3 * factor}s", code=77, **alice).stderr.decode()
+    token.write_text(short_token(workspace, 5))
+    said = cli.run("consume", "--follow", "--timeout", "3s", code=77, **alice).stderr.decode()
     true("did not answer" not in said and "no server" not in said, said)
     equal(server.terminate(), 0)
 

@@ -15,6 +15,7 @@ import checks
 import faults
 import servers
 import stubs
+import testclock
 from checks import equal, true, within
 from stubs import log_pb2, log_pb2_grpc
 
@@ -44,8 +45,8 @@ def preloading(workspace, name):
 
 
 @check
-@checks.stretching
-def each_grpc_status_has_its_exit_code(workspace, factor):
+@testclock.idle_time()
+def each_grpc_status_has_its_exit_code(workspace):
     node = workspace.certificate("node1")
     pair = (pathlib.Path(node.key).read_bytes(), pathlib.Path(node.certificate).read_bytes())
     server = grpc.server(futures.ThreadPoolExecutor(2))
@@ -59,7 +60,7 @@ def each_grpc_status_has_its_exit_code(workspace, factor):
             (Code.DEADLINE_EXCEEDED, 75), (Code.UNAUTHENTICATED, 77), (Code.PERMISSION_DENIED, 77),
             (Code.UNIMPLEMENTED, 76), (Code.OUT_OF_RANGE, 11), (Code.DATA_LOSS, 1)):
         script.code = status
-        done = subprocess.run(client(workspace, port, "servers", timeout=3 * factor), capture_output=True, text=True, timeout=30 * factor)
+        done = subprocess.run(client(workspace, port, "servers", timeout=3), capture_output=True, text=True, timeout=checks.HANG)
         equal(done.returncode, code, f"exit code for {status.name} ({done.stderr})")
         true("as the script says" in done.stderr, done.stderr)
     server.stop(0)

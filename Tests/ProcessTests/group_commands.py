@@ -18,6 +18,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 import checks
 import clusters
 import servers
+import testclock
 from checks import equal, within
 from logclient import Client
 from stubs import log_pb2 as pb
@@ -107,19 +108,17 @@ def a_failing_record_blocks_its_slot_until_it_is_skipped(cluster):
 
 
 @check
-@checks.stretching
-def records_that_fail_or_kill_their_worker_become_dead_letters(cluster, factor):
-    bad, dead = f"bad{factor}", f"dead{factor}"
-    client = fill(cluster, bad, range(8))
-    run(cluster, f"group create {bad} {bad} --slots 2 --dead-letter-log {dead} --max-attempts 2 --retry-delay 1ms",
-        "--session", f"{factor}s")
+@testclock.idle_time()
+def records_that_fail_or_kill_their_worker_become_dead_letters(cluster):
+    client = fill(cluster, "bad", range(8))
+    run(cluster, "group create bad bad --slots 2 --dead-letter-log dead --max-attempts 2 --retry-delay 1ms --session 1s")
     command, handled = 'n=$(cat); case $n in 1) exit 3;; 4) kill -9 $PPID;; *) echo "$n";; esac', set()
     for _ in range(12):
-        with member(cluster, f"--group {bad} --exec", command, stdout=subprocess.PIPE) as one:
+        with member(cluster, "--group bad --exec", command, stdout=subprocess.PIPE) as one:
             handled.update(numbers(one.communicate(timeout=60)[0]))
         if one.returncode == 0:
             break
-    equal((one.returncode, sorted(client.read(dead)), handled), (0, [b"1", b"4"], {0, 2, 3, 5, 6, 7}))
+    equal((one.returncode, sorted(client.read("dead")), handled), (0, [b"1", b"4"], {0, 2, 3, 5, 6, 7}))
 
 
 @check

@@ -16,6 +16,7 @@ import clusters
 import rawgrpc
 import servers
 import shapes
+import testclock
 from checks import equal, true, within
 from history import History
 from stubs import log_pb2, log_pb2_grpc
@@ -143,6 +144,7 @@ def requests(path, end, member, rng):
         yield " and ".join(map(shapes.name, chosen)), request
 
 
+@testclock.idle_time()
 def call_all(cluster, node, path, cases):
     """Sends all requests. Returns how often each status occurred, and the names of the accepted cases."""
     statuses, accepted = {}, set()

@@ -9,7 +9,6 @@ import pathlib
 import signal
 import sys
 import threading
-import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
@@ -20,6 +19,7 @@ import checks
 import clusters
 import servers
 import stubs
+import testclock
 import web
 from checks import equal, true, within
 from stubs import log_pb2, log_pb2_grpc
@@ -95,7 +95,7 @@ def alarms_of_certificates_and_rules_are_raised(workspace):
     # After a suspension, a server first handles messages of that time. Its clock is right all the same.
     suspended = next(node for node in cluster.nodes if node is not cluster.leader())
     suspended.signal(signal.SIGSTOP)
-    time.sleep(12)  # how long it is stopped, not a wait for an event
+    testclock.sleep(12)  # how long it is stopped, not a wait for an event
     suspended.signal(signal.SIGCONT)
     cluster.client("produce", text=b"x\n")  # once this record is there, all older messages were handled
     within(30, lambda: value(samples(suspended), "distlog_log_end_offset", log="default") == 1, "it has the new record")

@@ -18,6 +18,7 @@ import grpc
 import checks
 import clusters
 import servers
+import testclock
 from checks import equal, true, within
 from stubs import log_pb2, log_pb2_grpc
 
@@ -136,18 +137,15 @@ def the_timestamp_of_the_last_record_survives_a_leader_change(cluster):
 
 
 @check
+@testclock.idle_time()
 def doctor_reports_that_writes_have_stopped(cluster):
     leader = cluster.leader()
     hung, other = (node for node in cluster.nodes if node is not leader)
-
-    @checks.stretching
-    def finds_the_leader(factor):
-        current = cluster.leader(among=[leader, other])
-        told = output_of(cluster, "doctor", code=10, timeout=f"{4 * factor}s")
-        true(f"{current.id} is the leader and accepts writes" in told, told)
     hung.freeze()
     try:
-        finds_the_leader()
+        current = cluster.leader(among=[leader, other])
+        told = output_of(cluster, "doctor", code=10, timeout="4s")
+        true(f"{current.id} is the leader and accepts writes" in told, told)
         told = output_of(cluster, "produce", "x", code=(69, 75), at=hung.address, timeout="4s")
         true(hung.address in told, told)
     finally:

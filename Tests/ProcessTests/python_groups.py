@@ -18,6 +18,7 @@ import distlog
 import python_outcomes
 import servers
 import sites
+import testclock
 from checks import equal, true, within
 from distlog import DistlogError, Record
 from python_calls import connect, values
@@ -264,6 +265,7 @@ def outputs_beyond_one_commit_are_split(_, client):
 
 
 @check
+@testclock.idle_time()
 def a_member_past_its_processing_limit_commits_nothing_and_joins_again(_, client):
     prepare(client, "late", "a", session=1, processing_limit=0.1)
     epochs = []

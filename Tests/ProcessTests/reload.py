@@ -22,6 +22,7 @@ import authority
 import checks
 import servers
 import stubs
+import testclock
 from authority import Authority, replace
 from checks import equal, true, within
 from stubs import log_pb2, log_pb2_grpc
@@ -250,17 +251,18 @@ def removing_a_ca_disconnects_its_clients(workspace):
 
 
 @check
-@checks.stretching
-def a_client_is_disconnected_when_its_certificate_expires(workspace, factor):
-    site = Site(workspace, f"expiring{factor}", crl=False)
-    leaf = site.ca.leaf("root", lasts=__import__("datetime").timedelta(seconds=6 * factor))
+@testclock.idle_time()
+@testclock.with_date()
+def a_client_is_disconnected_when_its_certificate_expires(workspace):
+    site = Site(workspace, "expiring", crl=False)
+    leaf = site.ca.leaf("root", lasts=__import__("datetime").timedelta(seconds=6))
     folder = site.folder / "short"
     folder.mkdir()
     replace(folder / "root.pem", leaf.pem)
     replace(folder / "root-key.pem", leaf.key_pem)
     replace(folder / "ca.pem", site.ca.pem)
     with stubs.channel(site.server.address, servers.Credentials(folder, "root")) as channel:
-        stream = log_pb2_grpc.LogStub(channel).ConsumeStream(log_pb2.ConsumeRequest(offset=0), timeout=LONG + 6 * factor)
+        stream = log_pb2_grpc.LogStub(channel).ConsumeStream(log_pb2.ConsumeRequest(offset=0), timeout=LONG)
         equal(stubs.failure(lambda: next(stream)).code, grpc.StatusCode.UNAVAILABLE, "the stream's end")
     within(5, lambda: site.logs("the certificate expired while the client was connected"), "the log names the reason")
     equal(site.server.terminate(), 0)

@@ -20,6 +20,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 import checks
 import rawgrpc
 import servers
+import testclock
 import web
 from checks import equal, true, within
 from rawgrpc import Connection, frame
@@ -220,6 +221,7 @@ def a_stalled_consumer_does_not_stall_its_connection(c):
 
 
 @check
+@testclock.idle_time()
 def a_stalled_consumer_gets_an_error_with_its_next_offset(c):
     server = c.workspace.server("--limits-consumer-stall", "3s", "--listen-health", "127.0.0.1:0", data="stall").start()
     with Connection(server.address, c.root) as connection:

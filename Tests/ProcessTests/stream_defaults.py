@@ -7,7 +7,6 @@ import datetime
 import json
 import pathlib
 import sys
-import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
@@ -15,6 +14,7 @@ import checks
 import logclient
 import servers
 import streams
+import testclock
 from checks import equal, true
 from streams import BYTES, JSON, Stream, has
 
@@ -47,15 +47,14 @@ def the_location_is_absolute(node):
 
 
 @check
+@testclock.idle_time()
+@testclock.with_date()
 def a_stream_is_gone_at_its_expiry(node):
     written, read, made = (Stream(node) for _ in range(3))
     for stream in [written, read, made]:
-        # A time that has passed when the request arrives is refused.
-        for seconds in [0.3, 3, 30]:
-            end = time.time() + seconds
-            text = datetime.datetime.fromtimestamp(end, datetime.timezone.utc).isoformat()
-            if stream.put(None, b"old", stream_expires_at=text).status == 201:
-                break
+        end = testclock.date() + 1
+        text = datetime.datetime.fromtimestamp(end, datetime.timezone.utc).isoformat()
+        stream.put(201, b"old", stream_expires_at=text)
     # Each record has the cluster's time.
     client = logclient.Client(node)
     checks.within(60, lambda: client.produce("", b"x").timestamp_unix_nano / 1e9 > end + 0.1, "the time has come")

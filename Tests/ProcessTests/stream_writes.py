@@ -7,7 +7,6 @@ import concurrent.futures
 import json
 import pathlib
 import sys
-import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
@@ -16,6 +15,7 @@ import logclient
 import servers
 import streams
 import stubs
+import testclock
 import web
 from checks import equal, true
 from streams import BYTES, JSON, Stream, has, must, offset
@@ -237,52 +237,53 @@ def the_default_log_is_a_stream_of_bytes(node):
 
 
 @check
-@checks.stretching
-def a_stream_expires_unless_it_is_used(node, factor):
+@testclock.idle_time()
+@testclock.with_date()
+def a_stream_expires_unless_it_is_used(node):
     client = logclient.Client(node)
     kept = Stream(node)
-    with checks.lifetime(3 * factor):
-        kept.put(stream_ttl=3 * factor)
-        reader = client.stream(log=kept.name, heartbeat_ms=1000)
-        true(b"after %d s without a read or write" % (3 * factor) in node.cluster.client("log", "show", kept.name), "the operator sees it")
-        node.cluster.client("log", "set", kept.name, "--expires-in", "none")
+    kept.put(stream_ttl=3)
+    reader = client.stream(log=kept.name, heartbeat_ms=1000)
+    true(b"after 3 s without a read or write" in node.cluster.client("log", "show", kept.name), "the operator sees it")
+    node.cluster.client("log", "set", kept.name, "--expires-in", "none")
     reader.cancel()
     idle, written, read, followed, consumed, in_order = all_ = [Stream(node) for _ in range(6)]
-    followed.put(stream_ttl=3 * factor)
+    followed.put(stream_ttl=3)
     events = followed.events("offset=now")
-    consumed.put(stream_ttl=3 * factor)
+    consumed.put(stream_ttl=3)
     calls = [client.stream(log=consumed.name)]
-    in_order.put(stream_ttl=3 * factor)
+    in_order.put(stream_ttl=3)
     calls.append(client.stream(logs=[in_order.name]))
-    idle.put(stream_ttl=3 * factor)
-    has(idle.head(), stream_ttl=str(3 * factor))
-    equal(client.describe(idle.name).config.expire_idle_ms, 3000 * factor)
+    idle.put(stream_ttl=3)
+    has(idle.head(), stream_ttl="3")
+    equal(client.describe(idle.name).config.expire_idle_ms, 3000)
     for stream in written, read:
-        stream.put(stream_ttl=3 * factor)
-    began = left = time.monotonic()
+        stream.put(stream_ttl=3)
+    began = left = testclock.now()
 
     def use():
         nonlocal left
-        left = time.monotonic()
+        left = testclock.now()
         written.post(b"x")
         read.get()
-        return idle.head(None).status == 404 and time.monotonic() - began > 9 * factor
+        return idle.head(None).status == 404 and testclock.now() - began > 9
 
-    checks.within(15 * factor, use, "the idle stream expires, although HEAD asks for it")
+    checks.within(15, use, "the idle stream expires, although HEAD asks for it")
     for stream in all_[1:]:
         stream.head()
     events.response.close()
     for call in calls:
         call.cancel()
-    checks.within(10 * factor, lambda: any(stream.head(None).status == 404 for stream in all_[1:]), "a stream expires after its use")
-    true(time.monotonic() - left > 2.5 * factor, "no stream expires early")
-    checks.within(10 * factor, lambda: all(stream.head(None).status == 404 for stream in all_), "all expire")
+    checks.within(10, lambda: any(stream.head(None).status == 404 for stream in all_[1:]), "a stream expires after its use")
+    true(testclock.now() - left > 2.5, "no stream expires early")
+    checks.within(10, lambda: all(stream.head(None).status == 404 for stream in all_), "all expire")
     kept.head()
 
 
 @check
-@checks.stretching
-def a_reader_keeps_a_log_that_begins_to_expire_later(node, factor):
+@testclock.idle_time()
+@testclock.with_date()
+def a_reader_keeps_a_log_that_begins_to_expire_later(node):
     client = logclient.Client(node)
     followed, consumed, in_order, behind, recreated, large, idle = all_ = [Stream(node, BYTES) for _ in range(7)]
     for stream in all_:
@@ -297,11 +298,11 @@ def a_reader_keeps_a_log_that_begins_to_expire_later(node, factor):
     for call in calls:
         next(call)
     recreated.ask("DELETE", 204)
-    recreated.put(stream_ttl=3 * factor)
+    recreated.put(stream_ttl=3)
     for stream in followed, consumed, in_order, behind:
-        client.update(stream.name, expire_idle_ms=3000 * factor)
-    client.update(idle.name, expire_idle_ms=5000 * factor)
-    checks.within(15 * factor, lambda: idle.head(None).status == 404, "the log without a reader expires")
+        client.update(stream.name, expire_idle_ms=3000)
+    client.update(idle.name, expire_idle_ms=5000)
+    checks.within(15, lambda: idle.head(None).status == 404, "the log without a reader expires")
     equal([stream.head(None).status for stream in all_[:5]], [200] * 5, "statuses")
     events.response.close()
     for call in calls:

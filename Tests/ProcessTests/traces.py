@@ -28,6 +28,7 @@ import faults
 import rawgrpc
 import servers
 import stubs
+import testclock
 import web
 from checks import equal, true, within
 from collector import Collector, tree
@@ -95,6 +96,7 @@ def traced_write_and_read(workspace, collector, writes_at, reads_at):
 
 
 @check
+@testclock.with_date()
 def one_trace_shows_the_slow_disk_of_a_produce_and_its_consumer(workspace):
     with Collector() as collector:
         cluster = clusters.Cluster(workspace, flags=["--trace-otlp", collector.url, *clusters.CALM])
@@ -118,7 +120,8 @@ def one_trace_shows_the_slow_disk_of_a_produce_and_its_consumer(workspace):
             equal((replicate.name, replicate.parent, replicate.attributes["distlog.peer"]), ("raft.replicate", append.id, node.id))
             true(replicate.seconds >= sync.seconds >= seconds, f"{node.id}: {replicate.seconds} s, its disk {sync.seconds} s")
         true(call.seconds >= 0.3, f"the call took {call.seconds} s")
-        true(abs(call.start - send.start) < 30 and call.start > send.start - 0.002, "times are those of the wall clock")
+        start = call.start + time.time() - testclock.date()
+        true(abs(start - send.start) < 30 and start > send.start - 0.002, "times are those of the wall clock")
         del call.attributes["network.peer.port"]
         equal(call.attributes, {
             "rpc.system.name": "grpc", "rpc.method": "log.v1.Log/Produce", "rpc.status_code": "OK", "server.address": "127.0.0.1",
@@ -300,7 +303,7 @@ def calls_that_are_begun_slowly_and_completed_at_once_are_limited_too(workspace)
                 connection = stack.enter_context(rawgrpc.Connection(server.address, workspace.certificate("root"), timeout=60))
                 streams[connection] = [connection.open("/log.v1.Log/Produce", ("traceparent", new_trace()[1])) for _ in range(100)]
                 connection.settle()
-                time.sleep(1)  # stays below the limit of the rate
+                testclock.sleep(1)  # the limit of the rate counts each second apart
             disk["delay"] = 3600 * 10**9
             body = rawgrpc.message(log_pb2.ProduceRequest(record=record()).SerializeToString())
             for connection, own in streams.items():

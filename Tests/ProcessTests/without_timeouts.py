@@ -8,9 +8,12 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
 import checks
 import clusters
+import faults
 import servers
+import testclock
 from checks import equal, true, within
-from clusters import servers_of
+from clusters import faults
+import servers_of
 from history import History
 from logclient import Client
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
@@ -18,22 +21,17 @@ from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 check = checks.Checks()
 
 
-def started(workspace, *flags):
-    cluster = clusters.Cluster(workspace, flags=flags).start_without_timeouts()
+def started(workspace):
+    cluster = clusters.Cluster(workspace).start_without_timeouts()
     leader = cluster.leader()
     within(10, lambda: all(server.reachable for node in cluster.nodes for server in servers_of(node).servers), "links")
     return cluster, leader, [node for node in cluster.nodes if node is not leader]
 
 
 @check
-@checks.stretching
-def sigterm_transfers_leadership_and_keeps_the_membership(_workspace, _factor):
-    """A leader waits only a second for its successor, so a stall calls for a new cluster."""
-    with servers.Workspace() as workspace:
-        check_handover(workspace)
-
-
-def check_handover(workspace):
+@testclock.idle_time()
+def sigterm_transfers_leadership_and_keeps_the_membership(workspace):
+    """A leader waits only a second for its successor."""
     cluster, leader, _ = started(workspace)
     logged = len(leader.log())
     producer = clusters.Producer(cluster, "t", History())
@@ -69,18 +67,22 @@ def a_killed_leader_is_replaced_without_an_election_timeout(workspace):
 
 @check
 def a_server_that_returns_gets_its_snapshot_at_once(workspace):
-    _, leader, (away, _) = started(workspace, "--storage-segment-bytes", "1MiB")
+    cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", "1MiB"])
+    away = cluster.nodes[2]
+    disk = faults.Faults(workspace, away)
+    leader = cluster.start_without_timeouts().leader()
     client = Client(leader)
     oldest = min(leader.data.rglob("*.store"))
-    away.freeze()
-
-    def is_removed():
-        client.truncate("default", client.produce("", bytes(500_000), b"last").last_offset)
-        return not oldest.exists()
-    within(10, is_removed, "the leader removes entries that the server lacks")
+    # The link must last until the kill. That to a frozen server would end after a second.
+    disk["delay"] = 3600 * 10**9
+    for _ in range(6):
+        client.produce("", bytes(500_000))
+    client.truncate("default", client.produce("", b"last").offset)
+    within(10, lambda: not oldest.exists(), "the leader removes entries that the server lacks")
     client.produce("", b"after the removal")
     away.kill()
     within(10, lambda: "sending it a snapshot" in leader.log(), "the leader sends a snapshot to the server that is down")
+    disk["delay"] = 0
     away.start()
     within(10, lambda: "a snapshot has replaced its log" in away.log(), "the snapshot is installed")
     within(10, lambda: clusters.first_offset(away) == client.offsets("default")[0], "the server has the record")

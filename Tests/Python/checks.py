@@ -3,14 +3,13 @@
 discovery.py compares these names with those that the script declares. So a script that stops early fails.
 """
 
-import contextlib
-import functools
 import os
 import sys
-import tempfile
 import threading
 import time
 import traceback
+
+import testclock
 
 # How much longer than on an idle machine anything may take. These tests find what hangs, not what is slow: in CI, others
 # write to the same disk at the same time, and a single sync can take seconds.
@@ -85,77 +84,18 @@ def in_time(took, target, what):
     true(not STRICT or took <= target, f"{what} took {took:.3f} s, the target is {target} s")
 
 
-class TooSlow(AssertionError):
-    """A check has established that it missed its own precondition, so its result says nothing about the product."""
-
-
-@contextlib.contextmanager
-def lifetime(seconds):
-    """For steps that need something which expires `seconds` after their start. If they fail later than that, it is TooSlow."""
-    end = time.monotonic() + seconds
-    try:
-        yield
-    except Exception as error:
-        if time.monotonic() < end:
-            raise
-        raise TooSlow(f"the lifetime of {seconds} s had ended: {first_line(error)}") from error
-
-
-@contextlib.contextmanager
-def no_stall(seconds):
-    """For steps that race a timeout. If they fail after processor or disk have stalled for `seconds`, it is TooSlow.
-    The product cannot excuse itself: a thread of this process measures the stalls."""
-    ended, gaps = threading.Event(), []
-
-    def watch(last):
-        with tempfile.TemporaryFile(buffering=0) as file:
-            is_last = False
-            while not is_last:
-                is_last = ended.wait(0.1)
-                file.write(b".")
-                os.fdatasync(file.fileno())
-                gaps.append(time.monotonic() - last)
-                last += gaps[-1]
-    watcher = threading.Thread(target=watch, args=[time.monotonic()], daemon=True)
-    watcher.start()
-    try:
-        yield
-    except Exception as error:
-        ended.set()
-        watcher.join()
-        if max(gaps) < seconds:
-            raise
-        raise TooSlow(f"the machine stalled for {max(gaps):.1f} s: {first_line(error)}") from error
-    finally:
-        ended.set()
-
-
-def stretching(function):
-    """For a check that has to act before a lifetime ends, and then waits for that end. It gets a factor for its lifetimes as
-    its last argument. It is repeated with longer ones after TooSlow or a stall. Any other failure counts at once."""
-    @functools.wraps(function)
-    def stretched(*arguments):
-        for factor in 1, 4:
-            try:
-                with no_stall(0.6 * factor):
-                    return function(*arguments, factor)
-            except TooSlow as error:
-                print(f"{function.__name__} is repeated: {first_line(error)}", flush=True)
-        return function(*arguments, 16)
-    return stretched
-
-
 def within(seconds, holds, what):
     """Waits until `holds()` returns a true value, and returns it. `seconds` is ample on an idle machine; only a hang fails."""
     seconds = max(seconds * PATIENCE, HANG)
-    end = time.monotonic() + seconds
+    begun = testclock.now()
     while True:
         value = holds()
         if value:
             return value
-        if time.monotonic() > end:
+        waited = testclock.now() - begun
+        if waited > seconds:
             raise AssertionError(f"not within {seconds} s: {what}")
-        time.sleep(0.005)
+        testclock.sleep(min(0.005 + waited / 20, 0.05))
 
 
 def give_up_after(seconds):
@@ -163,6 +103,7 @@ def give_up_after(seconds):
     seconds *= PATIENCE
 
     def end():
+        testclock.sleep(seconds)
         print(f"FAIL gave up after {seconds} s", flush=True)
         for thread, frame in sys._current_frames().items():
             print(f"thread {thread}", file=sys.stderr)
@@ -170,6 +111,4 @@ def give_up_after(seconds):
         sys.stderr.flush()
         os._exit(3)
 
-    timer = threading.Timer(seconds, end)
-    timer.daemon = True
-    timer.start()
+    threading.Thread(target=end, daemon=True).start()

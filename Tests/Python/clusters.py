@@ -21,12 +21,12 @@ import authority
 import checks
 import servers
 import stubs
+import testclock
 from stubs import log_pb2, log_pb2_grpc
 
 LONG = checks.HANG  # seconds
 
-# For checks that do not test failover. On a busy machine, a process may get no CPU time for longer than the default election
-# timeout of 400 ms. Then the leader loses its leadership, as it should.
+# For checks that lose their leader, but must see no other election. Such a timeout outlasts any step of an unoptimized server.
 CALM = ["--raft-election-timeout", "1500ms", "--raft-slow-disk-timeout", "1h"]
 NO_TIMEOUTS = ["--raft-election-timeout", "1h", "--raft-slow-disk-timeout", "1h"]
 
@@ -235,21 +235,20 @@ class Cluster:
         # A client spends parts of its timeout on servers that are frozen or cut off, and all of it without a majority.
         running = [node for node in self.nodes if node.is_running() and not node.is_cut_off]
         is_patient = code == 0 and running == self.up() and 2 * len(running) > len(self.nodes)
-        found = subprocess.run(
-            [servers.program("distlog-client"), "--servers", servers_at or self.addresses(), "--ca", self.root.ca,
-             "--cert", self.root.certificate, "--key", self.root.key, *words],
-            env={"DISTLOG_TIMEOUT": servers.CLIENT_TIMEOUT, **os.environ} if is_patient else None,
-            input=text, capture_output=True, timeout=timeout * checks.PATIENCE)
+        with contextlib.nullcontext() if is_patient else testclock.idle_time():
+            found = subprocess.run(
+                [servers.program("distlog-client"), "--servers", servers_at or self.addresses(), "--ca", self.root.ca,
+                 "--cert", self.root.certificate, "--key", self.root.key, *words],
+                env={"DISTLOG_TIMEOUT": servers.CLIENT_TIMEOUT, **os.environ} if is_patient else None,
+                input=text, capture_output=True, timeout=timeout * checks.PATIENCE)
         checks.equal(found.returncode, code, f"exit code of {' '.join(words)} ({found.stderr.decode()[-300:]})")
         checks.true(says.encode() in found.stderr, f"{' '.join(words)} does not say {says!r}, but {found.stderr.decode()[-300:]!r}")
         return found.stdout
 
     def read_past_faults(self, *words, **options):
         """Like `client`, for a command that changes nothing, and may spend a part of its timeout on a faulty server."""
-        @checks.stretching
-        def read(factor):
-            return self.client(*words, "--timeout", f"{10 * factor}s", **options)
-        return read()
+        with testclock.idle_time():
+            return self.client(*words, "--timeout", "10s", **options)
 
     def verify(self):
         """Waits until all servers have the same end offset, then compares their records."""
@@ -341,15 +340,16 @@ class Producer:
 
     def _retry(self, call, within):
         """Repeats a call until it succeeds. Follows the leader."""
-        end = time.monotonic() + within
+        end, timeout = testclock.now() + within, 2
         while True:
             try:
-                return call()
+                return call(timeout)
             except grpc.RpcError as error:
                 failure = stubs.Failure(error)
                 reason = failure.info.reason if failure.info else error.code().name
                 self.refusals[reason] = self.refusals.get(reason, 0) + 1
-                if time.monotonic() > end or reason not in (
+                timeout += reason == "DEADLINE_EXCEEDED"  # a server may be frozen, or the machine slow
+                if testclock.now() > end or reason not in (
                         "NOT_LEADER", "NO_LEADER", "NOT_READY", "DRAINING", "OUTCOME_UNKNOWN", "UNAVAILABLE",
                         "DEADLINE_EXCEEDED", "CANCELLED", "STORAGE_FAILED", *self.also_retried):
                     raise AssertionError(f"producer {self.name}: {reason}: {error.details()}") from error
@@ -366,15 +366,15 @@ class Producer:
     def produce(self, count=1, size=10, within=checks.HANG):
         """Sends one request. Returns the response."""
         if self.identity is None:
-            self.identity = self._retry(lambda: self._stub(log_pb2_grpc.ProducersStub).InitProducer(
-                log_pb2.InitProducerRequest(), timeout=2), within)
+            self.identity = self._retry(lambda timeout: self._stub(log_pb2_grpc.ProducersStub).InitProducer(
+                log_pb2.InitProducerRequest(), timeout=timeout), within)
         values = [b"%s:%d:" % (self.name.encode(), self.sequence + place) + b"x" * size for place in range(count)]
         self.history.sent(values)
         request = log_pb2.ProduceRequest(
             records=[log_pb2.Record(value=value) for value in values], producer_id=self.identity.producer_id,
             producer_epoch=self.identity.producer_epoch, sequence=self.sequence, log=self.log)
         self.sequence += count
-        answer = self._retry(lambda: self._stub(log_pb2_grpc.LogStub).Produce(request, timeout=2), within)
+        answer = self._retry(lambda timeout: self._stub(log_pb2_grpc.LogStub).Produce(request, timeout=timeout), within)
         checks.equal(answer.last_offset - answer.offset, count - 1, "records acknowledged")
         self.history.acked(values, answer.offset)
         now = time.monotonic()

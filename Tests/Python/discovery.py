@@ -6,7 +6,8 @@ under `@check`. Comments at the start of a line change that:
     # test: --disk ext4                           one run for each such line, with these arguments
     # test: --rounds ${ROUNDS:-4} => all_rounds   the run has to print these names too, separated by commas
     # bench: --rounds 20                          the same for `make bench-stalls`, where durations have targets
-    # no test: `make test-upgrade` runs it        the script is not run
+    # long: --minutes 5                           the same for `make test-long`
+    # no test: `make test-upgrade` runs it        `make test` leaves it out
 """
 
 import dataclasses
@@ -48,7 +49,7 @@ class Run:
 def runs_of(script, kind):
     text = script.read_text()
     declared = re.findall(r"^@check\n(?:@.*\n)*def (\w+)", text, re.M)
-    if re.search(r"^# no test: ", text, re.M) or not (declared or "__main__" in text):
+    if (kind == "test" and re.search(r"^# no test: ", text, re.M)) or not (declared or "__main__" in text):
         return []
     runs = []
     for line in re.findall(rf"^# {kind}:(.*)", text, re.M) or ([""] if kind == "test" else []):

@@ -2,8 +2,8 @@
 
 import time
 
-import checks
 import stubs
+import testclock
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 
@@ -57,11 +57,11 @@ class Client:
                 for record in ([answer.record] if answer.HasField("record") else answer.records)], answers
 
 
-@checks.stretching
-def expiring(call, name, seconds, factor):
+@testclock.idle_time()
+@testclock.with_date()
+def expiring(call, name, seconds):
     """Creates or updates a log so that it expires soon. Servers refuse a time that has passed."""
-    with checks.lifetime(seconds * factor):
-        call(name, expires_unix_nano=time.time_ns() + seconds * factor * 10**9)
+    call(name, expires_unix_nano=time.time_ns() + seconds * 10**9)
 
 
 def request(log, *values, **fields):

@@ -16,9 +16,9 @@ import socket
 import subprocess
 import sys
 import threading
-import time
 
 import servers
+import testclock
 
 _libc = ctypes.CDLL(None, use_errno=True)
 _PIDFD_GETFD = 438  # the same number on every architecture
@@ -80,7 +80,7 @@ class Client:
         try:
             status = pathlib.Path(f"/proc/{self.process.pid}/status").read_text()
             resident = next(int(line.split()[1]) * 1024 for line in status.splitlines() if line.startswith("VmRSS:"))
-            self.samples.append((time.monotonic(), resident, len(os.listdir(f"/proc/{self.process.pid}/fd"))))
+            self.samples.append((testclock.now(), resident, len(os.listdir(f"/proc/{self.process.pid}/fd"))))
         except (OSError, StopIteration):
             pass  # the process has just ended
 
@@ -149,7 +149,7 @@ class Producer(Client):
                 break
             if self.rests and self.around.quiet.is_set():
                 continue
-            now = time.monotonic()
+            now = testclock.now()
             lines = b"".join(b"%s:%d:%.3f\n" % (self.name.encode(), self.written + place, now) for place in range(count))
             self.due.append((self.written + count, now))
             self.written += count
@@ -167,11 +167,11 @@ class Producer(Client):
         for line in self.process.stdout:
             self.offsets.append(int(line))
             while self.due and self.due[0][0] <= len(self.offsets):
-                self._waited(time.monotonic() - self.due.popleft()[1])
+                self._waited(testclock.now() - self.due.popleft()[1])
 
     def waiting(self):
         due = next(iter(self.due), None)
-        return time.monotonic() - due[1] if due else 0
+        return testclock.now() - due[1] if due else 0
 
     def finish(self, within):
         """Stops writing, and waits for the last acknowledgement. Returns the error, or None."""
@@ -231,7 +231,7 @@ class Follower(Client):
 
     def __init__(self, around, name, producers, key=None, before=None):
         self.producers, self.reading = producers, before.reading if before else Reading(name, key)
-        self._mark, self._marked = -1, time.monotonic()
+        self._mark, self._marked = -1, testclock.now()
         start = str(self.reading.next) if self.reading.next else "earliest"
         super().__init__(around, name, ["--from", str(self.reading.next)] if around.language == "python" else [
             "consume", "--follow", "--from", start, "--format", "%o %v", *(["--key-filter", key] if key else [])])
@@ -245,7 +245,7 @@ class Follower(Client):
             offset, value = line.split(b" ", 1)
             producer, sequence, written = value.split(b":")
             self.reading.take(int(offset), producer.decode(), int(sequence))
-            self._waited(time.monotonic() - float(written))
+            self._waited(testclock.now() - float(written))
 
     def has_caught_up(self):
         return self.reading.next > self._acknowledged()
@@ -255,8 +255,8 @@ class Follower(Client):
 
     def waiting(self):
         if self.reading.next > self._mark:
-            self._mark, self._marked = self._acknowledged(), time.monotonic()
-        return time.monotonic() - self._marked if self.reading.next <= self._mark else 0
+            self._mark, self._marked = self._acknowledged(), testclock.now()
+        return testclock.now() - self._marked if self.reading.next <= self._mark else 0
 
     def interrupt(self):
         """Sends SIGINT, like Ctrl-C. Returns the error, or None."""

@@ -71,10 +71,11 @@ def main():
     parser.add_argument("--first", metavar="COMMAND", help="a command with which one lane begins")
     parser.add_argument("--list", action="store_true", help="print the runs and exit")
     parser.add_argument("--bench", action="store_true", help="run the `# bench:` lines, one at a time")
+    parser.add_argument("--long", action="store_true", help="run the `# long:` lines")
     options = parser.parse_args()
     if options.bench:
         options.lanes, os.environ["DISTLOG_STRICT"] = 1, "1"
-    found = discovery.all_runs(kind="bench" if options.bench else "test")
+    found = discovery.all_runs(kind="bench" if options.bench else "long" if options.long else "test")
     runs = [run for run in found if re.search(options.pattern, str(run))]
     if not runs:
         parser.error(f"no test matches {options.pattern!r}")

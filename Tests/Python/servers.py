@@ -8,10 +8,13 @@ import select
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 import time
 
 import checks
+import discovery
+import testclock
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 POLICY = REPOSITORY / "certs" / "policy.csv"
@@ -31,8 +34,17 @@ def program(name):
     return str(path)
 
 
+def is_measuring():
+    """Whether this script needs real time: a benchmark, or a trial of a deployment."""
+    script = pathlib.Path(sys.argv[0]).resolve()
+    return checks.STRICT or script.name.startswith("measure_") or script.parent.name not in discovery.FOLDERS
+
+
 class Workspace:
-    """A temporary folder with new certificates. Use it with `with`."""
+    """A temporary folder with certificates that no other open workspace has. Use it with `with`."""
+
+    # The certificate files of workspaces that have ended, as they were made. Making them costs more than many a check.
+    _spare = []
 
     def __init__(self, inside=None):
         self.path = pathlib.Path(tempfile.mkdtemp(prefix="distlog-", dir=inside))
@@ -40,12 +52,23 @@ class Workspace:
         self.servers = []
 
     def __enter__(self):
-        subprocess.run(
-            [REPOSITORY / "scripts" / "certs.sh", self.certificates],
-            check=True, stdout=subprocess.DEVNULL, timeout=60)
+        if not is_measuring():
+            testclock.start()
+        if self._spare:
+            folder, files = self._made = self._spare.pop()
+            self.certificates.mkdir(0o700)
+            for name, mode, text in files:
+                (self.certificates / name).write_text(text.replace(str(folder), str(self.certificates)))
+                (self.certificates / name).chmod(mode)
+        else:
+            subprocess.run(
+                [REPOSITORY / "scripts" / "certs.sh", self.certificates],
+                check=True, stdout=subprocess.DEVNULL, timeout=60)
+            self._made = self.certificates, [(path.name, path.stat().st_mode, path.read_text()) for path in self.certificates.iterdir()]
         return self
 
     def __exit__(self, *_):
+        self._spare.append(self._made)
         for server in self.servers:
             server.kill()
         if os.environ.get("DISTLOG_KEEP"):
@@ -198,6 +221,13 @@ class Server:
         clock = (~self.pid << 3) | 2  # what clock_getcpuclockid(3) gives for a process
         return time.clock_gettime_ns(clock) / 1e9
 
+    def await_sleep(self):
+        """Waits until no thread has work."""
+        def sleeps():
+            with contextlib.suppress(OSError):
+                return all(self._state(task) == "S" for task in pathlib.Path(f"/proc/{self.pid}/task").iterdir())
+        checks.within(15, lambda: sleeps() and sleeps(), "all threads of an idle server sleep")
+
     def check_idle(self, seconds, most_cpu):
         """Fails if a thread spins, or if the threads wake more often than their timers explain. Returns the share of a core
         that they use in `seconds`, which a benchmark holds to `most_cpu`."""
@@ -211,12 +241,10 @@ class Server:
         def wakeups(task):
             return int(re.search(r"^voluntary_ctxt_switches:\s*(\d+)", (task / "status").read_text(), re.M)[1])
 
-        def await_sleep():
-            checks.within(10, lambda: set(threads(self._state).values()) == {"S"}, "all threads of an idle server sleep")
-        await_sleep()
+        self.await_sleep()
         begun, used, before = time.monotonic(), self.cpu_seconds(), threads(wakeups)
         time.sleep(seconds)  # the interval of the measurement
-        await_sleep()
+        self.await_sleep()
         count = sum(now - before.get(task, 0) for task, now in threads(wakeups).items())
         used, took = self.cpu_seconds() - used, time.monotonic() - begun
         checks.true(count <= IDLE_WAKEUPS * took, f"an idle server woke {count} times in {took:.1f} s")
