@@ -10,11 +10,11 @@ kind=${1:?thread or address}
 case $kind in
   thread)
     scratch=.build-tsan
-    suites='GroupRunnerTests|LogOperationsTests|GRPCFrontendTests|RPCTests|HTTP2Tests|DistlogClientTests|CommitLogTests|ObservabilityTests'
+    suites='GroupRunnerTests|LogOperationsTests|GRPCFrontendTests|RPCTests|HTTP2Tests|DistlogClientTests|CommitLogTests|ObservabilityTests|AccessGateTests'
     ;;
   address)
     scratch=.build-asan
-    suites='CommitLogTests|HTTP2Tests|TLSTests|AccessTokensTests|RPCTests|CodecTests|ProtobufTests|GRPCWireTests|LogOperationsTests|GRPCFrontendTests|FuzzTests'
+    suites='CommitLogTests|HTTP2Tests|TLSTests|AccessTokensTests|RPCTests|CodecTests|ProtobufTests|GRPCWireTests|LogOperationsTests|GRPCFrontendTests|JSONTests|KafkaWireTests|FuzzTests'
     ;;
   *) echo "usage: $0 thread|address" >&2; exit 2 ;;
 esac
@@ -75,6 +75,8 @@ run() {
   fi
 }
 export DISTLOG_BIN_DIR=$PWD/$scratch/release
+# The sanitizers replace the same functions as the test clock.
+export DISTLOG_REAL_TIME=1
 # A small machine has one event loop by default, and then nothing is handed from one to another.
 export DISTLOG_NODE_EVENT_LOOPS=4
 run tests swift test -c release --skip-build --scratch-path "$scratch" --sanitize "$kind" \
@@ -86,6 +88,7 @@ if [ "$kind" = thread ]; then
   run transfers "$python" Tests/ProcessTests/cluster_kills.py --rounds 6 --kind transfer --producers 32
   run terminations "$python" Tests/ProcessTests/cluster_kills.py --rounds 6 --kind terminate --producers 32
   run full_disks "$python" Tests/ProcessTests/cluster_full_disks.py
+  run groups "$python" Tests/ProcessTests/consumer_groups.py
   run traces "$python" Tests/ProcessTests/traces.py
 fi
 
