@@ -17,7 +17,7 @@ SWIFT_SOURCES := Package.swift Sources Tests Examples
 SIMULATED_DISKS := (Backup|Damage|Fault|Inspection|Model|PowerCut|RandomRead|SegmentRepair|TimeLookUp|TornWrite)Tests
 ONLY_COMPUTE := ^((BootstrapTests|RaftCoreTests|LogStateTests|LogGroupTests|SimulationTests)\.|CommitLogTests\.$(SIMULATED_DISKS)/)
 
-.PHONY: help deps deps-run deps-test build release run up down test test-go check fix ci simulations certs protos docs bench bench-stalls bench-logs old dist install \
+.PHONY: help deps deps-run deps-test build release run up down test test-long test-go check fix ci simulator simulations certs protos docs bench bench-stalls bench-logs old dist install \
 	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Seeds whose runs of 60 s once found a bug. Those of shorter runs are in SimulationTests.
@@ -75,6 +75,9 @@ test: deps-test certs ## build with the tests and run them all
 	DISTLOG_BIN_DIR="$$(swift build --show-bin-path)" scripts/test-five-minutes.sh
 	scripts/test-lanes.sh '$(ONLY_COMPUTE)'
 
+test-long: deps-test release certs ## endurance runs of servers and clients, and further variants of long tests
+	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python -B Tests/Python/run.py --long
+
 test-go: deps-test release ## stock clients in Go and Python write through a follower while leaders are killed: ROUNDS (20)
 	@DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" scripts/test-go.sh --rounds $${ROUNDS:-20}
 
@@ -87,7 +90,8 @@ fix: ## format the Swift sources, and list their imports in Package.swift
 	scripts/imports.py --fix
 	swift format --in-place --recursive $(SWIFT_SOURCES)
 
-# The simulator only computes. It is built, in a folder of its own, and runs in the time that all other steps leave.
+# The simulator only computes. It runs in the time that all other steps leave. Its build, in a folder of its own, does not wait
+# for that time: it mostly uses one processor, and would end last.
 # Its process group (set -m) is stopped if the checks or the build fail. A second SIGTERM, which make forwards, must not interrupt that.
 # What has failed stands at the end of the output.
 # Nobody debugs this build, or builds it again: it has no debug information, and each module is compiled at once, still without
@@ -96,21 +100,22 @@ CI_FLAGS := -debug-info-format none $(addprefix -Xswiftc ,-whole-module-optimiza
 ci: ## what must pass before a change is merged
 	@scripts/deps.sh test
 	@log=$$(mktemp); code=0; set -m; \
-	chrt --idle 0 $(MAKE) simulations SIM_BUILD=.build/simulations BUILD_FLAGS='-debug-info-format none --static-swift-stdlib' </dev/null >"$$log" 2>&1 & simulations=$$!; \
+	$(MAKE) simulations SIM_BUILD=.build/simulations BUILD_FLAGS='-debug-info-format none --static-swift-stdlib' </dev/null >"$$log" 2>&1 & simulations=$$!; \
 	set +m; trap 'kill -- -$$simulations 2>/dev/null || true; rm -f "$$log"' EXIT; trap 'trap "" TERM; exit 143' TERM; \
 	$(MAKE) check BUILD_FLAGS='$(CI_FLAGS)'; \
 	swift build --build-tests $(IMPORTS) $(CI_FLAGS); \
 	$(MAKE) test BUILD_FLAGS='$(CI_FLAGS)' || code=$$?; \
 	wait $$simulations || { cat "$$log"; exit 1; }; [ $$code -ne 0 ] || cat "$$log"; exit $$code
 
-simulations: # what the simulator does in CI
-	@$(MAKE) sim SEEDS=500 LENGTH=20
-	@$(MAKE) sim SEEDS=20 LENGTH=20 PROFILE=history
-	@$(MAKE) sim SEEDS=60 LENGTH=20 PROFILE=groups
-	@$(MAKE) sim SEEDS=100 LENGTH=20 MUTANTS=1
-	@echo $(FAILED_SEEDS) | xargs -n 1 -P 2 $(SIM_BUILD)/release/distlog-sim --seed
-	@echo $(FAILED_SHORT_SEEDS) | xargs -n 1 -P 2 $(SIM_BUILD)/release/distlog-sim --seconds 20 --seed
-	@echo $(FAILED_SPACE_SEEDS) | xargs -n 1 -P 2 $(SIM_BUILD)/release/distlog-sim --profile space --seed
+IDLE_SIM = chrt --idle 0 $(SIM_BUILD)/release/distlog-sim
+simulations: simulator # what the simulator does in CI
+	@$(IDLE_SIM) --seed 1 --seeds 500 --seconds 20
+	@$(IDLE_SIM) --seed 1 --seeds 20 --seconds 20 --profile history
+	@$(IDLE_SIM) --seed 1 --seeds 60 --seconds 20 --profile groups
+	@$(IDLE_SIM) --seed 1 --seeds 100 --seconds 20 --mutants
+	@echo $(FAILED_SEEDS) | xargs -n 1 -P 2 $(IDLE_SIM) --seed
+	@echo $(FAILED_SHORT_SEEDS) | xargs -n 1 -P 2 $(IDLE_SIM) --seconds 20 --seed
+	@echo $(FAILED_SPACE_SEEDS) | xargs -n 1 -P 2 $(IDLE_SIM) --profile space --seed
 
 certs: deps-run ## make development certificates, unless there are good ones
 	@scripts/certs.sh
@@ -123,8 +128,10 @@ docs: deps-run ## make the documentation of the two libraries; any warning is an
 	swift build $(IMPORTS) --target DistlogClient
 	@scripts/docs.sh
 
-sim: deps-run ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated seconds each or LENGTH; MUTANTS=1 breaks each rule in turn; FAST=1
+simulator: deps-run
 	swift build -c release --scratch-path $(SIM_BUILD) $(IMPORTS) $(BUILD_FLAGS) $(SIM_FLAGS) -Xswiftc -DDISTLOG_MUTANTS --product distlog-sim
+
+sim: simulator ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated seconds each or LENGTH; MUTANTS=1 breaks each rule in turn; FAST=1
 	@"$$(swift build -c release --scratch-path $(SIM_BUILD) --show-bin-path)/distlog-sim" --seed $${SEED:-1} --seeds $${SEEDS:-100} \
 	  $${LENGTH:+--seconds $$LENGTH} $${PROFILE:+--profile $$PROFILE} $${NODES:+--nodes $$NODES} $${MUTANTS:+--mutants}
 
@@ -132,8 +139,9 @@ bench: deps-test release certs ## measure three servers; PEERS=<folder>: other s
 	scripts/release.sh distlog-bench
 	@$(if $(AGAINST),scripts/compare.sh '$(AGAINST)',scripts/bench.sh $(if $(PEERS),'$(PEERS)'))
 
-bench-stalls: deps-test release certs ## hold stalls and latencies under floods and faults to their targets; needs an idle machine
-	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python -B Tests/Python/run.py --bench
+bench-stalls: deps-test release certs ## hold stalls, latencies and CPU costs to their targets; ONLY=<pattern> of scripts; needs an idle machine
+	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python -B Tests/Python/run.py --bench '$(ONLY)'
+	$(if $(ONLY),,DISTLOG_STRICT=1 swift test $(IMPORTS) $(BUILD_FLAGS) --no-parallel --filter 'KeptInputTests|MergeTests')
 
 bench-logs: release certs ## measure three servers with 100,000 named logs
 	scripts/release.sh distlog-bench
