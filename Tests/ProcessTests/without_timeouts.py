@@ -12,8 +12,7 @@ import faults
 import servers
 import testclock
 from checks import equal, true, within
-from clusters import faults
-import servers_of
+from clusters import servers_of
 from history import History
 from logclient import Client
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc

@@ -80,7 +80,7 @@ def idle_time():
 
 @contextlib.contextmanager
 def with_date():
-    """The programs' wall clock, by which certificates, tokens and logs expire, follows the test clock. It catches up at the end."""
+    """The programs' wall clock, by which certificates, tokens and logs expire, follows the test clock. Then it catches up."""
     with contextlib.ExitStack() as ends:
         if _library:
             _library.test_clock_set_date(1)
