@@ -168,11 +168,12 @@ uninstall: ## remove what `make install` put below PREFIX
 test-dist: ## run that archive and package in a bare Debian 12 root (needs root and debootstrap)
 	@scripts/test-dist.sh
 
-test-deploy: deps-test dist ## that, and the Kubernetes manifests, the alerts and the runbooks with real servers (needs root); OLD=<folder> to upgrade from
+test-deploy: deps-test dist ## that, and the Kubernetes manifests, the Helm chart, the alerts and the runbooks with real servers (needs root); OLD=<folder> to upgrade from
 	@scripts/deps.sh deploy
 	@scripts/test-dist.sh
 	promtool test rules Tests/Deployment/rules-test.yaml
-	for test in pods.py alerts.py "runbooks.py $(if $(OLD),--old $(OLD))"; do \
+	HELM=$$(scripts/helm.sh); export HELM; \
+	for test in chart.py pods.py "pods.py --helm" alerts.py "runbooks.py $(if $(OLD),--old $(OLD))"; do \
 	  DISTLOG_BIN_DIR=$$PWD/dist/image/usr/bin .tools/venv/bin/python Tests/Deployment/$$test; done
 
 soak: deps-test release ## mixed load for MINUTES (60) with a leader killed each minute: nothing lost, nothing leaked, no false alarm
