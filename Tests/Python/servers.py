@@ -241,10 +241,16 @@ class Server:
         def wakeups(task):
             return int(re.search(r"^voluntary_ctxt_switches:\s*(\d+)", (task / "status").read_text(), re.M)[1])
 
-        self.await_sleep()
+        def await_each_sleep():
+            # On a busy machine, a thread that a timer wakes is seldom seen asleep.
+            counts = threads(wakeups)
+            for task, count in counts.items():
+                checks.within(10, lambda: threads(self._state).get(task, "S") == "S" or threads(wakeups).get(task) != count,
+                              "each thread of an idle server sleeps")
+        await_each_sleep()
         begun, used, before = time.monotonic(), self.cpu_seconds(), threads(wakeups)
         time.sleep(seconds)  # the interval of the measurement
-        self.await_sleep()
+        await_each_sleep()
         count = sum(now - before.get(task, 0) for task, now in threads(wakeups).items())
         used, took = self.cpu_seconds() - used, time.monotonic() - begun
         checks.true(count <= IDLE_WAKEUPS * took, f"an idle server woke {count} times in {took:.1f} s")
