@@ -49,13 +49,13 @@ package struct MembershipKeeper: Sendable {
   /// Has the leader store this server's Kafka address, or that it has none. Clients wait for that, and the servers of a new
   /// cluster all ask at once, so the first retries come quickly.
   private func keepKafkaAddress() async {
-    let shortPause = Duration.milliseconds(20)
-    var pause = shortPause
+    var pause = Duration.milliseconds(20)
     while !Task.isCancelled {
       let status = runner.status
       let stored = status.members.first { $0.id == own.id }?.kafkaAddress
-      let isCurrent = stored ?? "" == own.kafkaAddress
-      if !isCurrent, stored != nil, status.featureLevel >= Member.brokerLevel {
+      // `keepMembership` notices a later difference, as after this server was removed and added again.
+      if stored ?? "" == own.kafkaAddress { return }
+      if stored != nil, status.featureLevel >= Member.brokerLevel {
         if status.leader == own.id {
           // Not over the network: the certificate of a single server need not be valid for a client.
           _ = await runner.request(
@@ -64,8 +64,8 @@ package struct MembershipKeeper: Sendable {
           _ = await ask(JoinRequest(own, isNew: false), status)
         }
       }
-      pause = isCurrent ? shortPause : min(pause * 11 / 10, Self.pause)
-      try? await Task.sleep(for: isCurrent ? Self.pause : pause)
+      pause = min(pause * 11 / 10, Self.pause)
+      try? await Task.sleep(for: pause)
     }
   }
 
@@ -107,7 +107,9 @@ package struct MembershipKeeper: Sendable {
   }
 
   private func hasMoved(_ status: RaftStatus) -> Bool {
-    status.members.contains { $0.id == own.id && $0.address != own.address }
+    guard let stored = status.members.first(where: { $0.id == own.id }) else { return false }
+    return stored.address != own.address
+      || stored.kafkaAddress != own.kafkaAddress && status.featureLevel >= Member.brokerLevel
   }
 
   /// Leaves the cluster, if the others can go on without this server. The next start joins it again.

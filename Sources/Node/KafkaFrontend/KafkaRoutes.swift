@@ -26,7 +26,11 @@ struct KafkaRoutes {
   mutating func add<Request: KafkaRequest>(
     _ handler: @escaping (Request, KafkaCall<Request.Response>) -> Void
   ) {
-    routes[Request.api] = { [loop] header, reader, connection throws(KafkaWireError) in
+    let loop = loop
+    // Swift 6.3 crashes if this is a closure literal.
+    func route(_ header: RequestHeader, _ reader: inout KafkaReader, _ connection: KafkaConnection)
+      throws(KafkaWireError)
+    {
       let size = reader.remaining
       let request = try Request(from: &reader, version: header.apiVersion)
       let call = KafkaCall<Request.Response>(Request.api, header, loop, connection)
@@ -36,5 +40,6 @@ struct KafkaRoutes {
       }
       handler(request, call)
     }
+    routes[Request.api] = route
   }
 }

@@ -19,6 +19,17 @@ package struct PeerCheck {
     guard let own = certificates.rpc.certificate else { return }
     checkHandshake(configuration, certificates, own)
     checkName(configuration, names, own)
+    if certificates.kafka != nil, let host = configuration.kafka?.advertised.host {
+      do {
+        try certificates.rpc.rehearse(with: certificates.peers, host: host, peer: "this server")
+      } catch {
+        if error.isWrongHost {
+          doubts.append(
+            "Kafka's clients will reject tls.cert, which is not valid for \(host); add that alternative name, or change advertise.kafka"
+          )
+        }
+      }
+    }
     obstacles = obstacles.map { "other servers cannot connect: \($0)" }
   }
 
