@@ -51,14 +51,14 @@ def finish(followers):
 
 
 def cost(followers, processes):
-    """The CPU time for one write, in microseconds, and its size. The records come so slowly that each is written alone."""
+    """The CPU time for one write, in microseconds. The records come so slowly that each is written alone."""
     def cpu():
         return sum(time.clock_gettime_ns((~process.pid << 3) | 2) for process in processes) / 1000
 
     before = cpu()
     begin(followers, 32, 25)
-    _, writes, size = finish(followers)
-    return (cpu() - before) / writes, size // (32 * FOLLOWERS)
+    writes = finish(followers)[1]
+    return (cpu() - before) / writes
 
 
 def commit_time(connection):
@@ -75,11 +75,15 @@ def measure(workspace):
     cluster = streams.cluster(workspace)
     leader, files = cluster.leader(), [cluster.root.certificate, cluster.root.key]
     streams.Stream(leader, name="fan").put()
-    with running(workspace, "followers", FOLLOWERS, *files, *map(web.port, [leader, *cluster.nodes])) as followers:
-        size, port = cost(followers, cluster.nodes)[1], clusters.free_ports(1)[0]
-        with (running(workspace, "bare_sse", FOLLOWERS, size, *files, port) as bare,
-              running(workspace, "followers", FOLLOWERS, *files, port, port) as others):
-            pairs = [(cost(followers, cluster.nodes)[0], cost(others, [bare])[0]) for _ in range(3)]
+    ports, port = [web.port(node) for node in [leader, *cluster.nodes]], clusters.free_ports(1)[0]
+    with running(workspace, "followers", 1, *files, *ports) as single:
+        begin(single, 1, 1)
+        size = finish(single)[2]
+    # The servers' followers connect last, because servers close idle producers.
+    with (running(workspace, "bare_sse", FOLLOWERS, size, *files, port) as bare,
+          running(workspace, "followers", FOLLOWERS, *files, port, port) as others,
+          running(workspace, "followers", FOLLOWERS, *files, *ports) as followers):
+        pairs = [(cost(followers, cluster.nodes), cost(others, [bare])) for _ in range(3)]
         yield "1,000 SSE followers: CPU of a write, to a bare loop", pairs, "µs", 1.5
         # Their client runs last, as if it were on another machine.
         os.setpriority(os.PRIO_PROCESS, followers.pid, options.nice)
