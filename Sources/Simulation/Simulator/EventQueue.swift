@@ -18,6 +18,7 @@ struct EventQueue {
     /// A client commits a position to the cursor. `isSecond`: right after another one.
     case cursor(isSecond: Bool)
     case namedLogs
+    case sequences
     case group
     case kafkaConsumers
     /// A client's request times out if it is not answered yet.

@@ -31,11 +31,18 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case space
   /// A consumer group whose workers fail, under the faults of another profile: `GroupClients`.
   case groups
+  /// Kafka's idempotent producers, under the faults of another profile: `SequenceClients`.
+  case producers
 
-  /// Picks the faults of the servers for a run of `groups`.
+  /// Whether it adds clients, which need the latest feature level, to the faults of another profile.
+  var addsClients: Bool { self == .groups || self == .producers }
+
+  /// Picks the faults of the servers for a run of `groups` or `producers`.
   static func underGroups(_ random: inout SeededRandom) -> Profile {
     let choices =
-      allCases.filter { ![.calm, .history, .groups].contains($0) } + [.all, .all, .trims, .space]
+      allCases.filter { ![.calm, .history, .groups, .producers].contains($0) } + [
+        .all, .all, .trims, .space,
+      ]
     return choices[random.below(choices.count)]
   }
 
@@ -43,6 +50,7 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   static func chosen(for seed: UInt64, _ random: inout SeededRandom) -> Profile {
     // Seeds that have failed before there was this profile keep theirs.
     if seed % 7 == 6, !(100_000..<4_000_000).contains(seed) { return .space }
+    if seed % 17 == 16, !(100_000..<4_000_000).contains(seed) { return .producers }
     let choices: [Profile] = [
       .net, .crash, .disk, .leader, .all, .all, .elections, .elections, .figure8, .reads, .torn,
       .gone, .late, .rot, .clocks,
@@ -57,11 +65,11 @@ extension Plan {
 
   /// Plans faults for `nodes` voters over `duration` nanoseconds. The last 4 s have no faults.
   init(_ profile: Profile, nodes: Int, duration: UInt64, random: inout SeededRandom) {
-    let profile = profile == .groups ? Profile.underGroups(&random) : profile
+    let profile = profile.addsClients ? Profile.underGroups(&random) : profile
     var writer = PlanWriter(nodes: nodes, end: duration - 4 * Plan.second, random: random.fork())
     if writer.random.oneIn(5) { writer.plan.conditions.largestRecord = 256 << 10 }
     switch profile {
-    case .calm, .history, .groups: break
+    case .calm, .history, .groups, .producers: break
     case .net, .crash, .disk, .leader, .all: writer.independentFaults(profile)
     case .elections: writer.elections()
     case .figure8: writer.figure8()

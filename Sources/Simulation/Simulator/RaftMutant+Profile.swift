@@ -44,6 +44,9 @@ extension MutantName {
       .stateAheadCountsAsApplied:
       .space
     case .forwardsAgain: .net
+    case .sequencesJudgedByApplied, .snapshotWithoutSequences, .sequencesForgottenEarly,
+      .refusesRememberedRepeat, .sequenceErrorAfterRefusal:
+      .producers
     case .groupIgnoresEpoch, .groupIgnoresStart, .groupRepeatAppends, .groupSkipsOnTakeover: .groups
     case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,
       .failoverEndsSessions:

@@ -26,6 +26,7 @@ struct Replay {
   /// The cursor of the simulated clients; nil before its first commit.
   private(set) var cursor: CursorState?
   private var logs = ReplayedLogs()
+  private var sequences = ReplayedSequences()
   private var group = ReplayedGroup()
   private var kafkaGroup = ReplayedKafkaGroup()
   /// Whether the members come from an entry. If not, they are the initial members.
@@ -38,6 +39,7 @@ struct Replay {
     nextOffset = entry.baseOffset + UInt64(entry.count)
     let changes = LogChanges(of: FrameKind(rawValue: entry.kind), body)
     for change in changes.groups { group.apply(change) }
+    for change in changes.sequences { sequences.apply(change) }
     switch FrameKind(rawValue: entry.kind) {
     case .data, .parts:
       if !parts.isEmpty { logs.apply(changes.changes, parts) }
@@ -110,6 +112,7 @@ struct Replay {
     }
     guard group.matches(state.groups[GroupJob.name]) else { return "the consumer group differs" }
     guard kafkaGroup.matches(state) else { return "the group of Kafka clients differs" }
+    guard sequences.matches(state.sequences) else { return "the batches of Kafka producers differ" }
     let table = state.producers.producers
     guard table.count == producers.count else {
       return "it has \(table.count) producers, not \(producers.count)"

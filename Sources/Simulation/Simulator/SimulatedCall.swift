@@ -103,6 +103,7 @@ extension Simulation {
     let incarnation = nodes[node].incarnation
     isForwardedAnswer = batch.hasForwarded
     batch.answer(term: term)
+    if batch.isSequenced { return checkSequences() }
     if batch.lastLog != nil { return checkNamedAnswers(node) }
     let answers = workload.inbox.answers
     workload.inbox.answers = []

@@ -61,7 +61,7 @@ struct NamedClients {
 }
 
 extension Simulation {
-  var hasNamedLogs: Bool { options.seed / 4 % 2 == 1 || verdict.profile == .groups }
+  var hasNamedLogs: Bool { options.seed / 4 % 2 == 1 || verdict.profile.addsClients }
 
   /// Lets one client of named logs do something.
   mutating func useNamedLogs() {
@@ -286,6 +286,7 @@ extension Simulation {
   // MARK: Reading
 
   private mutating func check(_ records: [Record], from offset: UInt64, of log: NamedLog) {
+    if SequenceClients.logs.contains(log.name) { return checkSequences(records, of: log.id) }
     guard !GroupJob.owns(log.name) else { return }
     for (place, record) in records.enumerated() {
       let value = record.value.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }

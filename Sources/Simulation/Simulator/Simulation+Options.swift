@@ -41,6 +41,8 @@ extension Simulation {
     package var groupOutputs = 0
     /// Number of checked offsets of the group of Kafka clients.
     package var kafkaOffsets = 0
+    /// Number of stored batches of Kafka's producers.
+    package var sequencedBatches = 0
     package var backups = 0
     /// Number of times that damaged entries were replaced by copies from other nodes.
     package var repairs = 0
@@ -67,11 +69,15 @@ extension Simulation {
 
     package var description: String {
       let outcome = breach.map { "BREACH at \(breachTime / 1_000_000) ms: \($0)" } ?? "ok"
+      let counts = [
+        (groupOutputs, "group outputs"), (kafkaOffsets, "Kafka offsets"),
+        (sequencedBatches, "Kafka batches"),
+      ]
+      let clients: String = counts.filter { $0.0 > 0 }.map { "\($0) \($1), " }.joined()
       return "seed \(seed), \(nodes) nodes, \(profile.rawValue): \(outcome); \(events) events, "
         + "\(faults) faults, \(elections) elections, \(acknowledged) of \(proposed) acknowledged, "
         + "\(namedAppends) appends to named logs, \(reads) reads, \(consumed) consumed, \(backups) backups, \(repairs) repairs, \(removals) damaged segments removed, \(diskChecks) disk checks, \(changes) membership changes, \(trims) log start moves, \(segments) segments removed, \(packed) packed, \(fetches) fetches, \(snapshots) snapshots, \(wipes) disks replaced, "
-        + (groupOutputs > 0 ? "\(groupOutputs) group outputs, " : "")
-        + (kafkaOffsets > 0 ? "\(kafkaOffsets) Kafka offsets, " : "")
+        + clients
         + "trace \(String(traceHash, radix: 16))"
     }
   }

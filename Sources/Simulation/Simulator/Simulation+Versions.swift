@@ -16,7 +16,7 @@ extension Simulation {
 
   /// Whether all nodes have the new version from the start, as in most runs with named logs: those need its feature level.
   var startsUpgraded: Bool {
-    hasFiniteDisks || verdict.profile == .groups || hasNamedLogs && options.seed / 8 % 8 != 0
+    hasFiniteDisks || verdict.profile.addsClients || hasNamedLogs && options.seed / 8 % 8 != 0
   }
 
   /// Whether the previous version is 0.4, as in half of the runs. Version 0.4 does not know feature levels and refuses

@@ -20,6 +20,8 @@ package struct Simulation {
   var nodes: [SimulatedNode]
   var workload: Workload
   var named: NamedClients
+  /// Nil outside the profile `producers`.
+  var sequences: SequenceClients?
   /// Nil outside the profile `groups`.
   var group: GroupClients?
   var kafkaConsumers: KafkaConsumers?
@@ -66,6 +68,8 @@ package struct Simulation {
     named = NamedClients(random: root.fork())
     let profile = options.profile ?? Profile.chosen(for: options.seed, &planRandom)
     self.options = options
+    sequences =
+      profile == .producers ? SequenceClients(seed: options.seed, mutant: options.mutant) : nil
     group = profile == .groups ? GroupClients(seed: options.seed) : nil
     var plan =
       options.plan
@@ -105,6 +109,7 @@ package struct Simulation {
     if hasNamedLogs { queue.add(.namedLogs, at: 1_000_000_000) }
     if group != nil { queue.add(.group, at: 500_000_000) }
     startKafkaConsumers()
+    if sequences != nil { queue.add(.sequences, at: 500_000_000) }
     queue.add(.progressCheck, at: Simulation.progressInterval)
     // A member that accepts its leader only in the last second has no time left to catch up.
     run(until: options.duration - Plan.second)
@@ -121,6 +126,7 @@ package struct Simulation {
     }
     waitForGroup()
     waitForKafkaConsumers()
+    waitForSequences()
     waitForSpace()
     waitForSlowReplication()
     (verdict.proposed, verdict.acknowledged) = counted
@@ -165,6 +171,7 @@ package struct Simulation {
     case .consumer(let consumer): consume(consumer)
     case .cursor(let isSecond): commitCursor(isSecond: isSecond)
     case .namedLogs: useNamedLogs()
+    case .sequences: useSequences()
     case .group: useGroup()
     case .kafkaConsumers: useKafkaConsumers()
     case .timeout(let operation): timeOut(operation)
@@ -220,6 +227,7 @@ package struct Simulation {
     settings.upgradeDelay = startsUpgraded ? 0 : 2_000_000_000
     settings.promotionDelay = 500_000_000
     settings.forwardBytes = 64
+    settings.sequenceLimits = SequenceClients.limits
     settings.packs = options.packs || hasFiniteDisks
     settings.freeSpace = Self.spaceMarks
     settings.mayCreate = { _, log in log == NamedClients.names[0] }

@@ -45,6 +45,8 @@ struct Workload {
     /// A command that moves the start of a log, or changes a named log.
     case moveStart
     case initNamedProducer
+    /// A command for `SequenceClients`.
+    case sequences
     case cursor(CursorChange)
     indirect case group(WorkerPool.Message)
     indirect case kafkaGroup(KafkaConsumers.Call)
@@ -234,6 +236,7 @@ extension Simulation {
     case .initNamedProducer?:
       guard case .producer(let id, let epoch) = outcome, named.stamp == nil else { return }
       named.stamp = ProducerStamp(id: id, epoch: epoch, sequence: 0)
+    case .sequences?: if case .producer(let id, _) = outcome { sequences?.addClient(id: id) }
     case .cursor(let change)?: committedCursor(change, outcome)
     case .group(let message)?: group?.answered(message, outcome, at: now)
     case .kafkaGroup(let call)?: answered(call, outcome)
@@ -343,7 +346,8 @@ extension Simulation {
     case .initProducer(let producer), .again(let producer, _):
       changeTarget(producer)
       answered(producer)
-    case .read, .change, .moveStart, .cursor, .initNamedProducer, .group, .kafkaGroup: break
+    case .read, .change, .moveStart, .cursor, .initNamedProducer, .sequences, .group, .kafkaGroup:
+      break
     }
   }
 }

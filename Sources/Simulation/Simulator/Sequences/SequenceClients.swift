@@ -1,0 +1,117 @@
+import LogGroup
+import Raft
+
+/// Kafka's producers and their connections. They come and go, so that the small table of the servers is often full.
+struct SequenceClients {
+  /// The place of one client at a time.
+  private struct Seat {
+    var client: SequenceClient?
+    var node = 0
+    /// The unanswered requests on the current connection.
+    var inFlight: [SequenceAttempt] = []
+    var filter = SequenceErrorFilter()
+  }
+
+  static let logs = ["kafka-a", "kafka-b"]
+  /// Time between two calls of `step`, in nanoseconds.
+  static let interval: UInt64 = 10_000_000
+  private static let requestTimeout: UInt64 = 400_000_000
+
+  static var limits: SequenceLimits {
+    var limits = SequenceLimits()
+    (limits.producers, limits.producersOfSubject) = (6, 4)
+    (limits.window, limits.lifetime) = (Simulation.clockTolerance + Plan.second, 8 * Plan.second)
+    return limits
+  }
+
+  var checker = SequenceChecker()
+  var random: SeededRandom
+  /// Whether the clients only complete their open batches.
+  var isEnding = false
+  private var seats = [Seat](repeating: Seat(), count: 3)
+  /// Requests that have not arrived. Those of closed connections still do.
+  private var travelling: [SequenceAttempt] = []
+  private var unchecked: [SequenceAttempt] = []
+  private var lastBatch: UInt64 = 0
+  private let mutant: RaftMutant?
+
+  init(seed: UInt64, mutant: RaftMutant?) {
+    random = SeededRandom(seed: ~seed &+ 1)
+    self.mutant = mutant
+  }
+
+  var hasFreeSeat: Bool { seats.contains { $0.client == nil } }
+  var isDone: Bool {
+    checker.storedBatches > 0 && seats.allSatisfy { $0.client?.open.isEmpty ?? true }
+  }
+
+  mutating func addClient(id: UInt64) {
+    let client = SequenceClient(
+      id: id, random.oneIn(2) ? .java : .librdkafka, log: Self.logs[random.below(Self.logs.count)],
+      subject: random.oneIn(3) ? "alice" : "bob")
+    checker.add(client, id: id)
+    if let place = seats.firstIndex(where: { $0.client == nil }) {
+      seats[place] = Seat(client: client)
+    }
+  }
+
+  mutating func checkAnswers() {
+    for attempt in unchecked where attempt.answer != nil { checker.check(attempt) }
+    unchecked.removeAll { $0.answer != nil }
+  }
+
+  /// Returns the requests that arrive now.
+  /// - Parameter targets: the nodes that clients may take for the leader; not empty.
+  mutating func step(at now: UInt64, targets: [Int]) -> [SequenceAttempt] {
+    for place in seats.indices {
+      var seat = seats[place]
+      guard let client = seat.client else { continue }
+      if client.isForgotten || client.open.isEmpty && random.oneIn(40) {
+        seat = Seat()
+      } else {
+        receive(&seat, client, at: now, targets)
+        send(&seat, client, at: now)
+      }
+      seats[place] = seat
+    }
+    let arrived = travelling.filter { $0.arrival <= now }
+    travelling.removeAll { $0.arrival <= now }
+    unchecked += arrived
+    return arrived
+  }
+
+  private mutating func receive(
+    _ seat: inout Seat, _ client: SequenceClient, at now: UInt64, _ targets: [Int]
+  ) {
+    let hasTimedOut = seat.inFlight.first.map { now > $0.arrival + Self.requestTimeout } ?? false
+    if hasTimedOut || random.oneIn(targets.contains(seat.node) ? 40 : 5) {
+      for attempt in seat.inFlight { client.answered(attempt.batch, .retried) }
+      seat = Seat(client: client, node: targets[random.below(targets.count)])
+    }
+    while var outcome = seat.inFlight.first?.outcome, !random.oneIn(4) {
+      let attempt = seat.inFlight.removeFirst()
+      if seat.filter.hides(outcome, in: client.log), mutant != .sequenceErrorAfterRefusal {
+        outcome = .retried
+      }
+      if outcome == .sequenceError { checker.checkSequenceError(attempt) }
+      client.answered(attempt.batch, outcome)
+    }
+  }
+
+  private mutating func send(_ seat: inout Seat, _ client: SequenceClient, at now: UInt64) {
+    if !isEnding || checker.storedBatches == 0, random.oneIn(12) {
+      for _ in 0...random.below(5) {
+        lastBatch += 1
+        client.addBatch(lastBatch, at: now, &random)
+      }
+    }
+    for batch in client.takeBatchesToSend() {
+      let delay = random.below(random.oneIn(50) ? Plan.second : 2 * Self.interval)
+      let attempt = SequenceAttempt(
+        batch, of: client, to: seat.node, at: max(now + delay, seat.inFlight.last?.arrival ?? 0))
+      checker.noteSent(batch)
+      seat.inFlight.append(attempt)
+      travelling.append(attempt)
+    }
+  }
+}
