@@ -17,7 +17,7 @@ SWIFT_SOURCES := Package.swift Sources Tests Examples
 SIMULATED_DISKS := (Backup|Damage|Fault|Inspection|Model|PowerCut|RandomRead|SegmentRepair|TimeLookUp|TornWrite)Tests
 ONLY_COMPUTE := ^((BootstrapTests|RaftCoreTests|LogStateTests|LogGroupTests|SimulationTests)\.|CommitLogTests\.$(SIMULATED_DISKS)/)
 
-.PHONY: help deps deps-run deps-test build release run up down test test-long test-go check fix ci simulator simulations certs protos docs bench bench-stalls bench-logs old dist install \
+.PHONY: help deps deps-run deps-test build release run up down test test-long test-go test-kafka test-kafka-java check fix ci simulator simulations certs protos docs bench bench-stalls bench-logs old dist install \
 	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Seeds whose runs of 60 s once found a bug. Those of shorter runs are in SimulationTests.
@@ -43,7 +43,7 @@ PREFIX := /usr/local
 DESTDIR :=
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-12s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-15s %s\n", $$1, $$2 }' Makefile
 
 deps: deps-test ## install every system package and Python package that is missing
 
@@ -80,6 +80,14 @@ test-long: deps-test release certs ## endurance runs of servers and clients, and
 
 test-go: deps-test release ## stock clients in Go and Python write through a follower while leaders are killed: ROUNDS (20)
 	@DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" scripts/test-go.sh --rounds $${ROUNDS:-20}
+
+test-kafka: deps-test release ## sarama, rsyslog and quixstreams on the Kafka port; its clients through ROUNDS (30) failovers
+	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" scripts/test-kafka.sh
+	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/kafka_failover.py --rounds $${ROUNDS:-30}
+
+test-kafka-java: deps-test release ## Kafka's Java client and a Connect worker, from the folder JARS; CHECK runs one of the two
+	@scripts/deps.sh java
+	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/Kafka/java.py '$(JARS)' $(CHECK)
 
 check: deps-test ## format, layers, protos, documents, linters; then builds, and compares with what was released
 	@scripts/check.sh
@@ -191,6 +199,8 @@ test-upgrade: deps-test release ## upgrade from the previous release, or from VE
 	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/upgrade.py \
 	  --old "$$(scripts/old.sh $(or $(VERSION),$(PREVIOUS)))"
 	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/upgrade_space.py \
+	  --old "$$(scripts/old.sh 1.0.0)"
+	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/kafka_backup.py \
 	  --old "$$(scripts/old.sh 1.0.0)"
 
 fuzz: deps-test ## each fuzz target for FUZZ_SECONDS (60); fails on a crash, a hang, or too much memory

@@ -26,7 +26,7 @@ class Cluster(clusters.Cluster):
         self.policy.write_text("\n".join([granted, granted.replace("p, root,", "p, token:root,"), rules, ""]))
         super().__init__(workspace, count, expected=count, flags=[
             "--acl-policy", str(self.policy), "--auth-jwt-jwks", str(workspace.certificates / "tokens.jwks"),
-            "--auth-jwt-issuer", "tests", "--auth-jwt-audience", "distlog", *flags])
+            "--auth-jwt-issuer", "tests", "--auth-jwt-audience", "distlog", "--tls-client-auth", "optional", *flags])
 
     def _add(self, *arguments, **options):
         node = super()._add(*arguments, **options)

@@ -1,0 +1,121 @@
+"""Kafka's Java client and a distributed Connect worker on the Kafka port.
+
+    java.py JARS [CHECK ...]     JARS: a folder such as `libs` of a Kafka release
+"""
+
+import contextlib
+import json
+import pathlib
+import subprocess
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
+
+import checks
+import clusters
+import kafkas
+import rawkafka
+import servers
+import web
+from checks import equal, within
+from kafkaclients import values
+from programs import HERE, run
+
+check = checks.Checks()
+
+
+def java(jars):
+    path = [f"{jars}/*"]
+    # Some bundles of Connect 3 mix versions of Jetty that do not work together.
+    if len({jar.stem.rpartition("-")[2] for jar in jars.glob("jetty-*-9.*.jar")}) > 1:
+        path[:0] = [f"/usr/share/java/jetty9-{part}.jar" for part in ("security", "servlet", "util-ajax")]
+    return ["setpriv", "--pdeathsig", "KILL", "java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-cp", ":".join(path)]
+
+
+def connection(cluster, token=None):
+    settings = {"bootstrap.servers": cluster.bootstrap(), "ssl.truststore.type": "PEM",
+                "ssl.truststore.location": cluster.root.ca}
+    if token:
+        login = f'org.apache.kafka.common.security.plain.PlainLoginModule required username="root" password="{token}";'
+        return {**settings, "security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN", "sasl.jaas.config": login}
+    both = cluster.workspace.path / "keystore.pem"
+    both.write_text("".join(pathlib.Path(path).read_text() for path in (cluster.root.key, cluster.root.certificate)))
+    return {**settings, "security.protocol": "SSL", "ssl.keystore.type": "PEM", "ssl.keystore.location": both}
+
+
+def properties(cluster, settings):
+    path = cluster.workspace.path / "java.properties"
+    path.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+    return path
+
+
+@check
+def the_client_produces_resumes_and_manages(cluster, jars):
+    expected = sorted(f"{codec}-{number}".encode() for codec in rawkafka.CODECS for number in range(50))
+    for topic, token in ("certificate", None), ("token", cluster.token()):
+        run(*java(jars), HERE / "JavaClient.java", properties(cluster, connection(cluster, token)), topic)
+        equal(sorted(values(cluster, topic, 3)), expected)
+        cluster.await_topic(f"{topic}-gone", 0)
+
+
+@contextlib.contextmanager
+def worker(cluster, jars, port):
+    settings = {
+        **{role + name: value for role in ("", "producer.", "consumer.", "admin.")
+           for name, value in connection(cluster).items()},
+        **{f"{kind}.storage.topic": f"connect-{kind}" for kind in ("config", "offset", "status")},
+        **{f"{part}.converter": "org.apache.kafka.connect.storage.StringConverter" for part in ("key", "value")},
+        "group.id": "connect", "listeners": f"http://127.0.0.1:{port}", "plugin.discovery": "service_load"}
+
+    def is_ready():
+        equal(process.poll(), None, "the worker's exit code")
+        with contextlib.suppress(OSError):
+            return web.ask(port, path="/connectors", host="127.0.0.1").status == 200
+    command = [*java(jars), "org.apache.kafka.connect.cli.ConnectDistributed", properties(cluster, settings)]
+    with subprocess.Popen(command, stdout=sys.stderr) as process:
+        try:
+            within(60, is_ready, "the worker answers")
+            yield
+            process.terminate()
+            process.wait(checks.HANG)
+        finally:
+            process.kill()
+
+
+@check
+def connect_copies_a_file_through_a_failover_and_a_restart(cluster, jars):
+    (port,), source, sink = clusters.free_ports(1), cluster.workspace.path / "source", cluster.workspace.path / "sink"
+    source.touch()
+    sink.touch()
+
+    def add(kind, settings):
+        body = json.dumps({"connector.class": f"org.apache.kafka.connect.file.FileStream{kind}Connector", **settings})
+        answer = web.ask(port, "PUT", f"/connectors/{kind}/config", body, {"content-type": "application/json"},
+                         host="127.0.0.1", timeout=2 * checks.HANG)
+        equal(answer.status, 201, f"the status of {answer.body}")
+
+    def copy(name):
+        with source.open("a") as file:
+            file.writelines(f"{name} {number}\n" for number in range(500))
+        within(30, lambda: sink.read_text().endswith(f"{name} 499\n"), f"the lines {name} are copied")
+        equal(sink.read_text(), source.read_text(), "the copy")
+
+    cluster.create("lines")
+    with worker(cluster, jars, port):
+        add("Source", {"file": str(source), "topic": "lines"})
+        add("Sink", {"file": str(sink), "topics": "lines"})
+        copy("at first")
+        cluster.leader().kill()
+        copy("after the failover")
+    # The new worker finds its connectors and their positions in its topics.
+    with worker(cluster, jars, port):
+        copy("after the restart")
+    equal(values(cluster, "lines"), source.read_bytes().splitlines())
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 2 or not list(pathlib.Path(sys.argv[1]).glob("kafka-clients-*.jar")):
+        sys.exit("JARS must name a folder with kafka-clients-*.jar, such as `libs` of a Kafka release")
+    checks.give_up_after(300)
+    with servers.Workspace() as workspace:
+        sys.exit(check.run(kafkas.cluster(workspace, elections=True), pathlib.Path(sys.argv[1]), only=sys.argv[2:]))

@@ -1,0 +1,80 @@
+"""sarama, rsyslog and quixstreams on the Kafka port. scripts/test-kafka.sh provides them. Usage: programs.py [CHECK ...]"""
+
+import json
+import pathlib
+import subprocess
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
+
+import checks
+import kafkas
+import servers
+from checks import equal, within
+from kafkaclients import stored, values, write
+
+check = checks.Checks()
+HERE = pathlib.Path(__file__).resolve().parent
+BUILD = servers.REPOSITORY / ".build" / "kafka"
+
+
+def run(*words):
+    return subprocess.run(words, stdout=subprocess.PIPE, check=True, timeout=4 * checks.HANG).stdout
+
+
+@check
+def sarama_produces_resumes_and_manages(cluster):
+    for version in "0.11.0.0", "1.0.0", "2.2.0":
+        topic, root = f"sarama-{version}", cluster.root
+        read = run(BUILD / "sarama", cluster.bootstrap(), root.ca, root.certificate, root.key, version, topic).split()
+        for found in read, values(cluster, topic, 3):
+            equal(sorted(map(int, found)), list(range(120)), f"the values of {topic}")
+        cluster.await_topic(f"{topic}-gone", 0)
+
+
+@check
+def rsyslog_ships_a_file(cluster):
+    cluster.create("syslog")
+    folder, lines = cluster.workspace.path, [f"line {number}: café".encode() for number in range(2000)]
+    (folder / "shipped").write_bytes(b"\n".join([*lines, b""]))
+    settings = cluster.librdkafka()
+    brokers = settings.pop("bootstrap.servers").split(",")
+    (folder / "rsyslog.conf").write_text(f"""
+        global(workDirectory="{folder}" processInternalMessages="on")
+        module(load="imfile")
+        module(load="omkafka")
+        template(name="line" type="string" string="%msg%")
+        input(type="imfile" file="{folder}/shipped" tag="shipped" ruleset="ship")
+        ruleset(name="ship") {{
+          action(type="omkafka" topic="syslog" template="line" broker={json.dumps(brokers)}
+                 confParam={json.dumps([f"{name}={value}" for name, value in settings.items()])})
+        }}
+        action(type="omfile" file="{folder}/rsyslog.log")
+        """)
+    (modules,) = BUILD.glob("rsyslog/usr/lib/*/rsyslog")
+    command = [BUILD / "rsyslog/usr/sbin/rsyslogd", "-n", "-iNONE", "-M", modules, "-f", folder / "rsyslog.conf"]
+    with subprocess.Popen(["setpriv", "--pdeathsig", "KILL", *command]) as rsyslog:
+        try:
+            within(15, lambda: len(values(cluster, "syslog")) >= len(lines), "all lines arrive")
+        finally:
+            rsyslog.kill()
+    equal(values(cluster, "syslog"), lines)
+
+
+@check
+def quixstreams_counts_by_key_and_recovers_its_state(cluster):
+    cluster.create("words", 3)
+    words = b"to be or not to be that is the question".split() * 10
+    for runs in 1, 2:
+        write(cluster, "words", [{"key": word, "value": b"{}"} for word in words])
+        # Each run has an empty folder, so the second one needs the changelog topic.
+        run(BUILD / "venv/bin/python", HERE / "word_count.py", json.dumps(cluster.librdkafka()),
+            cluster.workspace.path / f"state-{runs}", str(len(words)))
+        counts = {record.key: int(record.value) for record in stored(cluster.leader(), "counts")}
+        equal(counts, {word: runs * words.count(word) for word in words})
+
+
+if __name__ == "__main__":
+    checks.give_up_after(200)
+    with servers.Workspace() as workspace:
+        sys.exit(check.run(kafkas.cluster(workspace), only=sys.argv[1:]))
