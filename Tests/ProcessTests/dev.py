@@ -131,6 +131,7 @@ def one_command_starts_a_cluster(work):
         for key in [*folder.glob("certs/*-key.pem"), folder / "curl.conf"]:
             equal(key.stat().st_mode & 0o777, 0o600, f"mode of {key.name}")
         equal(dev.curl(), {"offset": 2000})
+        equal(dev.paste(re.search(r"^  (kcat .*)", dev.out.read_text(), re.M)[1]), "1999\n2000\nLet's Go #1\n\n")
 
         # Another instance with the same folder, or with the same ports, does not affect this one.
         check_refused(folder, code=74, says="already runs in")

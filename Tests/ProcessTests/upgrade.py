@@ -30,6 +30,7 @@ import grpc
 
 import checks
 import clusters
+import kafkas
 import servers
 import stubs
 from history import History, judge
@@ -315,6 +316,30 @@ def streams_are_written_only_when_all_servers_know_them(old, new):
             Stream(first, name="default").get()
         cluster.client("cluster", "upgrade", "--yes")
         Stream(first).having().produce(b"x", 0, 0)
+
+
+@check
+def the_kafka_port_serves_once_the_upgrade_is_finished(old, new):
+    if highest_level(old) >= 6:
+        return print("NOT TRIED: the earlier version has a Kafka port")
+    with servers.Workspace() as workspace:
+        use_programs(old)
+        cluster = kafkas.Cluster(workspace)
+        for node in cluster.nodes:
+            node.flags = list(clusters.CALM)
+        cluster.start().client("produce", "before")
+        use_programs(new)
+        for node in cluster.nodes:
+            node.terminate()
+            node.flags += ["--listen-kafka", f"{node.host}:{node.kafka_port}"]
+            node.start()
+            cluster.client("cluster", "health", "--wait", "--timeout", "50s")
+            if node is cluster.nodes[0]:
+                with cluster.raw(node) as connection:
+                    connection.send("Metadata", topics=[])
+                    checks.within(5, lambda: "needs feature level 6" in cluster.nodes[0].log(), "the client is refused")
+        cluster.client("cluster", "upgrade", "--yes")
+        checks.equal(cluster.await_brokers().kcat("-C", "-t", "default", "-e").stdout, b"before\n")
 
 
 @check

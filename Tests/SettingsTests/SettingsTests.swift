@@ -100,6 +100,27 @@ import Testing
       (message { _ = try AgentConfiguration(values(flags: flags)) } == "no error") == isAllowed)
   }
 
+  @Test(arguments: [
+    (["listen.kafka": "127.0.0.1:9092", "kafka.tls": "off"], "127.0.0.1:9092"),
+    (["listen.kafka": "0.0.0.0:9092", "advertise.rpc": "a.example:8400"], "a.example:9092"),
+    (["listen.kafka": "10.0.0.1:9092", "advertise.rpc": "a.example:8400"], "10.0.0.1:9092"),
+    (["listen.kafka": "0.0.0.0:9092", "advertise.kafka": "b.example:19092"], "b.example:19092"),
+    (["listen.kafka": "0.0.0.0:9092"], "advertise.kafka ("),
+    (["listen.kafka": "10.0.0.1:9092", "kafka.tls": "off"], "kafka.tls ("),
+  ])
+  func `the Kafka port advertises a usable address, or is refused`(
+    flags: [String: String], expected: String
+  ) {
+    var found: String
+    do {
+      let kafka = try AgentConfiguration(values(flags: Self.required.merging(flags) { $1 })).kafka
+      found = kafka.map { "\($0.advertised)" } ?? "off"
+    } catch {
+      found = "\(error)"
+    }
+    #expect(found.hasPrefix(expected), "\(found)")
+  }
+
   @Test func `an IPv6 address is read and printed in brackets`() throws {
     var flags = Self.required
     flags["listen.rpc"] = "[::1]:8400"

@@ -155,8 +155,10 @@ package final class ClusterReporter: Sendable {
     reportAlarms(before.alarms, status.alarms)
     if before.members != status.members {
       let members = status.members.map { "\($0.name)\($0.isLearner ? " (learner)" : "")" }
-      logger.info(
-        "the cluster's members", metadata: ["servers": "\(members.joined(separator: ", "))"])
+      var metadata: Logger.Metadata = ["servers": "\(members.joined(separator: ", "))"]
+      let kafka = status.members.map(\.kafkaAddress).filter { !$0.isEmpty }
+      if !kafka.isEmpty { metadata["kafka"] = "\(kafka.joined(separator: ", "))" }
+      logger.info("the cluster's members", metadata: metadata)
       if !before.members.isEmpty, !status.isCutOffFromLeader,
         !status.members.contains(where: { $0.id == own })
       {
