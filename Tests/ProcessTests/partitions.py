@@ -125,7 +125,7 @@ def a_rule_covers_all_partitions_on_all_ports(cluster, client):
     for token in None, cluster.token("alice"):
         with connect(cluster, "alice", token) as alice:
             refused("ACL_DENIED", alice.produce, "x", log="orders@1")
-            refused("ACL_DENIED", alice.produce_all, [Append("orders2", ["x"]), Append("orders@1", ["x"])])
+            refused("ACL_DENIED", alice.produce_all, Append("orders2", ["x"]), Append("orders@1", ["x"]))
             refused("ACL_DENIED", list, alice.consume(log="orders@1", stop="end"))
             refused("ACL_DENIED", read, alice, "orders@1", "orders2")
             refused("ACL_DENIED", alice.describe_log, "orders@1")
