@@ -128,8 +128,10 @@ import Testing
     formPair()
     for node in 1...3 { cluster.limit(node, room: -Group.fullBytes / 2) }
     cluster.run(milliseconds: 2_000)
-    ask(commit(5), "a", 2)
-    #expect(cluster.outcomes[lastID] == .refused(.diskFull))
+    for action in [commit(5), .delete(logs: []), .deleteOffsets(["default"])] {
+      ask(action, "a", 2)
+      #expect(cluster.outcomes[lastID] == .refused(.diskFull))
+    }
     #expect(ask(.heartbeat, "a", 2) == .done)
     for node in 1...3 { cluster.limit(node, room: 1 << 20) }
     beat(["a", "b"], 2, forMs: 1_500)

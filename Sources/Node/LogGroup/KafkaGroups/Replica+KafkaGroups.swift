@@ -15,7 +15,16 @@ extension Replica {
     }
     try requireWritable()
     guard supports(.groups) else { throw .featureLevel }
-    if request.needsRoom { try requireRoom() }
+    // Every answer costs an entry, so only a request that deletes something may use the reserve.
+    let deletes =
+      switch request.action {
+      case .delete: latest.kafkaGroups[request.name]?.phase == .empty
+      case .deleteOffsets(let logs):
+        logs.compactMap { $0 == GroupSource.defaultLog ? 0 : latest.logs[$0]?.id }
+          .contains { latest.cursors[KafkaGroupName.cursorPrefix + request.name, of: $0] != nil }
+      default: false
+      }
+    if !deletes { try requireRoom() }
     kafkaCoordinator.add(request, id: id)
   }
 
