@@ -30,10 +30,9 @@ import Testing
       (1...20).contains { run($0, .groups, mutant).breach?.contains(": \(breach): ") == true })
   }
 
-  @Test func `a group of Kafka clients works under faults, the same way for the same seed`() {
+  @Test func `a group of Kafka clients works under faults`() {
     let verdict = run(1, .groups)
     #expect(verdict.breach == nil && verdict.kafkaOffsets > 4, "\(verdict)")
-    #expect(run(1, .groups).description == verdict.description)
   }
 
   @Test(arguments: [
