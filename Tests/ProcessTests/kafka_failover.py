@@ -29,7 +29,7 @@ TOPIC, GROUP, PARTITIONS = "orders", "billing", 12
 MAX_UNANSWERED = 600  # records of one producer
 # By default, librdkafka waits a minute for a frozen server, and up to 10 s before it connects again.
 IMPATIENT = {"socket_timeout_ms": 2000, "topic_metadata_refresh_interval_ms": 500, "metadata_max_age_ms": 900_000,
-             "reconnect_backoff_max_ms": 300, "log_level": 0}
+             "reconnect_backoff_max_ms": 300}
 
 
 class Writer:
@@ -50,7 +50,7 @@ class Writer:
         def report(error, message):
             equal(error, None, f"error for {message.value()}")
             self.offsets[message.value()] = message.partition(), message.offset()
-        producer = confluent.Producer(cluster.librdkafka(enable_idempotence=True, message_timeout_ms=0, **IMPATIENT))
+        producer = confluent.Producer(cluster.librdkafka(enable_idempotence=True, message_timeout_ms=0, **IMPATIENT), log_level=0)
         for value, partition in self._records(stop):
             if value:
                 producer.produce(TOPIC, value, partition=partition, on_delivery=report)
@@ -89,7 +89,7 @@ class Group:
             self.assigned[number] = len(partitions)
         settings = cluster.librdkafka(
             group_id=GROUP, auto_offset_reset="error", auto_commit_interval_ms=200, heartbeat_interval_ms=300, **IMPATIENT)
-        with contextlib.closing(confluent.Consumer(settings)) as consumer:
+        with contextlib.closing(confluent.Consumer(settings, log_level=0)) as consumer:
             consumer.subscribe([TOPIC], on_assign=assigned)
             while not stop.is_set():
                 if (message := consumer.poll(0.1)) is not None:

@@ -74,7 +74,7 @@ def failover(workspace):
 
     for _ in range(options.kills):
         # A producer that has seen the last kill would still be backing off from that server.
-        producer = confluent.Producer(cluster.librdkafka(enable_idempotence=True, log_level=0))
+        producer = confluent.Producer(cluster.librdkafka(enable_idempotence=True), log_level=0)
         producer.list_topics("steady", checks.HANG)
         for _ in range(200):
             write(producer)
