@@ -266,7 +266,7 @@ def a_stable_group_outlives_its_coordinator(cluster):
     second.begin_join()
     within(10, lambda: first.beat() == "REBALANCE_IN_PROGRESS", "the rebalance has begun")
     equal(stable.commit(7), None)
-    cluster.leader().stop()
+    cluster.leader().terminate()
     second.joined("NOT_COORDINATOR")
     for member in stable, first, second:
         member.connection = cluster.raw()
@@ -291,7 +291,7 @@ def only_the_offsets_of_abandoned_groups_expire(_):
 if __name__ == "__main__":
     checks.give_up_after(900)
     with servers.Workspace() as workspace:
-        shared = kafkas.cluster(workspace, rules=RULES)
+        shared = kafkas.cluster(workspace, rules=RULES, elections=True)
         shared.tls = functools.cache(shared.tls)
         shared.create("orders", 4)
         shared.create("open")
