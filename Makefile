@@ -120,6 +120,7 @@ simulations: simulator # what the simulator does in CI
 	@$(IDLE_SIM) --seed 1 --seeds 500 --seconds 20
 	@$(IDLE_SIM) --seed 1 --seeds 20 --seconds 20 --profile history
 	@$(IDLE_SIM) --seed 1 --seeds 60 --seconds 20 --profile groups
+	@$(IDLE_SIM) --seed 1 --seeds 20 --seconds 20 --profile producers
 	@$(IDLE_SIM) --seed 1 --seeds 100 --seconds 20 --mutants
 	@echo $(FAILED_SEEDS) | xargs -n 1 -P 2 $(IDLE_SIM) --seed
 	@echo $(FAILED_SHORT_SEEDS) | xargs -n 1 -P 2 $(IDLE_SIM) --seconds 20 --seed
