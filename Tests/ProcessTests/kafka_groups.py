@@ -267,7 +267,8 @@ def a_stable_group_outlives_its_coordinator(cluster):
     within(10, lambda: first.beat() == "REBALANCE_IN_PROGRESS", "the rebalance has begun")
     equal(stable.commit(7), None)
     cluster.leader().terminate()
-    second.joined("NOT_COORDINATOR")
+    # The handover or the drain ends the wait. Both codes make a client look for the coordinator.
+    true(error(second.connection.receive()) in ("COORDINATOR_NOT_AVAILABLE", "NOT_COORDINATOR"), "the join is not sent on")
     for member in stable, first, second:
         member.connection = cluster.raw()
     within(10, lambda: stable.beat() is None, "the new leader knows the member")
