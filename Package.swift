@@ -192,7 +192,7 @@ let tests: [Target] = [
   test("MetricsTests", uses: "Metrics"),
   test(
     "LogStateTests",
-    uses: "Raft", "LogState"),
+    uses: "Raft", "ClusterProtocol", "LogState"),
   test(
     "LogGroupTests",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup",

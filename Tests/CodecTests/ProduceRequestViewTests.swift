@@ -126,9 +126,12 @@ import Testing
       [
         hex(record.value), hex(record.key), "\(record.type)", "\(record.timestampUnixNano)",
         "\(record.crc32c)", "\(record.headers.count)",
+        "\(record.hasEmptyKey) \(record.hasNullValue)",
       ]
-        + record.headers.flatMap {
-          [hex(Array($0.name.utf8)), hex($0.value), hex($0.serialized())]
+        + record.headers.flatMap { header -> [String] in
+          var stored = header
+          stored.hasNullValue = header.hasNullValue && header.value.isEmpty
+          return [hex(Array(header.name.utf8)), hex(header.value), hex(stored.serialized())]
         }
     }
     return Told(
@@ -141,12 +144,13 @@ import Testing
       var stored = record.headers[...]
       return [
         hex(Array(record.value)), hex(Array(record.key)), "\(record.type)", "\(record.timestamp)",
-        "\(record.crc32c)", "\(record.headerCount)",
+        "\(record.crc32c)", "\(record.headerCount)", "\(record.hasEmptyKey) \(record.hasNullValue)",
       ]
         + record.headerViews.flatMap { header -> [String] in
           var content = Header()
           content.name = String(decoding: header.name, as: UTF8.self)
           content.value = Array(header.value)
+          content.hasNullValue = header.hasNullValue
           var writer = WireWriter()
           writer.message(10, content)
           let form = writer.bytes()

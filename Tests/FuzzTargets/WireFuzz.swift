@@ -97,12 +97,15 @@ enum WireFuzz {
 
   private static func told(_ record: Record) -> Told {
     var writer = WireWriter()
-    writer.messages(10, record.headers)
+    for var header in record.headers {
+      header.hasNullValue = header.hasNullValue && header.value.isEmpty
+      writer.message(10, header)
+    }
     return Told(
       value: record.value, key: record.key, headers: writer.bytes(),
       numbers: [
         UInt64(record.type), record.timestampUnixNano, UInt64(record.crc32c),
-        UInt64(record.headers.count),
+        UInt64(record.headers.count), record.hasEmptyKey ? 1 : 0, record.hasNullValue ? 1 : 0,
       ])
   }
 
@@ -111,7 +114,8 @@ enum WireFuzz {
       value: Array(record.value), key: Array(record.key), headers: Array(record.headers),
       numbers: [
         UInt64(record.type), record.timestamp, UInt64(record.crc32c),
-        UInt64(Array(record.headerViews).count),
+        UInt64(Array(record.headerViews).count), record.hasEmptyKey ? 1 : 0,
+        record.hasNullValue ? 1 : 0,
       ])
   }
 

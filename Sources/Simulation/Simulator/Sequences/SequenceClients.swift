@@ -13,8 +13,8 @@ struct SequenceClients {
   }
 
   static let logs = ["kafka-a", "kafka-b"]
-  /// Time between two calls of `step`, in nanoseconds.
-  static let interval: UInt64 = 10_000_000
+  /// Time between two turns of the clients, in nanoseconds.
+  private static let interval: UInt64 = 10_000_000
   private static let requestTimeout: UInt64 = 400_000_000
 
   static var limits: SequenceLimits {
@@ -33,6 +33,7 @@ struct SequenceClients {
   private var travelling: [SequenceAttempt] = []
   private var unchecked: [SequenceAttempt] = []
   private var lastBatch: UInt64 = 0
+  private var nextTurn: UInt64 = 0
   private let mutant: RaftMutant?
 
   init(seed: UInt64, mutant: RaftMutant?) {
@@ -40,6 +41,8 @@ struct SequenceClients {
     self.mutant = mutant
   }
 
+  /// When `step` has something to do. Requests arrive between the turns, so that some find earlier ones uncommitted.
+  var nextStep: UInt64 { travelling.reduce(nextTurn) { min($0, $1.arrival) } }
   var hasFreeSeat: Bool { seats.contains { $0.client == nil } }
   var isDone: Bool {
     checker.storedBatches > 0 && seats.allSatisfy { $0.client?.open.isEmpty ?? true }
@@ -63,7 +66,7 @@ struct SequenceClients {
   /// Returns the requests that arrive now.
   /// - Parameter targets: the nodes that clients may take for the leader; not empty.
   mutating func step(at now: UInt64, targets: [Int]) -> [SequenceAttempt] {
-    for place in seats.indices {
+    for place in seats.indices where now >= nextTurn {
       var seat = seats[place]
       guard let client = seat.client else { continue }
       if client.isForgotten || client.open.isEmpty && random.oneIn(40) {
@@ -74,6 +77,7 @@ struct SequenceClients {
       }
       seats[place] = seat
     }
+    if now >= nextTurn { nextTurn = now + Self.interval }
     let arrived = travelling.filter { $0.arrival <= now }
     travelling.removeAll { $0.arrival <= now }
     unchecked += arrived
@@ -106,9 +110,9 @@ struct SequenceClients {
       }
     }
     for batch in client.takeBatchesToSend() {
-      let delay = random.below(random.oneIn(50) ? Plan.second : 2 * Self.interval)
+      let delay = random.below(random.oneIn(50) ? Plan.second : Self.interval / 3)
       let attempt = SequenceAttempt(
-        batch, of: client, to: seat.node, at: max(now + delay, seat.inFlight.last?.arrival ?? 0))
+        batch, of: client, to: seat.node, at: max(now, seat.inFlight.last?.arrival ?? 0) + delay)
       checker.noteSent(batch)
       seat.inFlight.append(attempt)
       travelling.append(attempt)

@@ -8,7 +8,6 @@ import SimulatedDisk
 /// Connects `SequenceClients` to the simulated cluster.
 extension Simulation {
   mutating func useSequences() {
-    queue.add(.sequences, at: now + SequenceClients.interval)
     clock.set(now)
     checkSequences()
     if let leader, sequences?.random.oneIn(5) == true { prepareSequences(on: leader) }
@@ -30,6 +29,7 @@ extension Simulation {
       if !reached.contains(node) { reached.append(node) }
     }
     for node in reached { endTurn(node) }
+    if let next = sequences?.nextStep { queue.add(.sequences, at: next) }
   }
 
   /// Creates a missing log, or asks for the id of a new producer.
