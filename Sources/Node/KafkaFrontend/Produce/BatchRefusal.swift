@@ -26,8 +26,9 @@ struct BatchRefusal: Error {
   init(_ failure: LogFailure) {
     switch failure {
     case .producer(.tooOld):
-      // Clients take this for success. After a sequence error they would store the batch again.
-      self.init(.duplicateSequenceNumber, "the batch is stored, but is not among the last five")
+      // Not `duplicateSequenceNumber`, which clients take for success. They repeat only their last five batches, so these
+      // are new records of a client that has lost count.
+      self.init(.outOfOrderSequenceNumber, "the sequence number is before the last five batches")
     case .producer(.unknown):
       self.init(
         .unknownProducerId, "the partition remembers no batch of this producer: begin at sequence 0"
