@@ -34,7 +34,10 @@ final class LeaderWaiters {
     lastNumber += 1
     let number = lastNumber
     let timer = loop.eventLoop.assumeIsolated().scheduleTask(in: Self.maxHold) { self.wake(number) }
-    waiters[number] = Waiter(timer: timer, done: done)
+    // One read wakes all waiters, so they take turns.
+    waiters[number] = Waiter(timer: timer) { isCurrent in
+      call.runFairly { if !call.isOver { done(isCurrent) } }
+    }
     call.onDrain = { self.wake(number) }
     call.onCancel = { self.waiters.removeValue(forKey: number)?.timer.cancel() }
     if !isReading { read() }

@@ -21,7 +21,9 @@ final class ListOffsetsCall {
 
   func begin() {
     guard call.loop.isLeading else { return look(unless: .notLeaderOrFollower) }
-    call.loop.service.catchUp { self.look(unless: $0.map { KafkaErrorCode($0) }) }
+    call.loop.service.catchUp { refusal in
+      self.call.runFairly { self.look(unless: refusal.map { KafkaErrorCode($0) }) }
+    }
   }
 
   private func look(unless failure: KafkaErrorCode?) {

@@ -5,6 +5,9 @@ import LogState
 
 /// What all requests about groups have in common.
 extension KafkaCall {
+  /// A larger response is encoded on another thread.
+  private static var maxInlineBytes: Int { 64 << 10 }
+
   /// Why this call cannot use a group here; nil if it can.
   func refusal(ofGroup id: String) -> KafkaErrorCode? {
     guard let name = KafkaGroupName.escaping(id) else { return .invalidGroupId }
@@ -54,7 +57,7 @@ extension KafkaCall {
     } then: { [self] result in
       guard let result else { return respond(failure(.notCoordinator)) }
       guard reserve(result.bytes) else { return respond(failure(.coordinatorLoadInProgress)) }
-      release(result.bytes)
+      if result.bytes > Self.maxInlineBytes { return respond(inBackground: { result.response }) }
       respond(result.response)
     }
   }

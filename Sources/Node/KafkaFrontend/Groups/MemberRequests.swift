@@ -1,5 +1,6 @@
 import ClusterProtocol
 import KafkaWire
+import LogAPI
 import LogGroup
 import LogOperations
 import LogState
@@ -8,20 +9,18 @@ import LogState
 enum MemberRequests {
   private static let sessionMs: ClosedRange<Int32> = 1_000...3_600_000
   private static let maxProtocols = 16
-  /// Of an instance, a protocol and its type. A longer client id is cut.
-  private static let maxNameBytes = 255
 
   static func join(_ request: KafkaJoinGroupRequest, _ call: KafkaCall<KafkaJoinGroupResponse>) {
-    let claim = KafkaMemberClaim(request.memberId, instance: request.groupInstanceId)
-    let failure = { KafkaJoinGroupResponse(errorCode: $0, memberId: claim.id) }
+    let claim = MemberText.claim(request.memberId, instance: request.groupInstanceId)
+    let failure = { KafkaJoinGroupResponse(errorCode: $0, memberId: request.memberId) }
     guard let name = call.admit(group: request.groupId, or: failure) else { return }
     guard mayChangeMembers(call) else { return call.respond(failure(.groupAuthorizationFailed)) }
     guard sessionMs.contains(request.sessionTimeoutMs) else {
       return call.respond(failure(.invalidSessionTimeout))
     }
     guard request.protocols.count <= maxProtocols,
-      ([claim.instance, request.protocolType] + request.protocols.map(\.name))
-        .allSatisfy({ $0.utf8.count <= maxNameBytes })
+      claim.instance.utf8.count <= MemberText.maxNameBytes,
+      ([request.protocolType] + request.protocols.map(\.name)).allSatisfy(MemberText.isProtocol)
     else { return call.respond(failure(.invalidRequest)) }
     var join = KafkaJoin(member(request, call), protocolType: request.protocolType)
     join.takesIDFirst = call.version >= 4
@@ -51,9 +50,10 @@ enum MemberRequests {
     guard request.assignments.count <= KafkaGroup.maxMembers else {
       return call.respond(failure(.invalidRequest))
     }
-    let claim = KafkaMemberClaim(
+    let claim = MemberText.claim(
       request.memberId, instance: request.groupInstanceId, generation: request.generationId)
-    let assignments = Dictionary(request.assignments.map { ($0.memberId, $0.assignment) }) { $1 }
+    let pairs = request.assignments.map { (MemberText.id($0.memberId), $0.assignment) }
+    let assignments = Dictionary(pairs) { $1 }
     call.onDrain = { [weak call] in call?.respond(failure(.notCoordinator)) }
     call.coordinate(.sync(assignments), in: name, as: claim, or: failure) { outcome in
       guard case .assigned(let bytes) = outcome else { return failure(.unknownServerError) }
@@ -65,7 +65,7 @@ enum MemberRequests {
   {
     let response = { KafkaHeartbeatResponse(errorCode: $0) }
     guard let name = call.admit(group: request.groupId, or: response) else { return }
-    let claim = KafkaMemberClaim(
+    let claim = MemberText.claim(
       request.memberId, instance: request.groupInstanceId, generation: request.generationId)
     call.coordinate(.heartbeat, in: name, as: claim, or: response) { _ in response(.none) }
   }
@@ -80,8 +80,8 @@ enum MemberRequests {
     let isSingle = call.version < 3
     let claims =
       isSingle
-      ? [KafkaMemberClaim(request.memberId)]
-      : request.members.map { KafkaMemberClaim($0.memberId, instance: $0.groupInstanceId) }
+      ? [MemberText.claim(request.memberId)]
+      : request.members.map { MemberText.claim($0.memberId, instance: $0.groupInstanceId) }
     call.coordinate(.leave(claims), in: name, or: failure) { outcome in
       if isSingle { return KafkaLeaveGroupResponse(errorCode: outcome.codes[0]) }
       return KafkaLeaveGroupResponse(
@@ -91,9 +91,9 @@ enum MemberRequests {
     }
   }
 
-  /// The topics in a consumer's subscription; nil if it is malformed.
+  /// The valid topic names in a consumer's subscription; nil if it is malformed.
   static func topics(of subscription: [UInt8]) -> Set<String>? {
-    (try? ConsumerSubscription(subscription)).map { Set($0.topics) }
+    (try? ConsumerSubscription(subscription)).map { Set($0.topics.filter(LogName.isValid)) }
   }
 
   /// The action `group` alone is for looking at groups.
@@ -105,9 +105,9 @@ enum MemberRequests {
     _ request: KafkaJoinGroupRequest, _ call: KafkaCall<KafkaJoinGroupResponse>
   ) -> KafkaMemberState {
     var member = KafkaMemberState()
-    member.client = String(decoding: call.clientId.utf8.prefix(maxNameBytes), as: UTF8.self)
-    let random = (0..<2).map { _ in String(UInt64.random(in: 1 << 63 ... .max), radix: 16) }
-    member.id = "\(request.groupInstanceId ?? member.client)-\(random.joined())"
+    member.client = String(
+      decoding: call.clientId.utf8.prefix(MemberText.maxNameBytes), as: UTF8.self)
+    member.id = MemberText.newID(for: request.groupInstanceId ?? member.client)
     member.host = call.clientHost
     member.sessionMs = UInt32(request.sessionTimeoutMs)
     // Version 0 has no rebalance timeout.

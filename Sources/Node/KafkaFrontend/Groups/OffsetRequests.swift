@@ -52,7 +52,7 @@ enum OffsetRequests {
     guard offsets.reduce(0, { $0 + each + $1.metadata.utf8.count }) <= maxBytes else {
       return call.respond(failure(.invalidCommitOffsetSize))
     }
-    let claim = KafkaMemberClaim(
+    let claim = MemberText.claim(
       request.memberId, instance: request.groupInstanceId,
       generation: request.generationIdOrMemberEpoch)
     call.coordinate(.commit(offsets), in: name, as: claim, unknown: .requestTimedOut, or: failure) {
@@ -115,10 +115,11 @@ enum OffsetRequests {
       }
       var (results, logs) = (PartitionResults(), [String]())
       for (topic, isAllowed) in zip(request.topics, allowed) {
+        let isSubscribed = LogName.isValid(topic.name) && subscribed.contains(topic.name)
         let refusal: KafkaErrorCode? =
           !isAllowed
           ? .topicAuthorizationFailed
-          : subscribed.contains(topic.name) ? .groupSubscribedToTopic : nil
+          : isSubscribed ? .groupSubscribedToTopic : nil
         logs += topic.partitions.compactMap { results.add(topic.name, $0.partitionIndex, refusal) }
       }
       var outcome = KafkaGroupOutcome.done

@@ -63,15 +63,14 @@ struct KafkaRebalance {
   /// Operators remove members of any subject, and static ones by their instance alone.
   mutating func leave(_ claims: [KafkaMemberClaim], id: UInt64) {
     var leaving: Set<String> = []
+    let ids = Set(group.members.map(\.id))
+    let instances = Dictionary(group.members.map { (Array($0.instance.utf8), $0.id) }) { $1 }
     let results = claims.map { claim -> KafkaGroupRefusal? in
-      var claim = claim
-      if claim.id.isEmpty { claim.id = group.member(instance: claim.instance)?.id ?? "" }
-      do throws(KafkaGroupRefusal) {
-        leaving.insert(try group.member(claim, of: nil).id)
-        return nil
-      } catch {
-        return error
-      }
+      let found = claim.instance.isEmpty ? claim.id : instances[Array(claim.instance.utf8)]
+      guard let found, ids.contains(found) else { return .unknownMember }
+      guard claim.id.isEmpty || claim.id == found else { return .fencedInstance }
+      leaving.insert(found)
+      return nil
     }
     remove(leaving)
     answers.append((id, .each(results)))
@@ -170,14 +169,13 @@ struct KafkaRebalance {
 }
 
 extension KafkaGroup {
-  /// - Parameter subject: nil permits any.
-  func member(_ claim: KafkaMemberClaim, of subject: String?) throws(KafkaGroupRefusal)
+  func member(_ claim: KafkaMemberClaim, of subject: String) throws(KafkaGroupRefusal)
     -> KafkaMemberState
   {
     guard let found = claim.instance.isEmpty ? member(claim.id) : member(instance: claim.instance)
     else { throw .unknownMember }
     guard found.id == claim.id else { throw .fencedInstance }
-    guard subject?.utf8.elementsEqual(found.subject.utf8) ?? true else { throw .unknownMember }
+    guard subject.utf8.elementsEqual(found.subject.utf8) else { throw .unknownMember }
     return found
   }
 

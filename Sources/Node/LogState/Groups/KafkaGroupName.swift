@@ -9,11 +9,18 @@ package enum KafkaGroupName {
   package static func escaping(_ id: String) -> String? {
     guard (1...maxBytes).contains(id.utf8.count) else { return nil }
     if id.utf8.allSatisfy(isPlain) { return id }
-    return id.utf8.map { byte in
-      isPlain(byte)
-        ? String(UnicodeScalar(byte))
-        : (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
-    }.joined()
+    let digits = Array("0123456789ABCDEF".utf8)
+    var name: [UInt8] = []
+    for byte in id.utf8 {
+      if isPlain(byte) {
+        name.append(byte)
+      } else {
+        name.append(UInt8(ascii: "%"))
+        name.append(digits[Int(byte >> 4)])
+        name.append(digits[Int(byte & 0x0F)])
+      }
+    }
+    return String(decoding: name, as: UTF8.self)
   }
 
   /// The reverse of `escaping`.
@@ -39,7 +46,8 @@ package enum KafkaGroupName {
 
   /// The group whose offset a cursor is; nil for other cursors.
   package static func group(ofCursor name: String) -> String? {
-    name.hasPrefix(cursorPrefix) ? String(name.dropFirst(cursorPrefix.count)) : nil
+    guard name.utf8.starts(with: cursorPrefix.utf8) else { return nil }
+    return String(decoding: name.utf8.dropFirst(cursorPrefix.utf8.count), as: UTF8.self)
   }
 
   private static func isPlain(_ byte: UInt8) -> Bool {
