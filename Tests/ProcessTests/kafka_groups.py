@@ -127,12 +127,25 @@ def a_rebalance_waits_for_all_and_fences_the_old_generation(cluster):
 def a_static_member_restarts_without_a_rebalance(cluster):
     old, new = Member(cluster, "static", "pod").enter(b"kept"), Member(cluster, "static", "pod")
     answer = new.join(metadata=subscription(user=b"restarted"))
-    equal((answer.generation_id, answer.leader, new.sync(), old.beat()), (1, old.id, b"kept", "FENCED_INSTANCE_ID"))
+    equal((answer.generation_id, answer.leader, [each.member_id for each in answer.members]), (1, new.id, [new.id]))
+    equal((new.sync({new: b"ignored"}), old.beat()), (b"kept", "FENCED_INSTANCE_ID"))
     equal(Member(cluster, "static", "pod").join(metadata=subscription("open")).generation_id, 2, "with other topics")
     answer = new.connection.ask("LeaveGroup", group_id="static", members=[
         {"member_id": "", "group_instance_id": name} for name in ("pod", "none")])
     equal(list(map(error, answer.members)), [None, "UNKNOWN_MEMBER_ID"])
     equal(describe(new.connection, "static").group_state, "Empty")
+
+
+@check
+def a_restart_between_two_cooperative_rounds_begins_the_second(cluster):
+    owns_two = struct.pack(">h", 1) + subscription()[2:] + assignment(0, 1)[2:-4]
+    for group, share, generation in ("keeps", assignment(0, 1, 2), 1), ("loses", assignment(0), 2):
+        old = Member(cluster, group, "pod")
+        old.join(metadata=owns_two)
+        equal(old.sync({old: share}), share)
+        new = Member(cluster, group, "pod")
+        equal(new.join().generation_id, generation, f"generation of the member that {group} partitions")
+        equal((new.leave(), delete(new.connection, group)), (None, None))
 
 
 @check

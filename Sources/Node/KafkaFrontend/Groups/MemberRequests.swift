@@ -25,7 +25,9 @@ enum MemberRequests {
     var join = KafkaJoin(member(request, call), protocolType: request.protocolType)
     join.takesIDFirst = call.version >= 4
     if request.protocolType == KafkaGroup.consumerType {
-      join.isSameWork = { topics(of: $0) == topics(of: $1) }
+      join.mayResume = { old, new, assignment in
+        topics(of: old) == topics(of: new) && (try? revokes(assignment, from: old)) != true
+      }
     }
     call.onDrain = { [weak call] in call?.respond(failure(.notCoordinator)) }
     call.coordinate(.join(join), in: name, as: claim, or: failure) { outcome in
@@ -94,6 +96,25 @@ enum MemberRequests {
   /// The valid topic names in a consumer's subscription; nil if it is malformed.
   static func topics(of subscription: [UInt8]) -> Set<String>? {
     (try? ConsumerSubscription(subscription)).map { Set($0.topics.filter(LogName.isValid)) }
+  }
+
+  /// Whether an assignment takes partitions from a cooperative consumer. They have no owner until it asks for a second
+  /// rebalance (KIP-429), which a restarted process would not do.
+  private static func revokes(_ assignment: [UInt8], from subscription: [UInt8])
+    throws(KafkaWireError) -> Bool
+  {
+    var reader = KafkaReader(subscription)
+    let version = try reader.int16()
+    guard version >= 1 else { return false }
+    // The topics and the assignor's data come first.
+    let _: [String] = try reader.array(version: version)
+    _ = try reader.nullableSlice()
+    let owned: [ConsumerAssignment.Topic] = try reader.array(version: version)
+    var kept: [[UInt8]: Set<Int32>] = [:]
+    for topic in try ConsumerAssignment(assignment).topics {
+      kept[Array(topic.name.utf8), default: []].formUnion(topic.partitions)
+    }
+    return owned.contains { !kept[Array($0.name.utf8), default: []].isSuperset(of: $0.partitions) }
   }
 
   /// The action `group` alone is for looking at groups.

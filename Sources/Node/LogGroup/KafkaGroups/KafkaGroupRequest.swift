@@ -55,8 +55,9 @@ package struct KafkaJoin: Sendable {
   package var protocolType: String
   /// Whether the client can be given its id first (KIP-394), so that a repeated request adds no second member.
   package var takesIDFirst = false
-  /// Whether two subscriptions ask for the same work. If not, the restart of a static member causes a rebalance.
-  package var isSameWork: @Sendable ([UInt8], [UInt8]) -> Bool = { _, _ in true }
+  /// Whether a static member can restart without a rebalance, given its old and new subscription.
+  package var mayResume: @Sendable (_ old: [UInt8], _ new: [UInt8], _ assignment: [UInt8]) -> Bool =
+    { _, _, _ in true }
 
   package init(_ member: KafkaMemberState, protocolType: String) {
     (self.member, self.protocolType) = (member, protocolType)

@@ -1,5 +1,5 @@
-import ClusterProtocol
-import LogState
+package import ClusterProtocol
+package import LogState
 import Raft
 
 /// One step of Kafka's classic group protocol, on a copy of a group. Subscriptions and assignments are opaque.
@@ -29,15 +29,15 @@ struct KafkaRebalance {
     if !claim.id.isEmpty { member.id = claim.id }
     (member.subject, member.instance) = (request.subject, old?.instance ?? claim.instance)
     member.assignment = old?.assignment ?? []
-    let before = group
+    if group.members.isEmpty { group.protocolType = join.protocolType }
     put(member, replacing: old)
-    if before.members.isEmpty { group.protocolType = join.protocolType }
     guard group.protocolType == join.protocolType, !join.protocolType.isEmpty,
       let chosen = group.preferredProtocol
     else { throw .noCommonProtocol }
     if let old, chosen == group.protocolName, keepsGeneration(old, member, join) {
-      // A static leader that has restarted gets its former id as the leader's, so that it assigns nothing (KIP-345).
-      return answers.append((id, generation(for: member.id, leader: before.leader)))
+      // A static leader that has restarted must know that it leads: in Java, only leaders look for new partitions (KIP-814).
+      // `sync` ignores the assignments that it computes.
+      return answers.append((id, generation(for: member.id)))
     }
     beginRebalance()
     wait(member.id, id)
@@ -105,7 +105,8 @@ struct KafkaRebalance {
     guard old.id == new.id else {
       let name = group.protocolName
       return group.phase == .stable
-        && join.isSameWork(old.metadata(for: name) ?? [], new.metadata(for: name) ?? [])
+        && join.mayResume(
+          old.metadata(for: name) ?? [], new.metadata(for: name) ?? [], old.assignment)
     }
     // The member has lost an answer. But a leader joins a stable group to assign anew, as for new partitions.
     return old.protocols == new.protocols
@@ -148,14 +149,15 @@ struct KafkaRebalance {
     if !joined.contains(group.leader) { group.leader = joined[0] }
     round.unsynced = Set(group.members.map(\.id))
     round.setDeadline(of: group, at: now)
-    for member in joined { answer(member, generation(for: member, leader: group.leader)) }
+    for member in joined { answer(member, generation(for: member)) }
   }
 
-  private func generation(for member: String, leader: String) -> KafkaGroupOutcome {
+  private func generation(for member: String) -> KafkaGroupOutcome {
     .joined(
       KafkaGeneration(
-        number: group.generation, protocolName: group.protocolName, leader: leader, member: member,
-        members: member == leader ? group.members : []))
+        number: group.generation, protocolName: group.protocolName, leader: group.leader,
+        member: member,
+        members: member == group.leader ? group.members : []))
   }
 
   private mutating func wait(_ member: String, _ id: UInt64) {
@@ -179,7 +181,8 @@ extension KafkaGroup {
     return found
   }
 
-  func currentMember(_ claim: KafkaMemberClaim, of subject: String) throws(KafkaGroupRefusal)
+  package func currentMember(_ claim: KafkaMemberClaim, of subject: String)
+    throws(KafkaGroupRefusal)
     -> KafkaMemberState
   {
     let found = try member(claim, of: subject)

@@ -21,7 +21,9 @@ package struct KafkaGroupOperations: Sendable {
     let bytes = Self.limitedBytes(of: action, in: name)
     if let bytes { try await limit(bytes, of: caller) }
     let request = KafkaGroupRequest(name, subject: caller.subject, as: claim, action)
-    let outcome = await core.runner.request(.kafkaGroup(request), by: rights)
+    // Without rights to check, it does not wait behind queued commands while its session runs out.
+    let isUrgent = await isValidHeartbeat(request)
+    let outcome = await core.runner.request(.kafkaGroup(request), by: isUrgent ? nil : rights)
     guard case .kafkaGroup(let result) = outcome else {
       throw OperationError(core.runner.failure(of: outcome) ?? .noLeader)
     }
@@ -72,6 +74,13 @@ package struct KafkaGroupOperations: Sendable {
         reason: "GROUP_NOT_EMPTY")
     default: throw .notReady
     }
+  }
+
+  private func isValidHeartbeat(_ request: KafkaGroupRequest) async -> Bool {
+    guard case .heartbeat = request.action,
+      let group = await core.runner.kafkaGroups()?.groups[request.name]
+    else { return false }
+    return (try? group.currentMember(request.claim, of: request.subject)) != nil
   }
 
   /// The logs whose cursors an action changes.
