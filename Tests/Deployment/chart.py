@@ -94,6 +94,14 @@ def files_arrive_unchanged_and_only_settings_restart_the_pods():
 
 
 @check
+def nested_settings_replace_the_defaults():
+    nested = {"node": {"eventLoops": 0}, "tls": {"ca": "/ca"}, "auth": {"jwt": {"issuer": "a"}}}
+    settings = yaml.safe_load(render({"settings": nested})["ConfigMap", "distlog"]["data"]["distlogd.yaml"])
+    equal([settings.get(key) for key in ("node.eventLoops", "tls.ca", "auth.jwt.issuer", "shutdown.drain")],
+          [0, "/ca", "a", "20s"])
+
+
+@check
 def wrong_values_are_refused_by_name():
     for values, cause in (({"replicas": 2}, "replicas"), ({"replicas": 5}, "bootstrap=false"), ({"kafak": {}}, "kafak"),
                           ({"kafka": {"advertise": "example.com:9092"}}, "advertise")):

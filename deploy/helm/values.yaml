@@ -50,7 +50,7 @@ podServices:
   type: LoadBalancer
   annotations: {}
 
-# Keys of distlogd.yaml. A change restarts the pods, one at a time.
+# Keys of distlogd.yaml, dotted or nested. A change restarts the pods, one at a time.
 settings:
   node.eventLoops: 1
   shutdown.drain: 20s

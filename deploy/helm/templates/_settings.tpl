@@ -16,9 +16,21 @@ tls.ca: /etc/distlog/tls/ca.crt
 acl.policy: /etc/distlog/config/policy.csv
 {{- end }}
 
+{{/* Copies `from` into `to`, with dotted keys. Nested keys win: --set makes those, and values.yaml has dotted ones. */}}
+{{- define "distlog.flatten" -}}
+{{- range $key, $value := .from }}
+{{- if not (kindIs "map" $value) }}{{ $_ := set $.to (print $.prefix $key) $value }}{{ end }}
+{{- end }}
+{{- range $key, $value := .from }}
+{{- if kindIs "map" $value }}{{ include "distlog.flatten" (dict "from" $value "to" $.to "prefix" (print $.prefix $key ".")) }}{{ end }}
+{{- end }}
+{{- end }}
+
 {{- define "distlog.settings" -}}
 {{- if and .Values.bootstrap (gt (int .Values.replicas) 3) }}
 {{- fail "more than 3 replicas need bootstrap=false: install 3, and add the others once they run" }}
 {{- end }}
-{{- mergeOverwrite (include "distlog.defaultSettings" . | fromYaml) .Values.settings | toYaml }}
+{{- $all := include "distlog.defaultSettings" . | fromYaml }}
+{{- include "distlog.flatten" (dict "from" .Values.settings "to" $all "prefix" "") }}
+{{- toYaml $all }}
 {{- end }}
