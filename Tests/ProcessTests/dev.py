@@ -166,6 +166,8 @@ def each_server_has_a_port_for_http_and_one_for_health(work):
         equal(dev.ready(), dev.ready_line("node1"))
         equal(dev.curl(), {"offset": 0})
         dev.paste(f"distlogd healthcheck 127.0.0.1:{dev.port + HEALTH}")
+        # As in docs/kafka.md: the file has the addresses.
+        equal(dev.paste(f"kcat -F {dev.folder}/kcat.conf -C -t default -e"), "Let's Go #1\n\n")
         # A client with a token needs no certificate.
         token = dev.paste("distlog-client token mint --dev alice").strip()
         caller = web.ask(dev.port + HTTP, path="/v1/whoami", tls=web.context(ca=work / "http/certs/ca.pem"),

@@ -58,6 +58,7 @@ struct InitCommand: ParsableCommand {
     ]
     let examples = [
       "listen.http": "127.0.0.1:8080", "listen.health": "127.0.0.1:8081",
+      "listen.kafka": "127.0.0.1:9092",
       "auth.jwt.jwks": folder.tokenKeySet, "auth.jwt.issuer": DevFolder.tokenIssuer,
       "auth.jwt.audience": DevFolder.tokenAudience,
     ]

@@ -55,6 +55,8 @@ struct Dev: AsyncParsableCommand {
       }
     let cluster = Exit.orLeave { () throws(any Error) in
       try folder.provide()
+      let kcat = folder.kcatConfiguration(kafkaPorts.map(DevServer.address))
+      try folder.replace(folder.file("kcat.conf"), with: kcat, mode: 0o600)
       return DevCluster(
         folder, port: port, kafkaPorts: kafkaPorts, viewerToken: try folder.viewerToken())
     }

@@ -94,9 +94,10 @@ final class DevFolder {
     """
   }
 
-  /// The same for `kcat -F`.
-  private var kcatConfiguration: String {
+  /// The same for `kcat -F`, with the addresses of the Kafka ports.
+  func kcatConfiguration(_ addresses: [String]) -> String {
     """
+    bootstrap.servers=\(addresses.joined(separator: ","))
     security.protocol=ssl
     ssl.ca.location=\(certificate("ca"))
     ssl.certificate.location=\(certificate("root"))
@@ -114,7 +115,7 @@ final class DevFolder {
   }
 
   /// Creates the access rules and the key for access tokens if missing, and each certificate that is missing, expires
-  /// soon or is from another CA. Writes the configuration files for curl and kcat.
+  /// soon or is from another CA. Writes the configuration file for curl.
   func provide() throws {
     try FileManager.default.createDirectory(
       atPath: file("certs"), withIntermediateDirectories: true,
@@ -128,7 +129,6 @@ final class DevFolder {
     }
     try provideTokenKey()
     try replace(file("curl.conf"), with: curlConfiguration, mode: 0o600)
-    try replace(file("kcat.conf"), with: kcatConfiguration, mode: 0o600)
     if !FileManager.default.fileExists(atPath: file("policy.csv")) {
       try replace(file("policy.csv"), with: Self.policy, mode: 0o644)
     }
