@@ -18,7 +18,7 @@ from checks import equal
 from grpc import StatusCode as Code
 from logclient import Client, request
 from streams import BYTES, JSON, Stream, has, offset
-from stubs import expect
+from stubs import expect, log_pb2_grpc
 from stubs import log_pb2 as pb
 
 check = checks.Checks()
@@ -42,6 +42,9 @@ def invalid_requests_name_their_field(node):
     produce, logs, commit = client.log.Produce, client.logs, client.cursors.CommitCursor
     invalid(produce, pb.ProduceRequest(), "record: the request has no record: set `record` or `records`")
     invalid(produce, request("a b", b"x"), f"log: a log {NAME_RULE}")
+    invalid(produce, request("a@0", b"x"), 'log: partition 0 has the plain name: leave out "@0"')
+    invalid(log_pb2_grpc.GroupsStub(client.channel).DescribeGroup, pb.DescribeGroupRequest(group="a:1"),
+            f"group: a group {NAME_RULE}; for a group of Kafka clients, write a%3A1")
     invalid(produce, pb.ProduceRequest(records=[pb.Record(), pb.Record(headers=[pb.Header()])]),
             "records[1].headers[0].name: must have 1 to 256 bytes of printable characters")
     invalid(client.log.ProduceAll, pb.ProduceAllRequest(requests=[request("", b"x"), request("default", b"x")]),
@@ -68,6 +71,8 @@ def refusals_of_the_leader_keep_their_details(node):
     equal(client.logs.CreateLog(pb.CreateLogRequest(name="default", if_not_exists=True), timeout=30).name, "default")
     problem(Stream(node, name="none").ask("DELETE", None), 404, "LOG_NOT_FOUND",
             'no log "none": check the name with `log list`, or create it', log="none")
+    expect(lambda: client.describe("none@1"), Code.NOT_FOUND, "LOG_NOT_FOUND", {"log": "none@1"},
+           'no log "none@1": check the name with `log list`, or add partitions to "none"')
     problem(Stream(node, name=log, who="nobody").ask("DELETE", None), 403, "ACL_DENIED",
             f"nobody not permitted to delete to {log}", subject="nobody", action="delete", object=log)
 

@@ -100,11 +100,16 @@ extension ErrorReport {
   /// - Parameter field: the field of the request that contains the name.
   fileprivate static func noSuchLog(_ name: String, field: String = "log") -> ErrorReport {
     guard LogName.isLog(name) else {
+      let isFirstPartition = name.utf8.suffix(2).elementsEqual("@0".utf8)
       return .invalid(
-        field, "a log name has \(LogName.rule)")
+        field,
+        isFirstPartition
+          ? "partition 0 has the plain name: leave out \"@0\"" : "a log name has \(LogName.rule)")
     }
+    let topic = LogName.topic(of: name)
+    let remedy = topic == name ? "create it" : "add partitions to \"\(topic)\""
     return ErrorReport(
-      .notFound, "no log \"\(name)\": check the name with `log list`, or create it",
+      .notFound, "no log \"\(name)\": check the name with `log list`, or \(remedy)",
       reason: "LOG_NOT_FOUND", metadata: [("log", name)])
   }
 

@@ -204,7 +204,10 @@ package struct GroupOperations: Sendable {
 
   private static func check(_ name: String, mayBeKafka: Bool) throws(OperationError) {
     if mayBeKafka, KafkaGroupName.isValid(name) { return }
-    guard LogName.isValid(name) else { throw .invalid("group", "a group name has \(LogName.rule)") }
+    if LogName.isValid(name) { return }
+    let escaped = mayBeKafka ? KafkaGroupName.escaping(name) : nil
+    let hint = escaped.map { "; for a group of Kafka clients, write \($0)" } ?? ""
+    throw .invalid("group", "a group name has \(LogName.rule)\(hint)")
   }
 }
 
