@@ -26,8 +26,8 @@ struct BatchRefusal: Error {
   init(_ failure: LogFailure) {
     switch failure {
     case .producer(.tooOld):
-      // Not `duplicateSequenceNumber`, which clients take for success. They repeat only their last five batches, so these
-      // are new records of a client that has lost count.
+      // Not `duplicateSequenceNumber`, which clients take for success. These may be new records of a client that has lost
+      // count.
       self.init(.outOfOrderSequenceNumber, "the sequence number is before the last five batches")
     case .producer(.unknown):
       self.init(

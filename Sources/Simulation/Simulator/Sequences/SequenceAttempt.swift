@@ -24,7 +24,7 @@ final class SequenceAttempt: AppendCaller {
   var outcome: SequenceErrorFilter.Outcome? {
     switch answer {
     case nil: nil
-    case .success, .failure(.producer(.tooOld)): .other
+    case .success: .other
     case .failure(.producer): .sequenceError
     case .failure: .retried
     }
