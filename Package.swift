@@ -115,7 +115,7 @@ let node: [Target] = [
   layer(
     "Node", "KafkaFrontend",
     uses: "Protobuf", "GRPCWire", "Metrics", "KafkaWire", "Raft", "ClusterProtocol", "LogAPI",
-    "CommitLog", "TLS", "Compression", "RPC", "LogState", "LogGroup", "GroupAccess",
+    "CommitLog", "TLS", "Compression", "Serving", "RPC", "LogState", "LogGroup", "GroupAccess",
     "LogOperations", "AccessGate",
     products: nio + logging),
   layer(

@@ -64,6 +64,8 @@ class AnyKafkaCall {
   var version: Int16 { header.apiVersion }
   var clientId: String { header.clientId ?? "" }
   var clientHost: String { ServerConnectionInfo.host(in: connection.address) }
+  /// The client's name for limits and turns.
+  var callerName: String { connection.callerName }
   /// The port on which the request arrived.
   var localPort: Int { connection.localPort }
 

@@ -50,6 +50,8 @@ final class ProduceRun {
   }
 
   var isSettled: Bool { unsettled == 0 }
+  var isOver: Bool { call.isOver }
+  var callerName: String { call.callerName }
 
   func start() {
     order.add(self)

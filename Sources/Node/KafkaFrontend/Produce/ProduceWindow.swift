@@ -1,12 +1,19 @@
 import NIOCore
+import Serving
 
 /// Limits the converted records that one event loop has waiting for their commit. Further requests wait here in turn, and
 /// their connections are not read meanwhile.
 final class ProduceWindow {
+  /// Stays in the queue if its request is cancelled, but does not keep the request's memory.
+  private struct Ticket {
+    weak var run: ProduceRun?
+  }
+
   private let maxBytes: Int
   private var bytes = 0
   private var small = CircularBuffer<ProduceRun>()
-  private var large = CircularBuffer<ProduceRun>()
+  /// By caller, so that more connections give a client no more turns.
+  private var large = FairQueue<String, Ticket>()
   /// The request that another thread converts. There is only one, since nobody knows beforehand how far it expands.
   private var converting: ProduceRun?
   private var isAdvancing = false
@@ -15,7 +22,7 @@ final class ProduceWindow {
 
   /// Has the request convert its next batches when there is space.
   func enqueue(_ run: ProduceRun) {
-    if run.isSmall { small.append(run) } else { large.append(run) }
+    if run.isSmall { small.append(run) } else { large.append(Ticket(run: run), of: run.callerName) }
     advance()
   }
 
@@ -33,7 +40,6 @@ final class ProduceWindow {
 
   func cancel(_ run: ProduceRun) {
     if let place = small.firstIndex(where: { $0 === run }) { small.remove(at: place) }
-    if let place = large.firstIndex(where: { $0 === run }) { large.remove(at: place) }
     endTurn(of: run, submitted: 0)
   }
 
@@ -41,7 +47,8 @@ final class ProduceWindow {
     guard !exchange(&isAdvancing, with: true) else { return }
     defer { isAdvancing = false }
     while bytes < maxBytes {
-      if converting == nil, let run = large.popFirst() {
+      if converting == nil, let ticket = large.popFirst() {
+        guard let run = ticket.run, !run.isOver else { continue }
         converting = run
         run.convertNext()
       } else if let run = small.popFirst() {
