@@ -93,6 +93,26 @@ def refused_and_validated_requests_change_nothing(cluster, client, kafka):
 
 
 @check
+def repeated_changes_in_one_request_are_refused(_, client, kafka):
+    def expect(answers):
+        equal([error(one) for one in answers], ["INVALID_REQUEST", None, "INVALID_REQUEST"])
+    names = ["twice", "once", "twice"]
+    topics = [{"name": name, "num_partitions": 2, "replication_factor": -1} for name in names]
+    expect(kafka.ask("CreateTopics", topics=topics).topics)
+    equal(error(kafka.create("twice", 2)), None)
+    resources = [{"resource_type": TOPIC, "resource_name": name} for name in names]
+    edits = [{**one, "configs": [{"name": "segment.ms", "value": "5"}]} for one in resources]
+    for api in "AlterConfigs", "IncrementalAlterConfigs":
+        expect(kafka.ask(api, resources=edits).responses)
+    equal([error(one) for one in kafka.ask("DescribeConfigs", resources=resources).results], [None] * 3)
+    expect(kafka.ask("CreatePartitions", topics=[{"name": name, "count": 3, "assignments": None} for name in names]).results)
+    partitions = [{"partition_index": number, "offset": 0} for number in (0, 1, 0)]
+    expect(kafka.ask("DeleteRecords", topics=[{"name": "once", "partitions": partitions}]).topics[0].partitions)
+    expect(kafka.ask("DeleteTopics", topic_names=names).responses)
+    equal([log.labels for log in client.logs("twice")], [{}, {}])
+
+
+@check
 def a_compacted_topic_keeps_everything(cluster, client, kafka):
     def state():
         found = describe(kafka, "c")

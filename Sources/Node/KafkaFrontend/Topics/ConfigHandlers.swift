@@ -20,7 +20,10 @@ enum ConfigHandlers {
   private static func describe(
     _ request: KafkaDescribeConfigsRequest, _ call: KafkaCall<KafkaDescribeConfigsResponse>
   ) {
-    guard var batch = TopicBatch<_, [Entry]>(call, count: request.resources.count) else { return }
+    // Each setting is in memory both as an entry and encoded.
+    let bytes = TopicSetting.all.count * (request.includeSynonyms ? 384 : 192)
+    guard var batch = TopicBatch<_, [Entry]>(call, count: request.resources.count, itemBytes: bytes)
+    else { return }
     let broker = brokerEntries(call.loop)
     for resource in request.resources {
       let name = resource.resourceName

@@ -11,33 +11,43 @@ struct TopicBatch<Response: KafkaResponse, Value: Sendable> {
   private static var maxItems: Int { 10_000 }
   /// So many items run at once, and may share a write to the disk.
   private static var width: Int { 8 }
-  /// Memory for an item and its answer, in bytes.
-  private static var itemBytes: Int { 2 << 10 }
 
   private let call: KafkaCall<Response>
   private var items: [Result<Work, TopicError>] = []
+  /// The place of the item that changes a topic or partition.
+  private var changes: [String: Int] = [:]
 
   /// Nil if the request is too large. The connection is then closed.
-  init?(_ call: KafkaCall<Response>, count: Int) {
+  /// - Parameter itemBytes: memory for an item and its answer.
+  init?(_ call: KafkaCall<Response>, count: Int, itemBytes: Int = 2 << 10) {
     guard count <= Self.maxItems else {
       call.closeConnection(
         "a request for \(count) topics or partitions; the limit is \(Self.maxItems)")
       return nil
     }
-    guard call.reserve(count * Self.itemBytes) else {
+    guard call.reserve(count * itemBytes) else {
       call.closeConnection("no memory for a request for \(count) topics or partitions")
       return nil
     }
     self.call = call
   }
 
-  mutating func add(_ topic: String, needs methods: LogMethod..., work: @escaping Work) {
+  /// Refuses all changes of a topic or partition that has several: they have no order, and each may rewrite all partitions.
+  mutating func add(
+    _ topic: String, partition: Int32? = nil, needs methods: LogMethod..., work: @escaping Work
+  ) {
     guard LogName.isValid(topic) else {
       return refuse(TopicError(.invalidTopicException, "a topic name has \(LogName.rule)"))
     }
     if let action = methods.first(where: { !call.authorize($0, on: topic) })?.action {
       let denial = OperationError.aclDenied(subject: call.subject, action: action, object: topic)
       return refuse(TopicError(.topicAuthorizationFailed, denial.message))
+    }
+    let target = (partition.map { "partition \($0) of " } ?? "") + "the topic \"\(topic)\""
+    if methods != [.describeLog], let earlier = changes.updateValue(items.count, forKey: target) {
+      let error = TopicError(.invalidRequest, "the request has \(target) more than once")
+      items[earlier] = .failure(error)
+      return refuse(error)
     }
     items.append(.success(work))
   }

@@ -69,7 +69,8 @@ final class TopicHandlers {
     guard var batch = TopicBatch<_, Int64>(call, count: count) else { return }
     for topic in request.topics {
       for partition in topic.partitions {
-        batch.add(topic.name, needs: .truncateLog) { topics throws(TopicError) in
+        batch.add(topic.name, partition: partition.partitionIndex, needs: .truncateLog) {
+          topics throws(TopicError) in
           try await topics.truncate(topic.name, partition.partitionIndex, before: partition.offset)
         }
       }
