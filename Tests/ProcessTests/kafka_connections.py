@@ -152,6 +152,25 @@ def a_session_ends_with_its_token_unless_it_is_renewed(cluster):
 
 
 @check
+@testclock.with_date()
+def a_token_that_ends_during_a_fetch_is_not_taken_for_a_missing_right(cluster):
+    with cluster.raw(who=None) as connection:
+        equal(error(sign_in(connection, cluster.token("reader", seconds=2 - LEEWAY))), None)
+        end = connection.list_offset("default").offset
+        with contextlib.suppress(ConnectionError):
+            for _ in range(600):
+                equal(error(connection.fetch("default", end, wait_ms=50)), None)
+            raise AssertionError("the connection outlasts its token")
+
+
+@check
+def descriptions_beyond_the_memory_budget_are_refused(cluster):
+    resource = {"resource_type": 2, "resource_name": "default", "configuration_keys": None}
+    with closed_for(cluster, "refused", cluster.raw()) as connection:
+        connection.send("DescribeConfigs", resources=[resource] * 9000, include_synonyms=True)
+
+
+@check
 def a_revoked_certificate_loses_its_connection(cluster):
     with cluster.raw() as other:
         with closed_for(cluster, "authentication", cluster.raw(who="nobody")) as connection:

@@ -152,6 +152,8 @@ final class KafkaConnection: ChannelDuplexHandler {
   /// Returns false if there is nothing to do.
   private func step() throws(CloseReason) -> Bool {
     if calls.first?.isOver == true {
+      // Credentials that end during a call look like missing rights in its response, and clients give up on those.
+      try session.check(by: port.tls)
       output.append(calls.removeFirst().takeOutput())
     } else if phase == .serving, let frame = frames.first, mayStartNext {
       frames.removeFirst()
