@@ -84,12 +84,18 @@ run tests swift test -c release --skip-build --scratch-path "$scratch" --sanitiz
 run kill "$python" Tests/ProcessTests/kill_rounds.py --rounds 3
 run rough "$python" Tests/ProcessTests/rough_peers.py
 run drain "$python" Tests/ProcessTests/stopping.py
+for name in kafka_connections kafka_produce kafka_fetch kafka_values; do
+  run "$name" "$python" "Tests/ProcessTests/$name.py"
+done
 if [ "$kind" = thread ]; then
   run transfers "$python" Tests/ProcessTests/cluster_kills.py --rounds 6 --kind transfer --producers 32
   run terminations "$python" Tests/ProcessTests/cluster_kills.py --rounds 6 --kind terminate --producers 32
   run full_disks "$python" Tests/ProcessTests/cluster_full_disks.py
   run groups "$python" Tests/ProcessTests/consumer_groups.py
   run traces "$python" Tests/ProcessTests/traces.py
+  run kafka_groups "$python" Tests/ProcessTests/kafka_groups.py
+  run kafka_topics "$python" Tests/ProcessTests/kafka_topics.py
+  run kafka_failover "$python" Tests/ProcessTests/kafka_failover.py --rounds 2
 fi
 
 found=$(find "$reports" -name 'report.*' -size +0 | wc -l)
