@@ -36,7 +36,7 @@ import Testing
     let received = try PeerMessage(serialized: sent.serialized())
     #expect(try received.message() == message)
     var head = WireWriter()
-    sent.writeAllButFrames(to: &head)
+    PeerMessage(message, frames: []).write(to: &head, beforeFrames: sent.frames.count)
     #expect(try PeerMessage(serialized: head.bytes() + sent.frames) == received)
     switch message {
     case .append, .snapshot: #expect(received.frames == [1, 2, 3])

@@ -4,17 +4,21 @@ import Glibc
 package final class DiskThread: @unchecked Sendable {
   // Sendable: `queue` and `isStopping` are accessed only while `mutex` is held.
 
+  /// An array of bare closures would allocate a wrapper for each.
+  private struct Job { let run: @Sendable () -> Void }
+
   private let mutex: UnsafeMutablePointer<pthread_mutex_t>
-  private let condition: UnsafeMutablePointer<pthread_cond_t>
-  private var queue: [@Sendable () -> Void] = []
+  /// Posted outside the lock. A condition variable would wake the thread only to let it wait for the lock.
+  private let wakeUps: UnsafeMutablePointer<sem_t>
+  private var queue: [Job] = []
   private var isStopping = false
   private var thread = pthread_t()
 
   package init() {
     mutex = .allocate(capacity: 1)
-    condition = .allocate(capacity: 1)
+    wakeUps = .allocate(capacity: 1)
     pthread_mutex_init(mutex, nil)
-    pthread_cond_init(condition, nil)
+    sem_init(wakeUps, 0, 0)
     let context = Unmanaged.passRetained(self).toOpaque()
     let code = pthread_create(
       &thread, nil,
@@ -28,9 +32,9 @@ package final class DiskThread: @unchecked Sendable {
 
   deinit {
     pthread_mutex_destroy(mutex)
-    pthread_cond_destroy(condition)
+    sem_destroy(wakeUps)
     mutex.deallocate()
-    condition.deallocate()
+    wakeUps.deallocate()
   }
 
   /// Queues `job`, which runs after all earlier jobs.
@@ -42,29 +46,32 @@ package final class DiskThread: @unchecked Sendable {
     pthread_mutex_lock(mutex)
     let first = !isStopping
     isStopping = true
-    pthread_cond_signal(condition)
     pthread_mutex_unlock(mutex)
+    sem_post(wakeUps)
     if first { pthread_join(thread, nil) }
   }
 
   private func enqueue(_ job: @escaping @Sendable () -> Void) {
     pthread_mutex_lock(mutex)
     precondition(!isStopping, "a job was queued after the disk thread was stopped")
-    queue.append(job)
-    if queue.count == 1 { pthread_cond_signal(condition) }
+    let wasEmpty = queue.isEmpty
+    queue.append(Job(run: job))
     pthread_mutex_unlock(mutex)
+    if wasEmpty { sem_post(wakeUps) }
   }
 
   private func work() {
-    var jobs: [@Sendable () -> Void] = []
+    var jobs: [Job] = []
     while true {
       jobs.removeAll(keepingCapacity: true)
+      // If a signal interrupts this, the queue is looked at once more than necessary.
+      sem_wait(wakeUps)
       pthread_mutex_lock(mutex)
-      while queue.isEmpty, !isStopping { pthread_cond_wait(condition, mutex) }
       swap(&jobs, &queue)
+      let isLast = isStopping
       pthread_mutex_unlock(mutex)
-      if jobs.isEmpty { return }
-      for job in jobs { job() }
+      for job in jobs { job.run() }
+      if isLast { return }
     }
   }
 }

@@ -230,7 +230,7 @@ package final class LinuxFile: DiskFile {
     var vectors: [iovec] = []
     while next < pieces.count {
       vectors.removeAll(keepingCapacity: true)
-      for piece in pieces[next...].prefix(LinuxFile.maxPieces) {
+      for piece in pieces[next..<min(pieces.count, next + LinuxFile.maxPieces)] {
         vectors.append(
           iovec(
             iov_base: UnsafeMutableRawPointer(mutating: piece.baseAddress), iov_len: piece.count))

@@ -187,6 +187,7 @@ package final class LogEngine<D: Disk>: Sendable {
   }
 
   /// Writes `batches`; see `LogWriter.write`.
+  @_specialize(where D == LinuxDisk)
   package func write(
     _ batches: [FrameBatch], committed: UInt64 = 0
   ) -> (written: Int, error: CommitLogError?) {

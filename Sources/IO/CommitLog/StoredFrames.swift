@@ -5,15 +5,15 @@ package struct FrameFault: Error, Equatable {
 
 /// Consecutive frames exactly as they are stored, ready to be sent to another server.
 package struct StoredFrames: Sendable {
-  package private(set) var bytes: [UInt8] = []
+  package private(set) var bytes: ArraySlice<UInt8> = []
   package private(set) var headers: [FrameHeader] = []
-  /// Position of each frame's first byte in `bytes`.
+  /// Position of each frame's first byte, counted from the start of `bytes`.
   private var starts: [Int] = []
 
   package init() {}
 
   /// Parses frames from another server. Verifies headers and bodies, and that there are no gaps.
-  package init(checking bytes: [UInt8]) throws(FrameFault) {
+  package init(checking bytes: ArraySlice<UInt8>) throws(FrameFault) {
     var position = 0
     while position < bytes.count {
       let header = try StoredFrames.check(bytes, at: position)
@@ -26,7 +26,7 @@ package struct StoredFrames: Sendable {
   package var isEmpty: Bool { headers.isEmpty }
 
   mutating func append(_ frame: [UInt8]) throws(FrameFault) {
-    let header = try StoredFrames.check(frame, at: 0)
+    let header = try StoredFrames.check(frame[...], at: 0)
     guard header.frameBytes == frame.count else {
       throw FrameFault(
         what: "the frame has \(frame.count) bytes, but its header says \(header.frameBytes)")
@@ -45,7 +45,9 @@ package struct StoredFrames: Sendable {
     starts.append(position)
   }
 
-  private static func check(_ bytes: [UInt8], at position: Int) throws(FrameFault) -> FrameHeader {
+  private static func check(_ bytes: ArraySlice<UInt8>, at position: Int) throws(FrameFault)
+    -> FrameHeader
+  {
     // `withUnsafeBytes` would rethrow an untyped error, so the typed error is returned as a `Result`.
     let result = bytes.withUnsafeBytes { (all) -> Result<FrameHeader, FrameFault> in
       let rest = UnsafeRawBufferPointer(rebasing: all[position...])
@@ -65,13 +67,14 @@ package struct StoredFrames: Sendable {
 
   /// The body of the frame number `place`, without its header.
   package func body(_ place: Int) -> [UInt8] {
-    let start = starts[place] + FrameHeader.size
+    let start = bytes.startIndex + starts[place] + FrameHeader.size
     return Array(bytes[start..<start + Int(headers[place].bodyLength)])
   }
 
   /// The part of that body that is no records.
   package func control(_ place: Int) -> [UInt8] {
-    let start = starts[place] + FrameHeader.size + headers[place].controlRange.lowerBound
+    let start =
+      bytes.startIndex + starts[place] + FrameHeader.size + headers[place].controlRange.lowerBound
     return Array(bytes[start..<start + headers[place].controlBytes])
   }
 
@@ -101,11 +104,12 @@ package struct StoredFrames: Sendable {
 extension FrameBatch {
   /// Copies the finished frames from the entry `first` to `last`. Call this before the batch is written, because
   /// writing changes flags in the frames.
-  package func copy(from first: UInt64, through last: UInt64) -> [UInt8] {
-    let wanted = finished.filter { $0.index >= first && $0.index <= last }
-    guard let start = wanted.first, let end = wanted.last else { return [] }
+  package func copy(from first: UInt64, through last: UInt64) -> ArraySlice<UInt8> {
+    guard let start = finished.first(where: { $0.index >= first }),
+      let end = finished.last(where: { $0.index <= last }), start.index <= end.index
+    else { return [] }
     let count = end.start + end.length - start.start
-    return [UInt8](UnsafeRawBufferPointer(start: memory + start.start, count: count))
+    return [UInt8](UnsafeRawBufferPointer(start: memory + start.start, count: count))[...]
   }
 
   /// Index of the last entry such that the frames from `first` to that entry fit in `maxBytes`; at least `first`.

@@ -1,7 +1,11 @@
 /// Writes zeros ahead of small writes. The first write to a reserved block changes the file's metadata, so its sync
 /// waits for the file system's journal. With zeros, that happens once for many writes, which then sync twice as fast.
 enum ZeroFill {
-  private static let zeros = [UInt8](repeating: 0, count: 256 << 10)
+  nonisolated(unsafe) private static let zeros: UnsafeRawBufferPointer = {
+    let memory = UnsafeMutableRawBufferPointer.allocate(byteCount: 256 << 10, alignment: 16)
+    memory.initializeMemory(as: UInt8.self, repeating: 0)
+    return UnsafeRawBufferPointer(memory)
+  }()
 
   /// If the next write enters a new stretch of 256 KiB, fills the rest of that stretch.
   /// - Parameters:
@@ -16,8 +20,8 @@ enum ZeroFill {
       next.lowerBound / stretch < end / stretch
     else { return }
     do throws(CommitLogError) {
-      try file.write(
-        Array(zeros.prefix(Int(min(stretch - end % stretch, reserved - end)))), at: end)
+      let count = Int(min(stretch - end % stretch, reserved - end))
+      try file.write([UnsafeRawBufferPointer(rebasing: zeros[..<count])], at: end)
     } catch {
       // Some file systems reserve no space. The records may still fit.
       guard case .diskFull = error else { throw error }

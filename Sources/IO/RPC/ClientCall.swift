@@ -43,6 +43,7 @@ package final class ClientCall {
   /// Request messages written before the call has a stream. `waitingEnd`: whether the request ends after them.
   private var waitingBytes: [UInt8] = []
   private var waitingEnd = false
+  private var unsent = UnsentBytes()
   /// Message bytes that the handler still has to return with `giveBack`. 0 unless `managesFlowControl` is set.
   private var heldBytes = 0
   /// Received bytes, except `heldBytes`, that this call still has to return to the flow-control window. Negative if the
@@ -71,7 +72,7 @@ package final class ClientCall {
   }
 
   /// Request bytes that HTTP/2 has not sent yet.
-  package var bufferedBytes: Int { stream?.bufferedBytes ?? waitingBytes.count }
+  package var bufferedBytes: Int { (stream?.bufferedBytes ?? waitingBytes.count) + unsent.count }
 
   // MARK: - Sending
 
@@ -95,7 +96,33 @@ package final class ClientCall {
       waitingBytes.removeLast(waitingBytes.count - start - used)
       return
     }
+    while !unsent.isEmpty { sendPiece() }
     connection.session.write(MessagePrefix.size + capacity, on: stream) { Self.frame($0, fill) }
+    connection.outputAdded()
+  }
+
+  /// Sends a message in two parts. `rest` is copied piece by piece as the connection takes it, so several calls can share it.
+  package func send(_ head: UnsafeRawBufferPointer, followedBy rest: ArraySlice<UInt8>) {
+    let length = head.count + rest.count
+    guard stream != nil, !unsent.isEmpty || length > UnsentBytes.pieceBytes else {
+      return send(capacity: length) { target in
+        target.copyMemory(from: head)
+        rest.withUnsafeBytes {
+          UnsafeMutableRawBufferPointer(rebasing: target[head.count...]).copyMemory(from: $0)
+        }
+        return length
+      }
+    }
+    guard state.sendMessage() else { return }
+    unsent.add(head, rest)
+    if stream?.bufferedBytes == 0 { sendPiece() }
+  }
+
+  private func sendPiece() {
+    guard let stream, let connection, !stream.isEnded else { return unsent = UnsentBytes() }
+    connection.session.write(min(unsent.count, UnsentBytes.pieceBytes), on: stream) {
+      unsent.move(to: $0)
+    }
     connection.outputAdded()
   }
 
@@ -106,6 +133,7 @@ package final class ClientCall {
       waitingEnd = true
       return
     }
+    while !unsent.isEmpty { sendPiece() }
     connection.session.end(stream)
     connection.outputAdded()
   }
@@ -213,7 +241,8 @@ extension ClientCall {
   }
 
   func readyToSend() {
-    if state.isOpen { handler?.readyToSend(on: self) }
+    guard state.isOpen else { return }
+    if unsent.isEmpty { handler?.readyToSend(on: self) } else { sendPiece() }
   }
 
   /// Called when the stream was closed. `notProcessed`: the server reported that it did not process the request.

@@ -52,7 +52,7 @@ package final class LoopTurns {
 
   /// Before this, no queued connection or work gets a turn.
   package func start() -> EventLoopFuture<Void> {
-    nextTurn.start { [weak self] in self?.takeTurn() }
+    nextTurn.start { [unowned self] in takeTurn() }
   }
 
   /// Queues a connection that has output. Its `sendChunk()` is called when its turn comes.
@@ -71,10 +71,13 @@ package final class LoopTurns {
   /// - Parameter path: the gRPC method. Each method has its own queue, so that a write does not wait for a thousand
   ///   reads by clients with the same certificate.
   package func run(for caller: String, at path: String = "", _ body: @escaping () -> Void) {
-    guard !work.isEmpty || isWorkOver() else { return body() }
+    if mayRunNow { return body() }
     work.append(body, of: Array((caller + path).utf8))
     requestTurn()
   }
+
+  /// Whether `run` would run its body at once.
+  var mayRunNow: Bool { work.isEmpty && !isWorkOver() }
 
   /// Runs `work` on another thread, then passes its result to `done` on the event loop. Each loop has one job running at a
   /// time, and callers take turns.

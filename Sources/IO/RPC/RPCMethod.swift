@@ -32,6 +32,9 @@ package protocol ServerCallHandler: AnyObject {
   /// Handles a complete request message; the bytes are valid until this returns. If the method has a single request,
   /// the message is known to be the only one.
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall)
+  /// The same for a handler that keeps the bytes: `kept` returns them, without a copy if they are buffered already.
+  func receive(
+    _ message: UnsafeRawBufferPointer, on call: ServerCall, kept: () -> ArraySlice<UInt8>)
   /// Called when the client has half-closed the call, so that no further request message follows.
   func receiveEnd(on call: ServerCall)
   /// Called when the request is invalid, too large or not authorized. No further message follows. The handler must end
@@ -52,6 +55,9 @@ package protocol ServerCallHandler: AnyObject {
 }
 
 extension ServerCallHandler {
+  package func receive(
+    _ message: UnsafeRawBufferPointer, on call: ServerCall, kept: () -> ArraySlice<UInt8>
+  ) { receive(message, on: call) }
   package func receiveEnd(on call: ServerCall) {}
   package func receiveFailed(_ status: Status, on call: ServerCall) { call.fail(status) }
   package func authorizationRevoked(_ status: Status, on call: ServerCall) {

@@ -168,6 +168,9 @@ package final class ServerCall {
     owner.loop.turns.run(for: connection.caller, at: path, body)
   }
 
+  /// Whether `runFairly` would run a body at once. Asking first saves allocating the closure.
+  package var mayRunNow: Bool { owner?.loop.turns.mayRunNow ?? true }
+
   /// Lets the client send `bytes` more. Handlers that set `managesFlowControl` call this for each message.
   package func giveBack(_ bytes: Int) {
     unreturnedBytes += bytes
@@ -378,8 +381,13 @@ package final class ServerCall {
       owner?.countsWithoutCheck(message.count) != false
         || owner?.hasTimeByClock(for: message.count) != false
     else { return enqueue(kept(), isCompressed: isCompressed) }
-    handle(message)
+    guard message.count >= Self.largeMessageBytes else { return handle(message) }
+    handler?.receive(message, on: self, kept: kept)
+    if managesFlowControl { unreturnedBytes -= message.count }
   }
+
+  /// Smaller messages are cheap to copy.
+  private static let largeMessageBytes = 16 << 10
 
   @inline(__always)
   func handle(_ message: UnsafeRawBufferPointer) {

@@ -148,12 +148,13 @@ final class ServerLoop {
 
   private func flushDirty() {
     statistics.endTime = nil
-    let now = dirty
-    dirty.removeAll()
+    var now = exchange(&dirty, with: [])
     for connection in now {
       connection.isDirty = false
       connection.flush()
     }
+    now.removeAll(keepingCapacity: true)
+    if dirty.isEmpty { dirty = now }
   }
 
   // MARK: - Timeouts

@@ -146,6 +146,10 @@ package final class TLSSession {
       }
       filled += count
       bytesSinceEmptyRecord += count
+      // Another call would only allocate a buffer to find that out.
+      if wire.pointee.inputCount == 0, SSL_has_pending(ssl) == 0 {
+        return deliver(UnsafeRawBufferPointer(rebasing: scratch[..<filled]))
+      }
       if scratch.count - filled < Self.maxRecordBytes {
         deliver(UnsafeRawBufferPointer(rebasing: scratch[..<filled]))
         filled = 0

@@ -9,6 +9,7 @@ final class GRPCLoop: @unchecked Sendable {
   let timers: CallTimers
   let requests: ProduceRequestReader
   var failureAnswers = FailureAnswers()
+  var spareProduceCalls: [ProduceCall] = []
 
   init(_ operations: ServiceLoop) {
     self.operations = operations

@@ -99,7 +99,7 @@ package final class GRPCService: Sendable {
       return RejectedCall(method.refusing(.stopping), call)
     }
     switch method {
-    case .produce: return ProduceCall(loop, call)
+    case .produce: return ProduceCall.start(loop, call)
     case .produceAll: return ProduceAllCall(loop, call)
     case .produceStream: return ProduceStreamCall(loop, call)
     case .consume, .consumeStream: return ConsumeCall<ConsumeRequest>(loop, call)

@@ -7,17 +7,30 @@ import RPC
 
 /// One call of the gRPC method Produce: appends a request's records and returns their offsets.
 final class ProduceCall: AppendCaller, ServerCallHandler {
-  let subject: String
+  private(set) var subject = ""
   var cut: LogFailure?
   var hasUnanswered: Bool { false }
-  private let loop: GRPCLoop
+  /// Nil while this handler is a spare of the loop.
+  private var loop: GRPCLoop?
   private var call: ServerCall?
   /// Whether the records were passed to the log. If the call ends after that without a response, the client cannot know
   /// whether they were written.
   private var isSubmitted = false
-  private let mayForward: Bool
+  private var mayForward = false
 
-  init(_ loop: GRPCLoop, _ call: ServerCall) {
+  private static let maxSpares = 512
+
+  /// Uses the handler of an acknowledged call again, unless something still refers to it.
+  static func start(_ loop: GRPCLoop, _ call: ServerCall) -> ProduceCall {
+    var handler = loop.spareProduceCalls.popLast() ?? ProduceCall()
+    if !isKnownUniquelyReferenced(&handler) { handler = ProduceCall() }
+    handler.begin(loop, call)
+    return handler
+  }
+
+  private func begin(_ loop: GRPCLoop, _ call: ServerCall) {
+    cut = nil
+    isSubmitted = false
     self.loop = loop
     self.call = call
     subject = call.subject
@@ -25,13 +38,14 @@ final class ProduceCall: AppendCaller, ServerCallHandler {
   }
 
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
+    guard let loop else { return }
     var request = ParsedRequest(bytes: message.count)
-    if request.parseQuickly(message, loop.requests) { return append(&request, on: call) }
-    call.prepare(message, loop.core.validator) { self.append(&$0, on: call) }
+    if request.parseQuickly(message, loop.requests) { return append(&request, loop, on: call) }
+    call.prepare(message, loop.core.validator) { self.append(&$0, loop, on: call) }
   }
 
   @inline(__always)
-  private func append(_ request: inout ParsedRequest, on call: ServerCall) {
+  private func append(_ request: inout ParsedRequest, _ loop: GRPCLoop, on call: ServerCall) {
     if let refusal = loop.appender.append(
       &request, for: self, rights: call.appendRights, isStream: false, mayForward: mayForward,
       span: call.span)
@@ -43,6 +57,8 @@ final class ProduceCall: AppendCaller, ServerCallHandler {
     }
   }
 
+  var mayRunNow: Bool { call?.mayRunNow ?? true }
+
   func runFairly(_ body: @escaping () -> Void) {
     if let call { call.runFairly(body) } else { body() }
   }
@@ -52,6 +68,9 @@ final class ProduceCall: AppendCaller, ServerCallHandler {
     self.call = nil
     ProduceReply.send(request, term: term, on: call)
     call.finish(.ok)
+    if let loop = loop.take(), loop.spareProduceCalls.count < Self.maxSpares {
+      loop.spareProduceCalls.append(self)
+    }
   }
 
   func failed(_ request: AppendBatch.Request, _ failure: LogFailure) {

@@ -98,6 +98,8 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
     finishIfDone()
   }
 
+  var mayRunNow: Bool { call?.mayRunNow ?? true }
+
   func runFairly(_ body: @escaping () -> Void) {
     if let call { call.runFairly(body) } else { body() }
   }

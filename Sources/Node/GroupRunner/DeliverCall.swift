@@ -25,12 +25,19 @@ final class DeliverCall: ServerCallHandler {
   }
 
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
+    receive(message, on: call) { [UInt8](message)[...] }
+  }
+
+  func receive(
+    _ message: UnsafeRawBufferPointer, on call: ServerCall, kept: () -> ArraySlice<UInt8>
+  ) {
     let packet: Packet
     let traces: [String]
     do {
-      let received = try PeerMessage(reading: message)
+      let (received, place) = try PeerMessage.withoutFrames(in: message)
+      let frames = place.isEmpty ? [] : kept().dropFirst(place.lowerBound).prefix(place.count)
       packet = Packet(
-        try received.message(), frames: received.frames, clock: received.clock,
+        try received.message(), frames: frames, clock: received.clock,
         featureLevel: received.featureLevel, isIncomplete: received.isIncomplete,
         space: SpaceReport(received))
       traces = received.traces

@@ -89,7 +89,7 @@ struct FaultRepair: Sendable {
     for fault in faults {
       for peer in peers {
         guard let response = await fetch(fault, from: peer) else { continue }
-        if let frames = try? StoredFrames(checking: response.frames),
+        if let frames = try? StoredFrames(checking: response.frames[...]),
           frames.headers.first?.index == fault.index
         {
           return .frames(frames, fault)
@@ -255,7 +255,7 @@ extension GroupRunner {
         response.frames = try await attempt(on: diskThread) { (disk) throws(CommitLogError) in
           try disk.engine.frames(
             from: request.index, through: max(request.index, end), maxBytes: 1 << 20
-          ).bytes
+          ).bytes.withUnsafeBytes { [UInt8]($0) }
         }.get()
       }
       guard

@@ -128,7 +128,7 @@ extension GroupRunner {
         ? "the other servers' clocks" : "the time expected since its start"
       return ServerAlarm("CLOCK", "this server's clock is \(difference(clock)) \(other); check NTP")
     }
-    let newest = replica.latest.tail.lastLogTime
+    let newest = replica.states.latest.tail.lastLogTime
     guard newest > time, newest - time > Self.clockTolerance else { return nil }
     return ServerAlarm(
       "CLOCK",

@@ -8,11 +8,16 @@ import NIOCore
 import RPC
 
 extension GroupRunner {
-  func carryOut(_ effects: [ReplicaEffect]) {
+  func carryOut(_ effects: consuming [ReplicaEffect]) {
     guard !effects.isEmpty else { return }
+    carryOutInOrder(effects)
+    replica.reuse(effects)
+  }
+
+  private func carryOutInOrder(_ effects: [ReplicaEffect]) {
     let version = logsVersion
     defer { if logsVersion != version { onCommit() } }
-    links.announce(groupLevel: replica.latest.featureLevel)
+    links.announce(groupLevel: replica.states.latest.featureLevel)
     // Followers learn of a commit before clients do. But a forwarded answer has one more hop to go, so it leaves first.
     let delaysNotices = effects.contains(where: \.isForwardedAnswer)
     for effect in effects where !(delaysNotices && effect.isCommitNotice) { carryOut(effect) }
@@ -85,8 +90,8 @@ extension GroupRunner {
       address: settings.address, incarnation: replica.core.incarnation,
       groupLevel: replica.latest.featureLevel)
     return PeerLink(hello, at: address, tls: tlsInUse, on: eventLoop) {
-      [weak self] isBulk, reason in
-      guard let self, !self.isStopping else { return }
+      [running] isBulk, reason in
+      guard let self = running.runner, !self.isStopping else { return }
       if let reason { self.notice(.linkLost(node, reason: reason)) }
       guard isBulk else { return }
       self.step { self.replica.handle(.disconnected(node), at: $0) }
@@ -120,8 +125,8 @@ extension GroupRunner {
   private func probe(_ node: NodeID, attempts: Int = 3) {
     guard let address = links[node]?.address else { return }
     PortProbe.isRefused(address.host, address.port, on: eventLoop).assumeIsolated().whenSuccess {
-      [weak self] isRefused in
-      guard let self, !self.isStopping else { return }
+      isRefused in
+      guard !self.isStopping else { return }
       if isRefused, !self.links.isConnected(node) {
         self.step { self.replica.note(.refused, of: node, at: $0) }
       } else if attempts > 1 {

@@ -11,8 +11,9 @@ import Raft
 /// What a server that does not lead does for its clients: it has the leader carry out their requests.
 extension GroupRunner {
   func forward(_ message: ForwardedAppends, _ number: UInt64, to leader: NodeID) {
-    let done: (ForwardResult) -> Void = { [weak self] result in
-      self?.step { [self] now in self?.replica.forwarded(number, result, at: now) ?? [] }
+    let done: (ForwardResult) -> Void = { [running] result in
+      guard let runner = running.runner else { return }
+      runner.step { runner.replica.forwarded(number, result, at: $0) }
     }
     guard let link = links[leader] else {
       return eventLoop.assumeIsolated().execute { done(.notWritten) }

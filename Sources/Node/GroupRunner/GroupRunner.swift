@@ -55,6 +55,10 @@ package final class GroupRunner: @unchecked Sendable {
   /// Thread for checkpoints and retention, so that votes and appends do not wait for them. `stop` ends it.
   package let maintenanceThread = DiskThread()
 
+  /// How callbacks reach the runner between `start` and `stop`. A weak reference would slow down all its reference counting.
+  final class Running: @unchecked Sendable { fileprivate(set) var runner: GroupRunner? }
+  let running = Running()
+
   let links = PeerLinks()
   let requests = PendingRequests()
   let view: CommittedView
@@ -85,7 +89,7 @@ package final class GroupRunner: @unchecked Sendable {
     eventLoop: any EventLoop, notice: @escaping @Sendable (RaftEvent) -> Void
   ) {
     identity = replica.engine.identity
-    view = CommittedView(CommittedLogs(replica.applied), end: replica.committedEnd)
+    view = CommittedView(CommittedLogs(replica.states.applied), end: replica.committedEnd)
     log = CommitLog(replica.engine)
     id = replica.id
     self.replica = replica
@@ -130,26 +134,27 @@ package final class GroupRunner: @unchecked Sendable {
     onServersChange: @escaping @Sendable () -> Void = {}
   ) {
     eventLoop.execute { [self] in
+      if !isStopping { running.runner = self }
       self.onCommit = onCommit
       self.onLogsChange = onLogsChange
       self.onServersChange = onServersChange
       committed(end: replica.committedEnd)
       onCommit()
       // Without the pipe, turns are only less fair.
-      _ = afterPoll.start { [weak self] in self?.endTurn() }
+      _ = afterPoll.start { [running] in running.runner?.endTurn() }
       connect()
       publish()
       arm()
       repeatSavedDeletions()
       stallCheck = eventLoop.scheduleRepeatedTask(
         initialDelay: .milliseconds(250), delay: .milliseconds(250)
-      ) { [weak self] _ in self?.maintainLinks() }
+      ) { [running] _ in running.runner?.maintainLinks() }
     }
   }
 
   func committed(end: UInt64) {
     // The replica reports only changes of named logs.
-    if view.publish(CommittedLogs(replica.applied), end: end) { onLogsChange([0]) }
+    if view.publish(CommittedLogs(replica.states.applied), end: end) { onLogsChange([0]) }
   }
 
   /// Returns when `status` meets the condition, after `limit`, or when this server stops. Any thread.
@@ -255,6 +260,7 @@ package final class GroupRunner: @unchecked Sendable {
   private func beginToStop() {
     guard !isStopping else { return }
     isStopping = true
+    running.runner = nil
     timer.cancel()
     stallCheck?.cancel()
     afterPoll.stop()
@@ -314,13 +320,13 @@ package final class GroupRunner: @unchecked Sendable {
     now.role = replica.core.role
     now.term = replica.core.hard.term
     now.leader = replica.core.leader
-    now.members = replica.latest.members
-    now.start = replica.applied.start
-    now.settings = replica.applied.settings
-    now.featureLevel = replica.applied.featureLevel
+    now.members = replica.states.latest.members
+    now.start = replica.states.applied.start
+    now.settings = replica.states.applied.settings
+    now.featureLevel = replica.states.applied.featureLevel
     now.lastIndex = replica.core.log.lastIndex
     now.commitIndex = replica.core.commit
-    now.appliedIndex = replica.applied.tail.nextIndex - 1
+    now.appliedIndex = replica.states.applied.tail.nextIndex - 1
     now.committedEnd = replica.committedEnd
     now.diskFullError = replica.diskFullError
     now.isHeldBack = replica.isHeldBack

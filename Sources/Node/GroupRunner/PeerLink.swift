@@ -16,6 +16,7 @@ final class PeerLink {
   /// The connection for calls that clients of this server make, and only the leader can run.
   private let calls: RPCChannel
   private var forwards: ForwardStream?
+  private var spareWriter: WireWriter?
   /// Feature level of the log, which this server announces when it opens a stream.
   private var groupLevel: UInt32
 
@@ -42,19 +43,22 @@ final class PeerLink {
 
   /// Sends a message. Drops it if there is no connection, because Raft repeats messages that matter.
   func send(_ packet: Packet, traces: [String]) {
-    var message = PeerMessage(packet.message, frames: packet.frames, clock: packet.clock)
+    var message = PeerMessage(packet.message, frames: [], clock: packet.clock)
     message.featureLevel = packet.featureLevel
     message.isIncomplete = packet.isIncomplete
     packet.space?.write(to: &message)
     message.traces = traces
-    var writer = WireWriter(capacity: 256)
-    message.writeAllButFrames(to: &writer)
+    // Taken out, because a stream that ends can make the replica send again.
+    var writer = spareWriter.take() ?? WireWriter(capacity: 256)
+    writer.removeAll()
+    message.write(to: &writer, beforeFrames: packet.frames.count)
     let stream =
       switch packet.message {
       case .append, .snapshot: bulk
       default: urgent
       }
-    writer.withUnsafeBytes { stream.send($0, followedBy: message.frames) }
+    writer.withUnsafeBytes { stream.send($0, followedBy: packet.frames) }
+    spareWriter = consume writer
   }
 
   /// Passes on append requests to this server, which leads. `done` gets the result later, never during this call.

@@ -39,17 +39,11 @@ final class PeerStream: ClientCallHandler {
   }
 
   /// Sends one message, given in two pieces.
-  func send(_ head: UnsafeRawBufferPointer, followedBy rest: [UInt8]) {
+  func send(_ head: UnsafeRawBufferPointer, followedBy rest: ArraySlice<UInt8>) {
     guard !isClosed, let call = self.call ?? open(), call.bufferedBytes < maxBuffered else {
       return hasDropped = true
     }
-    call.send(capacity: head.count + rest.count) { target in
-      target.copyMemory(from: head)
-      rest.withUnsafeBytes {
-        UnsafeMutableRawBufferPointer(rebasing: target[head.count...]).copyMemory(from: $0)
-      }
-      return head.count + rest.count
-    }
+    call.send(head, followedBy: rest)
   }
 
   /// Reports messages that were dropped since the last call, like those that a broken stream has lost.

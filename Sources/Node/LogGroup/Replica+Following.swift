@@ -23,13 +23,15 @@ extension Replica {
         (message, incoming) = (.append(described), frames)
       }
       noteReports(in: packet, from: node)
-      for action in core.handle(.received(message, from: node), at: now) {
+      let actions = core.handle(.received(message, from: node), at: now)
+      for action in actions {
         switch action {
         case .write(let first, _, let ticket): write(incoming, from: first, ticket)
         case .storeSnapshotChunk(let chunk): perform(snapshotReceiver.receive(chunk, packet.frames))
         default: perform(action)
         }
       }
+      core.reuse(actions)
       if case .heartbeat = message, core.leader == node { clock.follow(packet.clock, at: now) }
     }
   }

@@ -66,16 +66,16 @@ extension Replica {
     effects.append(.send(Packet(.append(request), frames: frames.bytes), to: node))
     space.sent(frames.bytes.count, to: node)
     let event = Event.sent(plan, through: frames.last, bytes: frames.bytes.count)
-    for action in core.handle(event, at: now) {
-      guard case .replicate = action else {
-        perform(action)
-        continue
-      }
+    let next = core.handle(event, at: now)
+    for action in next {
+      if case .replicate = action { continue }
+      perform(action)
     }
+    core.reuse(next)
     return true
   }
 
-  private func frames(for plan: AppendPlan) -> (bytes: [UInt8], last: UInt64)? {
+  private func frames(for plan: AppendPlan) -> (bytes: ArraySlice<UInt8>, last: UInt64)? {
     guard plan.last >= plan.first else { return ([], plan.previous.index) }
     // Rule 31: no other server gets the only voter's change while this one could still lose it unnoticed.
     if let change = core.changeByOnlyVoter, engine.savedCommitMark < change { return nil }

@@ -21,7 +21,8 @@ package final class Replica<D: Disk> {
   /// Called for each entry when it is added to the log, and again when it is applied. It must not read `applied` or `latest`.
   package var onEntry: ((_ entry: PendingEntry, _ isApplied: Bool) -> Void)?
 
-  var states: ReplicaStates
+  /// For frequent reads by other modules, where `applied` and `latest` would copy the whole state.
+  package internal(set) var states: ReplicaStates
   var diskQueue: DiskQueue
   var clock: ReplicaClock
 
@@ -144,7 +145,7 @@ package final class Replica<D: Disk> {
   /// `tick`, and then `endTurn`, must be called by this time.
   package var deadline: Instant {
     min(
-      min(core.deadline, appendsDue, diskQueue.deadline, min(reads.deadline, groupsDue)),
+      min(core.deadline, appendsDue, min(diskQueue.deadline, reads.deadline, groupsDue)),
       min(
         leaderSearch.due, packing.due, kafkaGroupsDue,
         cursorQueue.isEmpty && logQueue.isEmpty || diskQueue.isBusy ? retention.due : now))
@@ -231,14 +232,18 @@ package final class Replica<D: Disk> {
 
   func emit(_ effect: ReplicaEffect?) { if let effect { effects.append(effect) } }
 
-  func takeEffects() -> [ReplicaEffect] {
-    var done: [ReplicaEffect] = []
-    swap(&done, &effects)
-    return done
+  func takeEffects() -> [ReplicaEffect] { effects.isEmpty ? [] : exchange(&effects, with: []) }
+
+  /// Takes back effects that are carried out, so that the next ones need no allocation.
+  package func reuse(_ done: consuming [ReplicaEffect]) {
+    guard effects.isEmpty, done.capacity > effects.capacity, done.count <= 256 else { return }
+    effects = done
+    effects.removeAll(keepingCapacity: true)
   }
 
-  func perform(_ actions: [Action]) {
-    for action in actions { perform(action) }
+  func perform(_ actions: consuming [Action]) {
+    for place in actions.indices { perform(actions[place]) }
+    core.reuse(actions)
   }
 
   func perform(_ action: Action) {

@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import LogState
+package import LogState
 import Protobuf
 import Raft
 
@@ -8,9 +8,9 @@ import Raft
 /// requests.
 ///
 /// Invariant: `latest` is `applied` after the entries of `pending` (rules 24, 25).
-struct ReplicaStates {
-  private(set) var applied: ReplicatedState
-  private(set) var latest: ReplicatedState
+package struct ReplicaStates {
+  package private(set) var applied: ReplicatedState
+  package private(set) var latest: ReplicatedState
   /// The entries after the last applied one: headers, and for entries without client records also bodies.
   private(set) var pending: [PendingEntry]
 

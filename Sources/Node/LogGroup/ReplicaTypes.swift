@@ -7,7 +7,7 @@ package import CommitLog
 package struct Packet: Sendable, Equatable {
   package var message: Message
   /// For AppendEntries, the frames of the entries as they are stored. For a snapshot chunk, its bytes.
-  package var frames: [UInt8]
+  package var frames: ArraySlice<UInt8>
   /// Nanoseconds since 1970: the sender's clock in replies, the cluster time (`ClusterTime`) in heartbeats. 0 = none.
   package var clock: UInt64
   /// In heartbeat replies, the highest feature level that the sender supports.
@@ -17,7 +17,7 @@ package struct Packet: Sendable, Equatable {
   package var space: SpaceReport?
 
   package init(
-    _ message: Message, frames: [UInt8] = [], clock: UInt64 = 0, featureLevel: UInt32 = 0,
+    _ message: Message, frames: ArraySlice<UInt8> = [], clock: UInt64 = 0, featureLevel: UInt32 = 0,
     isIncomplete: Bool = false, space: SpaceReport? = nil
   ) {
     self.message = message

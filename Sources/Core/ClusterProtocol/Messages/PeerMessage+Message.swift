@@ -121,8 +121,8 @@ extension PeerMessage {
 
   /// Validates the message and converts it for `RaftCore`, without the entries or snapshot bytes in `frames`.
   package func message() throws(Fault) -> Message {
-    let numbers = [term, index, indexTerm, commit, session, number, asked, ledTerm]
-    guard numbers.allSatisfy({ $0 < Self.numberLimit }) else {
+    let bits: UInt64 = term | index | indexTerm | commit | session | number | asked | ledTerm
+    guard bits < Self.numberLimit else {
       throw Fault(text: "received a number of 2^62 or more")
     }
     guard let kind = Kind(rawValue: kind), kind != .unspecified else {
@@ -162,13 +162,26 @@ extension PeerMessage {
 }
 
 extension PeerMessage {
-  /// Writes what has to precede the bytes of `frames`, so that a sender need not copy them twice.
-  package func writeAllButFrames(to writer: inout WireWriter) {
-    var rest = self
-    rest.frames = []
-    rest.write(to: &writer)
-    guard !frames.isEmpty else { return }
+  /// Decodes a message, but leaves its `frames` empty. Also returns where they are in `bytes`.
+  package static func withoutFrames(in bytes: UnsafeRawBufferPointer) throws(ProtobufError) -> (
+    message: PeerMessage, frames: Range<Int>
+  ) {
+    var (message, frames) = (PeerMessage(), 0..<0)
+    var reader = WireReader(bytes)
+    try message.merge(from: &reader) { _, found in
+      guard let base = bytes.baseAddress, let start = found.baseAddress else {
+        return frames = 0..<0
+      }
+      frames = start - base..<start - base + found.count
+    }
+    return (message, frames)
+  }
+
+  /// Writes a message without `frames`, so that `count` bytes of them can follow.
+  package func write(to writer: inout WireWriter, beforeFrames count: Int) {
+    write(to: &writer)
+    guard count > 0 else { return }
     writer.rawVarint(9 << 3 | 2)
-    writer.rawVarint(UInt64(frames.count))
+    writer.rawVarint(UInt64(count))
   }
 }

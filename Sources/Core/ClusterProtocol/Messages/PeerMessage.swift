@@ -63,6 +63,12 @@ package struct PeerMessage: ProtobufMessage {
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
+    try merge(from: &reader) { $0.frames = [UInt8]($1) }
+  }
+
+  mutating func merge(
+    from reader: inout WireReader, onFrames: (inout PeerMessage, UnsafeRawBufferPointer) -> Void
+  ) throws(ProtobufError) {
     while let tag = try reader.next() {
       switch tag {
       case .varint(1): kind = try reader.int32()
@@ -73,7 +79,7 @@ package struct PeerMessage: ProtobufMessage {
       case .varint(6): session = try reader.varint()
       case .varint(7): number = try reader.varint()
       case .varint(8): isPositive = try reader.bool()
-      case .length(9): frames = try reader.byteArray()
+      case .length(9): onFrames(&self, try reader.content())
       case .varint(10): asked = try reader.varint()
       case .varint(11): hasEnd = try reader.bool()
       case .varint(12): isTransfer = try reader.bool()

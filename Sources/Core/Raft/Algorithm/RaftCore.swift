@@ -178,9 +178,14 @@ package struct RaftCore: Sendable {
     case .turnEnded: turnEnded()
     }
     deadline = nextDeadline
-    var done: [Action] = []
-    swap(&done, &actions)
-    return done
+    return actions.isEmpty ? [] : exchange(&actions, with: [])
+  }
+
+  /// Takes back a result of `handle`, so that the next one needs no allocation.
+  package mutating func reuse(_ done: consuming [Action]) {
+    guard actions.isEmpty, done.capacity > actions.capacity else { return }
+    actions = done
+    actions.removeAll(keepingCapacity: true)
   }
 
   private var nextDeadline: Instant {

@@ -3,11 +3,12 @@ import Raft
 
 /// The links to other servers. A class, because a link that ends makes the replica send on the others. Confined to one event loop.
 final class PeerLinks {
-  private var links: [NodeID: PeerLink] = [:]
+  private var links: [NodeID: PeerLink] = [:] { didSet { hasReachedAll = false } }
   private var directory = PeerDirectory()
   /// The feature level that was last set on all links.
   private var announcedLevel: UInt32?
-  private var reached: Set<NodeID> = []
+  private var reached: Set<NodeID> = [] { didSet { hasReachedAll = false } }
+  private var hasReachedAll = false
 
   subscript(node: NodeID) -> PeerLink? { links[node] }
 
@@ -18,9 +19,9 @@ final class PeerLinks {
   /// Servers to which this one has a connection, or had one since `keepOpen`. Without that, a bad connection could change
   /// the list of servers, which clients are sent, many times a second.
   func reachable() -> Set<NodeID> {
-    for (node, link) in links where link.isConnected && !reached.contains(node) {
-      reached.insert(node)
-    }
+    guard !hasReachedAll else { return reached }
+    for (node, link) in links where link.isConnected { reached.insert(node) }
+    hasReachedAll = links.keys.allSatisfy(reached.contains)
     return reached
   }
 

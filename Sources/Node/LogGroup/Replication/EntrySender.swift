@@ -12,7 +12,7 @@ struct EntrySender {
   private var diskReads = 0
   private var batch: FrameBatch?
   /// Entries of `batch` that one follower was sent. The others usually get the same.
-  private var copies: [ClosedRange<UInt64>: [UInt8]] = [:]
+  private var copies: [ClosedRange<UInt64>: ArraySlice<UInt8>] = [:]
 
   init(maxBytes: Int) { self.maxBytes = maxBytes }
 
@@ -36,7 +36,7 @@ struct EntrySender {
   /// The frames for one message, from the first of `indexes` on; nil if they cannot be sent yet.
   mutating func frames(
     _ indexes: ClosedRange<UInt64>, durable: UInt64, _ engine: LogEngine<some Disk>
-  ) throws(CommitLogError) -> (bytes: [UInt8], last: UInt64)? {
+  ) throws(CommitLogError) -> (bytes: ArraySlice<UInt8>, last: UInt64)? {
     let first = indexes.lowerBound
     if let batch, let offered = batch.firstIndex, first >= offered {
       let last = batch.lastIndex(from: first, maxBytes: maxBytes)

@@ -16,7 +16,7 @@ struct SnapshotReceiver {
   /// The last entry of the snapshot that waits for packed records; nil if none does.
   var postponedPosition: LogPosition? { postponed?.position }
 
-  mutating func receive(_ chunk: SnapshotChunk, _ bytes: [UInt8]) -> Step {
+  mutating func receive(_ chunk: SnapshotChunk, _ bytes: ArraySlice<UInt8>) -> Step {
     if chunk.start == 0 {
       partial = StateSnapshot(session: chunk.session, position: chunk.position)
     }

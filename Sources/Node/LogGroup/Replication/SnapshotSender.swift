@@ -39,7 +39,7 @@ struct SnapshotSender {
     let chunk = SnapshotChunk(
       term: term, session: session, position: snapshot.position, start: start,
       isLast: end == snapshot.bytes.count)
-    return [.send(Packet(.snapshot(chunk), frames: Array(snapshot.bytes[first..<end])), to: node)]
+    return [.send(Packet(.snapshot(chunk), frames: snapshot.bytes[first..<end]), to: node)]
   }
 
   /// - Parameter session: the follower's current one; nil if it needs no snapshot any more.

@@ -394,9 +394,14 @@ package final class AppendBatch: @unchecked Sendable {
   ///
   /// - Parameter done: called when all requests are answered. The batch must not be reused earlier.
   package func answer(term: UInt64, then done: @escaping () -> Void = {}) {
-    guard !runs.isEmpty else { return done() }
-    var unanswered = runs.count
-    for number in runs.indices {
+    var next = 0
+    while next < runs.count, runs[next].caller.mayRunNow {
+      answer(runs[next], term)
+      next += 1
+    }
+    guard next < runs.count else { return done() }
+    var unanswered = runs.count - next
+    for number in next..<runs.count {
       runs[number].caller.runFairly { [self] in
         answer(runs[number], term)
         unanswered -= 1

@@ -12,6 +12,9 @@ package protocol AppendCaller: AnyObject {
   /// open, bodies run in order. Each runs exactly once, even after the end of the call.
   func runFairly(_ body: @escaping () -> Void)
 
+  /// True if requests may be answered at once, without `runFairly`.
+  var mayRunNow: Bool { get }
+
   /// Reports that the records of these consecutive requests are committed.
   func committed(_ requests: UnsafeBufferPointer<AppendBatch.Request>, term: UInt64)
 
@@ -20,5 +23,6 @@ package protocol AppendCaller: AnyObject {
 }
 
 extension AppendCaller {
+  package var mayRunNow: Bool { false }
   package func runFairly(_ body: @escaping () -> Void) { body() }
 }
