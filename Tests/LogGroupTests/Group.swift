@@ -57,6 +57,7 @@ final class Group {
   private(set) var fetches = 0
   /// `storage.pack` of the nodes that are started from now on.
   var mayPack = true
+  var sequenceLimits = SequenceLimits()
   var holdsEndAfter: UInt64? = 60_000_000_000
   /// `storage.full`, for disks that have a `volume`.
   static let fullBytes = 128 << 10
@@ -110,6 +111,7 @@ final class Group {
     settings.appendBytes = 1024
     settings.upgradeDelay = upgradeDelay
     settings.packs = mayPack
+    settings.sequenceLimits = sequenceLimits
     settings.holdsEndAfter = holdsEndAfter
     settings.freeSpace.full = DiskMark(share: 1, maxBytes: UInt64(Self.fullBytes))
     if oldVersions.contains(number) { settings.featureLevel = 0 }
