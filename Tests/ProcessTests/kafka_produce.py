@@ -86,7 +86,7 @@ def a_repeat_gets_its_offset_and_a_gap_an_error(cluster):
             unknown = connection.produce(topic, numbered(producer, 1))
             equal((outcome(unknown), unknown.log_start_offset), ("UNKNOWN_PRODUCER_ID", 0))
             equal(write(connection, topic, producer, 0, 0, 1, 2, 3, 4, 5, 1, 0, 7),
-                  [0, 0, 1, 2, 3, 4, 5, 1, "OUT_OF_ORDER_SEQUENCE_NUMBER", "OUT_OF_ORDER_SEQUENCE_NUMBER"])
+                  [0, 0, 1, 2, 3, 4, 5, 1, "REQUEST_TIMED_OUT", "OUT_OF_ORDER_SEQUENCE_NUMBER"])
             equal(write(connection, topic, producer, 6, 0, epoch=2), ["OUT_OF_ORDER_SEQUENCE_NUMBER", 6])
             equal(write(connection, topic, producer, 6), ["INVALID_PRODUCER_EPOCH"])
         equal(stored(cluster, topic), b"0.0 0.1 0.2 0.3 0.4 0.5 2.0".split())
@@ -100,7 +100,7 @@ def new_records_with_old_numbers_are_not_reported_as_stored(cluster):
     with cluster.raw() as connection:
         producer = new_id(connection)
         equal(write(connection, "recount", producer, *range(7)), list(range(7)))
-        for epoch, expected in (0, ["OUT_OF_ORDER_SEQUENCE_NUMBER"] * 2), (1, [7, 8]):
+        for epoch, expected in (0, ["REQUEST_TIMED_OUT"] * 2), (1, [7, 8]):
             batches = [batch(b"new", producer_id=producer, epoch=epoch, sequence=sequence) for sequence in (0, 1)]
             equal([outcome(connection.produce("recount", data)) for data in batches], expected)
 

@@ -26,9 +26,11 @@ struct BatchRefusal: Error {
   init(_ failure: LogFailure) {
     switch failure {
     case .producer(.tooOld):
-      // Not `duplicateSequenceNumber`, which clients take for success. These may be new records of a client that has lost
-      // count.
-      self.init(.outOfOrderSequenceNumber, "the sequence number is before the last five batches")
+      // This is a late repeat, or new records of a client that has lost count. Clients take `duplicateSequenceNumber` for
+      // success, which would lose the new records. After a sequence error they raise their epoch, and would store the repeat.
+      self.init(
+        .requestTimedOut, "it is unknown whether the batch is stored: five later ones have followed"
+      )
     case .producer(.unknown):
       self.init(
         .unknownProducerId, "the partition remembers no batch of this producer: begin at sequence 0"

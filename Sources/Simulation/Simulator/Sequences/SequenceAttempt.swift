@@ -25,6 +25,7 @@ final class SequenceAttempt: AppendCaller {
     switch answer {
     case nil: nil
     case .success: .other
+    case .failure(.producer(.tooOld)): .retried
     case .failure(.producer): .sequenceError
     case .failure: .retried
     }
