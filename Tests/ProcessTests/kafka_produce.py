@@ -87,6 +87,8 @@ def a_repeat_gets_its_offset_and_a_gap_an_error(cluster):
             equal((outcome(unknown), unknown.log_start_offset), ("UNKNOWN_PRODUCER_ID", 0))
             equal(write(connection, topic, producer, 0, 0, 1, 2, 3, 4, 5, 1, 7, 0),
                   [0, 0, 1, 2, 3, 4, 5, 1, "OUT_OF_ORDER_SEQUENCE_NUMBER", "REQUEST_TIMED_OUT"])
+        # On the same connection, sequence errors behind that timeout would be hidden.
+        with cluster.raw() as connection:
             equal(write(connection, topic, producer, 6, 0, epoch=2), ["OUT_OF_ORDER_SEQUENCE_NUMBER", 6])
             equal(write(connection, topic, producer, 6), ["INVALID_PRODUCER_EPOCH"])
         equal(stored(cluster, topic), b"0.0 0.1 0.2 0.3 0.4 0.5 2.0".split())
