@@ -127,8 +127,11 @@ class Folder:
         for _ in range(2):
             found = stubs.expect(lambda: log.Produce(request, timeout=LONG), Code.UNAVAILABLE, "STORAGE_FAILED")
             true(f"errno {errno.EIO}" in found.message, f"no errno in {found.message!r}")
-        if self.log:
-            offset, value = self.log[-1]
+        # The newest record: on a fast machine, retention has removed those of the last round.
+        known = self.history.acknowledged.copy()
+        if known:
+            value = max(known, key=known.get)
+            offset = known[value]
             equal(log.Consume(log_pb2.ConsumeRequest(offset=offset), timeout=LONG).record.value, value, "a record")
 
     def end(self, by_signal, variant, rng):
