@@ -25,7 +25,7 @@ from stubs import log_pb2 as pb
 
 check = checks.Checks()
 # Optimized, unoptimized.
-LIMITS = {"a write": (55, 190), "a unary call": (5.3, 12.1), "a pipelined record": (0.5, 1.6)}
+LIMITS = {"a write": (36, 165), "a unary call": (3.3, 9.9), "a pipelined record": (0.5, 1.6)}
 REQUEST = rawgrpc.message(pb.ProduceRequest(record=pb.Record(value=bytes(128))).SerializeToString())
 FEW, MANY, ROUNDS = 20, 84, 20
 
