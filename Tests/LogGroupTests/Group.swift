@@ -26,7 +26,7 @@ final class Group {
     }
   }
 
-  private(set) var now = Instant(nanoseconds: 1_000_000_000)
+  var now = Instant(nanoseconds: 1_000_000_000)
   var disks: [SimulatedDisk]
   let clocks: [Clock]
   /// Clocks that do not jump. A single server uses the earlier one of this clock and its wall

@@ -94,10 +94,13 @@ import Testing
     >? {
       results(send([sequence], of: id, as: subject, to: 1, in: group), in: group).first
     }
-    func wait(minutes: UInt64) {
+    func wait(minutes: UInt64, isJump: Bool = false) {
+      if !isJump { group.now = group.now + minutes * 60_000_000_000 }
       for clock in group.clocks + group.steadyClocks { clock.now += minutes * 60_000_000_000 }
     }
     #expect([write(1), write(2), write(3, as: "b")] == [.success(0), .success(1), .success(2)])
+    wait(minutes: 60, isJump: true)
+    #expect(write(4) == .failure(.overloaded(limit: 2)))
     wait(minutes: 14)
     #expect(write(4) == .failure(.overloaded(limit: 2)))
     #expect(write(5, as: "b") == .failure(.overloaded(limit: 3)))

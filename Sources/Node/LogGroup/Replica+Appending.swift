@@ -106,7 +106,9 @@ extension Replica {
         if sequenced == nil {
           let table =
             core.mutant == .sequencesJudgedByApplied ? applied.sequences : latest.sequences
-          sequenced = SequenceWriter(table, settings.sequenceLimits)
+          let idleTime = idleClock.time(
+            builder.clock, term: core.hard.term, window: settings.sequenceLimits.window, at: now)
+          sequenced = SequenceWriter(table, settings.sequenceLimits, idleTime: idleTime)
         }
         sequenced?.place(batch, in: &builder)
       } else {

@@ -25,6 +25,7 @@ package final class Replica<D: Disk> {
   package internal(set) var states: ReplicaStates
   var diskQueue: DiskQueue
   var clock: ReplicaClock
+  var idleClock = IdleClock()
 
   // Clients' requests that are not answered yet.
   var appends = AppendQueue()

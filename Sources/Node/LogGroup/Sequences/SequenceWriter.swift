@@ -11,6 +11,8 @@ struct SequenceWriter {
   /// Includes the collected batches.
   private var table: SequenceTable
   private let limits: SequenceLimits
+  /// From `IdleClock`.
+  private let idleTime: UInt64
   private var changes = LogChanges()
   private var batches: [(log: UInt64, records: BatchRecords)] = []
   /// The number of collected records of each log.
@@ -18,7 +20,8 @@ struct SequenceWriter {
   private var bytes = 0
   private var hasRefused = false
 
-  init(_ table: SequenceTable, _ limits: SequenceLimits) {
+  init(_ table: SequenceTable, _ limits: SequenceLimits, idleTime: UInt64) {
+    self.idleTime = idleTime
     self.table = table
     self.limits = limits
   }
@@ -58,7 +61,7 @@ struct SequenceWriter {
       case (.refuse(let why), nil): return .refused(.producer(why))
       case (.append, nil): break
       }
-      if !producer.isKnown, let limit = admit(subject, at: builder.clock, builder.mutant) {
+      if !producer.isKnown, let limit = admit(subject, at: idleTime, builder.mutant) {
         return .refused(.overloaded(limit: limit))
       }
       var change = ProducerBatches(producer.key)
