@@ -27,6 +27,8 @@ FAILED_SEEDS := 411165 415994 500063 600058 606374 700983 701356 800046 800092 8
 FAILED_SHORT_SEEDS := 900016 900150 900325 900372 1001852 1003093 1003255 1003263
 # The same for the profile space.
 FAILED_SPACE_SEEDS := 5100042 5200125 5200196 5200207
+# The same for the profile producers.
+FAILED_PRODUCER_SEEDS := 7001020 7001021
 
 # Where the simulator is built.
 SIM_BUILD := .build/simulations
@@ -125,6 +127,7 @@ simulations: simulator # what the simulator does in CI
 	@echo $(FAILED_SEEDS) | xargs -n 1 -P 2 $(IDLE_SIM) --seed
 	@echo $(FAILED_SHORT_SEEDS) | xargs -n 1 -P 2 $(IDLE_SIM) --seconds 20 --seed
 	@echo $(FAILED_SPACE_SEEDS) | xargs -n 1 -P 2 $(IDLE_SIM) --profile space --seed
+	@echo $(FAILED_PRODUCER_SEEDS) | xargs -n 1 -P 2 $(IDLE_SIM) --profile producers --seed
 
 certs: deps-run ## make development certificates, unless there are good ones
 	@scripts/certs.sh
