@@ -282,6 +282,11 @@ for name in ["LogGroup", "LogOperations"] {
     in: package.targets)
 }
 
+// SwiftPM builds all tests or none. The sanitizers need only some, and their optimized builds are slow.
+if let names = Context.environment["DISTLOG_BUILD_ONLY"] {
+  package.targets = needed(for: names.components(separatedBy: "|"), of: package.targets)
+}
+
 // MARK: - Helpers
 
 /// What every Swift target is compiled with. A function: top-level constants are actor-isolated in a manifest.
@@ -353,6 +358,17 @@ func notSwift(in folder: String) -> [String] {
   let path = "\(Context.packageDirectory)/\(folder)"
   let names = (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? []
   return names.filter { !$0.hasSuffix(".swift") }.sorted()
+}
+
+/// The named targets, and all that they use.
+func needed(for names: [String], of targets: [Target]) -> [Target] {
+  var needed: Set<String> = Set(names)
+  let unknown: Set<String> = needed.subtracting(targets.map(\.name))
+  precondition(unknown.isEmpty, "there are no targets \(unknown)")
+  for target in targets.reversed() where needed.contains(target.name) {
+    for case .byNameItem(let used, _) in target.dependencies { needed.insert(used) }
+  }
+  return targets.filter { needed.contains($0.name) }
 }
 
 /// Stops the build when a target uses one that is listed below it.

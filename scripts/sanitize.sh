@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # usage: scripts/sanitize.sh thread|address
-# Builds everything with the sanitizer in a folder of its own, proves that it finds what it must, then runs the tests that
-# need it, the real server under load and rough peers, and clusters under load whose leadership is handed over, whose leaders
+# Builds the programs and tests with the sanitizer in a folder of its own, proves that it finds what it must, then runs
+# the tests, the real server under load and rough peers, and clusters under load whose leadership is handed over, whose leaders
 # are stopped and whose disks are full. Fails when any process reported anything.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -26,8 +26,10 @@ compilers=$(dirname "$(readlink -f "$(command -v swift)")")
 quietly() { "$@" 2> >(grep -v 'Cannot export local symbol' >&2); }
 
 # Optimised: without it the accesses of UnsafeRawPointer are calls into the standard library, which is not instrumented.
-quietly swift build -c release --build-tests --sanitize "$kind" --scratch-path "$scratch" \
-  -Xswiftc -enable-testing -Xswiftc -DDISTLOG_MUTANTS
+flags=(-c release --sanitize "$kind" --scratch-path "$scratch" -Xswiftc -enable-testing -Xswiftc -DDISTLOG_MUTANTS
+  -debug-info-format none -Xswiftc -gline-tables-only)
+only="DISTLOG_BUILD_ONLY=distlogd|distlog-client|$suites"
+quietly env "$only" swift build --build-tests "${flags[@]}"
 rm -rf "$reports"
 mkdir -p "$reports"
 quietly swiftc -O -g -sanitize="$kind" Tests/Sanitizers/control.swift -o "$scratch/control"
@@ -79,8 +81,7 @@ export DISTLOG_BIN_DIR=$PWD/$scratch/release
 export DISTLOG_REAL_TIME=1
 # A small machine has one event loop by default, and then nothing is handed from one to another.
 export DISTLOG_NODE_EVENT_LOOPS=4
-run tests swift test -c release --skip-build --scratch-path "$scratch" --sanitize "$kind" \
-  -Xswiftc -enable-testing -Xswiftc -DDISTLOG_MUTANTS --disable-xctest --no-parallel --filter "^($suites)\\."
+run tests "$only" swift test --skip-build "${flags[@]}" --disable-xctest --no-parallel
 run kill "$python" Tests/ProcessTests/kill_rounds.py --rounds 3
 run rough "$python" Tests/ProcessTests/rough_peers.py
 run drain "$python" Tests/ProcessTests/stopping.py
