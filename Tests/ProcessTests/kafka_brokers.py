@@ -56,6 +56,11 @@ def the_first_answer_after_a_kill_names_the_next_leader(cluster):
             other.send("FindCoordinator", key="billing")
             answer, new = metadata(one, "default"), cluster.leader()
             equal([answer.controller_id, answer.topics[0].partitions[0].leader_id, other.receive().node_id], [new.number] * 3)
+
+            def once_offline():
+                answer = metadata(one, "default")
+                return answer.topics[0].partitions[0].offline_replicas and answer
+            equal(len(within(15, once_offline, "the old leader is offline").brokers), 3, "brokers right after an election")
         await_brokers(cluster, [first, second])
     finally:
         old.start()

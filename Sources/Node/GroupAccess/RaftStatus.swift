@@ -6,6 +6,8 @@ package import Raft
 package struct RaftStatus: Sendable, Equatable {
   package var role = Role.follower
   package var term: UInt64 = 0
+  /// When this server learned of `term`, by its monotonic clock.
+  package var termBegan: Instant = .zero
   /// Nil if no leader is known.
   package var leader: NodeID?
   package var members: [Member] = []

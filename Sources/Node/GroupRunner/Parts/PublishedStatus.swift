@@ -27,7 +27,11 @@ final class PublishedStatus {
     let isMember = !new.isCutOffFromLeader && new.members.contains { $0.id == id }
     membership.store(isMember, ordering: .relaxed)
     leads.store(new.role == .leader, ordering: .relaxed)
-    return latest.withLock { exchange(&$0, with: new) }
+    return latest.withLock { status in
+      let old = exchange(&status, with: new)
+      status.termBegan = old.term == new.term ? old.termBegan : GroupRunner.now()
+      return old
+    }
   }
 
   /// Succeeds when `wakeWaiters` finds the condition met, or after `limit`.

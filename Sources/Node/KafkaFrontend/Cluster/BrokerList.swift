@@ -1,10 +1,15 @@
 import ClusterProtocol
 import GroupAccess
 import KafkaWire
+import NIOCore
 import Raft
 
 /// The cluster as Kafka's clients see it. Every member is a replica of every partition.
 struct BrokerList: Sendable {
+  /// For this many nanoseconds after an election, all members are listed. librdkafka loses a second if the answer that names
+  /// the new leader also drops the old one.
+  private static let afterElection: UInt64 = 3_000_000_000
+
   /// The members that clients can use. As in Kafka, those that are down are left out.
   private(set) var brokers: [KafkaMetadataResponse.Broker] = []
   /// Nil if no leader is known, or it has no Kafka address.
@@ -15,14 +20,18 @@ struct BrokerList: Sendable {
 
   /// - Parameter advertised: this server's address, which may be newer than the replicated one.
   init(_ status: RaftStatus, own: NodeID, advertised: (host: String, port: Int)) {
+    let now = Instant(nanoseconds: NIODeadline.now().uptimeNanoseconds)
+    // A server that is cut off must not make its clients forget the others.
+    let listsAll: Bool =
+      status.leader == nil || status.isCutOffFromLeader
+      || now.since(status.termBegan) < Self.afterElection
     for member in status.members where member.brokerNumber > 0 {
       let number = Int32(clamping: member.brokerNumber)
       let isUp =
         member.id == own || member.id == status.leader || status.reachable.contains(member.id)
       replicas.append(number)
       if isUp { online.append(number) } else { offline.append(number) }
-      // A server that is cut off must not make its clients forget the others.
-      guard isUp || status.leader == nil || status.isCutOffFromLeader,
+      guard isUp || listsAll,
         let (host, port) = member.id == own ? advertised : Self.split(member.kafkaAddress)
       else { continue }
       brokers.append(.init(nodeId: number, host: host, port: Int32(clamping: port)))
