@@ -5,6 +5,7 @@
 # no test: a benchmark
 
 import argparse
+import collections
 import itertools
 import json
 import pathlib
@@ -30,36 +31,43 @@ ROUNDS, SIZE, BATCH = 5, 128, 1000
 @measurement
 def cpu(workspace):
     cluster, count = kafkas.cluster(workspace), options.records
-    source = workspace.path / "records"
-    source.write_bytes(b"".join(b"%0*d\n" % (SIZE, number) for number in range(count)))
+    records = [b"%0*d" % (SIZE, number) for number in range(count)]
 
-    def produce_kafka(log):
-        cluster.kcat("-P", "-t", log, "-l", str(source), enable_idempotence="true", batch_num_messages=BATCH)
+    def produce_kafka(log, in_flight):
+        # When idempotent, librdkafka has one such batch of each partition in flight (its pull request 4989).
+        producer = confluent.Producer(cluster.librdkafka(
+            enable_idempotence=True, batch_num_messages=BATCH, queue_buffering_max_messages=count))
+        producer.list_topics(log, checks.HANG)
+        for number, record in enumerate(records):
+            producer.produce(log, record, partition=number // BATCH % in_flight)
+        checks.equal(producer.flush(checks.HANG), 0, "records without a report")
 
-    def produce_grpc(log):
+    def produce_grpc(log, in_flight):
         cluster.client("bench", "produce", "--log", log, "--size", str(SIZE), "--records", str(count), "--batch", str(BATCH),
-                       "--clients", "1", "--in-flight", "5", "--no-verify")
+                       "--clients", "1", "--in-flight", str(in_flight), "--no-verify")
 
-    def fetch_kafka(log):
+    def fetch_kafka(log, _):
         # With a full queue, librdkafka pauses for a second.
         found = cluster.kcat("-C", "-t", log, "-c", str(count), queued_min_messages=10**7, queued_max_messages_kbytes=1 << 20)
-        checks.true(found.stdout == source.read_bytes(), "kcat has not read what it wrote")
+        checks.true(sorted(found.stdout.split()) == records, "kcat has not read what was written")
 
-    def fetch_grpc(log):
+    def fetch_grpc(log, _):
         checks.equal(json.loads(cluster.client("bench", "consume", "--log", log, "-o", "json"))["verified"]["checked"], count)
 
-    costs = {step: [] for step in (produce_kafka, produce_grpc, fetch_kafka, fetch_grpc)}
-    for number in range(ROUNDS):
+    costs = collections.defaultdict(list)
+    for number, in_flight in itertools.product(range(ROUNDS), (1, 5)):
         for write, read in [(produce_kafka, fetch_kafka), (produce_grpc, fetch_grpc)][::-1 if number % 2 else 1]:
-            cluster.create(log := f"{write.__name__}-{number}")
+            cluster.create(log := f"{write.__name__}-{number}-{in_flight}", in_flight if write is produce_kafka else 1)
             for step in write, read:
                 before = sum(node.cpu_seconds() for node in cluster.nodes)
-                step(log)
-                costs[step].append((sum(node.cpu_seconds() for node in cluster.nodes) - before) * 1e6 / count)
-    for what, ours, native, most in ("produced", produce_kafka, produce_grpc, 1.5), ("fetched", fetch_kafka, fetch_grpc, 3):
-        ratio = statistics.median(one / other for one, other in zip(costs[ours], costs[native], strict=True))
-        note(f"Kafka port: CPU of a {what} record, to gRPC batches", f"{statistics.median(costs[ours]):.2f} µs, {ratio:.2f} x",
-             f"{most} x", ratio <= most)
+                step(log, in_flight)
+                costs[step, in_flight].append((sum(node.cpu_seconds() for node in cluster.nodes) - before) * 1e6 / count)
+    for what, ours, native, most in (
+            ("produced record, to gRPC; 5 batches in flight", costs[produce_kafka, 5], costs[produce_grpc, 5], 1.5),
+            ("produced record, to gRPC; 1 batch in flight", costs[produce_kafka, 1], costs[produce_grpc, 1], 1.5),
+            ("fetched record, to gRPC batches", costs[fetch_kafka, 1], costs[fetch_grpc, 1], 3)):
+        ratio = statistics.median(one / other for one, other in zip(ours, native, strict=True))
+        note(f"Kafka port: CPU of a {what}", f"{statistics.median(ours):.2f} µs, {ratio:.2f} x", f"{most} x", ratio <= most)
 
 
 @measurement
@@ -88,18 +96,19 @@ def failover(workspace):
     checks.equal(values(cluster, "steady"), [b"%d" % number for number in range(next(numbers))])
     print("  seconds without a write:", *(f"{gap:.2f}" for gap in gaps), file=sys.stderr)
     gap = statistics.median(gaps)
-    note(f"Kafka port: writes resume after kill -9, median of {len(gaps)}", f"{gap * 1000:.0f} ms", "500 ms", gap <= 0.5)
+    note(f"Kafka port: writes resume after kill -9, median of {len(gaps)}",
+         f"{gap * 1000:.0f} ms, at most {max(gaps) * 1000:.0f}", "500 ms", gap <= 0.5)
 
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--folder", type=lambda path: pathlib.Path(path).resolve(), help="on the disk to measure")
     parser.add_argument("--json", help="a file for the lines of the report")
-    parser.add_argument("--records", type=int, default=400_000, help="of each run")
-    parser.add_argument("--kills", type=int, default=9)
+    parser.add_argument("--records", type=int, default=300_000, help="of each run")
+    parser.add_argument("--kills", type=int, default=21)
     parser.add_argument("only", nargs="*")
     options = parser.parse_args()
-    checks.give_up_after(120)
+    checks.give_up_after(300)
     code = measurement.run_apart(lambda: servers.Workspace(options.folder), only=options.only)
     figures.save(options.json, lines)
     sys.exit(code)
