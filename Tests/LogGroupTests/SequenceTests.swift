@@ -114,5 +114,19 @@ import Testing
     wait(minutes: 8 * 24 * 60)
     #expect(write(6, as: "c") == .success(5))
     #expect(group[1].applied.sequences.count == 1)
+
+    // A new leader knows at once who is idle. Neither elections nor the time of day make anybody idle.
+    wait(minutes: 20)
+    #expect(write(7, as: "c") == .success(6))
+    for _ in 0..<20 {
+      group.cutPower(1)
+      wait(minutes: 60, isJump: true)
+      try group.start(1)
+      _ = try leader(of: group)
+      #expect([write(8, as: "c"), write(7, as: "c")] == [.success(7), .success(6)])
+      #expect(write(9, as: "c") == .failure(.overloaded(limit: 2)))
+      let end = group[1].committedEnd
+      #expect(write(10, end - 8, as: "d") == .success(end))
+    }
   }
 }

@@ -106,9 +106,8 @@ extension Replica {
         if sequenced == nil {
           let table =
             core.mutant == .sequencesJudgedByApplied ? applied.sequences : latest.sequences
-          let idleTime = idleClock.time(
-            builder.clock, term: core.hard.term, window: settings.sequenceLimits.window, at: now)
-          sequenced = SequenceWriter(table, settings.sequenceLimits, idleTime: idleTime)
+          let idleTime = idleClock.time(at: now, table, settings.sequenceLimits)
+          sequenced = SequenceWriter(table, settings.sequenceLimits, at: idleTime)
         }
         sequenced?.place(batch, in: &builder)
       } else {

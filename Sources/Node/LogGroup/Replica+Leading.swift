@@ -10,6 +10,7 @@ extension Replica {
   }
 
   func writeNoOperation(index: UInt64, term: UInt64, _ ticket: UInt64) {
+    idleClock = IdleClock(electedAt: now)
     let batch = control(.noOperation, [])
     require(batch.firstIndex == index, "the no-op's index is not \(index)")
     sender.offer(batch)

@@ -25,7 +25,7 @@ package final class Replica<D: Disk> {
   package internal(set) var states: ReplicaStates
   var diskQueue: DiskQueue
   var clock: ReplicaClock
-  var idleClock = IdleClock()
+  var idleClock = IdleClock(electedAt: .zero)
 
   // Clients' requests that are not answered yet.
   var appends = AppendQueue()

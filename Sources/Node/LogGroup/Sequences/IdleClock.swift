@@ -1,24 +1,22 @@
+import LogState
 import Raft
 
-/// The time by which a leader judges how long producers are idle (rule 51).
+/// The time by which a leader stamps producers, and judges how long they are idle (rule 51).
 ///
-/// The cluster time may lag behind a slow clock, and then jump ahead: producers that wrote in between would look idle. So nobody
-/// is idle until one leader has seen the time run without a jump for a whole window, by its monotonic clock.
+/// Each leader goes on from the table's latest stamp, by its monotonic clock. So this time never runs faster than the real one.
+/// The time of day could jump ahead and make active producers look idle, or jump back and leave stamps that never get old.
 struct IdleClock {
-  private var term: UInt64 = 0
-  private var since: Instant = .zero
-  /// The lowest value of cluster time minus monotonic time since then.
-  private var distance: Int64 = 0
+  private let elected: Instant
+  /// The time at the election; nil until it is needed.
+  private var start: UInt64?
 
-  /// Takes the cluster time with which batches are stamped, or 0 if it is unknown. Returns 0 while nobody may count as idle.
-  mutating func time(_ clock: UInt64, term: UInt64, window: UInt64, at now: Instant) -> UInt64 {
-    let found = Int64(clamping: clock) - Int64(clamping: now.nanoseconds)
-    distance = min(distance, found)
-    let jump = UInt64(truncatingIfNeeded: found &- distance)
-    guard term == self.term, jump <= window / 15 else {
-      (self.term, since, distance) = (term, now, found)
-      return 0
-    }
-    return now.since(since) < window ? 0 : clock - min(clock, jump)
+  init(electedAt elected: Instant) { self.elected = elected }
+
+  /// In nanoseconds.
+  /// - Parameter table: that of the log's end.
+  mutating func time(at now: Instant, _ table: SequenceTable, _ limits: SequenceLimits) -> UInt64 {
+    let start: UInt64 = start ?? limits.earliestTime(of: table.latestIdleFrom)
+    self.start = start
+    return start &+ now.since(elected)
   }
 }

@@ -9,9 +9,11 @@ package struct SequenceLimits: Sendable {
 
   package init() {}
 
+  private var step: UInt64 { max(1, window / 15) }
+
   /// Rounded up, so that few batches change the order of the idle producers.
-  func idleFrom(after time: UInt64) -> UInt64 {
-    let step = max(1, window / 15)
-    return (time / step + 1) &* step
-  }
+  func idleFrom(after time: UInt64) -> UInt64 { (time / step + 1) &* step }
+
+  /// The first time that is rounded up to `idleFrom`.
+  func earliestTime(of idleFrom: UInt64) -> UInt64 { idleFrom - min(idleFrom, step) }
 }

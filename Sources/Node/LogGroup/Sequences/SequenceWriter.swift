@@ -12,7 +12,7 @@ struct SequenceWriter {
   private var table: SequenceTable
   private let limits: SequenceLimits
   /// From `IdleClock`.
-  private let idleTime: UInt64
+  private let now: UInt64
   private var changes = LogChanges()
   private var batches: [(log: UInt64, records: BatchRecords)] = []
   /// The number of collected records of each log.
@@ -20,8 +20,8 @@ struct SequenceWriter {
   private var bytes = 0
   private var hasRefused = false
 
-  init(_ table: SequenceTable, _ limits: SequenceLimits, idleTime: UInt64) {
-    self.idleTime = idleTime
+  init(_ table: SequenceTable, _ limits: SequenceLimits, at now: UInt64) {
+    self.now = now
     self.table = table
     self.limits = limits
   }
@@ -61,12 +61,12 @@ struct SequenceWriter {
       case (.refuse(let why), nil): return .refused(.producer(why))
       case (.append, nil): break
       }
-      if !producer.isKnown, let limit = admit(subject, at: idleTime, builder.mutant) {
+      if !producer.isKnown, let limit = admit(subject, builder.mutant) {
         return .refused(.overloaded(limit: limit))
       }
       var change = ProducerBatches(producer.key)
       change.epoch = stamp.epoch
-      change.idleFrom = limits.idleFrom(after: builder.clock > 0 ? builder.clock : builder.logTime)
+      change.idleFrom = limits.idleFrom(after: now)
       change.batches = [producer.next(in: stamp.epoch), count, offset]
       add(change)
     } else if let refusal = log.refusal {
@@ -78,25 +78,23 @@ struct SequenceWriter {
   }
 
   /// Forgets idle producers for a new one. If it has to wait, changes nothing and returns the limit that is reached.
-  private mutating func admit(_ subject: String, at now: UInt64, _ mutant: RaftMutant?) -> Int? {
+  private mutating func admit(_ subject: String, _ mutant: RaftMutant?) -> Int? {
     let window = mutant == .sequencesForgottenEarly ? 0 : limits.window
     if table.subjects[subject] >= limits.producersOfSubject {
-      guard forget(table.idlest(of: subject), idleFor: window, at: now) else {
+      guard forget(table.idlest(of: subject), idleFor: window) else {
         return limits.producersOfSubject
       }
     } else if table.count >= limits.producers {
-      guard forget(table.idlest(), idleFor: window, at: now) else { return limits.producers }
+      guard forget(table.idlest(), idleFor: window) else { return limits.producers }
     }
     // More than one, so that the table shrinks after a burst.
     for _ in 0..<8 {
-      guard forget(table.idlest(), idleFor: limits.lifetime, at: now) else { break }
+      guard forget(table.idlest(), idleFor: limits.lifetime) else { break }
     }
     return nil
   }
 
-  private mutating func forget(_ producer: ProducerSequence?, idleFor time: UInt64, at now: UInt64)
-    -> Bool
-  {
+  private mutating func forget(_ producer: ProducerSequence?, idleFor time: UInt64) -> Bool {
     guard let producer, now - min(now, producer.idleFrom) >= time else { return false }
     add(ProducerBatches(producer.key))
     bytes += producer.key.subject.utf8.count + Self.bytesOfBatch

@@ -37,7 +37,7 @@ package struct ProducerSequence: Equatable, Sendable, Keyed {
   private static let wrap: UInt64 = 1 << 31
 
   package let key: Key
-  /// In nanoseconds since 1970; not before the last batch.
+  /// By the leaders' `IdleClock`; not before the last batch.
   package private(set) var idleFrom: UInt64 = 0
   private var epoch: UInt32 = 0
   /// Oldest first. Empty for a producer that is new or forgotten.

@@ -29,6 +29,13 @@ package struct SequenceTable: Sendable {
 
   package var count: Int { producers.count }
 
+  /// Looks at all producers; 0 if there is none.
+  package var latestIdleFrom: UInt64 {
+    var latest: UInt64 = 0
+    producers.scan { latest = max(latest, $0.pointee.idleFrom) }
+    return latest
+  }
+
   /// The changes that create this table, in the order of their keys.
   package var states: [ProducerBatches] { producers.all.map(\.state) }
 

@@ -37,7 +37,7 @@ struct SequenceChecker {
         continue
       }
       let idle = now - (client.lastStored?.created ?? 0)
-      if idle + Simulation.clockTolerance < SequenceClients.limits.window, !client.isForgotten {
+      if idle < SequenceClients.limits.window, !client.isForgotten {
         fail("forgotten early: producer \(change.producer) after \(idle / 1_000_000) ms")
       }
       client.isForgotten = true
