@@ -1367,7 +1367,7 @@ struct  Raft__V1__ProducerBatches
   char *subject;
   uint32_t epoch;
   /*
-   * from when the producer counts as idle, ns since 1970
+   * from when the producer counts as idle, ns by the leaders' monotonic clocks
    */
   uint64_t idle_from;
   /*

@@ -8,7 +8,7 @@ package struct ProducerBatches: ProtobufMessage, Equatable {
   package var log: UInt64 = 0
   package var subject = ""
   package var epoch: UInt32 = 0
-  /// From when the producer counts as idle, in nanoseconds since 1970.
+  /// From when the producer counts as idle, in nanoseconds by the leaders' monotonic clocks.
   package var idleFrom: UInt64 = 0
   /// Sequence number (not wrapped), record count and first offset of each batch, oldest first.
   package var batches: [UInt64] = []
