@@ -85,7 +85,7 @@ run tests "$only" swift test --skip-build "${flags[@]}" --disable-xctest --no-pa
 run kill "$python" Tests/ProcessTests/kill_rounds.py --rounds 3
 run rough "$python" Tests/ProcessTests/rough_peers.py
 run drain "$python" Tests/ProcessTests/stopping.py
-for name in kafka_connections kafka_produce kafka_fetch kafka_values; do
+for name in kafka_connections kafka_produce kafka_fetch kafka_values kafka_groups kafka_topics; do
   run "$name" "$python" "Tests/ProcessTests/$name.py"
 done
 if [ "$kind" = thread ]; then
@@ -94,8 +94,6 @@ if [ "$kind" = thread ]; then
   run full_disks "$python" Tests/ProcessTests/cluster_full_disks.py
   run groups "$python" Tests/ProcessTests/consumer_groups.py
   run traces "$python" Tests/ProcessTests/traces.py
-  run kafka_groups "$python" Tests/ProcessTests/kafka_groups.py
-  run kafka_topics "$python" Tests/ProcessTests/kafka_topics.py
   run kafka_failover "$python" Tests/ProcessTests/kafka_failover.py --rounds 2
 fi
 

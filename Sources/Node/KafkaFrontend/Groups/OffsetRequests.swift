@@ -15,21 +15,21 @@ enum OffsetRequests {
     _ request: KafkaOffsetCommitRequest, _ call: KafkaCall<KafkaOffsetCommitResponse>
   ) {
     var results = PartitionResults()
-    func response(_ codes: some Sequence<KafkaErrorCode>) -> KafkaOffsetCommitResponse {
+    func response(_ codes: [KafkaErrorCode]) -> KafkaOffsetCommitResponse {
       // Clients know only this error for a commit beyond a limit.
-      let next = results.merged(
-        with: codes.lazy.map { $0 == .groupMaxSizeReached ? .invalidCommitOffsetSize : $0 })
+      var merged = results.merged(
+        with: codes.map { $0 == .groupMaxSizeReached ? .invalidCommitOffsetSize : $0 })
       return KafkaOffsetCommitResponse(
         topics: request.topics.map { topic in
           .init(
             name: topic.name,
             partitions: topic.partitions.map {
-              .init(partitionIndex: $0.partitionIndex, errorCode: next())
+              .init(partitionIndex: $0.partitionIndex, errorCode: merged.next())
             })
         })
     }
     let count = request.topics.reduce(0) { $0 + max(1, $1.partitions.count) }
-    let failure = { (code: KafkaErrorCode) in response(repeatElement(code, count: count)) }
+    let failure = { (code: KafkaErrorCode) in response(Array(repeating: code, count: count)) }
     guard let name = call.admit(group: request.groupId, or: failure) else { return }
     guard count <= maxPartitions else { return call.respond(failure(.invalidCommitOffsetSize)) }
     var offsets: [KafkaOffset] = []
@@ -134,12 +134,12 @@ enum OffsetRequests {
       if case .failed(let refusal) = outcome {
         return (.init(errorCode: KafkaErrorCode(ofGroup: refusal)), 0)
       }
-      let next = results.merged(with: outcome.codes)
+      var merged = results.merged(with: outcome.codes)
       let topics = request.topics.map { topic in
         KafkaOffsetDeleteResponse.Topic(
           name: topic.name,
           partitions: topic.partitions.map {
-            .init(partitionIndex: $0.partitionIndex, errorCode: next())
+            .init(partitionIndex: $0.partitionIndex, errorCode: merged.next())
           })
       }
       return (.init(topics: topics), 0)
@@ -183,12 +183,18 @@ private struct PartitionResults {
     return log
   }
 
-  /// A function that returns one partition's error after the other.
-  func merged(with others: some Sequence<KafkaErrorCode>) -> () -> KafkaErrorCode {
-    var (known, others) = (known.makeIterator(), others.makeIterator())
-    return {
-      if case let code?? = known.next() { return code }
-      return others.next() ?? .unknownServerError
+  func merged(with others: [KafkaErrorCode]) -> Merged {
+    Merged(known: known[...], others: others[...])
+  }
+
+  /// One partition's error after the other. As a closure over two iterators, this crashes when Swift 6.3 optimizes it.
+  struct Merged {
+    var known: ArraySlice<KafkaErrorCode?>
+    var others: ArraySlice<KafkaErrorCode>
+
+    mutating func next() -> KafkaErrorCode {
+      if case let code?? = known.popFirst() { return code }
+      return others.popFirst() ?? .unknownServerError
     }
   }
 }
