@@ -78,6 +78,7 @@ test: deps-test certs ## build with the tests and run them all
 	scripts/test-lanes.sh '$(ONLY_COMPUTE)'
 
 test-long: deps-test release certs ## endurance runs of servers and clients, and further variants of long tests
+	scripts/check-closures.sh .build/release/distlogd .build/release/distlog-client
 	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python -B Tests/Python/run.py --long
 
 test-go: deps-test release ## stock clients in Go and Python write through a follower while leaders are killed: ROUNDS (20)

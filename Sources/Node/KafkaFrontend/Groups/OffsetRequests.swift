@@ -187,7 +187,7 @@ private struct PartitionResults {
     Merged(known: known[...], others: others[...])
   }
 
-  /// One partition's error after the other. As a closure over two iterators, this crashes when Swift 6.3 optimizes it.
+  /// One partition's error after the other. Swift 6.3 miscompiles this as a closure: see scripts/check-closures.sh.
   struct Merged {
     var known: ArraySlice<KafkaErrorCode?>
     var others: ArraySlice<KafkaErrorCode>
