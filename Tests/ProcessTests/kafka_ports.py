@@ -7,7 +7,6 @@ import json
 import pathlib
 import re
 import sys
-import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
@@ -106,10 +105,9 @@ def all_ports_read_what_http_writes(cluster):
 @check
 def the_time_of_an_append_is_the_same_on_both_ports(cluster):
     cluster.create("timed")
-    before = time.time_ns() // 10**6
     Client(cluster.leader()).produce("timed", b"now")
     stamp = stored(cluster.leader(), "timed")[0].timestamp_unix_nano // 10**6
-    equal(cluster.kcat("-C", "-t", "timed", "-o", f"s@{before}", "-c", "1", "-f", "%T %K %s").stdout, b"%d -1 now" % stamp)
+    equal(cluster.kcat("-C", "-t", "timed", "-o", f"s@{stamp}", "-c", "1", "-f", "%T %K %s").stdout, b"%d -1 now" % stamp)
 
 
 # librdkafka sends uncompressed batches if it thinks that the server lacks a codec. So each client has to show that it used it.

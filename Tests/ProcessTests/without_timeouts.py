@@ -52,16 +52,23 @@ def sigterm_transfers_leadership_and_keeps_the_membership(workspace):
 
 @check
 def a_killed_leader_is_replaced_without_an_election_timeout(workspace):
-    _, leader, others = started(workspace)
+    cluster, leader, others = started(workspace)
+    within(10, lambda: all(servers_of(node).leader_id == leader.id for node in others), "all follow the leader")
     stubs = [rpc.ClusterStub(Client(node).channel) for node in others]
     term = servers_of(leader).term
-    leader.kill()
 
     def has_voted():
         found = [stub.GetStatus(pb.GetStatusRequest(), timeout=checks.HANG) for stub in stubs]
         # On a slow machine both may campaign at once. Only a timeout resolves a split vote.
         return sorted(each.raft_state for each in found if each.term > term) in (["follower", "leader"], ["candidate"] * 2)
-    within(10, has_voted, "the others hold an election")
+    # The others probe its port for only 20 ms, and a busy machine can take longer to close it.
+    with testclock.idle_time():
+        leader.kill()
+        try:
+            within(10, has_voted, "the others hold an election")
+        except AssertionError:
+            cluster.print_logs()
+            raise
 
 
 @check
