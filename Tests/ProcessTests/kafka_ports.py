@@ -7,6 +7,7 @@ import json
 import pathlib
 import re
 import sys
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
@@ -25,6 +26,7 @@ from rawkafka import Record
 from stubs import log_pb2 as pb
 
 check = checks.Checks()
+BEGAN = time.time_ns() // 10**6
 EPOCH, MILLISECOND = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc), datetime.timedelta(milliseconds=1)
 RECORDS = [
     Record("thé".encode(), b"key", [("a", b"1"), ("b", b"2"), ("a", b"3"), ("a", b"3")], 1_700_000_000_123),
@@ -107,6 +109,8 @@ def the_time_of_an_append_is_the_same_on_both_ports(cluster):
     cluster.create("timed")
     Client(cluster.leader()).produce("timed", b"now")
     stamp = stored(cluster.leader(), "timed")[0].timestamp_unix_nano // 10**6
+    # On the test clock, a single server's time can fall behind from its start on.
+    checks.true(BEGAN <= stamp <= time.time_ns() // 10**6, f"{stamp} is no time of this test")
     equal(cluster.kcat("-C", "-t", "timed", "-o", f"s@{stamp}", "-c", "1", "-f", "%T %K %s").stdout, b"%d -1 now" % stamp)
 
 
