@@ -4699,7 +4699,7 @@ const ProtobufCMessageDescriptor raft__v1__members__descriptor =
   (ProtobufCMessageInit) raft__v1__members__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[19] =
+static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[20] =
 {
   {
     "index",
@@ -4929,6 +4929,18 @@ static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[19
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "idle_time",
+    26,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__Checkpoint, idle_time),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   10,   /* field[10] = cursors */
@@ -4936,6 +4948,7 @@ static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   9,   /* field[9] = feature_level */
   16,   /* field[16] = groups */
   15,   /* field[15] = histories */
+  19,   /* field[19] = idle_time */
   0,   /* field[0] = index */
   13,   /* field[13] = is_packed */
   18,   /* field[18] = kafka_groups */
@@ -4958,7 +4971,7 @@ static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[5 + 1] =
   { 20, 15 },
   { 23, 17 },
   { 25, 18 },
-  { 0, 19 }
+  { 0, 20 }
 };
 const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
 {
@@ -4968,7 +4981,7 @@ const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
   "Raft__V1__Checkpoint",
   "raft.v1",
   sizeof(Raft__V1__Checkpoint),
-  19,
+  20,
   raft__v1__checkpoint__field_descriptors,
   raft__v1__checkpoint__field_indices_by_name,
   5,  raft__v1__checkpoint__number_ranges,
@@ -6108,7 +6121,7 @@ const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor =
   (ProtobufCMessageInit) raft__v1__named_log_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__cursors__field_descriptors[2] =
+static const ProtobufCFieldDescriptor raft__v1__cursors__field_descriptors[3] =
 {
   {
     "cursors",
@@ -6134,15 +6147,28 @@ static const ProtobufCFieldDescriptor raft__v1__cursors__field_descriptors[2] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "idle_time",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__Cursors, idle_time),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__cursors__field_indices_by_name[] = {
   0,   /* field[0] = cursors */
+  2,   /* field[2] = idle_time */
   1,   /* field[1] = kafka_groups */
 };
 static const ProtobufCIntRange raft__v1__cursors__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor raft__v1__cursors__descriptor =
 {
@@ -6152,7 +6178,7 @@ const ProtobufCMessageDescriptor raft__v1__cursors__descriptor =
   "Raft__V1__Cursors",
   "raft.v1",
   sizeof(Raft__V1__Cursors),
-  2,
+  3,
   raft__v1__cursors__field_descriptors,
   raft__v1__cursors__field_indices_by_name,
   1,  raft__v1__cursors__number_ranges,

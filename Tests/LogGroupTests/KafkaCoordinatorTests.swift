@@ -176,6 +176,32 @@ import Testing
     #expect(!expires(state, at: end))
   }
 
+  /// Lets time pass on the leader, and then on a new one.
+  private func restartAll(afterDays days: UInt64) throws {
+    cluster.now = cluster.now + days * 86_400_000_000_000
+    for node in 1...3 { cluster.carryOut(node, cluster[node].endTurn(at: cluster.now)) }
+    cluster.run(milliseconds: 200)
+    for node in 1...3 { cluster.cutPower(node) }
+    for node in 1...3 { try cluster.start(node) }
+    cluster.run(milliseconds: 2_000)
+  }
+
+  @Test func `offsets outlast a jump of all clocks`() {
+    ask(commit(5))
+    for clock in cluster.clocks + cluster.steadyClocks { clock.now += 8 * 86_400_000_000_000 }
+    cluster.run(milliseconds: 62_000)
+    #expect(state.cursors["kafka:g"]?.nextOffset == 5)
+  }
+
+  @Test func `offsets expire although no server runs for a week`() throws {
+    ask(commit(5))
+    try restartAll(afterDays: 4)
+    #expect(state.cursors["kafka:g"]?.nextOffset == 5)
+    #expect(try ReplicatedState(serialized: state.serialized()).idleTime == state.idleTime)
+    try restartAll(afterDays: 4)
+    #expect(group == nil && state.cursors["kafka:g"] == nil)
+  }
+
   @Test func `groups, members, bytes and offsets are limited for each subject`() throws {
     var settings = ReplicaSettings()
     (settings.groupLimits.groupsPerSubject, settings.groupLimits.membersPerSubject) = (6, 5)

@@ -128,5 +128,17 @@ import Testing
       let end = group[1].committedEnd
       #expect(write(10, end - 8, as: "d") == .success(end))
     }
+
+    // Time without batches counts, too. It is stored only until all producers may be forgotten.
+    wait(minutes: 17)
+    group.run(milliseconds: 100)
+    let end = group[1].applied.position.index
+    wait(minutes: 2)
+    group.run(milliseconds: 100)
+    #expect(group[1].applied.position.index == end)
+    group.cutPower(1)
+    try group.start(1)
+    _ = try leader(of: group)
+    #expect(write(9, as: "c") == .success(group[1].committedEnd - 1))
   }
 }

@@ -38,6 +38,7 @@ import Testing
   @Test(arguments: [
     (RaftMutant.offsetsIgnoreGeneration, "not fenced"), (.generationBeforeCommit, "not committed"),
     (.rebalanceEndsEarly, "two owners"), (.failoverEndsSessions, "removed early"),
+    (.offsetsExpireByTimeOfDay, "expired early"),
   ])
   func `each guarantee of a group of Kafka clients has a mutant that violates it`(
     _ mutant: RaftMutant, _ breach: String

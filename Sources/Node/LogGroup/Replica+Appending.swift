@@ -106,7 +106,7 @@ extension Replica {
         if sequenced == nil {
           let table =
             core.mutant == .sequencesJudgedByApplied ? applied.sequences : latest.sequences
-          let idleTime = idleClock.time(at: now, table, settings.sequenceLimits)
+          let idleTime = idleClock.time(at: now, after: latest, settings.sequenceLimits)
           sequenced = SequenceWriter(table, settings.sequenceLimits, at: idleTime)
         }
         sequenced?.place(batch, in: &builder)

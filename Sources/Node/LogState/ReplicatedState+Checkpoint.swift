@@ -26,6 +26,7 @@ extension ReplicatedState {
     deletions = DeletionTable(checkpoint.deletions)
     groups = GroupTable(checkpoint.groups)
     kafkaGroups = KafkaGroupTable(checkpoint.kafkaGroups)
+    idleTime = checkpoint.idleTime
   }
 
   /// The state as a serialized `raft.v1.Checkpoint`.
@@ -48,6 +49,7 @@ extension ReplicatedState {
     checkpoint.deletions = deletions.saved
     checkpoint.groups = groups.states
     checkpoint.kafkaGroups = kafkaGroups.states
+    checkpoint.idleTime = idleTime
     var writer = WireWriter(capacity: 1024 + 128 * logs.count)
     checkpoint.write(to: &writer)
     producers.forEachState { Checkpoint.write($0, to: &writer) }

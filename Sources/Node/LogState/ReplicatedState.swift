@@ -14,6 +14,8 @@ package struct ReplicatedState: Sendable {
   package internal(set) var deletions = DeletionTable()
   package internal(set) var groups = GroupTable()
   package internal(set) var kafkaGroups = KafkaGroupTable()
+  /// The last stored time of the leaders' `IdleClock`, in nanoseconds.
+  package internal(set) var idleTime: UInt64 = 0
   /// Where the default log starts, as set by retention or a request. No log needs the entries up to its `index`.
   package internal(set) var start = LogStart()
   package internal(set) var settings = LogSettings()
@@ -112,6 +114,7 @@ package struct ReplicatedState: Sendable {
       if let entry = try? CursorsEntry(serialized: entry.body) {
         cursors.apply(entry, at: header.logTime)
         for change in entry.kafkaGroups { kafkaGroups.apply(change) }
+        idleTime = max(idleTime, entry.idleTime)
       }
     case .logs, .groups: applyChanges(in: entry, skipsLogs: false)
     default: break

@@ -49,7 +49,7 @@ extension MutantName {
       .producers
     case .groupIgnoresEpoch, .groupIgnoresStart, .groupRepeatAppends, .groupSkipsOnTakeover: .groups
     case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,
-      .failoverEndsSessions:
+      .failoverEndsSessions, .offsetsExpireByTimeOfDay:
       .groups
     default: nil
     }

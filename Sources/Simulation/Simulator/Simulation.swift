@@ -228,6 +228,7 @@ package struct Simulation {
     settings.promotionDelay = 500_000_000
     settings.forwardBytes = 64
     settings.sequenceLimits = SequenceClients.limits
+    settings.groupLimits.offsetRetention = KafkaBatchJob.retention
     settings.packs = options.packs || hasFiniteDisks
     settings.freeSpace = Self.spaceMarks
     settings.mayCreate = { _, log in log == NamedClients.names[0] }

@@ -843,10 +843,14 @@ struct  Raft__V1__Checkpoint
    */
   size_t n_kafka_groups;
   Raft__V1__KafkaGroupChange **kafka_groups;
+  /*
+   * that of the last Cursors entry that has one
+   */
+  uint64_t idle_time;
 };
 #define RAFT__V1__CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__checkpoint__descriptor) \
-    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL, 0,NULL }
+    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0 }
 
 
 /*
@@ -1194,10 +1198,14 @@ struct  Raft__V1__Cursors
    */
   size_t n_kafka_groups;
   Raft__V1__KafkaGroupChange **kafka_groups;
+  /*
+   * from feature level 6 on; ns by the leaders' monotonic clocks; 0 = unchanged
+   */
+  uint64_t idle_time;
 };
 #define RAFT__V1__CURSORS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__cursors__descriptor) \
-    , 0,NULL, 0,NULL }
+    , 0,NULL, 0,NULL, 0 }
 
 
 /*
@@ -1230,7 +1238,7 @@ struct  Raft__V1__KafkaGroupChange
    */
   char *leader;
   /*
-   * cluster time of the last use without members; 0 = unknown
+   * idle_time of the last use without members; 0 = unknown
    */
   uint64_t idle_since;
   /*

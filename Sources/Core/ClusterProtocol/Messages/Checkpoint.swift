@@ -23,6 +23,7 @@ package struct Checkpoint: ProtobufMessage {
   package var groups: [GroupChange] = []
   package var sequences: [ProducerBatches] = []
   package var kafkaGroups: [KafkaGroupChange] = []
+  package var idleTime: UInt64 = 0
 
   package init() {}
 
@@ -50,6 +51,7 @@ package struct Checkpoint: ProtobufMessage {
     FieldDescription(21, "groups", .message, of: "raft.v1.GroupChange", repeated: true),
     FieldDescription(23, "sequences", .message, of: "raft.v1.ProducerBatches", repeated: true),
     FieldDescription(25, "kafka_groups", .message, of: "raft.v1.KafkaGroupChange", repeated: true),
+    FieldDescription(26, "idle_time", .fixed64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -74,6 +76,7 @@ package struct Checkpoint: ProtobufMessage {
       case .length(21): try reader.message(appendingTo: &groups)
       case .length(23): try reader.message(appendingTo: &sequences)
       case .length(25): try reader.message(appendingTo: &kafkaGroups)
+      case .fixed64(26): idleTime = try reader.fixed64()
       default: try reader.skip(tag)
       }
     }
@@ -99,6 +102,7 @@ package struct Checkpoint: ProtobufMessage {
     writer.messages(21, groups)
     writer.messages(23, sequences)
     writer.messages(25, kafkaGroups)
+    writer.fixed64(26, idleTime)
   }
 
   /// Field number of `logs`.

@@ -66,6 +66,8 @@ package struct CursorsEntry: ProtobufMessage, Equatable {
   package var cursors: [CursorState] = []
   /// Applied after the cursors.
   package var kafkaGroups: [KafkaGroupChange] = []
+  /// In nanoseconds by the leaders' monotonic clocks; 0 = unchanged.
+  package var idleTime: UInt64 = 0
 
   package init() {}
 
@@ -73,6 +75,7 @@ package struct CursorsEntry: ProtobufMessage, Equatable {
   package static let fields = [
     FieldDescription(1, "cursors", .message, of: "raft.v1.CursorState", repeated: true),
     FieldDescription(2, "kafka_groups", .message, of: "raft.v1.KafkaGroupChange", repeated: true),
+    FieldDescription(3, "idle_time", .fixed64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -80,6 +83,7 @@ package struct CursorsEntry: ProtobufMessage, Equatable {
       switch tag {
       case .length(1): try reader.message(appendingTo: &cursors)
       case .length(2): try reader.message(appendingTo: &kafkaGroups)
+      case .fixed64(3): idleTime = try reader.fixed64()
       default: try reader.skip(tag)
       }
     }
@@ -88,5 +92,6 @@ package struct CursorsEntry: ProtobufMessage, Equatable {
   package func write(to writer: inout WireWriter) {
     writer.messages(1, cursors)
     writer.messages(2, kafkaGroups)
+    writer.fixed64(3, idleTime)
   }
 }

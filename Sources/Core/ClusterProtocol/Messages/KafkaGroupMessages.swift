@@ -15,7 +15,7 @@ package struct KafkaGroupChange: ProtobufMessage, Equatable {
   package var protocolName = ""
   /// Id of the member that assigns.
   package var leader = ""
-  /// Cluster time of the last use without members; 0 = unknown.
+  /// `CursorsEntry.idleTime` of the last use without members; 0 = unknown.
   package var idleSince: UInt64 = 0
   /// Each replaces the member with its id.
   package var members: [KafkaMemberState] = []

@@ -177,4 +177,6 @@ package enum MutantName: String, CaseIterable, Sendable {
   case rebalanceEndsEarly
   /// Breaks rule 52: a new leader ends the sessions of Kafka's members.
   case failoverEndsSessions
+  /// Breaks rule 52: a group without members ages by the leader's time of day.
+  case offsetsExpireByTimeOfDay
 }

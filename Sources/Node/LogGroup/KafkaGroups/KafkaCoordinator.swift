@@ -82,6 +82,7 @@ struct KafkaCoordinator {
       sweepDue = now + sweepInterval
       promised = promised.filter { $0.value > now }
       writer.deleteAbandoned()
+      writer.storeTimeIfNeeded()
     }
     var taken: [UInt64] = []
     for (id, request) in queue where !writer.isFull {

@@ -16,7 +16,9 @@ struct KafkaGroupWriter {
   private let state: ReplicatedState
   private let limits: GroupLimits
   private let cursorsPerSubject: Int
-  /// The cluster time; 0 if it is unknown.
+  /// `SequenceLimits.window`.
+  private let producerWindow: UInt64
+  /// From `IdleClock`.
   private let clock: UInt64
   private var (bytes, work) = (0, 0)
   /// Deletions are applied last, so they would remove the offsets of a later request in the same entry.
@@ -28,7 +30,7 @@ struct KafkaGroupWriter {
   ) {
     (self.state, groups, cursors) = (state, state.kafkaGroups, state.cursors)
     (limits, cursorsPerSubject) = (settings.groupLimits, settings.subjectLimits.cursors)
-    (self.clock, self.mutant) = (clock, mutant)
+    (self.clock, self.mutant, producerWindow) = (clock, mutant, settings.sequenceLimits.window)
   }
 
   var isFull: Bool { hasDeletion || isLarge }
@@ -76,6 +78,7 @@ struct KafkaGroupWriter {
     let change = group.change(since: old)
     groups.apply(change)
     entry.kafkaGroups.append(change)
+    entry.idleTime = clock
     bytes += change.members.reduce(2_048 + 512 * change.left.count) { $0 + $1.bytes }
   }
 
@@ -149,19 +152,32 @@ struct KafkaGroupWriter {
 
   /// Deletes the groups without members that have no offsets, or whose offsets have expired.
   mutating func deleteAbandoned() {
-    let retention = limits.offsetRetention
     for group in groups.all where group.phase == .empty && !isLarge {
       guard group.idleSince != 0 else {
         store(group)
         continue
       }
-      let idle = clock - min(clock, group.idleSince)
-      if retention > 0 && idle >= retention
-        || idle >= Self.timeWithoutOffsets && !cursors.hasOffsets(ofGroup: group.name)
-      {
+      if let lifetime = lifetime(of: group), clock - min(clock, group.idleSince) >= lifetime {
         delete(group.name)
       }
     }
+  }
+
+  /// Stores the time while a group or a producer waits to be forgotten. Otherwise each election would restart that wait.
+  mutating func storeTimeIfNeeded() {
+    let producers: SequenceTable = state.sequences
+    guard
+      producers.count > 0 && producers.latestIdleFrom &+ producerWindow > state.idleTime
+        || groups.all.contains(where: { $0.phase == .empty && lifetime(of: $0) != nil })
+    else { return }
+    entry.idleTime = clock
+  }
+
+  /// How long a group without members is kept, in nanoseconds; nil: for ever.
+  private func lifetime(of group: KafkaGroup) -> UInt64? {
+    let retention: UInt64? = limits.offsetRetention == 0 ? nil : limits.offsetRetention
+    return cursors.hasOffsets(ofGroup: group.name)
+      ? retention : min(retention ?? .max, Self.timeWithoutOffsets)
   }
 
   /// How long a group without members and offsets is still listed, in nanoseconds.

@@ -41,7 +41,9 @@ extension Replica {
 
   /// Appends the entry for expired timers and queued requests, when the disk can write it.
   func writeKafkaGroups() {
-    guard kafkaCoordinator.hasRequests || kafkaCoordinator.isStarted || !latest.kafkaGroups.isEmpty
+    guard
+      kafkaCoordinator.hasRequests || kafkaCoordinator.isStarted || !latest.kafkaGroups.isEmpty
+        || latest.sequences.count > 0
     else { return }
     // Without room no rebalance can end, so all members keep their partitions.
     if core.canPropose, !diskQueue.isBlocked, space.admitsCommand(own: room, core) {
@@ -52,8 +54,10 @@ extension Replica {
     guard mayWriteQueue(orRefuse: { kafkaCoordinator.takeAll() }), kafkaGroupsDue <= now else {
       return
     }
-    var writer = KafkaGroupWriter(
-      after: latest, settings, clock: time(at: now) ?? 0, mutant: core.mutant)
+    let clock: UInt64 =
+      core.mutant == .offsetsExpireByTimeOfDay
+      ? settings.log.clock() : idleClock.time(at: now, after: latest, settings.sequenceLimits)
+    var writer = KafkaGroupWriter(after: latest, settings, clock: clock, mutant: core.mutant)
     let (answers, parked) = kafkaCoordinator.write(&writer, at: now)
     effects += parked.map { .parked(id: $0) }
     // Even refusals get an entry. Its commit proves that they rest on the current state, and not on a deposed leader's.

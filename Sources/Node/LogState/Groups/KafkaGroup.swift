@@ -35,7 +35,7 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
   package var protocolName = ""
   /// Id of the member that computes the assignments.
   package var leader = ""
-  /// Cluster time of the last use without members; 0 if it is unknown.
+  /// Time of the last use without members, by the leaders' `IdleClock`; 0 if it is unknown.
   package var idleSince: UInt64 = 0
   package var members: [KafkaMemberState] = []
 

@@ -43,7 +43,7 @@ package struct KafkaGroupTable: Sendable, Equatable {
     addToUsage(change.name, members: touched, times: 1)
   }
 
-  /// After a restore, members must fetch their offsets again, and the backup's age must not expire them.
+  /// After a restore, members must fetch their offsets again, and have the whole retention time to come back.
   mutating func beginHistory() {
     for old in all {
       var group = old

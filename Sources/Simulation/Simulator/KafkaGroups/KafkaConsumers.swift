@@ -19,18 +19,22 @@ struct KafkaConsumers {
   /// Index of the last entry that `checker` has seen.
   var followed: UInt64 = 0
   var random: SeededRandom
+  private var job: KafkaBatchJob
   private var consumers = [nil, nil, "a", "b"].map(KafkaConsumer.init(instance:))
   /// The latest identities under which consumers have worked.
   private var former: [KafkaMemberClaim] = []
   private var lastNumber: UInt64 = 0
 
-  init(seed: UInt64) { random = SeededRandom(seed: seed ^ 0x6B61_666B_6100) }
+  init(seed: UInt64) {
+    random = SeededRandom(seed: seed ^ 0x6B61_666B_6100)
+    job = KafkaBatchJob(seed: seed)
+  }
 
-  var working: [KafkaMemberClaim] { consumers.filter(\.isWorking).map(\.claim) }
+  private var working: [KafkaMemberClaim] { consumers.filter(\.isWorking).map(\.claim) }
 
-  /// Whether the group has exactly these consumers, and each has committed in its generation.
+  /// Whether the group has exactly these consumers, each has committed in its generation, and the job's offset has expired.
   var isSettled: Bool {
-    checker.group.members.count == consumers.count
+    !job.hasOffset && checker.group.members.count == consumers.count
       && consumers.allSatisfy {
         $0.hasCommitted && $0.claim.generation == checker.group.head.generation
       }
@@ -55,10 +59,20 @@ struct KafkaConsumers {
         calls.append(Call(number: lastNumber, request: request, term: term, sent: now))
       }
     }
+    if hasFaults, let request = job.request(offset: offset, at: now) {
+      calls.append(Call(number: 0, request: request, term: term, sent: now))
+    }
     return calls
   }
 
+  /// Checks the next committed entry.
+  mutating func follow(_ entry: CursorsEntry, term: UInt64, at now: UInt64) {
+    checker.follow(entry, term: term, working: working, at: now)
+    if let breach = job.follow(entry, at: now) { checker.fail(breach) }
+  }
+
   mutating func answered(_ call: Call, _ outcome: CommandOutcome, hasFaults: Bool, at now: UInt64) {
+    guard call.request.name != KafkaBatchJob.group else { return }
     let result: KafkaGroupOutcome? =
       if case .kafkaGroup(let result) = outcome { result } else { nil }
     if let result { checker.answered(call, result) }

@@ -28,7 +28,7 @@ struct KafkaGroupChecker {
   ) {
     // An offset may have been accepted before or after each change in its entry.
     var entitled = committers
-    for change in entry.kafkaGroups {
+    for change in entry.kafkaGroups where change.name == ReplayedKafkaGroup.name {
       let before = group
       group.apply(change)
       guard !change.deletes else { continue }

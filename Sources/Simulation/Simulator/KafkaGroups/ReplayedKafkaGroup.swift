@@ -13,7 +13,7 @@ struct ReplayedKafkaGroup {
 
   mutating func apply(_ entry: CursorsEntry) {
     offset = entry.cursors.last { $0.name == Self.cursor } ?? offset
-    for change in entry.kafkaGroups { apply(change) }
+    for change in entry.kafkaGroups where change.name == Self.name { apply(change) }
   }
 
   mutating func apply(_ change: KafkaGroupChange) {

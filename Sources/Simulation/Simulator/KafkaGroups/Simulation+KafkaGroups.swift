@@ -50,7 +50,7 @@ extension Simulation {
     if let breach = kafkaConsumers?.checker.breach { oracle.fail(breach) }
   }
 
-  /// Extends a run until the group is stable, and all its members have committed.
+  /// Extends a run until the group is stable, all its members have committed, and the job's offset has expired.
   mutating func waitForKafkaConsumers() {
     for _ in 0..<Self.kafkaPatience {
       guard oracle.breach == nil, kafkaConsumers?.isSettled == false else { return }
@@ -58,7 +58,9 @@ extension Simulation {
       if hasFiniteDisks { makeSpace(percent: 100, keepsOne: false) }
       run(until: now + Plan.second / 4)
     }
-    oracle.fail("Kafka group: no progress: it is not stable long after the last fault")
+    oracle.fail(
+      "Kafka group: no progress: long after the last fault, it is not stable or an offset has not expired"
+    )
   }
 
   private mutating func followKafkaGroup() {
@@ -69,7 +71,7 @@ extension Simulation {
       guard FrameKind(rawValue: header.kind) == .cursors,
         let entry = try? CursorsEntry(serialized: oracle.bodies[clients.followed] ?? [])
       else { continue }
-      clients.checker.follow(entry, term: header.term, working: clients.working, at: now)
+      clients.follow(entry, term: header.term, at: now)
     }
     verdict.kafkaOffsets = clients.checker.commits.count
     if let breach = clients.checker.breach { oracle.fail(breach) }
