@@ -189,6 +189,12 @@ class Cluster:
         first.flags = flags
         first.start()
         self.client("cluster", "health", "--wait", "--lag", "0", "--timeout", "50s")
+        return self.await_followers()
+
+    def await_followers(self):
+        """Waits until all running servers know the leader. `cluster health` does not: it tolerates a few seconds of silence."""
+        leader = self.leader()
+        checks.within(30, lambda: all(servers_of(node).leader_id == leader.id for node in self.up()), "all servers know the leader")
         return self
 
     def print_logs(self):
