@@ -192,7 +192,7 @@ let tests: [Target] = [
   test("MetricsTests", uses: "Metrics"),
   test(
     "LogStateTests",
-    uses: "Raft", "ClusterProtocol", "LogState"),
+    uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState"),
   test(
     "LogGroupTests",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup",

@@ -4699,7 +4699,7 @@ const ProtobufCMessageDescriptor raft__v1__members__descriptor =
   (ProtobufCMessageInit) raft__v1__members__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[20] =
+static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[21] =
 {
   {
     "index",
@@ -4941,11 +4941,24 @@ static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[20
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "first_leader_epoch",
+    27,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__Checkpoint, first_leader_epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   10,   /* field[10] = cursors */
   14,   /* field[14] = deletions */
   9,   /* field[9] = feature_level */
+  20,   /* field[20] = first_leader_epoch */
   16,   /* field[16] = groups */
   15,   /* field[15] = histories */
   19,   /* field[19] = idle_time */
@@ -4971,7 +4984,7 @@ static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[5 + 1] =
   { 20, 15 },
   { 23, 17 },
   { 25, 18 },
-  { 0, 20 }
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
 {
@@ -4981,14 +4994,14 @@ const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
   "Raft__V1__Checkpoint",
   "raft.v1",
   sizeof(Raft__V1__Checkpoint),
-  20,
+  21,
   raft__v1__checkpoint__field_descriptors,
   raft__v1__checkpoint__field_indices_by_name,
   5,  raft__v1__checkpoint__number_ranges,
   (ProtobufCMessageInit) raft__v1__checkpoint__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__history__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raft__v1__history__field_descriptors[4] =
 {
   {
     "id",
@@ -5026,16 +5039,29 @@ static const ProtobufCFieldDescriptor raft__v1__history__field_descriptors[3] =
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "leader_epoch",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__History, leader_epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__history__field_indices_by_name[] = {
   2,   /* field[2] = ends */
   0,   /* field[0] = id */
   1,   /* field[1] = index */
+  3,   /* field[3] = leader_epoch */
 };
 static const ProtobufCIntRange raft__v1__history__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raft__v1__history__descriptor =
 {
@@ -5045,7 +5071,7 @@ const ProtobufCMessageDescriptor raft__v1__history__descriptor =
   "Raft__V1__History",
   "raft.v1",
   sizeof(Raft__V1__History),
-  3,
+  4,
   raft__v1__history__field_descriptors,
   raft__v1__history__field_indices_by_name,
   1,  raft__v1__history__number_ranges,

@@ -12,6 +12,7 @@ package enum KafkaRequestFuzz {
     KafkaDeleteGroupsRequest.self, KafkaCreateTopicsRequest.self, KafkaDeleteTopicsRequest.self,
     KafkaDeleteRecordsRequest.self, KafkaDescribeConfigsRequest.self, KafkaAlterConfigsRequest.self,
     KafkaCreatePartitionsRequest.self, KafkaIncrementalAlterConfigsRequest.self,
+    KafkaOffsetForLeaderEpochRequest.self,
   ]
 
   /// Zeros are a valid body: all strings and arrays are empty.

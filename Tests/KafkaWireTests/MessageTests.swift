@@ -43,7 +43,8 @@ import Testing
   @Test func `responses have the bytes of another implementation`() throws {
     for vector in try Vector.all("response") {
       let frame = responseSamples[vector.name]?.frame(correlationId: 7, version: vector.version)
-      let expected = int32(vector.bytes.count + 4) + int32(7) + vector.bytes
+      let header = int32(7) + (vector.label == "Metadata 9" ? [0] : [])
+      let expected = int32(header.count + vector.bytes.count) + header + vector.bytes
       #expect(frame == [expected], vector.label)
     }
   }

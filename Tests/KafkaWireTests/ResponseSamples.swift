@@ -57,6 +57,15 @@ let responseSamples: [String: any KafkaResponse] = [
             timestamp: 90, offset: 108, leaderEpoch: 51)
         ])
     ]),
+  "OffsetForLeaderEpoch": KafkaOffsetForLeaderEpochResponse(
+    throttleTimeMs: 99,
+    topics: [
+      .init(
+        topic: "é39",
+        partitions: [
+          .init(errorCode: .unknownTopicOrPartition, partition: 96, leaderEpoch: 51, endOffset: 52)
+        ])
+    ]),
   "InitProducerId": KafkaInitProducerIdResponse(
     throttleTimeMs: 99, errorCode: .unknownTopicOrPartition, producerId: 50, producerEpoch: 26),
   "OffsetCommit": KafkaOffsetCommitResponse(

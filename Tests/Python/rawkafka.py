@@ -14,11 +14,11 @@ import checks
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 # The newest version of each request that the server accepts.
 VERSIONS = {
-    "ApiVersions": 4, "Metadata": 8, "SaslHandshake": 1, "SaslAuthenticate": 1, "Produce": 8, "Fetch": 11, "ListOffsets": 5,
+    "ApiVersions": 4, "Metadata": 9, "SaslHandshake": 1, "SaslAuthenticate": 1, "Produce": 8, "Fetch": 11, "ListOffsets": 5,
     "InitProducerId": 1, "OffsetCommit": 7, "OffsetFetch": 5, "OffsetDelete": 0, "FindCoordinator": 2, "JoinGroup": 5,
     "Heartbeat": 3, "LeaveGroup": 3, "SyncGroup": 3, "DescribeGroups": 4, "ListGroups": 2, "DeleteGroups": 1, "CreateTopics": 4,
     "DeleteTopics": 3, "DeleteRecords": 1, "DescribeConfigs": 3, "AlterConfigs": 1, "CreatePartitions": 1,
-    "IncrementalAlterConfigs": 0}
+    "IncrementalAlterConfigs": 0, "OffsetForLeaderEpoch": 3}
 TIMEOUT_MS = int(checks.HANG * 1000)
 
 Record = collections.namedtuple("Record", "value key headers timestamp", defaults=[None, (), None])

@@ -19,6 +19,7 @@ package enum APIKey: Int16, CaseIterable, Sendable {
   case deleteTopics = 20
   case deleteRecords = 21
   case initProducerId = 22
+  case offsetForLeaderEpoch = 23
   case describeConfigs = 32
   case alterConfigs = 33
   case saslAuthenticate = 36
@@ -27,10 +28,10 @@ package enum APIKey: Int16, CaseIterable, Sendable {
   case incrementalAlterConfigs = 44
   case offsetDelete = 47
 
-  /// The advertised versions. Except for ApiVersions, they end before the flexible encoding.
+  /// The advertised versions. Most end before the flexible encoding.
   ///
   /// Produce and Fetch include versions whose record formats are refused, because librdkafka
-  /// chooses its codecs by them.
+  /// chooses its codecs by them. Clients use leader epochs only if Metadata has version 9.
   package var versions: ClosedRange<Int16> {
     switch self {
     case .incrementalAlterConfigs, .offsetDelete: 0...0
@@ -38,13 +39,21 @@ package enum APIKey: Int16, CaseIterable, Sendable {
       .createPartitions, .deleteGroups:
       0...1
     case .findCoordinator, .listGroups: 0...2
-    case .heartbeat, .leaveGroup, .syncGroup, .deleteTopics, .describeConfigs: 0...3
+    case .heartbeat, .leaveGroup, .syncGroup, .deleteTopics, .describeConfigs,
+      .offsetForLeaderEpoch:
+      0...3
     case .describeGroups, .apiVersions, .createTopics: 0...4
     case .listOffsets, .offsetFetch, .joinGroup: 0...5
     case .offsetCommit: 0...7
-    case .produce, .metadata: 0...8
+    case .produce: 0...8
+    case .metadata: 0...9
     case .fetch: 0...11
     }
+  }
+
+  /// Whether an advertised version has compact strings and arrays, and tagged fields (KIP-482).
+  func isFlexible(_ version: Int16) -> Bool {
+    self == .apiVersions && version >= 3 || self == .metadata && version >= 9
   }
 
   /// The name in Kafka's specification.
@@ -69,6 +78,7 @@ package enum APIKey: Int16, CaseIterable, Sendable {
     case .deleteTopics: "DeleteTopics"
     case .deleteRecords: "DeleteRecords"
     case .initProducerId: "InitProducerId"
+    case .offsetForLeaderEpoch: "OffsetForLeaderEpoch"
     case .describeConfigs: "DescribeConfigs"
     case .alterConfigs: "AlterConfigs"
     case .saslAuthenticate: "SaslAuthenticate"

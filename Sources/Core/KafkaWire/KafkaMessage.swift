@@ -15,13 +15,20 @@ package protocol KafkaRequest: KafkaDecodable {
 }
 
 /// The body of a response.
-package protocol KafkaResponse: KafkaEncodable {}
+package protocol KafkaResponse: KafkaEncodable {
+  /// The request's key, if some of its advertised versions have the flexible encoding.
+  static var flexibleAPI: APIKey? { get }
+}
 
 extension KafkaResponse {
+  package static var flexibleAPI: APIKey? { nil }
+
   /// The size, header and body, as chunks to send in order.
   package func frame(correlationId: Int32, version: Int16) -> [[UInt8]] {
-    var writer = KafkaWriter()
+    var writer = KafkaWriter(isFlexible: Self.flexibleAPI?.isFlexible(version) ?? false)
     writer.int32(correlationId)
+    // A client reads the header of ApiVersions before it knows which versions the server has.
+    if Self.flexibleAPI != .apiVersions { writer.noTaggedFields() }
     encode(to: &writer, version: version)
     return writer.finish()
   }

@@ -7,6 +7,8 @@ package struct KafkaReader: Sendable {
 
   /// The array elements announced so far.
   package private(set) var elementCount = 0
+  /// Whether strings and arrays are compact, and structures end with tagged fields.
+  var isFlexible: Bool = false
   private let frame: ArraySlice<UInt8>
   private var position: Int
 
@@ -25,10 +27,10 @@ package struct KafkaReader: Sendable {
   package mutating func int32() throws(KafkaWireError) -> Int32 { try integer() }
   package mutating func int64() throws(KafkaWireError) -> Int64 { try integer() }
 
-  package mutating func string() throws(KafkaWireError) -> String { try text(Int(int16())) }
+  package mutating func string() throws(KafkaWireError) -> String { try text(stringLength()) }
 
   package mutating func nullableString() throws(KafkaWireError) -> String? {
-    let length = Int(try int16())
+    let length = try stringLength()
     return length == -1 ? nil : try text(length)
   }
 
@@ -46,21 +48,18 @@ package struct KafkaReader: Sendable {
   package mutating func array<Element: KafkaDecodable>(version: Int16) throws(KafkaWireError)
     -> [Element]
   {
-    try elements(Int(int32()), version: version)
+    try elements(arrayCount(), version: version)
   }
 
   package mutating func nullableArray<Element: KafkaDecodable>(version: Int16)
     throws(KafkaWireError) -> [Element]?
   {
-    let count = Int(try int32())
+    let count = try arrayCount()
     return count == -1 ? nil : try elements(count, version: version)
   }
 
-  mutating func compactString() throws(KafkaWireError) -> String {
-    try text(unsignedVarint() - 1)
-  }
-
   mutating func skipTaggedFields() throws(KafkaWireError) {
+    guard isFlexible else { return }
     let count = try unsignedVarint()
     try admit(elements: count)
     for _ in 0..<count {
@@ -73,6 +72,14 @@ package struct KafkaReader: Sendable {
     try require(length)
     defer { position += length }
     return frame[position..<position + length]
+  }
+
+  private mutating func stringLength() throws(KafkaWireError) -> Int {
+    try isFlexible ? unsignedVarint() - 1 : Int(int16())
+  }
+
+  private mutating func arrayCount() throws(KafkaWireError) -> Int {
+    try isFlexible ? unsignedVarint() - 1 : Int(int32())
   }
 
   private func require(_ length: Int) throws(KafkaWireError) {

@@ -4,10 +4,13 @@ package struct KafkaWriter: Sendable {
   private static let minSharedBytes = 4096
   private static let prefixBytes = 4
 
+  /// Whether strings and arrays are compact, and structures end with tagged fields.
+  private let isFlexible: Bool
   private var chunks: [[UInt8]] = []
   private var current: [UInt8] = []
 
-  package init() {
+  package init(isFlexible: Bool = false) {
+    self.isFlexible = isFlexible
     current.reserveCapacity(128)
     int32(0)
   }
@@ -24,12 +27,12 @@ package struct KafkaWriter: Sendable {
     if utf8.count > Int16.max {
       while let last = utf8.popLast(), UTF8.isContinuation(last) {}
     }
-    int16(Int16(utf8.count))
+    stringLength(utf8.count)
     current.append(contentsOf: utf8)
   }
 
   package mutating func nullableString(_ value: String?) {
-    if let value { string(value) } else { int16(-1) }
+    if let value { string(value) } else { stringLength(-1) }
   }
 
   package mutating func bytes(_ value: [UInt8]) {
@@ -43,7 +46,7 @@ package struct KafkaWriter: Sendable {
   }
 
   package mutating func array(_ elements: [some KafkaEncodable], version: Int16) {
-    int32(Int32(elements.count))
+    if isFlexible { compactLength(elements.count) } else { int32(Int32(elements.count)) }
     for element in elements { element.encode(to: &self, version: version) }
   }
 
@@ -55,17 +58,20 @@ package struct KafkaWriter: Sendable {
     return chunks
   }
 
-  mutating func compactArray(_ elements: [some KafkaEncodable], version: Int16) {
-    var rest = elements.count + 1
+  mutating func noTaggedFields() { if isFlexible { current.append(0) } }
+
+  private mutating func stringLength(_ length: Int) {
+    if isFlexible { compactLength(length) } else { int16(Int16(length)) }
+  }
+
+  private mutating func compactLength(_ length: Int) {
+    var rest = length + 1
     while rest >= 0x80 {
       current.append(UInt8(truncatingIfNeeded: rest) | 0x80)
       rest >>= 7
     }
     current.append(UInt8(rest))
-    for element in elements { element.encode(to: &self, version: version) }
   }
-
-  mutating func noTaggedFields() { current.append(0) }
 
   private mutating func integer(_ value: some FixedWidthInteger) {
     withUnsafeBytes(of: value.bigEndian) { current.append(contentsOf: $0) }

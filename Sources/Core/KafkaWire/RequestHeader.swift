@@ -6,12 +6,14 @@ package struct RequestHeader: Equatable, Sendable {
   package var clientId: String?
 
   /// Also reads the header of an unsupported request or version, but not up to its body.
+  /// Sets the reader's encoding for the body.
   package init(from reader: inout KafkaReader) throws(KafkaWireError) {
     apiKey = try reader.int16()
     apiVersion = try reader.int16()
     correlationId = try reader.int32()
     clientId = try reader.nullableString()
-    if api == .apiVersions, apiVersion >= 3, isSupported { try reader.skipTaggedFields() }
+    reader.isFlexible = isSupported && api?.isFlexible(apiVersion) == true
+    try reader.skipTaggedFields()
   }
 
   package var api: APIKey? { APIKey(rawValue: apiKey) }

@@ -154,6 +154,14 @@ class AnyKafkaCall {
     cancellations.append { task.cancel() }
   }
 
+  /// Calls `done` when this server has all that was acknowledged before, or with the error for partitions if it does not lead.
+  func confirmLeadership(then done: @escaping (KafkaErrorCode?) -> Void) {
+    guard loop.isLeading else { return done(.notLeaderOrFollower) }
+    loop.service.catchUp { refusal in
+      self.runFairly { done(refusal.map { KafkaErrorCode($0) }) }
+    }
+  }
+
   /// Starts no further request of the connection until `admitLaterRequests`, or the end of the call.
   func holdLaterRequests() { holdsLaterRequests = !isOver }
 

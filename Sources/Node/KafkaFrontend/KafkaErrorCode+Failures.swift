@@ -72,6 +72,12 @@ extension KafkaErrorCode {
       }
   }
 
+  /// Makes a client refresh its metadata, and check its position. Nil if it knows the current leader epoch, or names none.
+  init?(leaderEpoch known: Int32, current: Int32) {
+    guard known >= 0, known != current else { return nil }
+    self = known < current ? .fencedLeaderEpoch : .unknownLeaderEpoch
+  }
+
   private init(_ report: ErrorReport, _ addressee: Addressee) {
     self =
       switch (report.reason ?? "", report.kind) {

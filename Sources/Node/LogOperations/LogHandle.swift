@@ -56,6 +56,8 @@ package struct LogHandle: Sendable {
   package var expiry: (idleMs: Int64, time: UInt64) {
     (named?.idleMs ?? 0, named?.settings.expires ?? 0)
   }
+  /// According to this server's committed state.
+  package var leaderEpochs: LeaderEpochs { group.histories.leaderEpochs(of: named) }
   /// What `LogReader` needs to find the log's records.
   package var parts: PartTree? { named?.parts }
 

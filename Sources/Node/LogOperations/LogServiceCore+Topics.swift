@@ -15,6 +15,16 @@ extension LogServiceCore {
     LogName.partition(partition, of: topic).flatMap { try? log(named: $0) }
   }
 
+  /// The current leader epoch of a topic's first partitions; -1 for one that has just been deleted.
+  package func leaderEpochs(of topic: String, partitions: Int32) -> [Int32] {
+    let logs: CommittedLogs = runner.logs
+    if LogName.isDefault(topic) { return [logs.histories.leaderEpochs(of: nil).current] }
+    return (0..<partitions).map { partition in
+      let log: NamedLog? = LogName.partition(partition, of: topic).flatMap { logs.named[$0] }
+      return log.map { logs.histories.leaderEpochs(of: $0).current } ?? -1
+    }
+  }
+
   /// The retention of logs without their own, as in `LogConfig`.
   package var defaultRetention: (bytes: Int64, milliseconds: Int64) {
     let config = config(LogSettings())

@@ -14,6 +14,8 @@ package struct Histories: Equatable, Sendable {
     var index: UInt64 = 0
     /// Where the logs ended before that entry, by their ids.
     var ends: [UInt64: UInt64] = [:]
+    /// See `LeaderEpochs`. 0 if the history began before `beginLeaderEpochs`.
+    var leaderEpoch: Int32 = 0
   }
 
   /// Stands for histories that a server no longer knows, and matches every id. Above all indexes, below all other ids.
@@ -25,19 +27,23 @@ package struct Histories: Equatable, Sendable {
 
   /// Invariant: ids and indexes ascend.
   private var list: [History] = []
+  /// The leader epoch before the first history that has its own; 0 before `beginLeaderEpochs`.
+  private(set) var firstLeaderEpoch: Int32 = 0
 
   package init() {}
 
-  /// - Parameter term: of the checkpoint's entry.
-  init(_ states: [HistoryState], term: UInt64) {
-    list = states.map { state in
+  init(_ checkpoint: Checkpoint) {
+    firstLeaderEpoch = Int32(clamping: checkpoint.firstLeaderEpoch)
+    list = checkpoint.histories.map { state in
       let ends = stride(from: 1, to: state.ends.count, by: 2).map {
         (state.ends[$0 - 1], state.ends[$0])
       }
-      return History(id: state.id, index: state.index, ends: Dictionary(ends) { $1 })
+      return History(
+        id: state.id, index: state.index, ends: Dictionary(ends) { $1 },
+        leaderEpoch: Int32(clamping: state.leaderEpoch))
     }
     // Version 1.0 leaves the histories out of its checkpoints.
-    if list.isEmpty, term >= Self.minJump { list = [History()] }
+    if list.isEmpty, checkpoint.term >= Self.minJump { list = [History()] }
   }
 
   var states: [HistoryState] {
@@ -45,6 +51,7 @@ package struct Histories: Equatable, Sendable {
       var state = HistoryState()
       (state.id, state.index) = (history.id, history.index)
       state.ends = history.ends.sorted { $0.key < $1.key }.flatMap { [$0.key, $0.value] }
+      state.leaderEpoch = UInt32(history.leaderEpoch)
       return state
     }
   }
@@ -72,8 +79,17 @@ package struct Histories: Equatable, Sendable {
     let id = isTimeNew ? time : max(time, used) &+ (first.term - tail.lastTerm) &* 1_000_000
     var ends: [UInt64: UInt64] = [0: tail.nextOffset]
     for log in logs.all where log.offsets.upperBound > 0 { ends[log.id] = log.offsets.upperBound }
-    list.append(History(id: id, index: first.index, ends: ends))
-    if list.count > Self.limit { list.replaceSubrange(0..<2, with: [History()]) }
+    let latest: Int32 = max(firstLeaderEpoch, list.last?.leaderEpoch ?? 0)
+    let epoch: Int32 = latest == 0 ? 0 : LeaderEpochs.next(after: latest, tail, first)
+    list.append(History(id: id, index: first.index, ends: ends, leaderEpoch: epoch))
+    guard list.count > Self.limit else { return }
+    firstLeaderEpoch = max(firstLeaderEpoch, list[1].leaderEpoch)
+    list.replaceSubrange(0..<2, with: [History()])
+  }
+
+  /// For the entry from which on no server is of version 1.0, and so all keep the same epochs.
+  mutating func beginLeaderEpochs(at time: UInt64) {
+    if firstLeaderEpoch == 0 { firstLeaderEpoch = LeaderEpochs.epoch(at: time) }
   }
 
   // MARK: What clients hold
@@ -91,6 +107,15 @@ package struct Histories: Equatable, Sendable {
   /// - Parameter log: id of a named log; 0 for the default log.
   package func id(before offset: UInt64, of log: UInt64) -> UInt64 {
     list.last { offset > $0.ends[log] ?? 0 }?.id ?? 0
+  }
+
+  /// - Parameter log: nil for the default log.
+  package func leaderEpochs(of log: NamedLog?) -> LeaderEpochs {
+    var epochs: LeaderEpochs = LeaderEpochs(first: firstLeaderEpoch, created: log?.created ?? 0)
+    for history in list where history.leaderEpoch > 0 {
+      epochs.begin(history.leaderEpoch, at: history.ends[log?.id ?? 0] ?? 0)
+    }
+    return epochs
   }
 
   /// Whether a consumer has reached `offset` in a batch with records that were given up.

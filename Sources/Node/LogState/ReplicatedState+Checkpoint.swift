@@ -21,7 +21,7 @@ extension ReplicatedState {
     cursors = CursorTable(checkpoint.cursors)
     logs = LogTable(checkpoint.logs, lastID: checkpoint.lastLog)
     isPacked = checkpoint.isPacked
-    histories = Histories(checkpoint.histories, term: checkpoint.term)
+    histories = Histories(checkpoint)
     logs.firstID = histories.current
     deletions = DeletionTable(checkpoint.deletions)
     groups = GroupTable(checkpoint.groups)
@@ -46,6 +46,7 @@ extension ReplicatedState {
     checkpoint.lastLog = logs.lastID
     checkpoint.isPacked = isPacked
     checkpoint.histories = histories.states
+    checkpoint.firstLeaderEpoch = UInt32(histories.firstLeaderEpoch)
     checkpoint.deletions = deletions.saved
     checkpoint.groups = groups.states
     checkpoint.kafkaGroups = kafkaGroups.states

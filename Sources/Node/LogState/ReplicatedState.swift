@@ -109,6 +109,7 @@ package struct ReplicatedState: Sendable {
     case .level:
       if let entry = try? LevelEntry(serialized: entry.body) {
         featureLevel = max(featureLevel, entry.level)
+        if featureLevel >= FeatureLevel.groups { histories.beginLeaderEpochs(at: header.logTime) }
       }
     case .cursors:
       if let entry = try? CursorsEntry(serialized: entry.body) {

@@ -847,10 +847,14 @@ struct  Raft__V1__Checkpoint
    * that of the last Cursors entry that has one
    */
   uint64_t idle_time;
+  /*
+   * for Kafka's clients, before the first history that has one; from feature level 6 on
+   */
+  uint32_t first_leader_epoch;
 };
 #define RAFT__V1__CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__checkpoint__descriptor) \
-    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0 }
+    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0 }
 
 
 /*
@@ -872,10 +876,14 @@ struct  Raft__V1__History
    */
   size_t n_ends;
   uint64_t *ends;
+  /*
+   * for Kafka's clients; 0 if it began below feature level 6
+   */
+  uint32_t leader_epoch;
 };
 #define RAFT__V1__HISTORY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__history__descriptor) \
-    , 0, 0, 0,NULL }
+    , 0, 0, 0,NULL, 0 }
 
 
 /*

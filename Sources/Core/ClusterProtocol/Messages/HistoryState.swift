@@ -7,6 +7,8 @@ package struct HistoryState: ProtobufMessage {
   package var index: UInt64 = 0
   /// Id and end offset of each log that had records before that entry.
   package var ends: [UInt64] = []
+  /// For Kafka's clients; 0 if the history began below their feature level.
+  package var leaderEpoch: UInt32 = 0
 
   package init() {}
 
@@ -15,6 +17,7 @@ package struct HistoryState: ProtobufMessage {
     FieldDescription(1, "id", .uint64),
     FieldDescription(2, "index", .uint64),
     FieldDescription(3, "ends", .uint64, repeated: true),
+    FieldDescription(4, "leader_epoch", .uint32),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -25,6 +28,7 @@ package struct HistoryState: ProtobufMessage {
       case .varint(3): ends.append(try reader.varint())
       case .length(3):
         try reader.packed { number throws(ProtobufError) in ends.append(try number.varint()) }
+      case .varint(4): leaderEpoch = try reader.uint32()
       default: try reader.skip(tag)
       }
     }
@@ -34,5 +38,6 @@ package struct HistoryState: ProtobufMessage {
     writer.varint(1, id)
     writer.varint(2, index)
     writer.packed(3, ends) { $0.rawVarint($1) }
+    writer.varint(4, leaderEpoch)
   }
 }

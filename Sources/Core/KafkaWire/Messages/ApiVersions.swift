@@ -8,9 +8,9 @@ package struct KafkaApiVersionsRequest: KafkaRequest {
   package var clientSoftwareVersion: String
 
   package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-    clientSoftwareName = try version >= 3 ? reader.compactString() : ""
-    clientSoftwareVersion = try version >= 3 ? reader.compactString() : ""
-    if version >= 3 { try reader.skipTaggedFields() }
+    clientSoftwareName = try version >= 3 ? reader.string() : ""
+    clientSoftwareVersion = try version >= 3 ? reader.string() : ""
+    try reader.skipTaggedFields()
   }
 }
 
@@ -30,9 +30,11 @@ package struct KafkaApiVersionsResponse: KafkaResponse {
       writer.int16(apiKey)
       writer.int16(minVersion)
       writer.int16(maxVersion)
-      if version >= 3 { writer.noTaggedFields() }
+      writer.noTaggedFields()
     }
   }
+
+  package static let flexibleAPI: APIKey? = .apiVersions
 
   package var errorCode: KafkaErrorCode
   package var apiKeys: [VersionRange]
@@ -48,12 +50,8 @@ package struct KafkaApiVersionsResponse: KafkaResponse {
 
   package func encode(to writer: inout KafkaWriter, version: Int16) {
     writer.int16(errorCode.rawValue)
-    if version >= 3 {
-      writer.compactArray(apiKeys, version: version)
-    } else {
-      writer.array(apiKeys, version: version)
-    }
+    writer.array(apiKeys, version: version)
     if version >= 1 { writer.int32(throttleTimeMs) }
-    if version >= 3 { writer.noTaggedFields() }
+    writer.noTaggedFields()
   }
 }

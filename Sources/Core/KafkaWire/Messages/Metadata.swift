@@ -7,6 +7,7 @@ package struct KafkaMetadataRequest: KafkaRequest {
 
     package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
       name = try reader.string()
+      try reader.skipTaggedFields()
     }
   }
 
@@ -22,6 +23,7 @@ package struct KafkaMetadataRequest: KafkaRequest {
     allowAutoTopicCreation = try version >= 4 ? reader.bool() : true
     includeClusterAuthorizedOperations = try version >= 8 ? reader.bool() : false
     includeTopicAuthorizedOperations = try version >= 8 ? reader.bool() : false
+    try reader.skipTaggedFields()
     // Version 0 has no null list, and asks for all topics with an empty one.
     if version == 0, topics == [] { topics = nil }
   }
@@ -46,6 +48,7 @@ package struct KafkaMetadataResponse: KafkaResponse {
       writer.string(host)
       writer.int32(port)
       if version >= 1 { writer.nullableString(rack) }
+      writer.noTaggedFields()
     }
   }
 
@@ -73,6 +76,7 @@ package struct KafkaMetadataResponse: KafkaResponse {
       if version >= 1 { writer.bool(isInternal) }
       writer.array(partitions, version: version)
       if version >= 8 { writer.int32(topicAuthorizedOperations) }
+      writer.noTaggedFields()
     }
   }
 
@@ -107,8 +111,11 @@ package struct KafkaMetadataResponse: KafkaResponse {
       writer.array(replicaNodes, version: version)
       writer.array(isrNodes, version: version)
       if version >= 5 { writer.array(offlineReplicas, version: version) }
+      writer.noTaggedFields()
     }
   }
+
+  package static let flexibleAPI: APIKey? = .metadata
 
   package var throttleTimeMs: Int32
   package var brokers: [Broker]
@@ -136,5 +143,6 @@ package struct KafkaMetadataResponse: KafkaResponse {
     if version >= 1 { writer.int32(controllerId) }
     writer.array(topics, version: version)
     if version >= 8 { writer.int32(clusterAuthorizedOperations) }
+    writer.noTaggedFields()
   }
 }

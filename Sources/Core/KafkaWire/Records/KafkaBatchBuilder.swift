@@ -58,7 +58,9 @@ package struct KafkaBatchBuilder: Sendable {
   }
 
   /// Returns the batch and empties the builder. `checksum` computes CRC32C.
-  package mutating func finish(checksum: (UnsafeRawBufferPointer) -> UInt32) -> [UInt8] {
+  package mutating func finish(
+    leaderEpoch: Int32 = -1, checksum: (UnsafeRawBufferPointer) -> UInt32
+  ) -> [UInt8] {
     guard recordCount > 0 else { return [] }
     var batch = exchange(&storage, with: [])
     batch.removeLast(batch.count - byteCount)
@@ -76,7 +78,7 @@ package struct KafkaBatchBuilder: Sendable {
       writer = RecordFieldWriter(buffer, at: 0)
       writer.fixed(baseOffset)
       writer.fixed(Int32(byteCount - KafkaBatch.lengthStart))
-      writer.fixed(Int32(-1))  // No leader epoch.
+      writer.fixed(leaderEpoch)
       writer.fixed(KafkaBatch.magic)
       writer.fixed(checksum(UnsafeRawBufferPointer(rebasing: buffer[KafkaBatch.checksumStart...])))
     }

@@ -39,11 +39,12 @@ struct BrokerList: Sendable {
     }
   }
 
-  func topic(_ name: String, partitions: Int32) -> KafkaMetadataResponse.Topic {
-    let partitions = (0..<partitions).map {
+  /// - Parameter leaderEpochs: one for each partition.
+  func topic(_ name: String, leaderEpochs: [Int32]) -> KafkaMetadataResponse.Topic {
+    let partitions = leaderEpochs.enumerated().map {
       KafkaMetadataResponse.Partition(
-        errorCode: leader == nil ? .leaderNotAvailable : .none, partitionIndex: $0,
-        leaderId: leader?.nodeId ?? -1, replicaNodes: replicas, isrNodes: online,
+        errorCode: leader == nil ? .leaderNotAvailable : .none, partitionIndex: Int32($0),
+        leaderId: leader?.nodeId ?? -1, leaderEpoch: $1, replicaNodes: replicas, isrNodes: online,
         offlineReplicas: offline)
     }
     return .init(name: name, partitions: partitions)

@@ -50,13 +50,16 @@ struct MetadataQuery: Sendable {
     var response = KafkaMetadataResponse(
       brokers: brokers.brokers, clusterId: core.about.clusterID,
       controllerId: brokers.leader?.nodeId ?? -1)
+    func topic(_ name: String, partitions: Int32) -> KafkaMetadataResponse.Topic {
+      brokers.topic(name, leaderEpochs: core.leaderEpochs(of: name, partitions: partitions))
+    }
     guard request.topics != nil else {
-      response.topics = core.topics(where: isListed).map(brokers.topic)
+      response.topics = core.topics(where: isListed).map(topic)
       return response
     }
     response.topics = names.map { name in
       switch find(name) {
-      case .found(let partitions): brokers.topic(name, partitions: partitions)
+      case .found(let partitions): topic(name, partitions: partitions)
       case .invalid: .init(errorCode: .invalidTopicException, name: name)
       case .denied: .init(errorCode: .topicAuthorizationFailed, name: name)
       case .creatable: .init(errorCode: refusals[name] ?? .leaderNotAvailable, name: name)

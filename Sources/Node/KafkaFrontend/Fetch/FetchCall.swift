@@ -2,6 +2,7 @@ import CommitLog
 import KafkaWire
 import LogAPI
 import LogOperations
+import LogState
 import NIOCore
 
 /// One Fetch request. It converts records as they are read, and responds when it has enough or has waited long enough.
@@ -10,6 +11,8 @@ final class FetchCall {
   private struct Output {
     let topic: Int
     let partition: Int
+    /// The current one, as far as the client knows.
+    let leaderEpoch: Int32
     var batch = KafkaBatchBuilder()
     var reservedBytes = 0
   }
@@ -55,7 +58,10 @@ final class FetchCall {
           .init(
             name, from: UInt64(bitPattern: partition.fetchOffset),
             maxBytes: Int(partition.partitionMaxBytes) - KafkaBatch.headerBytes))
-        outputs.append(Output(topic: response.responses.count, partition: answers.count))
+        outputs.append(
+          Output(
+            topic: response.responses.count, partition: answers.count,
+            leaderEpoch: partition.currentLeaderEpoch))
         answers.append(.init(partitionIndex: partition.partition))
       }
       response.responses.append(.init(topic: topic.topic, partitions: answers))
@@ -154,16 +160,20 @@ final class FetchCall {
         checked = (topic, Self.refusal(of: response.responses[topic].topic, call) ?? failure)
       }
       var answer = response.responses[topic].partitions[partition]
-      if let refusal = checked.refusal {
+      let epoch: Int32? = read.log?.leaderEpochs.current
+      let refusal: KafkaErrorCode? =
+        checked.refusal
+        ?? epoch.flatMap { .init(leaderEpoch: outputs[place].leaderEpoch, current: $0) }
+      if let refusal {
         answer.errorCode = refusal
-      } else if let offsets = read.log?.offsets {
+      } else if let offsets = read.log?.offsets, let epoch {
         answer.logStartOffset = Int64(offsets.lowerBound)
         answer.highWatermark = Int64(offsets.upperBound)
         answer.lastStableOffset = answer.highWatermark
-        answer.records = outputs[place].batch.finish { CRC32C.checksum($0) }
+        answer.records = outputs[place].batch.finish(leaderEpoch: epoch) { CRC32C.checksum($0) }
       }
       // The records before a failure are sent first. The next request meets it again.
-      if checked.refusal == nil, answer.records.isEmpty, let error = read.failure {
+      if refusal == nil, answer.records.isEmpty, let error = read.failure {
         answer.errorCode = KafkaErrorCode(error)
       }
       response.responses[topic].partitions[partition] = answer

@@ -10,6 +10,7 @@ final class FetchHandlers {
   func add(to routes: inout KafkaRoutes) {
     routes.add(fetch)
     routes.add(listOffsets)
+    routes.add(offsetForLeaderEpoch)
   }
 
   private func fetch(_ request: KafkaFetchRequest, _ call: KafkaCall<KafkaFetchResponse>) {
@@ -26,6 +27,14 @@ final class FetchHandlers {
   ) {
     guard admit(request.topics.map(\.partitions.count), call) else { return }
     ListOffsetsCall(request, call).begin()
+  }
+
+  private func offsetForLeaderEpoch(
+    _ request: KafkaOffsetForLeaderEpochRequest,
+    _ call: KafkaCall<KafkaOffsetForLeaderEpochResponse>
+  ) {
+    guard admit(request.topics.map(\.partitions.count), call) else { return }
+    EpochEndCall(request, call).begin()
   }
 
   /// - Parameter counts: of the partitions of each topic.

@@ -1,6 +1,7 @@
 import KafkaWire
 import LogAPI
 import LogOperations
+import LogState
 
 /// One ListOffsets request. Its answers are linearizable: a stale end would make a consumer repeat records.
 final class ListOffsetsCall {
@@ -20,10 +21,7 @@ final class ListOffsetsCall {
   }
 
   func begin() {
-    guard call.loop.isLeading else { return look(unless: .notLeaderOrFollower) }
-    call.loop.service.catchUp { refusal in
-      self.call.runFairly { self.look(unless: refusal.map { KafkaErrorCode($0) }) }
-    }
+    call.confirmLeadership(then: look)
   }
 
   private func look(unless failure: KafkaErrorCode?) {
@@ -38,6 +36,13 @@ final class ListOffsetsCall {
           let log = call.loop.core.log(topic: topic.name, partition: partition.partitionIndex)
         else {
           answer.errorCode = refusal ?? .unknownTopicOrPartition
+          continue
+        }
+        answer.leaderEpoch = log.leaderEpochs.current
+        if let stale = KafkaErrorCode(
+          leaderEpoch: partition.currentLeaderEpoch, current: answer.leaderEpoch)
+        {
+          answer.errorCode = stale
           continue
         }
         switch partition.timestamp {

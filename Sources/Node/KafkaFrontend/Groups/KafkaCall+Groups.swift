@@ -29,6 +29,12 @@ extension KafkaCall {
     unknown: KafkaErrorCode = .notCoordinator, or failure: @escaping (KafkaErrorCode) -> Response,
     then response: @escaping (KafkaGroupOutcome) -> Response
   ) {
+    guard
+      connectionState(LostMembership.self, LostMembership.init).admits(
+        action, in: name, as: claim, epoch: loop.leaderEpoch)
+    else {
+      return respond(failure(.unknownMemberId))
+    }
     run {
       [groups = loop.core.kafkaGroups, requester] () -> Result<KafkaGroupOutcome, OperationError> in
       do throws(OperationError) {
@@ -77,7 +83,7 @@ extension KafkaErrorCode {
       case .notEmpty: .nonEmptyGroup
       case .tooMany: .groupMaxSizeReached
       case .noSuchLog: .unknownTopicOrPartition
-      case .beyondEnd: .offsetOutOfRange
+      case .beyondEnd, .abandonedOffset: .offsetOutOfRange
       case .interrupted: .coordinatorNotAvailable
       }
   }

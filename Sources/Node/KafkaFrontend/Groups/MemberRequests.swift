@@ -128,7 +128,8 @@ enum MemberRequests {
     var member = KafkaMemberState()
     member.client = String(
       decoding: call.clientId.utf8.prefix(MemberText.maxNameBytes), as: UTF8.self)
-    member.id = MemberText.newID(for: request.groupInstanceId ?? member.client)
+    member.id = MemberText.newID(
+      for: request.groupInstanceId ?? member.client, epoch: call.loop.leaderEpoch)
     member.host = call.clientHost
     member.sessionMs = UInt32(request.sessionTimeoutMs)
     // Version 0 has no rebalance timeout.

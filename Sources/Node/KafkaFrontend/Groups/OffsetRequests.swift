@@ -44,7 +44,9 @@ enum OffsetRequests {
         guard let log = results.add(topic.name, partition.partitionIndex, refusal) else { continue }
         // Clients read a negative offset as none.
         offsets.append(
-          KafkaOffset(log, next: UInt64(exactly: partition.committedOffset), metadata: metadata))
+          KafkaOffset(
+            log, next: UInt64(exactly: partition.committedOffset), metadata: metadata,
+            leaderEpoch: partition.committedLeaderEpoch))
       }
     }
     guard !offsets.isEmpty else { return call.respond(response([])) }
@@ -152,7 +154,7 @@ enum OffsetRequests {
     var byTopic: [String: [KafkaOffsetFetchResponse.Partition]] = [:]
     for (log, cursor) in view.offsets(of: group) {
       let (topic, partition) = LogName.split(log.name)
-      byTopic[topic, default: []].append(.init(partition, cursor))
+      byTopic[topic, default: []].append(.init(partition, (log, cursor)))
     }
     return byTopic.sorted { $0.key < $1.key }.map { name, partitions in
       .init(name: name, partitions: partitions.sorted { $0.partitionIndex < $1.partitionIndex })
@@ -210,9 +212,12 @@ extension KafkaOffsetFetchResponse.Topic {
 }
 
 extension KafkaOffsetFetchResponse.Partition {
-  fileprivate init(_ index: Int32, _ cursor: CursorState?) {
+  /// A stored offset holds in the current epoch, whenever it was committed.
+  fileprivate init(_ index: Int32, _ found: (log: LogHandle, cursor: CursorState)?) {
     self.init(
-      partitionIndex: index, committedOffset: cursor.map { Int64(clamping: $0.nextOffset) } ?? -1,
-      metadata: cursor?.metadata ?? "")
+      partitionIndex: index,
+      committedOffset: found.map { Int64(clamping: $0.cursor.nextOffset) } ?? -1,
+      committedLeaderEpoch: found?.log.leaderEpochs.current ?? -1,
+      metadata: found?.cursor.metadata ?? "")
   }
 }

@@ -72,9 +72,11 @@ package struct KafkaOffset: Sendable {
   /// Nil removes the offset.
   package var next: UInt64?
   package var metadata: String
+  /// The one in which the client has reached `next`; -1 if it does not say.
+  package var leaderEpoch: Int32
 
-  package init(_ log: String, next: UInt64?, metadata: String = "") {
-    (self.log, self.next, self.metadata) = (log, next, metadata)
+  package init(_ log: String, next: UInt64?, metadata: String = "", leaderEpoch: Int32 = -1) {
+    (self.log, self.next, self.metadata, self.leaderEpoch) = (log, next, metadata, leaderEpoch)
   }
 }
 
@@ -114,6 +116,8 @@ package enum KafkaGroupRefusal: Error, Equatable, Sendable {
   case tooMany
   case noSuchLog
   case beyondEnd
+  /// The offset follows records that were given up.
+  case abandonedOffset
   /// The request has to be repeated.
   case interrupted
 }

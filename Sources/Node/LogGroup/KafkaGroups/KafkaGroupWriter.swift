@@ -121,6 +121,9 @@ struct KafkaGroupWriter {
     let old = cursors[cursor.name, of: cursor.log]
     if let next = offset.next {
       guard next <= log?.offsets.upperBound ?? state.tail.nextOffset else { return .beyondEnd }
+      guard !state.histories.leaderEpochs(of: log).isAbandoned(next, of: offset.leaderEpoch) else {
+        return .abandonedOffset
+      }
       // Idle consumers commit the same offsets every few seconds.
       if let old, old.nextOffset == next, old.metadata.utf8.elementsEqual(offset.metadata.utf8) {
         return nil

@@ -16,9 +16,11 @@ package struct KafkaGroupView: Sendable {
   let cursors: CursorTable
   let core: LogServiceCore
 
-  package func offset(of group: String, topic: String, partition: Int32) -> CursorState? {
-    core.log(topic: topic, partition: partition).flatMap {
-      cursors[KafkaGroupName.cursorPrefix + group, of: $0.id]
+  package func offset(of group: String, topic: String, partition: Int32) -> (
+    log: LogHandle, cursor: CursorState
+  )? {
+    core.log(topic: topic, partition: partition).flatMap { log in
+      cursors[KafkaGroupName.cursorPrefix + group, of: log.id].map { (log, $0) }
     }
   }
 

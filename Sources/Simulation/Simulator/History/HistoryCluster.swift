@@ -75,6 +75,8 @@ final class HistoryCluster {
   /// Ends all servers, and starts one on each of these disks.
   func replaceServers(by disks: [SimulatedDisk]) throws {
     nodes = []
+    // Leader epochs count seconds. No operator is faster.
+    time.set(now + 2 * Plan.second)
     for disk in disks { try start(disk) }
     _ = try leader()
   }
