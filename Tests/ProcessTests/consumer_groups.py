@@ -98,7 +98,7 @@ def join_new_history(member, client):
 
 @check
 def members_at_followers_share_a_log_through_failover_and_recovery(workspace):
-    cluster = clusters.Cluster(workspace, flags=FLAGS).start()
+    cluster = clusters.Cluster(workspace, flags=FLAGS).start().await_followers()
     leader = cluster.leader(60)
     one, two = [Client(node) for node in cluster.nodes if node is not leader]
     one.create("orders")

@@ -37,7 +37,7 @@ def cut_off(node):
 
 @check
 def backups_and_cursors_pass_over_a_server_that_is_cut_off(workspace):
-    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start().await_followers()
     leader = cluster.leader(60)
     old = next(node for node in cluster.nodes if node is not leader)
     client = Client(leader)
@@ -155,7 +155,7 @@ def a_server_without_a_leader_does_not_deny_a_log_that_it_has_missed(workspace):
 
 @check
 def a_server_that_lags_does_not_take_a_position_for_one_in_an_older_log(workspace):
-    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start().await_followers()
     leader = cluster.leader(60)
     node, client = next(node for node in cluster.nodes if node is not leader), Client(leader)
     for name in "jobs", "kept", "gone":

@@ -227,7 +227,7 @@ def damaged_and_missing_packs_are_fetched_again(workspace):
     header = path.read_bytes()[8:56] + struct.pack("<QQ", 0, 128) + bytes(56)
     path.write_bytes(b"DLPK" + struct.pack("<I", crc32c(header)) + header)
     robbed.start()
-    cluster.leader(60)
+    cluster.await_followers()
     cluster.client("cluster", "verify", "--log", "quiet", code=10, says=f'{robbed.id} lacks records of the log "quiet"')
     # Of "single" it has no record left that could be compared.
     cluster.client("log", "delete", "quiet", "--yes")

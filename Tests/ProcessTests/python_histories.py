@@ -31,7 +31,7 @@ def single(workspace):
 
 @check
 def a_deleted_log_is_not_read_at_a_follower_that_is_cut_off(workspace):
-    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start().await_followers()
     leader = cluster.leader(60)
     old, stock = next(node for node in cluster.nodes if node is not leader), Client(leader)
     stock.create("jobs")

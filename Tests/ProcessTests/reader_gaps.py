@@ -72,7 +72,7 @@ def a_reader_of_an_empty_log_gets_its_start_at_once(workspace):
 
 @check
 def a_follower_that_is_cut_off_does_not_serve_a_deleted_log(workspace):
-    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start().await_followers()
     leader = cluster.leader(60)
     node, client = next(node for node in cluster.nodes if node is not leader), Client(leader)
     client.create("jobs")

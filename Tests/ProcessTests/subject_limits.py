@@ -29,7 +29,7 @@ def commit(client, log, name):
 
 
 def follower_of(cluster):
-    leader = cluster.leader(60)
+    leader = cluster.await_followers().leader(60)
     node = next(node for node in cluster.nodes if node is not leader)
     return node, Client(node, "nobody"), Client(node)
 

@@ -312,6 +312,7 @@ def streams_are_written_only_when_all_servers_know_them(old, new):
             node.flags += ["--listen-http", "127.0.0.1:0"]
             node.start()
             cluster.client("cluster", "health", "--wait", "--timeout", "20s")
+            cluster.await_followers()
             checks.equal(Stream(first).put(501).reason(), "FEATURE_LEVEL")
             Stream(first, name="default").get()
         cluster.client("cluster", "upgrade", "--yes")

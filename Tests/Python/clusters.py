@@ -193,8 +193,10 @@ class Cluster:
 
     def await_followers(self):
         """Waits until all running servers know the leader. `cluster health` does not: it tolerates a few seconds of silence."""
-        leader = self.leader()
-        checks.within(30, lambda: all(servers_of(node).leader_id == leader.id for node in self.up()), "all servers know the leader")
+        def agree():
+            names = {servers_of(node).leader_id for node in self.up()}
+            return len(names) == 1 and names <= {node.id for node in self.up()}
+        checks.within(60, agree, "all servers know the leader")
         return self
 
     def print_logs(self):

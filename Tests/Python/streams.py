@@ -28,7 +28,7 @@ def cluster(workspace, *flags, elections=True):
     made = clusters.Cluster(workspace, flags=[*clusters.CALM, *flags])
     for node, port in zip(made.nodes, clusters.free_ports(3)):
         node.flags += ["--listen-http", f"127.0.0.1:{port}"]
-    (made.start() if elections else made.start_without_timeouts()).leader()
+    (made.start() if elections else made.start_without_timeouts()).await_followers()
     return made
 
 
