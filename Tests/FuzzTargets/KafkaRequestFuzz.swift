@@ -16,9 +16,14 @@ package enum KafkaRequestFuzz {
   ]
 
   /// Zeros are a valid body: all strings and arrays are empty.
-  static let seeds: [[UInt8]] = APIKey.allCases.map {
-    [0, UInt8($0.rawValue)] + [UInt8](repeating: 0, count: 48)
-  }
+  static let seeds: [[UInt8]] =
+    APIKey.allCases.map { [0, UInt8($0.rawValue)] + [UInt8](repeating: 0, count: 48) } + [
+      flexibleSeed
+    ]
+
+  /// Metadata 9 for the topic "t", which has a tagged field.
+  private static let flexibleSeed: [UInt8] =
+    [0, 3, 0, 9, 0, 0, 0, 7, 0, 0, 0] + [2, 2, 0x74, 1, 5, 1, 0xff, 0, 0, 0, 0]
 
   /// Nil for an unsupported request or version.
   package static func decode(_ reader: inout KafkaReader) throws(KafkaWireError) -> (

@@ -10,6 +10,7 @@ import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "ProcessTests"))
 
 import checks
 import clusters
@@ -18,6 +19,7 @@ import rawkafka
 import servers
 import web
 from checks import equal, within
+from kafka_restore import KEPT, LOST, NEW, backed_up, restore
 from kafkaclients import values
 from programs import HERE, run
 
@@ -56,6 +58,26 @@ def the_client_produces_resumes_and_manages(cluster, jars):
         run(*java(jars), HERE / "JavaClient.java", properties(cluster, connection(cluster, token)), topic)
         equal(sorted(values(cluster, topic, 3)), expected)
         cluster.await_topic(f"{topic}-gone", 0)
+
+
+@check
+def the_consumer_goes_back_to_the_end_of_a_backup(_, jars):
+    with servers.Workspace() as folder:
+        cluster, output = backed_up(folder), folder.path / "output"
+        command = [*java(jars), HERE / "JavaReader.java", properties(cluster, connection(cluster)), "orders"]
+
+        def expect(sent):
+            def read():
+                return [line[6:] for line in output.read_bytes().splitlines() if line.startswith(b"value ")]
+            within(30, lambda: sent[-1] in read(), "the consumer reads the last record")
+            equal(read(), sent)
+        with output.open("wb") as file, subprocess.Popen(command, stdout=file) as process:
+            try:
+                expect(KEPT + LOST)
+                restore(cluster)
+                expect(KEPT + LOST + NEW)
+            finally:
+                process.kill()
 
 
 @contextlib.contextmanager

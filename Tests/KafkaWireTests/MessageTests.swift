@@ -42,7 +42,9 @@ import Testing
 
   @Test func `responses have the bytes of another implementation`() throws {
     for vector in try Vector.all("response") {
-      let frame = responseSamples[vector.name]?.frame(correlationId: 7, version: vector.version)
+      let api = try #require(APIKey.allCases.first { $0.name == vector.name })
+      let frame = responseSamples[vector.name]?.frame(
+        api, correlationId: 7, version: vector.version)
       let header = int32(7) + (vector.label == "Metadata 9" ? [0] : [])
       let expected = int32(header.count + vector.bytes.count) + header + vector.bytes
       #expect(frame == [expected], vector.label)
@@ -98,7 +100,7 @@ import Testing
       .init(partitionIndex: 0, records: records), .init(partitionIndex: 1),
     ]
     let chunks = KafkaFetchResponse(responses: [.init(topic: "t", partitions: partitions)]).frame(
-      correlationId: 1, version: 11)
+      .fetch, correlationId: 1, version: 11)
     #expect(chunks.count == 3)
     #expect(chunks[0].starts(with: int32(chunks.joined().count - 4)))
     #expect(Array(chunks[0].suffix(4)) == int32(5000))

@@ -109,8 +109,8 @@ def taken(consumer, count):
 @contextlib.contextmanager
 def assigned(cluster):
     """A consumer of librdkafka and one of kafka-python, without groups. If they had to reset, they would go to the end."""
-    settings = cluster.librdkafka(group_id="unused", enable_auto_commit=False, reconnect_backoff_max_ms=200, log_level=0)
-    with (contextlib.closing(confluent.Consumer(settings)) as first,
+    settings = cluster.librdkafka(group_id="unused", enable_auto_commit=False, reconnect_backoff_max_ms=200)
+    with (contextlib.closing(confluent.Consumer(settings, log_level=0)) as first,
           contextlib.closing(kafka.KafkaConsumer(**cluster.python(reconnect_backoff_max_ms=200))) as second):
         first.assign([confluent.TopicPartition("orders", 0, 0)])
         second.assign([kafka.TopicPartition("orders", 0)])
@@ -151,7 +151,7 @@ def a_consumer_from_an_abandoned_history_is_refused(workspace):
     with cluster.raw() as connection:
         true(epoch(connection) > abandoned, "the epoch rises")
         equal([end_of(connection, abandoned), end_of(connection, abandoned), commit(connection, 5, abandoned)], ["OFFSET_OUT_OF_RANGE"] * 3)
-    equal(cluster.nodes[0].log().count("a history that was given up"), 1, "warnings")
+    equal(cluster.nodes[0].log().count("leader epoch is unknown"), 1, "warnings")
 
 
 @check
@@ -170,6 +170,18 @@ def consumers_without_a_group_go_back_to_the_end_of_the_backup(workspace):
 
 
 @check
+def a_consumer_that_may_not_reset_reports_the_truncation(workspace):
+    cluster = backed_up(workspace)
+    settings = cluster.librdkafka(group_id="unused", enable_auto_commit=False, auto_offset_reset="error", reconnect_backoff_max_ms=200)
+    with contextlib.closing(confluent.Consumer(settings, log_level=0)) as consumer:
+        consumer.assign([confluent.TopicPartition("orders", 0, 0)])
+        equal(taken(consumer, 7), KEPT + LOST)
+        restore(cluster)
+        (message,) = within(15, lambda: consumer.consume(1, 0.1), "the consumer reports something")
+        true("truncation" in str(message.error()), f"it reports {message.error()}")
+
+
+@check
 def consumers_read_a_topic_that_was_created_again_from_its_start(workspace):
     cluster = backed_up(workspace)
     with assigned(cluster) as expect:
@@ -184,7 +196,7 @@ def consumers_read_a_topic_that_was_created_again_from_its_start(workspace):
 @check
 def a_member_of_librdkafka_skips_nothing(workspace):
     cluster = backed_up(workspace)
-    with member(cluster, "orders", "g", log_level=0, reconnect_backoff_max_ms=200, heartbeat_interval_ms=200) as consumer:
+    with member(cluster, "orders", "g", reconnect_backoff_max_ms=200, heartbeat_interval_ms=200) as consumer:
         equal(taken(consumer, 7), KEPT + LOST)
         restore(cluster)
         found = set()

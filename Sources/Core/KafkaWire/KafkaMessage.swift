@@ -15,20 +15,15 @@ package protocol KafkaRequest: KafkaDecodable {
 }
 
 /// The body of a response.
-package protocol KafkaResponse: KafkaEncodable {
-  /// The request's key, if some of its advertised versions have the flexible encoding.
-  static var flexibleAPI: APIKey? { get }
-}
+package protocol KafkaResponse: KafkaEncodable {}
 
 extension KafkaResponse {
-  package static var flexibleAPI: APIKey? { nil }
-
   /// The size, header and body, as chunks to send in order.
-  package func frame(correlationId: Int32, version: Int16) -> [[UInt8]] {
-    var writer = KafkaWriter(isFlexible: Self.flexibleAPI?.isFlexible(version) ?? false)
+  package func frame(_ api: APIKey, correlationId: Int32, version: Int16) -> [[UInt8]] {
+    var writer = KafkaWriter(isFlexible: api.isFlexible(version))
     writer.int32(correlationId)
     // A client reads the header of ApiVersions before it knows which versions the server has.
-    if Self.flexibleAPI != .apiVersions { writer.noTaggedFields() }
+    if api != .apiVersions { writer.noTaggedFields() }
     encode(to: &writer, version: version)
     return writer.finish()
   }

@@ -7,7 +7,7 @@ package struct KafkaReader: Sendable {
 
   /// The array elements announced so far.
   package private(set) var elementCount = 0
-  /// Whether strings and arrays are compact, and structures end with tagged fields.
+  /// Whether lengths are compact, and structures end with tagged fields.
   var isFlexible: Bool = false
   private let frame: ArraySlice<UInt8>
   private var position: Int
@@ -36,25 +36,25 @@ package struct KafkaReader: Sendable {
 
   /// A copy, so that keeping it does not keep the request.
   package mutating func bytes() throws(KafkaWireError) -> [UInt8] {
-    Array(try take(Int(int32())))
+    Array(try take(length()))
   }
 
   /// Shares the storage of the request.
   package mutating func nullableSlice() throws(KafkaWireError) -> ArraySlice<UInt8>? {
-    let length = Int(try int32())
-    return length == -1 ? nil : try take(length)
+    let count = try length()
+    return count == -1 ? nil : try take(count)
   }
 
   package mutating func array<Element: KafkaDecodable>(version: Int16) throws(KafkaWireError)
     -> [Element]
   {
-    try elements(arrayCount(), version: version)
+    try elements(length(), version: version)
   }
 
   package mutating func nullableArray<Element: KafkaDecodable>(version: Int16)
     throws(KafkaWireError) -> [Element]?
   {
-    let count = try arrayCount()
+    let count = try length()
     return count == -1 ? nil : try elements(count, version: version)
   }
 
@@ -78,7 +78,8 @@ package struct KafkaReader: Sendable {
     try isFlexible ? unsignedVarint() - 1 : Int(int16())
   }
 
-  private mutating func arrayCount() throws(KafkaWireError) -> Int {
+  /// Of bytes or an array.
+  private mutating func length() throws(KafkaWireError) -> Int {
     try isFlexible ? unsignedVarint() - 1 : Int(int32())
   }
 

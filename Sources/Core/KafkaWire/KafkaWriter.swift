@@ -4,7 +4,7 @@ package struct KafkaWriter: Sendable {
   private static let minSharedBytes = 4096
   private static let prefixBytes = 4
 
-  /// Whether strings and arrays are compact, and structures end with tagged fields.
+  /// Whether lengths are compact, and structures end with tagged fields.
   private let isFlexible: Bool
   private var chunks: [[UInt8]] = []
   private var current: [UInt8] = []
@@ -36,7 +36,7 @@ package struct KafkaWriter: Sendable {
   }
 
   package mutating func bytes(_ value: [UInt8]) {
-    int32(Int32(value.count))
+    length(value.count)
     if value.count < Self.minSharedBytes {
       current += value
     } else {
@@ -46,7 +46,7 @@ package struct KafkaWriter: Sendable {
   }
 
   package mutating func array(_ elements: [some KafkaEncodable], version: Int16) {
-    if isFlexible { compactLength(elements.count) } else { int32(Int32(elements.count)) }
+    length(elements.count)
     for element in elements { element.encode(to: &self, version: version) }
   }
 
@@ -59,6 +59,11 @@ package struct KafkaWriter: Sendable {
   }
 
   mutating func noTaggedFields() { if isFlexible { current.append(0) } }
+
+  /// Of bytes or an array.
+  private mutating func length(_ length: Int) {
+    if isFlexible { compactLength(length) } else { int32(Int32(length)) }
+  }
 
   private mutating func stringLength(_ length: Int) {
     if isFlexible { compactLength(length) } else { int16(Int16(length)) }

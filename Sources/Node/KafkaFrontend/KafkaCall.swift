@@ -11,19 +11,21 @@ import RPC
 final class KafkaCall<Response: KafkaResponse>: AnyKafkaCall {
   /// Ends the call. The response is sent after those to earlier requests. Does nothing if the call is over.
   func respond(_ response: Response) {
-    if !isOver { finish(response.frame(correlationId: header.correlationId, version: version)) }
+    if !isOver {
+      finish(response.frame(api, correlationId: header.correlationId, version: version))
+    }
   }
 
   /// Computes and encodes the response in a task.
   func respond(after work: @escaping @Sendable () async -> Response) {
-    let (id, version) = (header.correlationId, version)
-    run({ await work().frame(correlationId: id, version: version) }, then: finish)
+    let (api, id, version) = (api, header.correlationId, version)
+    run({ await work().frame(api, correlationId: id, version: version) }, then: finish)
   }
 
   /// Computes and encodes a large response on another thread.
   func respond(inBackground work: @escaping @Sendable () -> Response) {
-    let (id, version) = (header.correlationId, version)
-    inBackground({ work().frame(correlationId: id, version: version) }, then: finish)
+    let (api, id, version) = (api, header.correlationId, version)
+    inBackground({ work().frame(api, correlationId: id, version: version) }, then: finish)
   }
 }
 

@@ -34,8 +34,6 @@ package struct KafkaApiVersionsResponse: KafkaResponse {
     }
   }
 
-  package static let flexibleAPI: APIKey? = .apiVersions
-
   package var errorCode: KafkaErrorCode
   package var apiKeys: [VersionRange]
   package var throttleTimeMs: Int32

@@ -115,8 +115,6 @@ package struct KafkaMetadataResponse: KafkaResponse {
     }
   }
 
-  package static let flexibleAPI: APIKey? = .metadata
-
   package var throttleTimeMs: Int32
   package var brokers: [Broker]
   package var clusterId: String?

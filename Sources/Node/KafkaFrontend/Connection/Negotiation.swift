@@ -31,14 +31,14 @@ struct Negotiation {
       // Every client can read version 0, and asks again with a version that it finds there.
       response = KafkaApiVersionsResponse(
         errorCode: isSupported ? .none : .unsupportedVersion, apiKeys: Self.versions
-      ).frame(correlationId: id, version: isSupported ? version : 0)
+      ).frame(.apiVersions, correlationId: id, version: isSupported ? version : 0)
     case (.saslHandshake?, true):
       let request = try KafkaSaslHandshakeRequest(from: &reader, version: version)
       do { try session.begin(request.mechanism, isBare: version == 0) } catch { failure = error }
       response = KafkaSaslHandshakeResponse(
         errorCode: failure?.code ?? KafkaErrorCode.none,
         mechanisms: SASLMechanism.allCases.map(\.rawValue)
-      ).frame(correlationId: id, version: version)
+      ).frame(.saslHandshake, correlationId: id, version: version)
     case (.saslAuthenticate?, true):
       let request = try KafkaSaslAuthenticateRequest(from: &reader, version: version)
       var answer = KafkaSaslAuthenticateResponse()
@@ -47,7 +47,7 @@ struct Negotiation {
         guard let code = error.code else { return }
         (answer.errorCode, answer.errorMessage) = (code, error.message)
       }
-      response = answer.frame(correlationId: id, version: version)
+      response = answer.frame(.saslAuthenticate, correlationId: id, version: version)
     default: return nil
     }
   }

@@ -67,20 +67,21 @@ struct EpochEndCall {
     case .before(let end): answer.endOffset = Int64(max(end, log.offsets.lowerBound))
     case .unknown:
       // Any offset could skip or repeat records. After an error, consumers keep their position and wait.
-      warn(log.name)
+      warn(of: asked.leaderEpoch, in: log.name)
       return Answer(errorCode: .offsetOutOfRange, partition: asked.partition)
     }
     return answer
   }
 
-  private func warn(_ log: String) {
+  private func warn(of epoch: Int32, in log: String) {
     guard !exchange(&call.connectionState(Warning.self, Warning.init).isLogged, with: true) else {
       return
     }
     call.loop.logger.warning(
-      "a Kafka consumer has a position from a history that was given up: restart it",
+      "a Kafka consumer's leader epoch is unknown after a restore",
       metadata: [
-        "log": "\(log)", "subject": "\(call.subject)", "peer": "\(call.clientHost)",
+        "log": "\(log)", "leader_epoch": "\(epoch)", "subject": "\(call.subject)",
+        "peer": "\(call.clientHost)",
         "client_id": "\(PortLog.shortened(call.clientId))",
       ])
   }

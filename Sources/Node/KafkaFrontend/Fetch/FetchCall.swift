@@ -11,8 +11,8 @@ final class FetchCall {
   private struct Output {
     let topic: Int
     let partition: Int
-    /// The current one, as far as the client knows.
-    let leaderEpoch: Int32
+    /// As far as the client knows.
+    let currentLeaderEpoch: Int32
     var batch = KafkaBatchBuilder()
     var reservedBytes = 0
   }
@@ -61,7 +61,7 @@ final class FetchCall {
         outputs.append(
           Output(
             topic: response.responses.count, partition: answers.count,
-            leaderEpoch: partition.currentLeaderEpoch))
+            currentLeaderEpoch: partition.currentLeaderEpoch))
         answers.append(.init(partitionIndex: partition.partition))
       }
       response.responses.append(.init(topic: topic.topic, partitions: answers))
@@ -163,13 +163,14 @@ final class FetchCall {
       let epoch: Int32? = read.log?.leaderEpochs.current
       let refusal: KafkaErrorCode? =
         checked.refusal
-        ?? epoch.flatMap { .init(leaderEpoch: outputs[place].leaderEpoch, current: $0) }
+        ?? epoch.flatMap { .init(leaderEpoch: outputs[place].currentLeaderEpoch, current: $0) }
       if let refusal {
         answer.errorCode = refusal
       } else if let offsets = read.log?.offsets, let epoch {
         answer.logStartOffset = Int64(offsets.lowerBound)
         answer.highWatermark = Int64(offsets.upperBound)
         answer.lastStableOffset = answer.highWatermark
+        // Kafka names the epoch in which a batch was written. The current one says as well which records the consumer has read.
         answer.records = outputs[place].batch.finish(leaderEpoch: epoch) { CRC32C.checksum($0) }
       }
       // The records before a failure are sent first. The next request meets it again.
