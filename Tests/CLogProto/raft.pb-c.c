@@ -4942,12 +4942,12 @@ static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[21
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
-    "first_leader_epoch",
+    "leader_epoch",
     27,
     PROTOBUF_C_LABEL_NONE,
     PROTOBUF_C_TYPE_UINT32,
     0,   /* quantifier_offset */
-    offsetof(Raft__V1__Checkpoint, first_leader_epoch),
+    offsetof(Raft__V1__Checkpoint, leader_epoch),
     NULL,
     NULL,
     0,             /* flags */
@@ -4958,7 +4958,6 @@ static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   10,   /* field[10] = cursors */
   14,   /* field[14] = deletions */
   9,   /* field[9] = feature_level */
-  20,   /* field[20] = first_leader_epoch */
   16,   /* field[16] = groups */
   15,   /* field[15] = histories */
   19,   /* field[19] = idle_time */
@@ -4966,6 +4965,7 @@ static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   13,   /* field[13] = is_packed */
   18,   /* field[18] = kafka_groups */
   12,   /* field[12] = last_log */
+  20,   /* field[20] = leader_epoch */
   3,   /* field[3] = log_time */
   11,   /* field[11] = logs */
   4,   /* field[4] = max_timestamp */

@@ -29,45 +29,51 @@ import Testing
     apply(.noOperation, jump: 123_456, second: second)
   }
 
-  @Test
-  mutating func `an epoch is the time of the upgrade or the restore, and is kept in checkpoints`()
-    throws
-  {
+  @Test mutating func `each term has an epoch, and only a restore gives up records`() throws {
     upgrade(second: Self.day)
-    apply(.noOperation, jump: 1, second: Self.day + 5)
+    apply(.noOperation, second: Self.day + 2)
     #expect(epochs.current == Self.day)
+    apply(.noOperation, jump: 1, second: Self.day + 5)
+    #expect(epochs.current == Self.day + 5 && epochs.firstLost(since: Self.day) == nil)
     restore(second: Self.day + 9)
+    apply(.noOperation, jump: 1, second: Self.day + 12)
     state = try ReplicatedState(serialized: state.serialized())
-    #expect(epochs.current == Self.day + 9)
-    let ends = [-1, 0, 7, Self.day - 1, Self.day, Self.day + 5, Self.day + 9].map(epochs.end)
-    #expect(ends == [.open, .open, .open, .unknown, .before(0), .unknown, .open])
+    #expect(epochs.current == Self.day + 12)
+    let lost = [-1, 0, 7, Self.day, Self.day + 8, Self.day + 9, Self.day + 12].map(epochs.firstLost)
+    #expect(lost == [nil, nil, nil, 0, 0, nil, nil])
+    #expect(!epochs.isAbandoned(0, of: Self.day) && epochs.isAbandoned(1, of: Self.day))
+    #expect(epochs.isAbandoned(0, of: Self.day + 13))
   }
 
-  @Test
-  mutating func `a restore before the upgrade, which a server may not remember, has no epoch`() {
+  @Test mutating func `a restore from before the upgrade ends all earlier epochs`() {
     apply(.noOperation, second: Self.day)
-    restore(second: Self.day + 1)
-    upgrade(second: Self.day + 2)
-    #expect(epochs.current == Self.day + 2 && epochs.end(of: Self.day + 1) == .unknown)
+    restore(second: Self.day + 3)
+    upgrade(second: Self.day + 5)
+    #expect(epochs.current == Self.day + 5 && epochs.firstLost(since: Self.day + 1) == 0)
   }
 
   @Test mutating func `epochs rise within a second, and with a clock that is behind or far ahead`()
   {
     upgrade(second: Self.day)
     restore(second: Self.day)
-    #expect(epochs.current == Self.day + 1)
+    apply(.noOperation, jump: 1, second: 0)
+    #expect(epochs.current == Self.day + 2)
     restore(second: 0)
-    #expect(epochs.current == Self.day + 1 + 123_456)
+    #expect(epochs.current == Self.day + 2 + 123_456)
     restore(second: .max)
     let late = epochs.current
     restore(second: .max)
-    #expect(late > Self.day + 1 + 123_456 && epochs.current > late)
+    #expect(late > Self.day + 2 + 123_456 && epochs.current > late)
   }
 
-  @Test mutating func `the epoch of a forgotten history is unknown`() {
+  @Test mutating func `a consumer from a forgotten history goes back to the start`() {
     upgrade(second: Self.day)
+    let batch = FrameBatch()
+    batch.append(.noOperation, [], behind: state.tail, term: 1, clock: 0)
+    var header = batch.last
+    header.baseOffset = 5
+    state.apply(PendingEntry(header: header))
     for second in 1...Int32(Histories.limit) + 1 { restore(second: Self.day + second) }
-    let ends = (0...3).map { epochs.end(of: Self.day + $0) }
-    #expect(ends == [.unknown, .unknown, .before(0), .before(0)])
+    #expect((0...3).map { epochs.firstLost(since: Self.day + $0) } == [0, 0, 5, 5])
   }
 }

@@ -10,7 +10,6 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
 import aiokafka
 import confluent_kafka as confluent
-import kafka
 
 import checks
 import kafkas
@@ -58,6 +57,7 @@ def await_next_epoch(cluster):
 def restore(cluster, values=NEW):
     """The Kafka port opens when `values` have got the lost offsets."""
     (node,) = cluster.nodes
+    await_next_epoch(cluster)
     node.kill()
     shutil.rmtree(node.data)
     distlogd("restore", cluster.workspace.path / "backup", "--data", node.data)
@@ -91,47 +91,40 @@ def commit(connection, offset, leader_epoch):
         {"partition_index": 0, "committed_offset": offset, "committed_leader_epoch": leader_epoch}]}]).topics[0].partitions[0])
 
 
-def polled(consumer, count):
-    """The next values of a consumer of kafka-python."""
-    found = []
-
-    def has_all():
-        found.extend(record.value for records in consumer.poll(100, count - len(found)).values() for record in records)
-        return len(found) == count
-    within(15, has_all, f"the consumer gets {count} records")
-    return found
-
-
-def taken(consumer, count):
-    return [message.value() for message in take(consumer, count)]
+def expect(consumer, values):
+    equal([message.value() for message in take(consumer, len(values))], values)
 
 
 @contextlib.contextmanager
-def assigned(cluster):
-    """A consumer of librdkafka and one of kafka-python, without groups. If they had to reset, they would go to the end."""
-    settings = cluster.librdkafka(group_id="unused", enable_auto_commit=False, reconnect_backoff_max_ms=200)
-    with (contextlib.closing(confluent.Consumer(settings, log_level=0)) as first,
-          contextlib.closing(kafka.KafkaConsumer(**cluster.python(reconnect_backoff_max_ms=200))) as second):
-        first.assign([confluent.TopicPartition("orders", 0, 0)])
-        second.assign([kafka.TopicPartition("orders", 0)])
-        second.seek_to_beginning()
-        yield lambda values: equal([taken(first, len(values)), polled(second, len(values))], [values] * 2)
+def assigned(cluster, **more):
+    """A consumer without a group. If it had to reset, it would go to the end."""
+    settings = cluster.librdkafka(group_id="unused", enable_auto_commit=False, reconnect_backoff_max_ms=200, **more)
+    with contextlib.closing(confluent.Consumer(settings, log_level=0)) as consumer:
+        consumer.assign([confluent.TopicPartition("orders", 0, 0)])
+        expect(consumer, KEPT + LOST)
+        # Its next fetches are empty.
+        equal(consumer.consume(1, 0.7), [])
+        yield consumer
 
 
 @check
-def a_restore_begins_a_leader_epoch_and_an_election_does_not(workspace):
+def an_election_begins_a_leader_epoch_and_a_restore_ends_its_records(workspace):
     cluster = backed_up(workspace)
     with cluster.raw() as connection:
-        old = epoch(connection)
+        first = epoch(connection)
     cluster.nodes[0].kill()
     with cluster.start().await_brokers().raw() as connection:
-        equal([epoch(connection), end_of(connection, old, old), fetch_error(connection, old)], [old, 7, None])
+        # The backup does not know this one.
+        old = epoch(connection)
+        true(old > first, f"epoch {old} follows {first}")
+        equal([end_of(connection, first, old), fetch_error(connection, old), commit(connection, 7, first)], [7, None, None])
     restore(cluster)
     with cluster.raw() as connection:
         new = epoch(connection)
         true(new > old, f"epoch {new} follows {old}")
         equal([fetch_error(connection, known) for known in (old, new + 1, new, -1)], ["FENCED_LEADER_EPOCH", "UNKNOWN_LEADER_EPOCH", None, None])
         equal([end_of(connection, old, new), end_of(connection, new, new), end_of(connection, old, old)], [3, 12, "FENCED_LEADER_EPOCH"])
+        equal([end_of(connection, first), end_of(connection, new + 1)], [3, "UNKNOWN_LEADER_EPOCH"])
         equal([commit(connection, 4, old), commit(connection, 3, old)], ["OFFSET_OUT_OF_RANGE", None])
         equal([commit(connection, 4, known) for known in (new, 0, -1)], [None] * 3)
         equal([connection.committed("g", "orders").committed_leader_epoch, connection.list_offset("orders").leader_epoch], [new] * 2)
@@ -141,63 +134,46 @@ def a_restore_begins_a_leader_epoch_and_an_election_does_not(workspace):
 
 
 @check
-def a_consumer_from_an_abandoned_history_is_refused(workspace):
+def a_consumer_without_a_group_goes_back_to_the_end_of_the_backup(workspace):
     cluster = backed_up(workspace)
-    restore(cluster)
-    with cluster.raw() as connection:
-        abandoned = epoch(connection)
-    await_next_epoch(cluster)
-    restore(cluster)
-    with cluster.raw() as connection:
-        true(epoch(connection) > abandoned, "the epoch rises")
-        equal([end_of(connection, abandoned), end_of(connection, abandoned), commit(connection, 5, abandoned)], ["OFFSET_OUT_OF_RANGE"] * 3)
-    equal(cluster.nodes[0].log().count("leader epoch is unknown"), 1, "warnings")
-
-
-@check
-def consumers_without_a_group_go_back_to_the_end_of_the_backup(workspace):
-    cluster = backed_up(workspace)
-    with assigned(cluster) as expect:
-        expect(KEPT + LOST)
+    with assigned(cluster) as consumer:
         restore(cluster)
-        expect(NEW)
-        # This time, their position is beyond the end.
+        expect(consumer, NEW)
+        restore(cluster, LOST)
+        expect(consumer, LOST)
+        # This time, its position is beyond the end.
         back_up(cluster)
-        append(cluster, LOST)
-        expect(LOST)
+        append(cluster, NEW)
+        expect(consumer, NEW)
         restore(cluster, [b"only"])
-        expect([b"only"])
+        expect(consumer, [b"only"])
 
 
 @check
 def a_consumer_that_may_not_reset_reports_the_truncation(workspace):
     cluster = backed_up(workspace)
-    settings = cluster.librdkafka(group_id="unused", enable_auto_commit=False, auto_offset_reset="error", reconnect_backoff_max_ms=200)
-    with contextlib.closing(confluent.Consumer(settings, log_level=0)) as consumer:
-        consumer.assign([confluent.TopicPartition("orders", 0, 0)])
-        equal(taken(consumer, 7), KEPT + LOST)
+    with assigned(cluster, auto_offset_reset="error") as consumer:
         restore(cluster)
         (message,) = within(15, lambda: consumer.consume(1, 0.1), "the consumer reports something")
         true("truncation" in str(message.error()), f"it reports {message.error()}")
 
 
 @check
-def consumers_read_a_topic_that_was_created_again_from_its_start(workspace):
+def a_consumer_reads_a_topic_that_was_created_again_from_its_start(workspace):
     cluster = backed_up(workspace)
-    with assigned(cluster) as expect:
-        expect(KEPT + LOST)
+    with assigned(cluster) as consumer:
         await_next_epoch(cluster)
         Client(cluster.leader()).delete("orders")
         cluster.create("orders")
         append(cluster, NEW)
-        expect(NEW)
+        expect(consumer, NEW)
 
 
 @check
 def a_member_of_librdkafka_skips_nothing(workspace):
     cluster = backed_up(workspace)
     with member(cluster, "orders", "g", reconnect_backoff_max_ms=200, heartbeat_interval_ms=200) as consumer:
-        equal(taken(consumer, 7), KEPT + LOST)
+        expect(consumer, KEPT + LOST)
         restore(cluster)
         found = set()
         within(15, lambda: found.update(message.value() for message in consumer.consume(9, 0.1)) or found >= set(NEW), "it reads all")

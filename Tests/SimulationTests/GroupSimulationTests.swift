@@ -44,6 +44,7 @@ import Testing
     _ mutant: RaftMutant, _ breach: String
   ) {
     let seeds = stride(from: UInt64(1), to: 40, by: 2)
-    #expect(seeds.contains { run($0, .groups, mutant).breach?.contains(": \(breach): ") == true })
+    let profile: Profile = mutant == .offsetsExpireByTimeOfDay ? .clocks : .groups
+    #expect(seeds.contains { run($0, profile, mutant).breach?.contains(": \(breach): ") == true })
   }
 }

@@ -21,8 +21,8 @@ final class KafkaLoop {
   /// For topics that are created without a partition count.
   var defaultPartitions: Int32 { configuration.defaultPartitions }
   var brokerCount: Int { core.runner.status.members.count }
-  /// That of the default log. It changes only with a new history.
-  var leaderEpoch: Int32 { core.runner.histories.leaderEpochs(of: nil).current }
+  /// Changes with a restore or a recovery.
+  var history: UInt64 { core.runner.histories.current }
 
   /// Whether this server leads, has committed an entry of its term, and is not stopping. It may have been deposed without
   /// knowing: an answer that must be current also needs `ServiceLoop.catchUp`.

@@ -16,8 +16,10 @@ extension LogServiceCore {
   }
 
   /// The current leader epoch of a topic's first partitions; -1 for one that has just been deleted.
-  package func leaderEpochs(of topic: String, partitions: Int32) -> [Int32] {
+  /// - Parameter term: all are -1 if a later one has begun.
+  package func leaderEpochs(of topic: String, partitions: Int32, through term: UInt64) -> [Int32] {
     let logs: CommittedLogs = runner.logs
+    guard logs.term <= term else { return Array(repeating: -1, count: Int(partitions)) }
     if LogName.isDefault(topic) { return [logs.histories.leaderEpochs(of: nil).current] }
     return (0..<partitions).map { partition in
       let log: NamedLog? = LogName.partition(partition, of: topic).flatMap { logs.named[$0] }

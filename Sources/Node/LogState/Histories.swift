@@ -14,7 +14,7 @@ package struct Histories: Equatable, Sendable {
     var index: UInt64 = 0
     /// Where the logs ended before that entry, by their ids.
     var ends: [UInt64: UInt64] = [:]
-    /// See `LeaderEpochs`. 0 if the history began before `beginLeaderEpochs`.
+    /// The first one; 0 if the history ended before `beginLeaderEpochs`.
     var leaderEpoch: Int32 = 0
   }
 
@@ -27,13 +27,13 @@ package struct Histories: Equatable, Sendable {
 
   /// Invariant: ids and indexes ascend.
   private var list: [History] = []
-  /// The leader epoch before the first history that has its own; 0 before `beginLeaderEpochs`.
-  private(set) var firstLeaderEpoch: Int32 = 0
+  /// That of the last entry's term: see `LeaderEpochs`. 0 before `beginLeaderEpochs`.
+  private(set) var leaderEpoch: Int32 = 0
 
   package init() {}
 
   init(_ checkpoint: Checkpoint) {
-    firstLeaderEpoch = Int32(clamping: checkpoint.firstLeaderEpoch)
+    leaderEpoch = Int32(clamping: checkpoint.leaderEpoch)
     list = checkpoint.histories.map { state in
       let ends = stride(from: 1, to: state.ends.count, by: 2).map {
         (state.ends[$0 - 1], state.ends[$0])
@@ -79,17 +79,23 @@ package struct Histories: Equatable, Sendable {
     let id = isTimeNew ? time : max(time, used) &+ (first.term - tail.lastTerm) &* 1_000_000
     var ends: [UInt64: UInt64] = [0: tail.nextOffset]
     for log in logs.all where log.offsets.upperBound > 0 { ends[log.id] = log.offsets.upperBound }
-    let latest: Int32 = max(firstLeaderEpoch, list.last?.leaderEpoch ?? 0)
-    let epoch: Int32 = latest == 0 ? 0 : LeaderEpochs.next(after: latest, tail, first)
-    list.append(History(id: id, index: first.index, ends: ends, leaderEpoch: epoch))
-    guard list.count > Self.limit else { return }
-    firstLeaderEpoch = max(firstLeaderEpoch, list[1].leaderEpoch)
-    list.replaceSubrange(0..<2, with: [History()])
+    list.append(History(id: id, index: first.index, ends: ends, leaderEpoch: leaderEpoch))
+    if list.count > Self.limit {
+      list.replaceSubrange(0..<2, with: [History(leaderEpoch: list[1].leaderEpoch)])
+    }
   }
 
   /// For the entry from which on no server is of version 1.0, and so all keep the same epochs.
   mutating func beginLeaderEpochs(at time: UInt64) {
-    if firstLeaderEpoch == 0 { firstLeaderEpoch = LeaderEpochs.epoch(at: time) }
+    guard leaderEpoch == 0 else { return }
+    leaderEpoch = LeaderEpochs.epoch(at: time)
+    // A client with an earlier epoch has got it before a backup of version 1.0 was restored.
+    if !list.isEmpty { list[list.count - 1].leaderEpoch = leaderEpoch }
+  }
+
+  /// For the first entry of a term, before `begin`.
+  mutating func raiseLeaderEpoch(with first: FrameHeader, after tail: LogTail) {
+    if leaderEpoch > 0 { leaderEpoch = LeaderEpochs.next(after: leaderEpoch, tail, first) }
   }
 
   // MARK: What clients hold
@@ -111,11 +117,9 @@ package struct Histories: Equatable, Sendable {
 
   /// - Parameter log: nil for the default log.
   package func leaderEpochs(of log: NamedLog?) -> LeaderEpochs {
-    var epochs: LeaderEpochs = LeaderEpochs(first: firstLeaderEpoch, created: log?.created ?? 0)
-    for history in list where history.leaderEpoch > 0 {
-      epochs.begin(history.leaderEpoch, at: history.ends[log?.id ?? 0] ?? 0)
-    }
-    return epochs
+    LeaderEpochs(
+      cluster: leaderEpoch, created: log?.created ?? 0,
+      histories: list.map { ($0.leaderEpoch, $0.ends[log?.id ?? 0] ?? 0) })
   }
 
   /// Whether a consumer has reached `offset` in a batch with records that were given up.

@@ -46,7 +46,7 @@ extension ReplicatedState {
     checkpoint.lastLog = logs.lastID
     checkpoint.isPacked = isPacked
     checkpoint.histories = histories.states
-    checkpoint.firstLeaderEpoch = UInt32(histories.firstLeaderEpoch)
+    checkpoint.leaderEpoch = UInt32(histories.leaderEpoch)
     checkpoint.deletions = deletions.saved
     checkpoint.groups = groups.states
     checkpoint.kafkaGroups = kafkaGroups.states

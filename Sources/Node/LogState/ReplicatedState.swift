@@ -57,6 +57,7 @@ package struct ReplicatedState: Sendable {
     _ entry: PendingEntry, _ mutant: RaftMutant? = nil, skipsParts: Bool = false
   ) {
     let header = entry.header
+    if header.term != tail.lastTerm { histories.raiseLeaderEpoch(with: header, after: tail) }
     if Histories.isJump(from: tail.lastTerm, to: header.term), mutant != .historyContinues {
       histories.begin(with: header, after: tail, logs)
       logs.firstID = histories.current

@@ -35,7 +35,7 @@ extension MutantName {
     case .historyContinues: .history
     case .doubtWaitsForAll: .gone
     case .resendsWholeLog: .net
-    case .stampsByOwnClock: .clocks
+    case .stampsByOwnClock, .offsetsExpireByTimeOfDay: .clocks
     case .stateFallsBackToInitialMembers: .rot
     case .commitsToLogEnd, .packsByUncommitted: .leader
     case .levelWithoutAll, .cursorsJudgedByApplied, .atomicAppendInPieces: .calm
@@ -49,7 +49,7 @@ extension MutantName {
       .producers
     case .groupIgnoresEpoch, .groupIgnoresStart, .groupRepeatAppends, .groupSkipsOnTakeover: .groups
     case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,
-      .failoverEndsSessions, .offsetsExpireByTimeOfDay:
+      .failoverEndsSessions:
       .groups
     default: nil
     }

@@ -848,9 +848,9 @@ struct  Raft__V1__Checkpoint
    */
   uint64_t idle_time;
   /*
-   * for Kafka's clients, before the first history that has one; from feature level 6 on
+   * for Kafka's clients; from feature level 6 on
    */
-  uint32_t first_leader_epoch;
+  uint32_t leader_epoch;
 };
 #define RAFT__V1__CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__checkpoint__descriptor) \
@@ -877,7 +877,7 @@ struct  Raft__V1__History
   size_t n_ends;
   uint64_t *ends;
   /*
-   * for Kafka's clients; 0 if it began below feature level 6
+   * its first one, for Kafka's clients; 0 if it ended below feature level 6
    */
   uint32_t leader_epoch;
 };

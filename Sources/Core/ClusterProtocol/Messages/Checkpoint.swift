@@ -24,7 +24,7 @@ package struct Checkpoint: ProtobufMessage {
   package var sequences: [ProducerBatches] = []
   package var kafkaGroups: [KafkaGroupChange] = []
   package var idleTime: UInt64 = 0
-  package var firstLeaderEpoch: UInt32 = 0
+  package var leaderEpoch: UInt32 = 0
 
   package init() {}
 
@@ -53,7 +53,7 @@ package struct Checkpoint: ProtobufMessage {
     FieldDescription(23, "sequences", .message, of: "raft.v1.ProducerBatches", repeated: true),
     FieldDescription(25, "kafka_groups", .message, of: "raft.v1.KafkaGroupChange", repeated: true),
     FieldDescription(26, "idle_time", .fixed64),
-    FieldDescription(27, "first_leader_epoch", .uint32),
+    FieldDescription(27, "leader_epoch", .uint32),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -79,7 +79,7 @@ package struct Checkpoint: ProtobufMessage {
       case .length(23): try reader.message(appendingTo: &sequences)
       case .length(25): try reader.message(appendingTo: &kafkaGroups)
       case .fixed64(26): idleTime = try reader.fixed64()
-      case .varint(27): firstLeaderEpoch = try reader.uint32()
+      case .varint(27): leaderEpoch = try reader.uint32()
       default: try reader.skip(tag)
       }
     }
@@ -106,7 +106,7 @@ package struct Checkpoint: ProtobufMessage {
     writer.messages(23, sequences)
     writer.messages(25, kafkaGroups)
     writer.fixed64(26, idleTime)
-    writer.varint(27, firstLeaderEpoch)
+    writer.varint(27, leaderEpoch)
   }
 
   /// Field number of `logs`.

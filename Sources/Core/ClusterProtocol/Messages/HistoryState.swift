@@ -7,7 +7,7 @@ package struct HistoryState: ProtobufMessage {
   package var index: UInt64 = 0
   /// Id and end offset of each log that had records before that entry.
   package var ends: [UInt64] = []
-  /// For Kafka's clients; 0 if the history began below their feature level.
+  /// The first one, for Kafka's clients; 0 if the history ended below their feature level.
   package var leaderEpoch: UInt32 = 0
 
   package init() {}

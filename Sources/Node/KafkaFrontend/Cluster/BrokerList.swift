@@ -14,6 +14,8 @@ struct BrokerList: Sendable {
   private(set) var brokers: [KafkaMetadataResponse.Broker] = []
   /// Nil if no leader is known, or it has no Kafka address.
   private(set) var leader: KafkaMetadataResponse.Broker?
+  /// That of `leader`; 0 without one. A client that gets a later term's epoch with this leader may ignore the next one.
+  private(set) var term: UInt64 = 0
   private var replicas: [Int32] = []
   private var online: [Int32] = []
   private var offline: [Int32] = []
@@ -35,7 +37,7 @@ struct BrokerList: Sendable {
         let (host, port) = member.id == own ? advertised : Self.split(member.kafkaAddress)
       else { continue }
       brokers.append(.init(nodeId: number, host: host, port: Int32(clamping: port)))
-      if member.id == status.leader { leader = brokers.last }
+      if member.id == status.leader { (leader, term) = (brokers.last, status.term) }
     }
   }
 

@@ -51,7 +51,9 @@ struct MetadataQuery: Sendable {
       brokers: brokers.brokers, clusterId: core.about.clusterID,
       controllerId: brokers.leader?.nodeId ?? -1)
     func topic(_ name: String, partitions: Int32) -> KafkaMetadataResponse.Topic {
-      brokers.topic(name, leaderEpochs: core.leaderEpochs(of: name, partitions: partitions))
+      brokers.topic(
+        name,
+        leaderEpochs: core.leaderEpochs(of: name, partitions: partitions, through: brokers.term))
     }
     guard request.topics != nil else {
       response.topics = core.topics(where: isListed).map(topic)

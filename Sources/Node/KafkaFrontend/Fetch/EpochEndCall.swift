@@ -2,19 +2,11 @@ import KafkaWire
 import LogAPI
 import LogOperations
 import LogState
-import Logging
 
 /// One OffsetForLeaderEpoch request. A consumer goes back to the end of its epoch if it has read further, so the answers are
 /// linearizable.
 struct EpochEndCall {
   private typealias Answer = KafkaOffsetForLeaderEpochResponse.Partition
-
-  /// Clients repeat a refused request twice a second.
-  private final class Warning: KafkaConnectionState {
-    var isLogged: Bool = false
-
-    func closed() {}
-  }
 
   private let request: KafkaOffsetForLeaderEpochRequest
   private let call: KafkaCall<KafkaOffsetForLeaderEpochResponse>
@@ -60,29 +52,12 @@ struct EpochEndCall {
     if let stale = KafkaErrorCode(leaderEpoch: asked.currentLeaderEpoch, current: epochs.current) {
       return Answer(errorCode: stale, partition: asked.partition)
     }
-    var answer: Answer = Answer(partition: asked.partition, leaderEpoch: asked.leaderEpoch)
-    switch epochs.end(of: asked.leaderEpoch) {
-    case .open: answer.endOffset = Int64(log.offsets.upperBound)
+    guard asked.leaderEpoch <= epochs.current else {
+      return Answer(errorCode: .unknownLeaderEpoch, partition: asked.partition)
+    }
     // Before the start, the consumer would apply `auto.offset.reset`, and perhaps skip to the end.
-    case .before(let end): answer.endOffset = Int64(max(end, log.offsets.lowerBound))
-    case .unknown:
-      // Any offset could skip or repeat records. After an error, consumers keep their position and wait.
-      warn(of: asked.leaderEpoch, in: log.name)
-      return Answer(errorCode: .offsetOutOfRange, partition: asked.partition)
-    }
-    return answer
-  }
-
-  private func warn(of epoch: Int32, in log: String) {
-    guard !exchange(&call.connectionState(Warning.self, Warning.init).isLogged, with: true) else {
-      return
-    }
-    call.loop.logger.warning(
-      "a Kafka consumer's leader epoch is unknown after a restore",
-      metadata: [
-        "log": "\(log)", "leader_epoch": "\(epoch)", "subject": "\(call.subject)",
-        "peer": "\(call.clientHost)",
-        "client_id": "\(PortLog.shortened(call.clientId))",
-      ])
+    let end: UInt64 = max(
+      log.offsets.lowerBound, epochs.firstLost(since: asked.leaderEpoch) ?? log.offsets.upperBound)
+    return Answer(partition: asked.partition, leaderEpoch: asked.leaderEpoch, endOffset: Int64(end))
   }
 }

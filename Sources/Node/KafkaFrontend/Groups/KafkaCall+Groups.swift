@@ -31,7 +31,7 @@ extension KafkaCall {
   ) {
     guard
       connectionState(LostMembership.self, LostMembership.init).admits(
-        action, in: name, as: claim, epoch: loop.leaderEpoch)
+        action, in: name, as: claim, history: loop.history)
     else {
       return respond(failure(.unknownMemberId))
     }

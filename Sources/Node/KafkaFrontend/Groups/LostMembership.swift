@@ -7,15 +7,15 @@ import LogGroup
 final class LostMembership: KafkaConnectionState {
   private var group: String?
 
-  /// - Parameter epoch: the cluster's leader epoch.
+  /// - Parameter history: the cluster's current one.
   func admits(
-    _ action: KafkaGroupRequest.Action, in name: String, as claim: KafkaMemberClaim, epoch: Int32
+    _ action: KafkaGroupRequest.Action, in name: String, as claim: KafkaMemberClaim, history: UInt64
   ) -> Bool {
-    if MemberText.epoch(ofID: claim.id).map({ $0 != epoch }) == true { group = name }
+    if MemberText.history(ofID: claim.id).map({ $0 != history }) == true { group = name }
     guard group == name else { return true }
     switch action {
     case .commit: return claim.generation >= 0
-    case .sync where MemberText.epoch(ofID: claim.id) == epoch: group = nil
+    case .sync where MemberText.history(ofID: claim.id) == history: group = nil
     default: break
     }
     return true

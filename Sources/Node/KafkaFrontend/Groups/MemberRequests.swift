@@ -129,7 +129,7 @@ enum MemberRequests {
     member.client = String(
       decoding: call.clientId.utf8.prefix(MemberText.maxNameBytes), as: UTF8.self)
     member.id = MemberText.newID(
-      for: request.groupInstanceId ?? member.client, epoch: call.loop.leaderEpoch)
+      for: request.groupInstanceId ?? member.client, history: call.loop.history)
     member.host = call.clientHost
     member.sessionMs = UInt32(request.sessionTimeoutMs)
     // Version 0 has no rebalance timeout.

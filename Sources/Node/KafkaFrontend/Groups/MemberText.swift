@@ -11,16 +11,16 @@ enum MemberText {
 
   static func isProtocol(_ name: String) -> Bool { isASCII(name, maxBytes: maxNameBytes) }
 
-  /// - Parameter epoch: the cluster's leader epoch.
-  static func newID(for name: String, epoch: Int32) -> String {
+  /// - Parameter history: the cluster's current one.
+  static func newID(for name: String, history: UInt64) -> String {
     let start = name.utf8.prefix(maxNameBytes).map { $0 < 0x80 ? $0 : UInt8(ascii: "_") }
     let random = (0..<2).map { _ in String(UInt64.random(in: 1 << 63 ... .max), radix: 16) }
-    return "\(String(decoding: start, as: UTF8.self))-\(random.joined())-\(epoch)"
+    return "\(String(decoding: start, as: UTF8.self))-\(random.joined())-\(history)"
   }
 
-  /// The reverse of `newID`; nil if the id has no epoch.
-  static func epoch(ofID id: String) -> Int32? {
-    id.utf8.lastIndex(of: UInt8(ascii: "-")).flatMap { Int32(id[$0...].dropFirst()) }
+  /// The reverse of `newID`; nil if the id names no history.
+  static func history(ofID id: String) -> UInt64? {
+    id.utf8.lastIndex(of: UInt8(ascii: "-")).flatMap { UInt64(id[$0...].dropFirst()) }
   }
 
   /// An id in a request.

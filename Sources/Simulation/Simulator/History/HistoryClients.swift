@@ -26,14 +26,13 @@ struct HistoryClients {
     let log: UInt64
     let offset: UInt64
     let history: UInt64
-    /// What a Kafka consumer has in place of `history`.
-    let leaderEpoch: Int32
     let record: Int
   }
 
   private static let name = "orders"
 
   var contents = Contents()
+  var kafka: KafkaPositions = KafkaPositions()
   private let cluster: HistoryCluster
   private var random: SeededRandom
   private var producers: [ProducerStamp] = []
@@ -94,11 +93,9 @@ struct HistoryClients {
     producers[number].sequence += 1
     contents.stamps[number] = producers[number]
     contents.records[log, default: []].append(record)
-    let state: ReplicatedState = try cluster.leader().applied
-    readers.append(
-      Reader(
-        log: log, offset: end + 1, history: state.histories.id(before: end + 1, of: log),
-        leaderEpoch: state.histories.leaderEpochs(of: state.logs[id: log]).current, record: record))
+    let history = try cluster.leader().applied.histories.id(before: end + 1, of: log)
+    readers.append(Reader(log: log, offset: end + 1, history: history, record: record))
+    kafka.add(record, before: end + 1, of: log, in: try cluster.leader().applied)
     return true
   }
 
@@ -126,31 +123,18 @@ struct HistoryClients {
   /// Each server that has the reader's offset must let it go on exactly if its last record is still there.
   private func resume(_ reader: Reader) throws {
     guard reader.log == 0 || reader.log == contents.namedLog else { return }
-    let isGone =
-      contents.records[reader.log]?.dropFirst(Int(reader.offset) - 1).first != reader.record
-    try validate(reader, isGone: isGone)
     for state in cluster.nodes.map(\.applied) {
       let end =
         reader.log == 0 ? state.tail.nextOffset : state.logs[id: reader.log]?.offsets.upperBound
       let own = state.histories.id(before: reader.offset, of: reader.log)
       guard reader.offset <= end ?? 0, own != Histories.unknown else { continue }
+      let isGone =
+        contents.records[reader.log]?.dropFirst(Int(reader.offset) - 1).first != reader.record
       guard Histories.isAbandoned(reader.history, own: own, isReached: true) == isGone else {
         throw Breach(
           "a reader at offset \(reader.offset) \(isGone ? "goes on in other records" : "is refused")"
         )
       }
     }
-  }
-
-  /// The leader must stop a Kafka consumer whose last record is gone, and send none back whose record is still there.
-  private func validate(_ reader: Reader, isGone: Bool) throws {
-    let state: ReplicatedState = try cluster.leader().applied
-    let epochs: LeaderEpochs = state.histories.leaderEpochs(of: state.logs[id: reader.log])
-    guard epochs.end(of: reader.leaderEpoch) != .unknown,
-      epochs.isAbandoned(reader.offset, of: reader.leaderEpoch) != isGone
-    else { return }
-    throw Breach(
-      "a Kafka consumer at offset \(reader.offset) \(isGone ? "goes on in other records" : "repeats records")"
-    )
   }
 }

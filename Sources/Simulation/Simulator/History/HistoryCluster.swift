@@ -76,7 +76,7 @@ final class HistoryCluster {
   func replaceServers(by disks: [SimulatedDisk]) throws {
     nodes = []
     // Leader epochs count seconds. No operator is faster.
-    time.set(now + 2 * Plan.second)
+    time.set(now + 10 * Plan.second)
     for disk in disks { try start(disk) }
     _ = try leader()
   }

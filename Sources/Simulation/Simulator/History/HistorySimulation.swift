@@ -25,6 +25,7 @@ final class HistorySimulation {
   private var group: GroupClients
   private var random: SeededRandom
   private var remains: [Remains] = []
+  private var hadWrongClock: Bool = false
 
   init(_ options: Simulation.Options) {
     self.options = options
@@ -124,11 +125,15 @@ final class HistorySimulation {
 
   private func goBack(to remains: Remains) throws {
     // The new machines' clocks may be a day behind.
-    cluster.wallClock.jump(to: random.oneIn(8) ? -86_400_000_000_000 : 0)
-    clients.contents = remains.contents
+    let isBehind: Bool = random.oneIn(8)
+    cluster.wallClock.jump(to: isBehind ? -86_400_000_000_000 : 0)
+    hadWrongClock = hadWrongClock || isBehind
+    let old: HistoryClients.Contents = exchange(&clients.contents, with: remains.contents)
     group.goBack(to: remains.group)
     try cluster.replaceServers(
       by: random.oneIn(2) ? [restore(remains.backup)] : recover(remains.disks.map(copy)))
+    try clients.kafka.restored(
+      cluster.leader().applied, with: remains.contents, after: old, hadWrongClock: hadWrongClock)
   }
 
   private func restore(_ backup: [UInt8]) throws -> SimulatedDisk {

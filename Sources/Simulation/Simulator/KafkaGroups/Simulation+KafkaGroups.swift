@@ -9,13 +9,15 @@ extension Simulation {
   /// After the last fault, the group must be stable within so many quarters of a second.
   private static let kafkaPatience = 80
 
-  /// In half of the runs of `groups`, and in a third of the others that have the feature level.
+  /// In half of the runs of `groups` and `clocks`, and in a third of the others that have the feature level.
   mutating func startKafkaConsumers() {
     let seed = options.seed
     // The seeds that find mutants, or have failed before, keep their runs.
-    let isMixed =
-      startsUpgraded && seed % 3 == 0 && seed > 100 && !(100_000..<4_000_000).contains(seed)
-    guard verdict.profile == .groups ? seed % 2 == 1 : isMixed else { return }
+    let keepsRun: Bool = (100_000..<4_000_000).contains(seed)
+    let isMixed = startsUpgraded && seed % 3 == 0 && seed > 100 && !keepsRun
+    let hasWrongClocks: Bool =
+      verdict.profile == .clocks && startsUpgraded && seed % 2 == 1 && !keepsRun
+    guard verdict.profile == .groups ? seed % 2 == 1 : isMixed || hasWrongClocks else { return }
     kafkaConsumers = KafkaConsumers(seed: seed)
     queue.add(.kafkaConsumers, at: KafkaConsumers.interval)
   }
