@@ -226,7 +226,9 @@ def a_bad_request_closes_only_its_connection(cluster):
             ("malformed", "root", framed(b"")),
             ("malformed", "root", framed(header(3, 8) + struct.pack(">i", 2**31 - 1))),
             ("malformed", "root", framed(header(3, 1) + struct.pack(">ih", 1, 1) + b"\xff")),
-            ("unsupported", "root", framed(header(3, 9))),
+            ("malformed", "root", framed(header(3, 9) + b"\0\xff\xff\xff\xff\x07")),
+            ("malformed", "root", framed(header(3, 9) + b"\xff" * 6)),
+            ("unsupported", "root", framed(header(3, 10))),
             ("unsupported", "root", framed(header(999, 0))),
         ]:
             with closed_for(cluster, reason, cluster.raw(who=who)) as connection:
