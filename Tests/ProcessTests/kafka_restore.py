@@ -22,7 +22,8 @@ from rawkafka import error
 
 check = checks.Checks()
 SECONDS_TO_2020 = 1_577_836_800
-KEPT, LOST, NEW = ([b"%s-%d" % (name, number) for number in range(count)] for name, count in ((b"kept", 3), (b"lost", 4), (b"new", 9)))
+KEPT, LOST, NEW = ([b"%s-%d" % (name, number) for number in range(count)]
+                   for name, count in ((b"kept", 3), (b"lost", 4), (b"new", 9)))
 
 
 def append(cluster, values):
@@ -80,15 +81,16 @@ def end_of(connection, leader_epoch, current=-1, topic="orders"):
 
 
 def fetch_error(connection, current):
-    answer = connection.ask("Fetch", max_wait_ms=0, topics=[{"topic": "orders", "partitions": [
-        {"partition": 0, "current_leader_epoch": current, "fetch_offset": 0, "partition_max_bytes": 1000}]}]).responses[0].partitions[0]
+    asked = {"partition": 0, "current_leader_epoch": current, "fetch_offset": 0, "partition_max_bytes": 1000}
+    answer = connection.ask("Fetch", topics=[{"topic": "orders", "partitions": [asked]}]).responses[0].partitions[0]
     equal(bool(answer.records), error(answer) is None, "whether there are records")
     return error(answer)
 
 
 def commit(connection, offset, leader_epoch):
-    return error(connection.ask("OffsetCommit", group_id="g", generation_id_or_member_epoch=-1, topics=[{"name": "orders", "partitions": [
-        {"partition_index": 0, "committed_offset": offset, "committed_leader_epoch": leader_epoch}]}]).topics[0].partitions[0])
+    entry = {"partition_index": 0, "committed_offset": offset, "committed_leader_epoch": leader_epoch}
+    return error(connection.ask("OffsetCommit", group_id="g", generation_id_or_member_epoch=-1,
+                                topics=[{"name": "orders", "partitions": [entry]}]).topics[0].partitions[0])
 
 
 def expect(consumer, values):
@@ -122,12 +124,15 @@ def an_election_begins_a_leader_epoch_and_a_restore_ends_its_records(workspace):
     with cluster.raw() as connection:
         new = epoch(connection)
         true(new > old, f"epoch {new} follows {old}")
-        equal([fetch_error(connection, known) for known in (old, new + 1, new, -1)], ["FENCED_LEADER_EPOCH", "UNKNOWN_LEADER_EPOCH", None, None])
-        equal([end_of(connection, old, new), end_of(connection, new, new), end_of(connection, old, old)], [3, 12, "FENCED_LEADER_EPOCH"])
+        equal([fetch_error(connection, known) for known in (old, new + 1, new, -1)],
+              ["FENCED_LEADER_EPOCH", "UNKNOWN_LEADER_EPOCH", None, None])
+        equal([end_of(connection, old, new), end_of(connection, new, new), end_of(connection, old, old)],
+              [3, 12, "FENCED_LEADER_EPOCH"])
         equal([end_of(connection, first), end_of(connection, new + 1)], [3, "UNKNOWN_LEADER_EPOCH"])
         equal([commit(connection, 4, old), commit(connection, 3, old)], ["OFFSET_OUT_OF_RANGE", None])
         equal([commit(connection, 4, known) for known in (new, 0, -1)], [None] * 3)
-        equal([connection.committed("g", "orders").committed_leader_epoch, connection.list_offset("orders").leader_epoch], [new] * 2)
+        equal(connection.committed("g", "orders").committed_leader_epoch, new)
+        equal(connection.list_offset("orders").leader_epoch, new)
         equal(end_of(connection, new, topic="missing"), "UNKNOWN_TOPIC_OR_PARTITION")
     with cluster.raw(who="nobody") as connection:
         equal(end_of(connection, new), "TOPIC_AUTHORIZATION_FAILED")
@@ -176,7 +181,8 @@ def a_member_of_librdkafka_skips_nothing(workspace):
         expect(consumer, KEPT + LOST)
         restore(cluster)
         found = set()
-        within(15, lambda: found.update(message.value() for message in consumer.consume(9, 0.1)) or found >= set(NEW), "it reads all")
+        within(15, lambda: found.update(message.value() for message in consumer.consume(9, 0.1)) or found >= set(NEW),
+               "it reads all")
 
 
 @check
