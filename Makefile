@@ -60,7 +60,7 @@ build: deps-run ## build everything but the tests, with debug information
 	swift build $(IMPORTS)
 
 release: deps-run ## build both programs, optimised
-	scripts/release.sh distlogd distlog-client
+	scripts/build/release.sh distlogd distlog-client
 
 run: ## the whole way once: three nodes, a real file in, kill -9 of the leader, the same bytes on all
 	@started=$$(date +%s); $(MAKE) deps-run release certs; DISTLOG_STARTED=$$started scripts/run.sh
@@ -73,32 +73,32 @@ down: ## stop what `make up` started; the data stays
 
 test: deps-test certs ## build with the tests and run them all
 	swift build --build-tests $(IMPORTS) $(BUILD_FLAGS)
-	@scripts/test-example.sh
-	DISTLOG_BIN_DIR="$$(swift build --show-bin-path)" scripts/test-five-minutes.sh
+	@scripts/test/examples.sh
+	DISTLOG_BIN_DIR="$$(swift build --show-bin-path)" scripts/test/five-minutes.sh
 	scripts/test-lanes.sh '$(ONLY_COMPUTE)'
 
 test-long: deps-test release certs ## endurance runs of servers and clients, and further variants of long tests
-	scripts/check-closures.sh .build/release/distlogd .build/release/distlog-client
+	scripts/check/closures.sh .build/release/distlogd .build/release/distlog-client
 	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python -B Tests/Python/run.py --long
 
 test-go: deps-test release ## stock clients in Go and Python write through a follower while leaders are killed: ROUNDS (20)
-	@DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" scripts/test-go.sh --rounds $${ROUNDS:-20}
+	@DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" scripts/test/go.sh --rounds $${ROUNDS:-20}
 
 test-kafka: deps-test release ## sarama, rsyslog and quixstreams on the Kafka port; its clients through ROUNDS (30) failovers
-	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" scripts/test-kafka.sh
-	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/kafka_failover.py --rounds $${ROUNDS:-30}
+	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" scripts/test/kafka.sh
+	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/kafka/kafka_failover.py --rounds $${ROUNDS:-30}
 
 test-kafka-java: deps-test release ## Kafka's Java client and a Connect worker, from the folder JARS; CHECK runs one of the two
 	@scripts/deps.sh java
 	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/Kafka/java.py '$(JARS)' $(CHECK)
 
 check: deps-test ## format, layers, protos, documents, linters; then builds, and compares with what was released
-	@scripts/check.sh
+	@scripts/check/all.sh
 	swift build $(IMPORTS) $(BUILD_FLAGS)
 	@DISTLOG_BIN_DIR="$$(swift build --show-bin-path)" .tools/venv/bin/python -B Tests/Interfaces/interfaces.py
 
 fix: ## format the Swift sources, and list their imports in Package.swift
-	scripts/imports.py --fix
+	scripts/check/imports.py --fix
 	swift format --in-place --recursive $(SWIFT_SOURCES)
 
 # The simulator only computes. It runs in the time that all other steps leave. Its build, in a folder of its own, does not wait
@@ -134,12 +134,12 @@ certs: deps-run ## make development certificates, unless there are good ones
 	@scripts/certs.sh
 
 protos: deps-test ## make the C code that the tests judge the codec with
-	@scripts/protos.sh
+	@scripts/build/protos.sh
 
 docs: deps-run ## make the documentation of the two libraries; any warning is an error
 	swift build $(IMPORTS) --target CommitLog
 	swift build $(IMPORTS) --target DistlogClient
-	@scripts/docs.sh
+	@scripts/build/docs.sh
 
 simulator: deps-run
 	swift build -c release --scratch-path $(SIM_BUILD) $(IMPORTS) $(BUILD_FLAGS) $(SIM_FLAGS) -Xswiftc -DDISTLOG_MUTANTS --product distlog-sim
@@ -149,22 +149,22 @@ sim: simulator ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated sec
 	  $${LENGTH:+--seconds $$LENGTH} $${PROFILE:+--profile $$PROFILE} $${NODES:+--nodes $$NODES} $${MUTANTS:+--mutants}
 
 bench: deps-test release certs ## measure three servers; PEERS=<folder>: other systems, too; AGAINST=<commit, version or folder>: is this build slower?
-	scripts/release.sh distlog-bench
-	@$(if $(AGAINST),scripts/compare.sh '$(AGAINST)',scripts/bench.sh $(if $(PEERS),'$(PEERS)'))
+	scripts/build/release.sh distlog-bench
+	@$(if $(AGAINST),scripts/bench/compare.sh '$(AGAINST)',scripts/bench/bench.sh $(if $(PEERS),'$(PEERS)'))
 
 bench-stalls: deps-test release certs ## hold stalls, latencies and CPU costs to their targets; ONLY=<pattern> of scripts; needs an idle machine
 	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python -B Tests/Python/run.py --bench '$(ONLY)'
 	$(if $(ONLY),,DISTLOG_STRICT=1 swift test $(IMPORTS) $(BUILD_FLAGS) --no-parallel --filter 'KeptInputTests|MergeTests')
 
 bench-logs: release certs ## measure three servers with 100,000 named logs
-	scripts/release.sh distlog-bench
-	@scripts/bench-logs.sh
+	scripts/build/release.sh distlog-bench
+	@scripts/bench/logs.sh
 
 old: deps-run ## build the release programs of an earlier VERSION (scripts/versions.txt, or a commit)
-	@scripts/old.sh '$(VERSION)'
+	@scripts/build/old.sh '$(VERSION)'
 
 dist: deps-run ## make an archive, a Debian package and the files of a container image in dist/; they need no Swift
-	@scripts/dist.sh
+	@scripts/package/dist.sh
 
 install: dist ## install below PREFIX (default /usr/local)
 	@archive=$$(ls -t dist/distlog-*.tar.gz | head -n 1); install -d "$(DESTDIR)$(PREFIX)"; \
@@ -179,13 +179,13 @@ uninstall: ## remove what `make install` put below PREFIX
 	  share/fish/vendor_completions.d/distlog-client.fish && rm -rf share/doc/distlog
 
 test-dist: ## run that archive and package in a bare Debian 12 root (needs root and debootstrap)
-	@scripts/test-dist.sh
+	@scripts/test/dist.sh
 
 test-deploy: deps-test dist ## that, and the Kubernetes manifests, the Helm chart, the alerts and the runbooks with real servers (needs root); OLD=<folder> to upgrade from
 	@scripts/deps.sh deploy
-	@scripts/test-dist.sh
+	@scripts/test/dist.sh
 	promtool test rules Tests/Deployment/rules-test.yaml
-	HELM=$$(scripts/helm.sh); export HELM; \
+	HELM=$$(scripts/test/helm.sh); export HELM; \
 	for test in chart.py pods.py "pods.py --helm" alerts.py "runbooks.py $(if $(OLD),--old $(OLD))"; do \
 	  DISTLOG_BIN_DIR=$$PWD/dist/image/usr/bin .tools/venv/bin/python Tests/Deployment/$$test; done
 
@@ -198,24 +198,24 @@ PREVIOUS = $(shell awk -v own="$$(grep -o '[0-9]*\.[0-9]*\.[0-9]*' Sources/Core/
 
 chaos: deps-test release ## real servers under all faults at once, upgrades from the previous release or VERSION included, for MINUTES (120); needs root
 	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/Deployment/chaos.py --minutes $${MINUTES:-120} \
-	  --old "$$(scripts/old.sh $(or $(VERSION),$(PREVIOUS)))"
+	  --old "$$(scripts/build/old.sh $(or $(VERSION),$(PREVIOUS)))"
 
 test-upgrade: deps-test release ## upgrade from the previous release, or from VERSION, and go back
-	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/upgrade.py \
-	  --old "$$(scripts/old.sh $(or $(VERSION),$(PREVIOUS)))"
-	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/upgrade_space.py \
-	  --old "$$(scripts/old.sh 1.0.0)"
-	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/kafka_backup.py \
-	  --old "$$(scripts/old.sh 1.0.0)"
+	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/recovery/upgrade.py \
+	  --old "$$(scripts/build/old.sh $(or $(VERSION),$(PREVIOUS)))"
+	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/recovery/upgrade_space.py \
+	  --old "$$(scripts/build/old.sh 1.0.0)"
+	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/kafka/kafka_backup.py \
+	  --old "$$(scripts/build/old.sh 1.0.0)"
 
 fuzz: deps-test ## each fuzz target for FUZZ_SECONDS (60); fails on a crash, a hang, or too much memory
-	@scripts/fuzz.sh $${FUZZ_SECONDS:-60}
+	@scripts/test/fuzz.sh $${FUZZ_SECONDS:-60}
 
 test-tsan: deps-test certs ## the concurrent tests and a server under load, with ThreadSanitizer
-	@scripts/sanitize.sh thread
+	@scripts/test/sanitize.sh thread
 
 test-asan: deps-test certs ## the tests of raw memory and a server among rough peers, with AddressSanitizer
-	@scripts/sanitize.sh address
+	@scripts/test/sanitize.sh address
 
 clean: ## remove what was built; certificates stay
 	rm -rf .build .build-* fuzz-out .tools bench/out bench/data dist Examples/.build

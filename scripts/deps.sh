@@ -60,7 +60,7 @@ find_missing() {
   if [ "$scope" = kafka ]; then
     need golang-go has go
     need golang-github-shopify-sarama-dev go_source github.com/Shopify/sarama
-    # For rsyslog, which test-kafka.sh only unpacks.
+    # For rsyslog, which scripts/test/kafka.sh only unpacks.
     need libestr0 dpkg -s libestr0
     need libfastjson4 dpkg -s libfastjson4
   fi

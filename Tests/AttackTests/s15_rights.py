@@ -9,7 +9,6 @@ import socket
 import ssl
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "ProcessTests"))
 
 import hpack
 

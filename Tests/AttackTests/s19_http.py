@@ -18,7 +18,6 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "ProcessTests"))
 
 import attack
 import checks

@@ -46,7 +46,7 @@ RULES = {PRODUCE: b"produce", PRODUCE_STREAM: b"produce", CONSUME: b"consume", C
          COMMIT: b"cursor", DELETE_CURSOR: b"cursor", GET_CURSOR: (b"cursor", b"describe"), LIST_CURSORS: (b"cursor", b"describe"),
          PRODUCE_ALL: b"produce", CREATE: b"create", CLOSE: b"configure", DELETE: b"delete",
          **dict.fromkeys((*CHANGES, FINISH), b"cluster.admin")}
-# These need the action `group` for the name in their first field. ProcessTests/consumer_groups.py has their rights on logs.
+# These need the action `group` for the name in their first field. ProcessTests/groups/consumer_groups.py has their rights on logs.
 GROUPS = {f"/log.v1.Groups/{method.name}" for method in log_pb2.DESCRIPTOR.services_by_name["Groups"].methods}
 ACTIONS = sorted({one for action in RULES.values() if action for one in (action if isinstance(action, tuple) else (action,))})
 ODD_NAMES = ["other", "Default", "DEFAULT", "default ", " default", "default.", ".default", "default\0", "default/", "/default",

@@ -10,7 +10,6 @@ import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "ProcessTests"))
 
 import checks
 import clusters

@@ -1,4 +1,4 @@
-"""sarama, rsyslog and quixstreams on the Kafka port. scripts/test-kafka.sh provides them. Usage: programs.py [CHECK ...]"""
+"""sarama, rsyslog and quixstreams on the Kafka port. scripts/test/kafka.sh provides them. Usage: programs.py [CHECK ...]"""
 
 import json
 import pathlib

@@ -11,6 +11,9 @@ import traceback
 
 import testclock
 
+# A script may import those of other areas.
+sys.path += [str(folder) for folder in sorted((testclock.TESTS / "ProcessTests").iterdir()) if folder.is_dir()]
+
 # How much longer than on an idle machine anything may take. These tests find what hangs, not what is slow: in CI, others
 # write to the same disk at the same time, and a single sync can take seconds.
 PATIENCE = float(os.environ.get("DISTLOG_PATIENCE", 4))

@@ -17,7 +17,7 @@ import re
 import shlex
 
 TESTS = pathlib.Path(__file__).resolve().parents[1]
-FOLDERS = {"AttackTests": "*.py", "InteropTests": "*.py", "ProcessTests": "*.py", "Python": "test_*.py"}
+FOLDERS = {"AttackTests": "*.py", "InteropTests": "*.py", "ProcessTests": "*/*.py", "Benchmarks": "*.py", "Python": "test_*.py"}
 
 
 @dataclasses.dataclass

@@ -15,8 +15,8 @@ TWO_CHECKS = "@check\ndef one(): pass\n@check\ndef two(): pass\n"
 
 
 def found(folder, text):
-    script = pathlib.Path(folder) / "ProcessTests/new.py"
-    script.parent.mkdir(exist_ok=True)
+    script = pathlib.Path(folder) / "ProcessTests/logs/new.py"
+    script.parent.mkdir(parents=True, exist_ok=True)
     script.write_text(text)
     return discovery.all_runs(pathlib.Path(folder))
 

@@ -1,4 +1,4 @@
-"""Makes report.md and its plots from what scripts/bench.sh has measured, and prints the result.
+"""Makes report.md and its plots from what scripts/bench/bench.sh has measured, and prints the result.
 
     report.py FOLDER
 """

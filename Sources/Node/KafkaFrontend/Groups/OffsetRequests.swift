@@ -189,7 +189,7 @@ private struct PartitionResults {
     Merged(known: known[...], others: others[...])
   }
 
-  /// One partition's error after the other. Swift 6.3 miscompiles this as a closure: see scripts/check-closures.sh.
+  /// One partition's error after the other. Swift 6.3 miscompiles this as a closure: see scripts/check/closures.sh.
   struct Merged {
     var known: ArraySlice<KafkaErrorCode?>
     var others: ArraySlice<KafkaErrorCode>

@@ -1,0 +1,234 @@
+"""The Python client with many logs, and its calls that manage logs and servers.
+
+    python_calls.py [CHECK ...]
+"""
+
+import asyncio
+import concurrent.futures
+import datetime
+import inspect
+import os
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
+
+import checks
+import clusters
+import distlog
+import issued_tokens
+import sites
+from checks import equal, true, within
+from distlog import Append, DistlogError, Record
+from opentelemetry import trace
+from opentelemetry.sdk.trace import TracerProvider
+from python_client import raises
+from slowlink import SlowLink
+
+check = checks.Checks()
+
+
+def connect(server, at=None, kind=distlog.Client, **options):
+    root = server.workspace.certificate("root")
+    return kind((at or server).address, ca=root.ca, cert=root.certificate, key=root.key, **options)
+
+
+def values(client, log, start="earliest", stop="end", **options):
+    return [record.value.decode() for record in client.consume(start, log=log, stop=stop, **options)]
+
+
+@check
+def both_clients_have_the_same_methods_and_arguments(*_):
+    def methods(kind):
+        return {name: set(inspect.signature(function).parameters) for name, function in inspect.getmembers(kind)
+                if name == "__init__" or not name.startswith("_")}
+    blocking = methods(distlog.Client)
+    for name, options in (("__init__", distlog.blocking.ClientOptions), ("commit", distlog.blocking.CommitOptions)):
+        blocking[name] = blocking[name] - {"options"} | set(options.__annotations__)
+    equal(blocking, methods(distlog.aio.Client))
+
+
+@check
+def fifty_logs_share_one_connection(_, client):
+    client.produce("connects")
+    before, names = len(os.listdir("/proc/self/fd")), [f"many-{number:02}" for number in range(50)]
+    producers = [client.producer(log=client.create_log(name).name) for name in names]
+    for name, producer in zip(names, producers, strict=True):
+        producer.send(name)
+    readers = [client.consume(log=name, cursor="same") for name in names]
+    equal([(record.log, record.value.decode()) for record in map(next, readers)], [(name, name) for name in names])
+    true(len(os.listdir("/proc/self/fd")) <= before, "no more descriptors")
+    for part in producers + readers:
+        part.close()
+    equal(values(client, names[1], cursor="same"), [names[1]])
+    client.commit("same", 1, log=names[2])
+    client.delete_cursor("same", log=names[3])
+    equal([[cursor.next_offset for cursor in client.cursors(log=name)] for name in names[:4]], [[0], [1], [1], []])
+    equal([cursor.log for cursor in client.cursors(log="many-*")], names[:3] + names[4:])
+    equal((client.cursor("same"), [log.name for log in client.logs("many-")]), (None, names))
+
+
+@check
+def logs_are_managed(_, client):
+    expiry = datetime.datetime.fromtimestamp(4e9)
+    log = client.create_log("kept", retention_seconds=3600.5, labels={"a": "1", "b": "2"}, content_type="a/b", expires=expiry)
+    equal((log.retention_seconds, log.retention_bytes, log.content_type, log.expires), (3600.5, None, "a/b", 4 * 10**18))
+    raises(DistlogError, lambda: client.create_log("kept"), "LOG_EXISTS")
+    equal(client.create_log("kept", if_not_exists=True).instance_id, log.instance_id)
+    client.produce(*"abc", log="kept")
+    equal(client.truncate_log("kept", before=1).offsets, range(1, 3))
+    client.update_log("kept", retention_seconds=None, retention_records=9, expires=None, labels={"a": ""}, read_only=True)
+    log = client.describe_log("kept")
+    equal((log.retention_seconds, log.retention_records, log.expires, log.labels), (None, 9, None, {"b": "2"}))
+    raises(DistlogError, lambda: client.produce("d", log="kept"), "LOG_READ_ONLY")
+    equal((client.close_log("kept").is_closed, values(client, "kept", stop=None)), (True, ["b", "c"]))
+    batch = next(client.batches(log="kept"))
+    client.delete_log("kept")
+    client.create_log("kept")
+    raises(DistlogError, lambda: values(client, "kept", 0, log_id=batch.log_id), "LOG_NOT_FOUND")
+
+
+@check
+def wrong_arguments_are_named(_, client):
+    raises(ValueError, lambda: client.truncate_log("", before=1), "empty")
+    raises(ValueError, lambda: client.produce("a", log=""), "empty")
+    raises(ValueError, lambda: client.update_log("default", retention_bytes=0), "more than 0")
+    raises(TypeError, lambda: client.create_log("wrong", retention=1), "retention_bytes")
+    raises(TypeError, lambda: Append("default", "text"), "list")
+    raises(ValueError, lambda: next(client.consume(logs=[])), "missing")
+    raises(ValueError, lambda: next(client.consume(logs="a*", cursor="c")), "cursor")
+    raises(ValueError, lambda: next(client.consume(3, logs="a*")), "starts at")
+
+
+@check
+def conditional_and_atomic_appends_happen_once_or_not_at_all(server, client):
+    for name in ("left", "right"):
+        client.create_log(name)
+    link = SlowLink(server)
+    with connect(server, link) as lossy, concurrent.futures.ThreadPoolExecutor() as pool:
+        error = raises(DistlogError, lambda: lossy.produce("no", log="left", expected_offset=1), "OFFSET_MISMATCH")
+        equal((error.metadata["next"], error.is_outcome_unknown), ("0", False))
+        equal(lossy.produce("a", log="left", expected_offset=0), 0)
+        raises(DistlogError, lambda: lossy.produce_all(Append("right", ["no"]), Append("left", ["no"], 0)), "OFFSET_MISMATCH")
+        link.drops_responses = True
+        offsets = pool.submit(lossy.produce_all, Append("right", ["x", "y"], 0), Append("left", ["b"], 1))
+        within(20, lambda: values(client, "right"), "the request has arrived")
+        link.drops_responses = False
+        equal((offsets.result(), lossy.produce("c", log="left")), ([0, 1], 2))
+    equal((values(client, "left"), values(client, "right")), (["a", "b", "c"], ["x", "y"]))
+
+
+@check
+def several_logs_are_read_in_one_order_across_a_restart(server, client):
+    written, gaps = [(f"shop-{number % 3}", b"%d" % number) for number in range(9)], []
+    start = next(client.batches("latest", logs="shop-*")).position
+    reader = client.consume(logs=["shop-*"], position=start, on_gap=gaps.append)
+    for number, (log, value) in enumerate(written):
+        client.create_log(log, if_not_exists=True)
+        client.produce(value, log=log)
+        record = next(reader)
+        equal((record.log, record.value), (log, value))
+        if number == 4:
+            server.kill()
+            server.start()
+
+    async def read():
+        async with connect(server, kind=distlog.aio.Client) as other:
+            batches = [batch async for batch in other.batches(logs="shop-0,shop-1,shop-2", stop="end") if batch]
+            return [(each.log, each.value) async for each in other.consume(logs="s*", position=batches[3].position, stop="end")]
+    equal(asyncio.run(read()), written[4:])
+    client.delete_log("shop-1")
+    client.produce("last", log="shop-0")
+    equal((next(reader).value, gaps), (b"last", [distlog.Gap("shop-1", "LOG_DELETED", False)]))
+
+
+@check
+def reads_start_and_stop_anywhere(_, client):
+    client.create_log("timed")
+    client.produce(*(Record(b"%d" % second, timestamp=second * 10**9) for second in range(1, 6)), log="timed")
+    at = datetime.datetime.fromtimestamp
+    equal((values(client, "timed", at(2), at(4)), client.offset(at(3), log="timed")), (["2", "3"], 2))
+    equal(values(client, "timed", distlog.Tail(2), linearizable=True), ["4", "5"])
+    equal([batch.next_offset for batch in client.batches(log="timed", stop="end", max_records=2)], [2, 4, 5])
+
+
+@check
+def a_named_producer_replaces_the_previous_one(_, client):
+    client.create_log("named")
+    old = client.producer(log="named", name="importer")
+    with client.producer(log="named", name="importer") as new:
+        old.send("old")
+        raises(DistlogError, old.close, "PRODUCER_FENCED")
+        new.send("new")
+    equal(values(client, "named"), ["new"])
+
+
+@check
+def a_trace_goes_from_producer_to_consumer(server, client):
+    trace.set_tracer_provider(TracerProvider())
+    client.create_log("traced")
+    with connect(server, log="traced", tracing=True) as traced, trace.get_tracer("test").start_as_current_span("order") as span:
+        client.produce("without", log="traced")
+        traced.produce("a")
+        traced.producer().send("b")
+    continues = []
+    for record in client.consume(log="traced", stop="end"):
+        with record.span():
+            continues.append(trace.get_current_span().get_span_context().trace_id == span.get_span_context().trace_id)
+    equal(continues, [False, True, True])
+
+
+@check
+def a_client_learns_its_identity_and_rights(server, client):
+    key = issued_tokens.Key("a")
+    site = sites.Site(server.workspace, {"tls.clientAuth": "optional"}, name="node2")
+    site.set({**issued_tokens.CLAIMS, "auth.jwt.jwks": site.write("keys", issued_tokens.key_set(key))})
+    with distlog.Client(site.start().address, ca=server.workspace.certificate("root").ca, token=key.token()) as alice:
+        equal((alice.who_am_i().subject, bool(alice.check_access("produce"))), ("token:alice", False))
+    site.kill()
+    true(client.check_access("produce", "any") and not client.check_access("produce", subject="nobody"), "only root may write")
+
+
+@check
+def a_backup_can_be_restored(server, client):
+    offset = client.produce("saved")
+    file = server.write("backup", b"".join(client.backup()))
+    copy = server.workspace.server(data="restored")
+    sites.run("distlogd", "restore", "--data", copy.data, file)
+    with connect(copy.start()) as restored:
+        equal(values(restored, "default", offset), ["saved"])
+        equal(restored.checksum(range(offset + 1)), client.checksum(range(offset + 1)))
+    copy.kill()
+
+
+@check
+def servers_are_managed_and_watched(*_):
+    with clusters.servers.Workspace() as workspace:
+        cluster = clusters.Cluster(workspace, 1, 1, flags=clusters.CALM).start()
+        with connect(cluster.leader()) as client:
+            lists = client.watch_servers()
+            equal([server.id for server in next(lists)], ["node1"])
+            second = cluster.another()
+            second.start()
+            client.add_server(second.id, second.address)
+            next(found for found in lists if len(found) == 2 and not found[1].is_learner)
+            client.transfer_leadership(second.id)
+            next(found for found in lists if found[1].is_leader)
+            status = client.cluster_status()
+            equal(sorted(replica.server_id for replica in status.replicas), ["node1", "node2"])
+            equal(client.finish_upgrade().feature_level, status.feature_level)
+            raises(DistlogError, lambda: client.promote_server("node9"), "node9")
+            equal([server.id for server in client.remove_server("node1")], ["node2"])
+
+
+def main():
+    checks.give_up_after(400)
+    with clusters.servers.Workspace() as workspace:
+        server = sites.Site(workspace).start()
+        with connect(server) as client:
+            return check.run(server, client, only=sys.argv[1:])
+
+
+if __name__ == "__main__":
+    sys.exit(main())

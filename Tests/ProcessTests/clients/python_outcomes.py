@@ -1,0 +1,222 @@
+"""What the Python client reports is true of the log: with refused records, forks, the cycle collector and slow networks.
+
+    python_outcomes.py [CHECK ...]
+"""
+
+import asyncio
+import concurrent.futures
+import os
+import pathlib
+import pickle
+import random
+import subprocess
+import sys
+import textwrap
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
+
+import checks
+import distlog
+import servers
+from checks import equal, true, within
+from logclient import Client
+from python_client import raises
+from slowlink import SlowLink
+
+check = checks.Checks()
+
+
+def library(server, log, at=None, kind=distlog.Client, **options):
+    """A client of a new log."""
+    Client(server).create(log)
+    root = server.workspace.certificate("root")
+    return kind((at or server).address, ca=root.ca, cert=root.certificate, key=root.key, log=log, **options)
+
+
+def run(server, log, program, **variables):
+    """Runs a program in a process of its own, with a new log."""
+    Client(server).create(log)
+    root = server.workspace.certificate("root")
+    variables = {"PYTHONPATH": pathlib.Path(distlog.__file__).parents[1], "DISTLOG_SERVERS": server.address, "DISTLOG_LOG": log,
+                 "DISTLOG_CA": root.ca, "DISTLOG_CERT": root.certificate, "DISTLOG_KEY": root.key,
+                 "HOME": server.workspace.path, **variables}
+    done = subprocess.run([sys.executable, "-uB", "-c", "import distlog, gc, os, signal, time\n" + textwrap.dedent(program)],
+                          env=variables, capture_output=True, text=True, timeout=90)
+    true(done.returncode == 0 and "Traceback" not in done.stderr, f"exit code {done.returncode}: {done.stderr}")
+    return done
+
+
+@check
+def a_dropped_consumer_is_collected_in_any_thread(server):
+    done = run(server, "collected", """
+        gc.disable()
+        with distlog.Client() as client, client.producer() as producer:
+            client.produce("a", "b", "c")
+            for name in "library", "locked":
+                cycle = [client.consume(cursor=name, commit_every=3600), client.batches()]
+                cycle.append(cycle)
+                next(cycle[0]), next(cycle[0]), next(cycle[1])
+                del cycle
+                if name == "library":
+                    client._loop.call_soon_threadsafe(gc.collect)
+                else:
+                    with producer._changed:  # as in `send`, while the library's thread needs the lock
+                        client._loop.call_soon_threadsafe(producer._hand_over)
+                        gc.collect()
+                while not client.cursor(name).next_offset:
+                    time.sleep(0.01)
+                print(client.cursor(name).next_offset)
+        """)
+    equal(done.stdout.split(), ["1", "1"], "the committed positions")
+
+
+@check
+def a_callback_may_send_and_is_told_that_it_cannot_wait(server):
+    done = run(server, "callbacks", """
+        import threading
+        called = threading.Event()
+        def callback(_):
+            if threading.current_thread() is not threading.main_thread():
+                for _ in range(6):
+                    producer.send("more")
+                for wait in producer.flush, producer.close, client.servers, client.close:
+                    try:
+                        wait()
+                    except RuntimeError:
+                        print("refused")
+                called.set()
+        with distlog.Client() as client, client.producer(max_records=1) as producer:
+            while not called.is_set():
+                producer.send("first").add_done_callback(callback)
+                producer.flush()
+        """)
+    equal((done.stdout.split(), Client(server).read("callbacks").count(b"more")), (["refused"] * 4, 6))
+
+
+@check
+def after_a_fork_a_record_is_written_or_refused(server):
+    done = run(server, "forked", """
+        def in_child(*steps):
+            if os.fork() == 0:
+                signal.alarm(60)
+                for step in steps:
+                    try:
+                        step()
+                        print("done")
+                    except ValueError as error:
+                        print("refused" if "fork" in str(error) else error)
+                os._exit(0)
+            assert os.wait()[1] == 0
+        def write():
+            with distlog.Client() as own:
+                own.produce("child")
+        with distlog.Client() as client, client.producer() as producer:
+            in_child(lambda: producer.send("lost"), write)
+            producer.send("parent").result()
+            in_child(lambda: producer.send("lost"), producer.flush, producer.close, lambda: client.produce("lost"), write)
+            producer.send("parent")
+            client.cursor("none"), list(client.consume(stop="end"))
+        in_child(write)
+        """)
+    equal(done.stdout.split(), ["refused", "done"] + ["refused"] * 5 + ["done"], "what the children report")
+    equal(Client(server).read("forked"), [b"child", b"parent", b"parent", b"child"], "the log")
+
+
+@check
+def a_refused_record_fails_alone(server):
+    bad = [(bytes(2 << 20), "RECORD_TOO_LARGE"), (bytes(5 << 20), "MESSAGE_TOO_LARGE"),
+           (distlog.Record(b"", headers=[("", b"")]), "INVALID_ARGUMENT"),
+           (distlog.Record(b"", timestamp=1 << 62), "INVALID_ARGUMENT")]
+    records = bad + [(b"%d" % number, None) for number in range(200)]
+    random.Random(1).shuffle(records)
+    with library(server, "refused") as client, client.producer() as producer:
+        futures = [producer.send(record) for record, _ in records]
+        raises(distlog.DistlogError, producer.flush, next(reason for _, reason in records if reason))
+        equal([future.exception() and future.exception().reason for future in futures], [reason for _, reason in records])
+        equal([future.result() for future in futures if not future.exception()], list(range(200)), "offsets")
+        producer.send(bad[0][0])
+        equal(producer.send(b"later").result(), 200, "the next offset")
+        raises(distlog.DistlogError, producer.close, "RECORD_TOO_LARGE")
+    equal(Client(server).read("refused"), [record for record, reason in records if not reason] + [b"later"], "the log")
+
+
+@check
+def only_records_that_were_sent_are_in_doubt(server):
+    link = SlowLink(server)
+
+    async def use():
+        async with library(server, "doubt", link, distlog.aio.Client) as client:
+            producer = client.producer(max_records=1, max_in_flight=1)
+            await (await producer.send("first"))
+            link.drops_responses = True
+            futures = [await producer.send(value) for value in ("sent", "queued")]
+            await asyncio.to_thread(within, 20, lambda: len(Client(server).read("doubt")) == 2, "the record is written")
+            client._cluster.settings.timeout = 0.1
+            errors = await asyncio.gather(*futures, producer.close(), return_exceptions=True)
+            equal([error.is_outcome_unknown for error in errors], [True, False, True], "the doubts")
+            equal(errors[1].reason, "PRODUCER_FAILED")
+    asyncio.run(use())
+    equal(Client(server).read("doubt"), [b"first", b"sent"], "the log")
+
+
+@check
+def no_future_of_a_written_record_is_cancelled(server):
+    with library(server, "cancelled") as client, client.producer(linger=0.2) as producer:
+        future = producer.send("kept")
+        equal((future.cancel(), future.result()), (False, 0))
+
+    async def use():
+        async with library(server, "awaited", kind=distlog.aio.Client) as client, client.producer() as producer:
+            future = await producer.send("kept")
+            [error] = await asyncio.gather(asyncio.wait_for(future, 0), return_exceptions=True)
+            equal((type(error), future.cancelled()), (asyncio.TimeoutError, False))
+    asyncio.run(use())
+    equal(Client(server).read("awaited"), [b"kept"], "the log")
+
+
+@check
+def an_error_can_be_pickled(server):
+    with library(server, "pickled") as client:
+        error = raises(distlog.DistlogError, lambda: client.produce(bytes(2 << 20)))
+    error.is_outcome_unknown = True
+    copy = pickle.loads(pickle.dumps(error))
+    equal((type(copy), str(copy), vars(copy)), (distlog.DistlogError, str(error), vars(error)))
+
+
+@check
+def distant_and_narrow_networks_carry_records(server):
+    def round_trip(name, value, is_written=False, **link):
+        with library(server, name, SlowLink(server, **link), timeout=90) as client:
+            if is_written:
+                Client(server).produce(name, value)
+            else:
+                client.produce(value)
+            return [record.value for record in client.consume(0, stop=1)] == Client(server).read(name) == [value]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        results = [pool.submit(round_trip, "distant", b"far", round_trip=0.2),
+                   pool.submit(round_trip, "satellite", b"far", round_trip=0.6),
+                   pool.submit(round_trip, "narrow", os.urandom(1_000_000), is_written=True, bits_per_second=3e6),
+                   pool.submit(round_trip, "upload", os.urandom(400_000), bits_per_second=3e6)]
+    equal([result.result() for result in results], [True] * 4, "whether each record has come back once")
+
+
+@check
+def settings_are_read_as_people_write_them(server):
+    contexts = server.workspace.path / ".config/distlog/contexts"
+    contexts.mkdir(parents=True)
+    lines = [f"SERVERS=localhost.:{server.port}, {server.address}  # both", "# staging", "CA=~/certs/ca.pem", "TIMEOUT=1 minute"]
+    (contexts / "staging").write_bytes("\r\n".join(lines).encode("utf-8-sig"))
+    done = run(server, "typed", f"""
+        import pathlib
+        distlog.Client(log="").produce("context")
+        distlog.Client("localhost.:{server.port}", cert="~/certs/root.pem", ca=pathlib.Path("~/certs/ca.pem")).produce("given")
+        """, DISTLOG_CONTEXT="staging", DISTLOG_SERVERS="no address", DISTLOG_CA="")
+    equal(done.stderr.count('`log` is empty, so the log "typed" is used'), 1, "the number of warnings")
+    equal(Client(server).read("typed"), [b"context", b"given"], "the log")
+
+
+if __name__ == "__main__":
+    checks.give_up_after(400)
+    with servers.Workspace() as workspace:
+        sys.exit(check.run(workspace.server().start(), only=sys.argv[1:]))

@@ -1,0 +1,261 @@
+"""Configurations, contexts, arguments and JSON Lines as people write them, and what version 0.3 accepted.
+
+    typed_input.py [CHECK ...]
+"""
+
+import json
+import os
+import pathlib
+import re
+import subprocess
+import sys
+from unittest import mock
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
+
+import checks
+import grpc
+import servers
+from checks import equal, true
+from distlog.settings import Settings
+from stubs import log_pb2, log_pb2_grpc
+
+check = checks.Checks()
+
+
+class User:
+    """Runs the programs in a folder and a home of its own, with one server."""
+
+    def __init__(self, workspace):
+        self.workspace, self.path = workspace, workspace.path
+        self.home = self.path / "home"
+        self.contexts = self.home / ".config/distlog/contexts"
+        self.contexts.mkdir(parents=True)
+        (self.home / "certs").symlink_to(workspace.certificates)
+        self.server, self.root = workspace.server().start(), workspace.certificate("root")
+
+    def run(self, *words, program="distlog-client", code=0, stdin=b"", **variables):
+        variables = {"SERVERS": self.server.address, "CA": self.root.ca, "CERT": self.root.certificate, "KEY": self.root.key,
+                     "TIMEOUT": "60s", **variables}
+        environment = {**os.environ, "HOME": str(self.home), "XDG_CONFIG_HOME": "",
+                       **{f"DISTLOG_{name}": value for name, value in variables.items()}}
+        done = subprocess.run([os.path.abspath(servers.program(program)), *words], input=stdin, env=environment, cwd=self.path,
+                              capture_output=True, timeout=120, check=False)
+        self.said = done.stderr.decode()
+        equal(done.returncode, code, f"exit code of {words}, which said {self.said!r},")
+        return done.stdout.decode()
+
+    def json(self, *words, **options):
+        return json.loads(self.run(*words, "-o", "json", **options))
+
+    def heard(self, *texts):
+        true(all(text in self.said for text in texts), f"{texts} in {self.said!r}")
+
+    def settings(self, text, encoding="utf-8", **options):
+        """What `distlogd check` makes of a configuration."""
+        (self.path / "c.yaml").write_bytes(text.encode(encoding))
+        node = self.workspace.certificate("node1")
+        printed = self.run("check", "--config", "c.yaml", "--tls-cert", node.certificate, "--tls-key", node.key, "--tls-ca",
+                           node.ca, "--acl-policy", servers.REPOSITORY / "certs/policy.csv", program="distlogd", **options)
+        return dict(re.findall(r"^(\S+) +(.*)  \(", printed, re.MULTILINE))
+
+    def channel(self, server):
+        files = [pathlib.Path(path).read_bytes() for path in (self.root.ca, self.root.key, self.root.certificate)]
+        return grpc.secure_channel(server.address, grpc.ssl_channel_credentials(*files))
+
+
+def status_of(call):
+    try:
+        call()
+    except grpc.RpcError as error:
+        return error.code().name
+    return "OK"
+
+
+@check
+def yaml_may_have_lists_booleans_and_nulls(user):
+    text = ("join.seeds: [localhost:1, localhost.:2]\r\ntls:\r\n  crl: null\r\n  peerNames:\r\n  - node1\r\n  - node2\r\n"
+            "log.level: INFO\r\nlog.format:\r\ntrace: ~\r\nlisten.http: false\r\nstorage.pack: ON\r\nstorage.low: 5 %\r\n")
+    for encoding in ("utf-8", "utf-8-sig", "utf-16"):
+        found = user.settings(text, encoding)
+        equal([found[key] for key in ("join.seeds", "tls.crl", "tls.peerNames", "log.format")],
+              ["localhost:1,localhost.:2", "-", "node1,node2", "auto"])
+        equal(user.said, "")
+    (user.path / "y.yaml").write_text("logs: {autoCreate: true, retentionAge: 7 days, retentionBytes: 1.5Gi}\n")
+    address = user.workspace.server("--config", user.path / "y.yaml", data="yaml").start().address
+    user.run("produce", "--log", "new", "a", SERVERS=address)
+    limits = user.json("cluster", "status", SERVERS=address)["limits"]
+    equal((limits["logs.retentionAge"], limits["logs.retentionBytes"]), (604_800_000, 3 << 29))
+    user.settings("\nlogs.retentionAge: 6M\n", code=78)
+    user.heard("c.yaml:2", "months")
+    equal(user.settings("logs.retentionAge: 6m\nlogs.retentionBytes: none\n")["logs.retentionBytes"], "0")
+    user.heard("c.yaml:1", "minutes, not months")
+    user.settings("node:\n  id:\u00a0a\n  eventLoops: 1\n", code=78)
+    user.heard("line 2 has a no-break space")
+
+
+@check
+def doubtful_settings_keep_their_effect_and_get_a_warning(user):
+    found = user.settings("log.level: debug\nlog:\n  level: error\nnode.id: null\ntls.peerNames: node1,a ,b\n",
+                          LOGS_RETENSION_AGE="1d", DATA_DIR="x", SERVICE_HOST="x", PORT="x")
+    equal((found["log.level"], found["node.id"]), ("error", "null"))
+    user.heard("c.yaml:3: log.level is set twice", "c.yaml:4", "c.yaml:5", "DISTLOG_LOGS_RETENTION_AGE?",
+               "DISTLOG_NODE_DATA_DIR?")
+    equal(user.said.count("warning:"), 5, user.said)
+    user.run("version", SERVER="x")
+    user.heard("DISTLOG_SERVERS?")
+
+
+@check
+def a_tilde_is_expanded_unless_data_is_in_the_old_place(user):
+    equal(user.settings("node.dataDir: ~/data\n")["node.dataDir"], str(user.home / "data"))
+    true(not (user.path / "~").exists(), "no folder ~")
+    (user.path / "~").mkdir()
+    old = user.workspace.server(data="~/old").start()
+    user.run("produce", "kept", SERVERS=old.address)
+    old.terminate()
+    old.data, old.wrapper = "~/old", ["env", "-C", user.path, f"HOME={user.home}"]
+    equal(user.run("cat", SERVERS=old.start().address), "kept\n")
+    checks.within(10, lambda: "~ is not expanded" in old.log(), "a warning")
+    true(not (user.home / "old").exists(), "nothing in the home folder")
+
+
+@check
+def a_context_names_its_cluster_however_it_was_saved(user):
+    staging = user.workspace.server(data="staging").start().address
+    cluster = user.json("servers", SERVERS=staging)["clusterId"]
+    crlf = f"# café\r\nSERVERS={staging}\r\n \r\n"
+    for content in (crlf.encode(), crlf.encode("utf-8-sig"), crlf.encode("utf-16"), crlf.encode("latin-1"),
+                    crlf.replace("\n", "").encode(), f" SERVERS = {staging}  # eu\nCA=~/certs/ca.pem \n".encode(),
+                    f'export DISTLOG_SERVERS="{staging}"'.encode()):
+        (user.contexts / "staging").write_bytes(content)
+        equal(user.json("--context", "staging", "servers")["clusterId"], cluster, f"the cluster of {content}")
+        with mock.patch.dict(os.environ, HOME=str(user.home), XDG_CONFIG_HOME="", DISTLOG_CONTEXT="staging",
+                             DISTLOG_CA=user.root.ca, DISTLOG_TIMEOUT="1 minute 30 s"):
+            equal((Settings().servers, Settings().timeout), ([staging], 90), f"what Python makes of {content}")
+    (user.contexts / "staging").write_bytes(b"# a\r\nSERVER=a\r\n")
+    user.run("--context", "staging", "servers", code=78)
+    user.heard("staging:2")
+
+
+@check
+def an_empty_log_name_destroys_nothing(user):
+    user.run("produce", "a", "b", "c")
+    user.run("cursor", "set", "kept", "--to", "1")
+    for words in (["log", "truncate", "", "--before", "3"], ["log", "truncate", "--log", "", "--before", "3"],
+                  ["log", "set", "", "--retention-age", "1ms"], ["log", "close", ""], ["log", "delete", ""],
+                  ["cursor", "set", "kept", "--log", "", "--to", "0"], ["cursor", "delete", "kept", "--log", ""]):
+        user.run(*words, "--yes", code=64)
+        user.heard("name is empty")
+    equal((user.json("log", "show")["startOffset"], user.json("cursor", "show", "kept")["nextOffset"]), (0, 1))
+
+
+@check
+def a_cursor_moves_by_a_distance(user):
+    user.run("log", "create", "moved")
+    user.run("produce", stdin=b"a\n" * 500, LOG="moved")
+    move = ["cursor", "set", "c", "--log", "moved", "--yes"]
+    user.run(*move, "--by", "1", code=1)
+    for flag, value, offset in (("--to", "450", 450), ("--by", "1", 451), ("--by", "+49", 500), ("--by", "-100", 400),
+                                ("--to", "+1", 1)):
+        equal(user.json(*move, flag, value)["nextOffset"], offset)
+    user.heard("--to +1", "--by 1")
+    user.run(*move, "--by", "-2", code=11)
+    user.run(*move, "--by", "500", code=11)
+    user.run(*move[:-1], "--by", "500", "--dry-run", code=11)
+    user.run(*move, "--by", "1", "--to", "1", code=64)
+
+
+@check
+def arguments_are_read_as_people_type_them(user):
+    made = user.json("log", "create", "typed", "--retention-bytes", "1.0 GiB", "--retention-age", "1w", "--retention-records",
+                     "12,000", "--retain-for-cursors", "true")
+    equal([made[name] for name in ("retentionBytes", "retentionMs", "retentionRecords", "retainForCursors")],
+          [1 << 30, 604_800_000, 12_000, True])
+    equal(user.json("log", "set", "typed", "--retention-age", "no limit")["retentionMs"], -1)
+    user.run("log", "set", "typed", "--retention-age", "1y", code=64)
+    user.heard("365d")
+    user.run("produce", "--log", "typed", "--key-sep", r"\t", r"k\tv", "second")
+    user.heard("--key-sep", r"$'\t'")
+    for flags in (["--servers", f"{user.server.address}, {user.server.address} "], ["--server-name", "localhost."],
+                  ["--servers", f"localhost.:{user.server.port}"], ["--ca=~/certs/ca.pem"]):
+        equal(user.run("consume", "typed", "-n1", "--format", "%k=%v", *flags), "k=v\n")
+
+
+@check
+def json_lines_may_have_a_byte_order_mark_and_values_keep_theirs(user):
+    user.run("log", "create", "lines")
+    line = '{"value":"YQ==","timestamp":1700000000000}\r\n'
+    user.run("produce", "--frame", "json", stdin=line.encode("utf-8-sig") * 2, LOG="lines")
+    user.heard("line 1", "nanoseconds", "1970")
+    equal(user.said.count("warning:"), 1)
+    equal(user.run("cat", "lines", "--format", "%v %t{ns}"), "a 1700000000000\n" * 2)
+    user.run("produce", "--frame", "json", stdin=line.encode("utf-16"), code=74, LOG="lines")
+    user.heard("UTF-16")
+    user.run("produce", stdin="b\r\n".encode("utf-8-sig"), LOG="lines")
+    equal(user.run("cat", "lines", "--from", "2"), "\ufeffb\r\n")
+    user.run("produce", "--frame", "json", stdin=b'{"timestamp":"2023-11-14T23:13:20+0100"}', LOG="lines")
+    equal(user.run("cat", "lines", "--from", "3", "--format", "%t{s}"), "1700000000\n")
+    user.run("produce", "--frame", "json", stdin=b"[\n{}\n]", code=74, LOG="lines")
+    user.heard("array")
+
+
+@check
+def deprecated_settings_have_their_effect(user):
+    server = user.workspace.server("--raft-heartbeat", "100ms", "--limits-message-bytes", "12MiB", "--limits-memory-bytes",
+                                   "64MiB", "--limits-streams-per-connection", "1", data="deprecated").start()
+    large = log_pb2.ProduceRequest(records=[log_pb2.Record(value=bytes(1_000_000))] * 12)
+    for target, status in ((user.server, "RESOURCE_EXHAUSTED"), (server, "OK")):
+        with user.channel(target) as channel:
+            equal(log_pb2_grpc.LogStub(channel).Produce.future(large, timeout=60).code().name, status)
+    with user.channel(server) as channel:
+        equal(log_pb2_grpc.ClusterStub(channel).GetStatus(log_pb2.GetStatusRequest(), timeout=60).limits["raft.heartbeat"], 100)
+        stub = log_pb2_grpc.LogStub(channel)
+        stream = stub.ConsumeStream(log_pb2.ConsumeRequest(offset=11), timeout=60)
+        next(stream)
+        equal(status_of(lambda: stub.Consume(log_pb2.ConsumeRequest(), timeout=0.5)), "DEADLINE_EXCEEDED", "a second call")
+        stream.cancel()
+        equal(status_of(lambda: stub.Consume(log_pb2.ConsumeRequest(), timeout=60)), "OK")
+    user.settings("raft: {heartbeat: 5ms, electionTimeout: 20ms}\nlisten.health: ::1:8400\n")
+    user.heard("raft.heartbeat (file c.yaml:1): this setting is deprecated", "[::1]:8400")
+    user.settings("raft.heartbeat: 1s\n", code=78)
+    user.settings("", RAFT_HEARTBEAT="1s")
+    user.heard("the default applies")
+
+
+@check
+def deprecated_flags_and_json_members_work(user):
+    acknowledged = json.loads(user.run("produce", "--ack-output", "json", "a"))
+    time, offset = acknowledged["timestampUnixNano"], str(acknowledged["offset"])
+    log = user.json("log", "show")
+    equal(log["lastTimestampUnixNano"], time)
+    equal(user.json("log", "offset", "--at", "0")["timestampUnixNano"], log["firstTimestampUnixNano"])
+    for earlier in (log["createdUnixNano"], user.json("cluster", "status")["startedUnixNano"]):
+        true(0 < int(earlier) <= int(time), earlier)
+    equal(user.json("servers")["servers"][0]["zone"], "")
+    record = {"offset": offset, "timestampUnixNano": time, "term": str(acknowledged["term"]), "value": "YQ=="}
+    equal(user.json("cat", "--from", offset, RECORD_JSON="0.3"), record)
+    equal(user.json("dump", user.server.data, "--from", offset, program="distlogd", RECORD_JSON="0.3"), record)
+    equal(user.json("backup", "--log", "default", "a.backup")["endOffset"], log["endOffset"])
+    user.heard("--log is deprecated")
+    user.run("backup", "--log", "missing", "b.backup", code=1)
+    printed = user.run("random-read", "--folder", ".", "--records", "20", "--batch", "10", "--seconds", "0.01",
+                       program="distlog-bench")
+    true(printed.splitlines()[-1].startswith("10 "), printed)
+
+
+@check
+def deprecated_fields_of_the_api_work(user):
+    with user.channel(user.server) as channel:
+        server = log_pb2_grpc.LogStub(channel).GetServers(log_pb2.GetServersRequest(), timeout=60).servers[0]
+        equal((server.zone, server.http_addr), ("", ""))
+        backup = log_pb2_grpc.ClusterStub(channel).Backup
+        equal(status_of(lambda: list(backup(log_pb2.BackupRequest(logs=["default"]), timeout=60))), "OK")
+        equal(status_of(lambda: list(backup(log_pb2.BackupRequest(logs=["missing"]), timeout=60))), "NOT_FOUND")
+
+
+if __name__ == "__main__":
+    checks.give_up_after(600)
+    with servers.Workspace() as folder:
+        sys.exit(check.run(User(folder), only=sys.argv[1:]))

@@ -1,0 +1,113 @@
+"""What `cluster status`, `verify` and `upgrade` report is true of all logs and all servers.
+
+    cluster_reports.py [CHECK ...]
+"""
+
+import json
+import pathlib
+import struct
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import grpc
+
+import checks
+import clusters
+import crc32c
+import faults
+import servers
+import stubs
+from checks import equal, true, within
+from logclient import Client
+from packing import FLAGS, MIB, distlogd, files
+from restoring import single
+from stubs import log_pb2 as pb
+
+check = checks.Checks()
+
+
+@check
+def status_and_verify_sum_up_all_logs(workspace):
+    cluster, _, client = single(workspace)
+    for name in "a", "b":
+        client.create(name)
+        client.produce(name, *[name.encode()] * 10)
+    client.truncate("b", 3)
+    client.produce("", b"x")
+    status, verified = (json.loads(cluster.client("cluster", verb, "-o", "json")) for verb in ("status", "verify"))
+    equal([(sums["logs"], sums["records"]) for sums in (status["servers"][0], verified)], [(3, 18)] * 2)
+    equal(cluster.client("cluster", "status").split(b"\nnode1 ")[1].splitlines()[0].split()[-3:], [b"3", b"18", b"up"])
+    before = cluster.client("cluster", "verify")
+    true(b"18 records in 3 logs" in before, before)
+    client.produce("a", b"more")
+    checksums = {table.splitlines()[1].split()[-1] for table in (before, cluster.client("cluster", "verify"))}
+    equal(len(checksums), 2, "checksums before and after a write to a named log")
+
+
+def drop_oldest_segment(node):
+    """Moves the start in the file `meta` without an entry, as version 1.0 did on a full disk."""
+    start = sorted(files(node, "*.store"))[1].read_bytes()[40:56]  # first offset and index
+    path = files(node, "meta")[0]
+    meta = bytearray(path.read_bytes())
+    for slot in 0, 4096:
+        meta[slot + 40:slot + 56] = start
+        struct.pack_into("<I", meta, slot + 4, crc32c.of(bytes(meta[slot + 8:slot + 120])))
+    path.write_bytes(meta)
+
+
+@check
+def verify_fails_while_a_server_that_lacks_records_catches_up(workspace):
+    cluster = clusters.Cluster(workspace, flags=FLAGS)
+    leader = cluster.start().leader(60)
+    client, full = Client(leader), next(node for node in cluster.nodes if node is not leader)
+    client.create("other")
+    client.update("default", retention_bytes=2 * MIB, retain_for_cursors=pb.TOGGLE_ON)
+    cluster.client("cursor", "set", "slow", "--to", "0")
+    for _ in range(20):
+        client.produce("default", bytes(MIB // 4))
+    cluster.await_same_end()
+    within(30, lambda: len(files(full, "*.checkpoint")) > 1, "the follower has checkpoints")
+    equal(full.terminate(), 0, "exit code")
+    drop_oldest_segment(full)
+    for node in cluster.nodes:
+        node.kill()
+        # Without a leader, no server catches up.
+        node.flags = [*FLAGS[:2], "--raft-election-timeout", "1h"]
+    cluster.start()
+    within(20, lambda: cluster.client("cluster", "status", code=10).count(b"does not answer") == 0, "all servers answer")
+    cluster.client("cluster", "verify", "--timeout", "2s", servers_at=leader.address, code=10, says=f"{full.id} is catching up")
+
+
+def backup_at_level_0():
+    """An empty backup of format 1."""
+    header = struct.pack("<HIH32s10Q", 1, 0, 0, bytes(range(32)), 0, 1, 0, 0, 0, 1, 0, 0, 0, 0)
+    return b"DLIM" + struct.pack("<I", crc32c.of(header)) + header + struct.pack("<II24x", 0, crc32c.of(bytes(28)))
+
+
+def refusal(client):
+    try:
+        client.produce("orders", b"x")
+    except grpc.RpcError as error:
+        return stubs.Failure(error).info.reason
+    return None
+
+
+@check
+def no_server_refuses_a_feature_after_the_upgrade(workspace):
+    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=FLAGS)
+    (workspace.path / "backup").write_bytes(backup_at_level_0())
+    distlogd("restore", workspace.path / "backup", "--data", cluster.nodes[0].data)
+    cluster.start()
+    slow = cluster.another()
+    disk = faults.Faults(workspace, slow)
+    client = Client(slow.start())
+    within(30, lambda: refusal(client) == "FEATURE_LEVEL", "the follower refuses named logs")
+    disk["delay"] = 200_000_000
+    cluster.client("cluster", "upgrade", "--yes", "--timeout", "50s")
+    true(refusal(client) in ("LOG_NOT_FOUND", "NOT_READY"), "the follower does not blame the feature level")
+
+
+if __name__ == "__main__":
+    checks.give_up_after(900)
+    sys.exit(check.run_apart(servers.Workspace, only=sys.argv[1:]))

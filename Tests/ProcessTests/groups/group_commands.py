@@ -1,0 +1,208 @@
+"""`distlog-client consume --group` and `distlog-client group` with real servers.
+
+    group_commands.py [CHECK ...]
+"""
+
+import contextlib
+import json
+import os
+import pathlib
+import resource
+import shlex
+import signal
+import subprocess
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import checks
+import clusters
+import servers
+import testclock
+from checks import equal, within
+from logclient import Client
+from stubs import log_pb2 as pb
+
+check = checks.Checks()
+
+
+def run(cluster, line, *words, **options):
+    return cluster.client(*line.split(), *words, **options).decode()
+
+
+def show(cluster, group):
+    return json.loads(run(cluster, f"group show {group} -o json"))
+
+
+def fill(cluster, log, values, key=lambda value: ""):
+    client = Client(cluster.leader())
+    client.logs.CreateLog(pb.CreateLogRequest(name=log, if_not_exists=True), timeout=30)
+    records = [pb.Record(value=str(value).encode(), key=str(key(value)).encode()) for value in values]
+    client.log.Produce(pb.ProduceRequest(log=log, records=records), timeout=30)
+    return client
+
+
+def numbers(text):
+    return list(map(int, text.split()))
+
+
+@contextlib.contextmanager
+def member(cluster, line, *words, **options):
+    root = cluster.root
+    with subprocess.Popen([servers.program("distlog-client"), "--servers", cluster.addresses(), "--ca", root.ca, "--cert",
+                           root.certificate, "--key", root.key, "--timeout", servers.CLIENT_TIMEOUT,
+                           "consume", *line.split(), *words], **options) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+@check
+def each_run_continues_after_what_was_printed(cluster):
+    fill(cluster, "plain", range(3000), key=lambda value: value % 2)
+    equal(numbers(run(cluster, "consume plain --group plain -n 7")), list(range(7)))
+    equal(numbers(run(cluster, "consume --group plain")), list(range(7, 3000)))
+    equal(run(cluster, "consume plain --group plain"), "")
+    equal([show(cluster, "plain")[name] for name in ("lag", "memberCount")], [0, 0])
+    run(cluster, "group reset plain --to earliest", text=b"", code=64, says="Nothing was done")
+    run(cluster, "group reset plain --to tail:2 --yes")
+    run(cluster, "group reset plain --to latest --dry-run")
+    run(cluster, "log close plain --yes")
+    equal(numbers(run(cluster, "consume plain --group plain --follow")), [2998, 2999])
+
+
+@check
+def a_record_that_was_written_in_part_is_not_committed(cluster):
+    def limit():
+        signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+        resource.setrlimit(resource.RLIMIT_FSIZE, (14, 14))
+    fill(cluster, "cut", range(100, 110))
+    path = cluster.workspace.path / "cut"
+    with path.open("w") as out, member(cluster, "cut --group cut", stdout=out, stderr=subprocess.PIPE, preexec_fn=limit) as one:
+        equal(one.wait(60), 74, "exit code")
+    equal(path.read_text(), "100\n101\n102\n10")
+    equal(numbers(run(cluster, "consume cut --group cut")), list(range(103, 110)))
+
+
+@check
+def records_reach_a_command_as_data(cluster):
+    values = ["$(echo run)", "`echo run`", "'; echo run #", '" * {}', "x" * 200_000]
+    fill(cluster, "text", values, key=lambda value: value[:20])
+    run(cluster, "consume text --group text --exec ./no-such-command", code=78, says="not found")
+    said = run(cluster, "consume text --group text --exec", 'cat; echo "|$RECORD_KEY|$RECORD_OFFSET|$RECORD_ATTEMPT"')
+    equal(said.splitlines(), [f"{value}|{value[:20]}|{offset}|1" for offset, value in enumerate(values)])
+    run(cluster, "consume text --group unread --exec true", says="5 records")
+
+
+@check
+def a_failing_record_blocks_its_slot_until_it_is_skipped(cluster):
+    fill(cluster, "stuck", range(6))
+    run(cluster, "group create stuck stuck --slots 2")
+    run(cluster, "group skip stuck --yes", code=12, says="no failed record")
+    with member(cluster, "--group stuck --exec", 'n=$(cat); [ "$n" != 2 ] && echo "$n"', stdout=subprocess.PIPE) as one:
+        equal([int(one.stdout.readline()) for _ in range(4)], [0, 1, 3, 5])
+        within(20, lambda: "exited with code 1" in run(cluster, "group show stuck"), "the failure is shown")
+        equal(json.loads(run(cluster, "group skip stuck --yes -o json"))["skipped"]["offset"], 2)
+        equal((one.stdout.read(), one.wait(60)), (b"4\n", 0))
+
+
+@check
+@testclock.idle_time()
+def records_that_fail_or_kill_their_worker_become_dead_letters(cluster):
+    client = fill(cluster, "bad", range(8))
+    run(cluster, "group create bad bad --slots 2 --dead-letter-log dead --max-attempts 2 --retry-delay 1ms --session 1s")
+    command, handled = 'n=$(cat); case $n in 1) exit 3;; 4) kill -9 $PPID;; *) echo "$n";; esac', set()
+    for _ in range(12):
+        with member(cluster, "--group bad --exec", command, stdout=subprocess.PIPE) as one:
+            handled.update(numbers(one.communicate(timeout=60)[0]))
+        if one.returncode == 0:
+            break
+    equal((one.returncode, sorted(client.read("dead")), handled), (0, [b"1", b"4"], {0, 2, 3, 5, 6, 7}))
+
+
+@check
+def a_signal_to_a_member_and_its_commands_counts_against_no_record(cluster):
+    fill(cluster, "ended", range(8))
+    run(cluster, "group create ended ended --dead-letter-log dead-ended --max-attempts 1 --session 1h")
+    for number in (signal.SIGTERM, signal.SIGINT) * 4:
+        with member(cluster, "--group ended --concurrency 8 --exec", "echo; exec sleep 60", stdout=subprocess.PIPE,
+                    start_new_session=True) as one:
+            equal(one.stdout.read(8), b"\n" * 8, "commands that have started")
+            os.killpg(one.pid, number)
+            equal((one.wait(120), run(cluster, "consume dead-ended")), (130, ""))
+    run(cluster, "consume --group ended --exec", '[ "$RECORD_OFFSET" != 3 ] || kill $$')
+    equal(run(cluster, "consume dead-ended"), "3\n")
+
+
+@check
+def a_member_that_gets_sigterm_twice_as_from_timeout_hands_over(cluster):
+    fill(cluster, "twice", [1])
+    with member(cluster, "twice --group twice --follow --session 1h --exec", "kill $PPID; sleep 0.02; kill $PPID") as one:
+        equal(one.wait(120), 130, "exit code")
+    equal([show(cluster, "twice")[name] for name in ("lag", "memberCount")], [0, 0])
+
+
+@check
+def a_prefix_is_a_source_and_deleted_records_are_reported(cluster):
+    fill(cluster, "shop-a", [1])
+    client = fill(cluster, "shop-b", [2, 3])
+    equal(run(cluster, "consume shop-* --group shops"), "shop-a\t1\nshop-b\t2\nshop-b\t3\n")
+    equal(run(cluster, "consume --group shops"), "")
+    run(cluster, "group create late shop-b")
+    client.truncate("shop-b", 1)
+    within(20, lambda: all(Client(node).offsets("shop-b")[0] == 1 for node in cluster.up()), "all servers have truncated")
+    run(cluster, "consume --group late", code=11, says="--on-lost skip")
+    equal(run(cluster, "consume --group late --on-lost skip", says="already deleted: 1"), "3\n")
+
+
+@check
+def bad_requests_change_nothing(cluster):
+    fill(cluster, "some", [1])
+    run(cluster, "group create x-kept some")
+    for line, code, says in (
+            ("consume some --exec true", 64, "--group"), ("consume some --group x-new --exec ' '", 64, "empty"),
+            ("consume some --group x-new --cursor c", 64, "--cursor"), ("consume '' --group x-new", 64, "empty"),
+            ("group create x-new some --slots 0", 64, "--slots"), ("group create x-new so* --from 1", 64, "several logs"),
+            ("group create x-new missing", 1, "missing"), ("group create x-kept some", 1, "exists"),
+            ("consume default --group x-kept", 12, "group show"), ("group show x-new", 1, "group list"),
+            ("group delete x-kept", 64, "Nothing was done")):
+        cluster.client(*shlex.split(line), text=b"", code=code, says=says)
+    listed = json.loads(run(cluster, "group list x- -o json"))["groups"]
+    equal([(group["name"], group["lag"]) for group in listed], [("x-kept", 1)])
+    with member(cluster, "--group x-kept --follow", stdout=subprocess.PIPE) as one:
+        equal(one.stdout.readline(), b"1\n")
+        run(cluster, "group delete x-kept --yes")
+        equal(one.wait(60), 1, "exit code of a deleted group's member")
+
+
+@check
+def members_hand_over_and_outlast_the_leader(cluster):
+    def write(first):
+        fill(cluster, "shared", range(first, first + 60), key=lambda value: value % 10)
+
+    def await_slots(counts):
+        within(20, lambda: [each["slotCount"] for each in show(cluster, "shared")["members"]] == counts, f"slots are {counts}")
+
+    write(0)
+    run(cluster, "group create shared shared --session 1h")
+    path, words = cluster.workspace.path / "shared", ("--group shared --follow --concurrency 4 --exec", 'echo "$RECORD_OFFSET"')
+    with path.open("a") as out, member(cluster, *words, stdout=out) as first, member(cluster, *words, stdout=out):
+        await_slots([32, 32])
+        write(60)
+        first.terminate()
+        equal(first.wait(60), 130, "exit code")
+        await_slots([64])
+        write(120)
+        cluster.leader().kill()
+        write(180)
+        within(30, lambda: show(cluster, "shared")["lag"] == 0, "all is committed")
+    found = numbers(path.read_text())
+    for key in range(10):
+        equal([value for value in found if value % 10 == key], list(range(key, 240, 10)), f"records of key {key}")
+
+
+if __name__ == "__main__":
+    checks.give_up_after(600)
+    with servers.Workspace() as workspace:
+        sys.exit(check.run(clusters.Cluster(workspace, flags=clusters.CALM).start(), only=sys.argv[1:]))

@@ -1,0 +1,30 @@
+"""Runs Examples/invoices, which checks its own result."""
+
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import checks
+import dev
+import servers
+
+check = checks.Checks()
+
+
+@check
+def workers_under_faults_write_each_invoice_once():
+    variables = {**os.environ, "PYTHONPATH": servers.REPOSITORY / "Sources/Client/Python",
+                 "DISTLOG_RAFT_ELECTION_TIMEOUT": "1s"}
+    done = subprocess.run([sys.executable, servers.REPOSITORY / "Examples/invoices/run.py", "--port", str(dev.first_port()),
+                           "--distlogd", servers.program("distlogd")], env=variables, stdout=subprocess.PIPE, text=True)
+    print(done.stdout, file=sys.stderr)
+    checks.equal(done.returncode, 0, "exit code")
+    checks.true(re.search(r"^\d{3,} invoices, each once", done.stdout, re.M), "the invoices were compared")
+
+
+if __name__ == "__main__":
+    sys.exit(check.run())

@@ -1,0 +1,155 @@
+"""Administration of topics over the Kafka port, at a follower.
+
+    kafka_topics.py [CHECK ...]
+"""
+
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
+
+import checks
+import kafkas
+import servers
+from checks import equal, true
+from partitions import connect
+from rawkafka import error
+
+check = checks.Checks()
+TOPIC, BROKER = 2, 4
+SET, DELETE, APPEND, SUBTRACT = range(4)
+DAY = 86_400
+
+
+def describe(kafka, name, kind=TOPIC, keys=None):
+    resource = {"resource_type": kind, "resource_name": name, "configuration_keys": keys}
+    answer = kafka.ask("DescribeConfigs", resources=[resource], include_synonyms=True).results[0]
+    return error(answer) or {entry.name: entry.value for entry in answer.configs}
+
+
+def edit(kafka, topic, name, operation, value=None, kind=TOPIC, **fields):
+    configs = [{"name": name, "config_operation": operation, "value": value}]
+    resource = {"resource_type": kind, "resource_name": topic, "configs": configs}
+    return error(kafka.ask("IncrementalAlterConfigs", resources=[resource], **fields).responses[0])
+
+
+def replace(kafka, topic, values):
+    configs = [{"name": name, "value": value} for name, value in values.items()]
+    resource = {"resource_type": TOPIC, "resource_name": topic, "configs": configs}
+    return error(kafka.ask("AlterConfigs", resources=[resource]).responses[0])
+
+
+def grow(kafka, topic, count, **fields):
+    topics = [{"name": topic, "count": count, "assignments": None}]
+    return error(kafka.ask("CreatePartitions", topics=topics, **fields).results[0])
+
+
+def delete(kafka, *topics):
+    return [error(one) for one in kafka.ask("DeleteTopics", topic_names=list(topics)).responses]
+
+
+def truncate(kafka, topic, *offsets):
+    partitions = [{"partition_index": number, "offset": offset} for number, offset in enumerate(offsets)]
+    answer = kafka.ask("DeleteRecords", topics=[{"name": topic, "partitions": partitions}])
+    return [error(one) or one.low_watermark for one in answer.topics[0].partitions]
+
+
+@check
+def topics_are_created_grown_truncated_and_deleted(_, client, kafka):
+    equal([error(kafka.create("a", -1)) for _ in range(2)], [None, "TOPIC_ALREADY_EXISTS"])
+    equal([grow(kafka, "a", count) for count in (4, 4, 3, -1, 1001)], [None] + ["INVALID_PARTITIONS"] * 4)
+    equal([log.name for log in client.logs("a")], ["a", "a@1", "a@2", "a@3"])
+    for log in "a", "a@1":
+        client.produce("x", "y", log=log)
+    equal(truncate(kafka, "a", 1, -1, 1, -2, 0), [1, 2, *["OFFSET_OUT_OF_RANGE"] * 2, "UNKNOWN_TOPIC_OR_PARTITION"])
+    equal(client.describe_log("a").offsets, range(1, 2))
+    equal(delete(kafka, "a@1", "a", "none", "default"), ["INVALID_TOPIC", None, "UNKNOWN_TOPIC_OR_PARTITION", "POLICY_VIOLATION"])
+    equal(client.logs("a"), [])
+
+
+@check
+def refused_and_validated_requests_change_nothing(cluster, client, kafka):
+    client.create_log("b", partitions=1)
+    client.create_log("plain")
+    before = client.logs()
+    equal([error(kafka.create(name)) for name in ("", "b@1", "__b", "b" * 129, "é")], ["INVALID_TOPIC"] * 5)
+    equal([error(kafka.create("new", 0)), error(kafka.create("new", 1001)), grow(kafka, "plain", 2)], ["INVALID_PARTITIONS"] * 3)
+    for name, value in [("x" * 32_000, "1"), ("retention.ms", "-2"), ("retention.ms", "1 000"), ("retention.ms", None),
+                        ("cleanup.policy", "keep"), ("message.timestamp.type", "LogAppendTime")]:
+        answer = kafka.create("new", 1, {name: value})
+        equal((error(answer), name[:100] in answer.error_message), ("INVALID_CONFIG", True))
+    topics = [{"name": name, "num_partitions": 1, "replication_factor": 3} for name in ("new", "b")]
+    answer = kafka.ask("CreateTopics", topics=topics, validate_only=True)
+    equal([error(one) for one in answer.topics], [None, "TOPIC_ALREADY_EXISTS"])
+    equal([grow(kafka, "b", 2, validate_only=True), edit(kafka, "b", "retention.ms", SET, "5", validate_only=True)], [None] * 2)
+    equal(edit(kafka, "1", "num.partitions", SET, "5", BROKER), "INVALID_REQUEST")
+    with cluster.raw(who="alice") as alice:
+        equal([error(alice.create("new")), grow(alice, "b", 2), *delete(alice, "b"), *truncate(alice, "b", 0),
+               describe(alice, "b"), describe(alice, "none"), replace(alice, "b", {}), edit(alice, "b", "segment.ms", SET, "5")],
+              ["TOPIC_AUTHORIZATION_FAILED"] * 8)
+        equal(describe(alice, "1", BROKER), "CLUSTER_AUTHORIZATION_FAILED")
+    equal([(log.name, log.labels, log.retention_seconds) for log in client.logs()], [(log.name, {}, DAY) for log in before])
+
+
+@check
+def repeated_changes_in_one_request_are_refused(_, client, kafka):
+    def expect(answers):
+        equal([error(one) for one in answers], ["INVALID_REQUEST", None, "INVALID_REQUEST"])
+    names = ["twice", "once", "twice"]
+    topics = [{"name": name, "num_partitions": 2, "replication_factor": -1} for name in names]
+    expect(kafka.ask("CreateTopics", topics=topics).topics)
+    equal(error(kafka.create("twice", 2)), None)
+    resources = [{"resource_type": TOPIC, "resource_name": name} for name in names]
+    edits = [{**one, "configs": [{"name": "segment.ms", "value": "5"}]} for one in resources]
+    for api in "AlterConfigs", "IncrementalAlterConfigs":
+        expect(kafka.ask(api, resources=edits).responses)
+    equal([error(one) for one in kafka.ask("DescribeConfigs", resources=resources).results], [None] * 3)
+    expect(kafka.ask("CreatePartitions", topics=[{"name": name, "count": 3, "assignments": None} for name in names]).results)
+    partitions = [{"partition_index": number, "offset": 0} for number in (0, 1, 0)]
+    expect(kafka.ask("DeleteRecords", topics=[{"name": "once", "partitions": partitions}]).topics[0].partitions)
+    expect(kafka.ask("DeleteTopics", topic_names=names).responses)
+    equal([log.labels for log in client.logs("twice")], [{}, {}])
+
+
+@check
+def a_compacted_topic_keeps_everything(cluster, client, kafka):
+    def state():
+        found = describe(kafka, "c")
+        return found["cleanup.policy"], found["retention.ms"], client.describe_log("c@1").retention_seconds
+    equal(error(kafka.create("c", 2, {"cleanup.policy": "compact", "retention.ms": "5000", "retention.bytes": "-1"})), None)
+    equal(state(), ("compact", "5000", None))
+    checks.within(15, lambda: any("grows without limit" in node.log() for node in cluster.nodes), "a server warns")
+    equal((edit(kafka, "c", "cleanup.policy", APPEND, "delete"), state()), (None, ("compact,delete", "5000", 5)))
+    equal((edit(kafka, "c", "cleanup.policy", SUBTRACT, "delete"), state()), (None, ("compact", "5000", None)))
+    equal((edit(kafka, "c", "retention.ms", DELETE), state()), (None, ("compact", f"{DAY}000", None)))
+    client.update_log("c", retention_seconds=9)
+    equal(state(), ("compact,delete", "9000", 9))
+    equal((replace(kafka, "c", {}), state()), (None, ("delete", f"{DAY}000", DAY)))
+
+
+@check
+def a_description_can_be_sent_back_with_changes(_, client, kafka):
+    client.create_log("e", labels={"team": "x"})
+    for topic in "e", "default":
+        wanted = {**describe(kafka, topic), "retention.bytes": "9000000", "segment.ms": "5"}
+        equal((replace(kafka, topic, wanted), describe(kafka, topic)), (None, wanted))
+        equal(client.describe_log(topic).retention_bytes, 9_000_000)
+    equal(client.describe_log("e").labels, {"team": "x", "kafka.segment.ms": "5"})
+    equal(edit(kafka, "e", "retention.ms", SET, str(2**63 - 1)), None)
+    equal(describe(kafka, "e", keys=["retention.ms", "none"]), {"retention.ms": "-1"})
+    broker = describe(kafka, "1", BROKER)
+    true({"log.retention.ms": f"{DAY}000", "default.replication.factor": "3"}.items() <= broker.items(), f"{broker}")
+
+
+def main():
+    checks.give_up_after(400)
+    with servers.Workspace() as workspace:
+        cluster = kafkas.cluster(workspace, "--logs-retention-age", "1d", rules="p, alice, *, consume\np, alice, *, produce")
+        follower = next(node for node in cluster.nodes if node is not cluster.leader())
+        with connect(cluster) as client, cluster.raw(follower) as kafka:
+            return check.run(cluster, client, kafka, only=sys.argv[1:])
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,159 @@
+"""This version opens a data folder and restores a backup of each released format, with all that is in them.
+
+    released_formats.py [LEVEL ...]
+    DISTLOG_BIN_DIR=<programs of a release> released_formats.py --write LEVEL
+
+Each archive in Tests/Fixtures/released has the folder, the backup, and what the release itself served from each.
+"""
+
+# test: => level_0_opens_whole, level_5_opens_whole
+
+import argparse
+import json
+import pathlib
+import sys
+import tarfile
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+from google.protobuf.json_format import MessageToDict, ParseDict
+
+import checks
+import servers
+from checks import equal, true, within
+from logclient import Client, request
+from packing import distlogd, files
+from streams import Stream
+from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+
+FIXTURES = servers.REPOSITORY / "Tests/Fixtures/released"
+CURSORS, NAMED_LOGS, STREAMS, PACKS = 2, 3, 4, 5  # the feature levels that brought them
+CENTURY_MS = 100 * 365 * 86_400_000
+
+
+def start(workspace, data, level):
+    http = ["--listen-http", "127.0.0.1:0"] if level >= STREAMS else []
+    server = workspace.server("--storage-segment-bytes", "1MiB", *http, data=data).start()
+    return server, Client(server)
+
+
+def content(client, level):
+    """The records, settings and cursors of all logs. Without sizes and ids, which packing and a restore change."""
+    found = {}
+    for name in client.names()[0]:
+        answers = client.stream(log=name, start=pb.START_EARLIEST, stop=pb.STOP_END, consistency=pb.READ_LINEARIZABLE)
+        records = [MessageToDict(record) for answer in answers for record in answer.records]
+        info = client.describe(name)
+        found[name] = {"records": records, "offsets": [info.start_offset, info.end_offset], "closed": info.closed,
+                       "config": MessageToDict(info.config)}
+        if level >= CURSORS:
+            cursors = client.cursors.ListCursors(pb.ListCursorsRequest(log=name), timeout=30).cursors
+            found[name]["cursors"] = [[each.name, each.next_offset, each.revision, each.metadata, each.updated_unix_nano]
+                                      for each in cursors]
+    order = [[log, offset] for log, offset, _ in client.in_order("*")[0]] if level >= NAMED_LOGS else []
+    return {"logs": found, "order": order}
+
+
+def compare(found, expected, what):
+    equal(list(found["logs"]), list(expected["logs"]), f"the logs of {what}")
+    equal(found["order"], expected["order"], f"the order of all records of {what}")
+    for name, log in expected["logs"].items():
+        now = found["logs"][name]
+        now["config"] = {key: now["config"].get(key) for key in log["config"]}  # later versions have more settings
+        for part in log:
+            true(now[part] == log[part], f"{part} of {name} in {what}: {str(now[part])[:250]}, not {str(log[part])[:250]}")
+
+
+def opens_whole(workspace, level):
+    folder = workspace.path / str(level)
+    with tarfile.open(FIXTURES / f"level-{level}.tar.gz") as archive:
+        archive.extractall(folder)
+    expected = json.loads((folder / "content.json").read_text())
+    distlogd("verify", folder / "data")
+    distlogd("restore", folder / "backup", "--data-dir", folder / "restored")
+    for data in "data", "restored":
+        server, client = start(workspace, folder / data, level)
+        compare(content(client, level), expected[data], data)
+        end = client.offsets("default")[1]
+        if data == "data":
+            again = client.log.Produce(ParseDict(expected["last request"], pb.ProduceRequest()), timeout=30)
+            equal((again.duplicate, again.offset), (True, end - 1), "the response to a repeated request")
+        if level >= STREAMS:
+            Stream(server, name="stream").produce(b"once", 0, 0, status=204)
+        equal(client.produce("", b"new").offset, end, "the next offset")
+        before = content(client, level)
+        equal(server.terminate(), 0, "the exit code")
+        compare(content(Client(server.start()), level), before, f"{data} after a restart")
+        server.kill()
+
+
+def fill(server, client, level):
+    """Uses all that a level stores. Returns the last request of an idempotent producer."""
+    client.produce("", b"deleted", b"deleted, too", b"kept")
+    for number in range(5):  # more than a segment
+        headers = [pb.Header(name="h", value=b"%d" % number), pb.Header(name="h")]
+        records = [pb.Record(value=bytes(range(256)), key=b"key", headers=headers, timestamp_unix_nano=10**18 + number),
+                   pb.Record(), pb.Record(value=bytes([number]) * 280_000)]
+        client.log.Produce(pb.ProduceRequest(records=records), timeout=30)
+    client.truncate("default", 2)
+    client.update("default", retention_bytes=1 << 30, retention_ms=CENTURY_MS)
+    if level >= CURSORS:
+        for name, offset in ("billing", 3), ("deleted", 4), ("billing", 5):
+            client.cursors.CommitCursor(pb.CommitCursorRequest(name=name, next_offset=offset, metadata="by me"), timeout=30)
+        client.cursors.DeleteCursor(pb.DeleteCursorRequest(name="deleted"), timeout=30)
+    if level >= NAMED_LOGS:
+        for name in "orders", "closed", "again", "deleted":
+            client.create(name, retention_records=1000, content_type="text/plain", labels={"team": name})
+            client.produce(name, name.encode(), b"second")
+        client.produce_all(request("orders", b"both"), request("", b"or neither"))
+        client.truncate("orders", 1)
+        client.cursors.CommitCursor(pb.CommitCursorRequest(log="orders", name="billing", next_offset=2), timeout=30)
+        client.logs.CloseLog(pb.CloseLogRequest(name="closed"), timeout=30)
+        client.delete("deleted")
+        client.delete("again")
+        client.create("again")
+    if level >= STREAMS:
+        Stream(server, name="stream").put(body=b"first")
+        Stream(server, name="stream").produce(b"once", 0, 0)
+    if level >= PACKS:
+        client.create("busy", retention_records=1)
+        for number in range(24):
+            client.produce_all(request("busy", bytes(1 << 18)), request("orders", b"%d" % number))
+        within(30, lambda: files(server, "*.pack") and client.offsets("busy") == (23, 24), "segments are packed")
+    producer = rpc.ProducersStub(client.channel).InitProducer(pb.InitProducerRequest(name="named"), timeout=30)
+    last = request("", b"idempotent", producer_id=producer.producer_id, producer_epoch=producer.producer_epoch)
+    client.log.Produce(last, timeout=30)
+    return last
+
+
+def write(workspace, level):
+    server, client = start(workspace, "data", level)
+    cluster = rpc.ClusterStub(client.channel)
+    within(30, lambda: cluster.GetStatus(pb.GetStatusRequest(), timeout=30).feature_level == level, f"the level is {level}")
+    expected = {"last request": MessageToDict(fill(server, client, level)), "data": content(client, level)}
+    (workspace.path / "backup").write_bytes(b"".join(chunk.data for chunk in cluster.Backup(pb.BackupRequest(), timeout=30)))
+    equal(server.terminate(), 0, "the exit code")
+    distlogd("restore", workspace.path / "backup", "--data-dir", workspace.path / "restored")
+    expected["restored"] = content(start(workspace, "restored", level)[1], level)
+    for name, log in expected["data"]["logs"].items():
+        true(expected["restored"]["logs"][name]["records"] == log["records"], f"the backup has the records of {name}")
+    (workspace.path / "content.json").write_text(json.dumps(expected, indent=1))
+    with tarfile.open(FIXTURES / f"level-{level}.tar.gz", "x:gz") as archive:
+        for name in "data", "backup", "content.json":
+            archive.add(workspace.path / name, name)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--write", type=int, metavar="LEVEL")
+    parser.add_argument("levels", type=int, nargs="*", default=range(len(list(FIXTURES.glob("level-*")))))
+    options, check = parser.parse_args(), checks.Checks()
+    checks.give_up_after(400)
+    for level in options.levels:
+        check(lambda workspace, level=level: opens_whole(workspace, level)).__name__ = f"level_{level}_opens_whole"
+    with servers.Workspace() as workspace:
+        return check.run(workspace) if options.write is None else write(workspace, options.write)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,114 @@
+"""Upgrades from version 1.0 on small disks.
+
+    upgrade_space.py --old FOLDER [CHECK...]
+"""
+
+# no test: `make test-upgrade` runs it
+
+import argparse
+import os
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import checks
+import clusters
+import ext4
+import servers
+from checks import equal, true, within
+from cluster_full_disks import Load
+from history import judge
+from logclient import Client
+from smalldisks import LONG, MIB, small_disks
+from stubs import log_pb2
+
+check = checks.Checks()
+
+
+def use(programs):
+    os.environ["DISTLOG_BIN_DIR"] = str(programs)
+
+
+@check
+def full_folders_with_packs_open_and_a_deletion_frees_them(old, new):
+    with small_disks("tmpfs", MIB, (24, 24, 24)) as disks:
+        use(old)
+        disks.start()
+        for name in "quiet", "gone", "busy":
+            disks.client.create(name)
+        disks.client.produce("quiet", b"first")
+        disks.write("gone", 4)
+        disks.client.delete("gone")
+        within(LONG, lambda: all(list(node.data.glob("logs/*/*.pack")) for node in disks.nodes), "all have packed")
+        disks.write("busy", 6)
+        disks.expect_everywhere("quiet", [b"first"])
+        for node, ballast in zip(disks.nodes, disks.ballast, strict=True):
+            equal(node.terminate(), 0, "exit code")
+            ballast.fill()
+        use(new)
+        disks.start()
+        disks.expect_everywhere("busy", [disks.value] * 6 * 66)
+        disks.cluster.client("log", "delete", "busy", "--yes")
+        within(LONG, lambda: disks.accepts(""), "writes resume")
+        disks.expect_everywhere("quiet", [b"first"])
+
+
+@check
+def dropped_records_are_fetched(old, new):
+    with small_disks("tmpfs", MIB, (32, 32, 32)) as disks:
+        use(old)
+        disks.start()
+        full = disks.nodes[2]
+        disks.client.update("", retention_bytes=2 * MIB, retain_for_cursors=log_pb2.TOGGLE_ON)
+        disks.client.cursors.CommitCursor(log_pb2.CommitCursorRequest(name="slow", next_offset=0), timeout=30)
+        disks.write("", 6)
+        disks.expect_everywhere("", [disks.value] * 6 * 66)
+        disks.ballast[2].fill()
+        disks.write("", 2)
+        within(LONG, lambda: Client(full).offsets("")[0] > 0, "version 1.0 drops records")
+        equal(full.terminate(), 0, "exit code")
+        disks.ballast[2].free()
+        use(new)
+        full.start()
+        disks.expect_everywhere("", [disks.value] * 8 * 66)
+        disks.expect_healthy()
+
+
+@check
+def a_rolling_upgrade_passes_with_too_little_room_for_a_reserve(old, new):
+    with small_disks("tmpfs", MIB, (64, 64, 64)) as disks:
+        use(old)
+        disks.start()
+        load = Load(disks.cluster)
+        use(new)
+        for node, ballast in zip(disks.nodes, disks.ballast, strict=True):
+            equal(node.terminate(), 0, "exit code")
+            ballast.fill(leaving=MIB // 2)
+            node.start()
+            true(sum(path.stat().st_size for path in node.data.glob("logs/*/reserve*")) < MIB, "the reserve is incomplete")
+            goal = load.count() + 100
+            within(LONG, lambda goal=goal: load.count() > goal, "records are accepted")
+            ballast.free()
+            disks.cluster.client("cluster", "health", "--wait", "--timeout", "60s", timeout=90)
+        load.finish()
+        disks.expect_healthy()
+        for node in disks.nodes:
+            equal(judge(load.history, clusters.read_all(node)), [], node.id)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--old", required=True)
+    parser.add_argument("only", nargs="*")
+    options = parser.parse_args()
+    servers.POLICY = servers.OLD_POLICY
+    if not ext4.inside_own_mounts(as_root=False):
+        print("NOT TRIED: no tmpfs can be mounted here")
+        return 0
+    checks.give_up_after(300)
+    return check.run(options.old, pathlib.Path(servers.program("distlogd")).parent, only=options.only)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

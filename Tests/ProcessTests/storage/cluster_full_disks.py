@@ -1,0 +1,260 @@
+"""Fills the disks of a cluster under load and frees them again: the leader's, a follower's, then all of them.
+
+    cluster_full_disks.py [--fills N] [--seed S]
+
+Each server's folder is on its own file system (tmpfs of 64 MiB), which another file fills up. If one disk is full, the
+others lead and accept writes. If all are, records are refused with DISK_FULL, while reads and votes still work, and servers
+that are killed can start again. Within five seconds after
+space was freed, records are accepted again. All servers have the same records, and none that was acknowledged is
+missing. At the end, one follower's disk is full and the other follower is down: status and log must say why writes have
+stopped. Needs a user namespace; prints NOT TRIED without one.
+"""
+
+# test: => cluster_full_disks
+# bench: => cluster_full_disks
+
+import argparse
+import contextlib
+import json
+import pathlib
+import random
+import sys
+import threading
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import grpc
+
+import checks
+import clusters
+import ext4
+import logclient
+import servers
+import stubs
+from checks import true, within
+from history import History, judge
+from logclient import Client
+from smalldisks import FullDisk
+from stubs import log_pb2, log_pb2_grpc
+
+MIB = 1 << 20
+RESUMED_WITHIN = 5.0  # seconds, in a benchmark
+
+
+class Load:
+    """An idempotent producer that retries while disks are full."""
+
+    def __init__(self, cluster):
+        self.history, self.stop, self.problem = History(), threading.Event(), None
+        self.producer = clusters.Producer(cluster, "p", self.history)
+        self.producer.also_retried.add("DISK_FULL")
+        self.thread = threading.Thread(target=self._run, daemon=True)
+        self.thread.start()
+
+    def _run(self):
+        try:
+            while not self.stop.is_set():
+                self.producer.produce(3, 1000, within=120)
+        except Exception as error:
+            self.problem = f"{error}"
+
+    def count(self):
+        if self.problem:
+            raise AssertionError(self.problem)
+        return len(self.history.acknowledged)
+
+    def finish(self):
+        self.stop.set()
+        self.thread.join(60)
+        self.producer.close()
+        checks.equal(self.problem, None, "problem of the producer")
+
+
+def serves_reads(node):
+    def first(channel):
+        request = log_pb2.ConsumeRequest(start=log_pb2.START_EARLIEST)
+        return log_pb2_grpc.LogStub(channel).Consume(request, timeout=checks.HANG).record.offset
+    return node.call(first) == 0
+
+
+def refuses_writes(node):
+    """Whether the server refuses a record because its disk is full."""
+    # With free space, the record would also be refused, because of its expected offset.
+    record = log_pb2.ProduceRequest(record=log_pb2.Record(value=bytes(1000)), expected_offset=1 << 60)
+    try:
+        node.call(lambda channel: log_pb2_grpc.LogStub(channel).Produce(record, timeout=checks.HANG))
+        return False
+    except grpc.RpcError as error:
+        failure = stubs.Failure(error)
+        return bool(failure.info) and failure.info.reason == "DISK_FULL"
+
+
+def one_fill(cluster, disks, load, whom, chance):
+    within(30, lambda before=load.count(): load.count() > before + 100, "records are accepted")
+    leader = cluster.leader(within=20)
+    followers = [node for node in cluster.nodes if node is not leader]
+    chosen = {"leader": [leader], "follower": [chance.choice(followers)], "all": cluster.nodes}[whom]
+    for node in chosen:
+        disks[node.id].fill()
+    if whom == "leader":
+        within(20, lambda: cluster.leader(within=20) is not leader, "another server leads")
+    if whom != "all":
+        within(20, lambda before=load.count(): load.count() > before + 300, "the others accept writes")
+    else:
+        within(20, lambda: refuses_writes(cluster.leader(within=20)), "the leader refuses records")
+
+        def report():
+            """A write can meet the full disk up to a second before the server measures its free space."""
+            with contextlib.suppress(AssertionError):
+                return json.loads(cluster.client("-o", "json", "cluster", "health", code=10))
+        health = within(5, report, "the cluster is not healthy")
+        true(any("DISK_FULL" in problem for problem in health["problems"]), f"health says why: {health}")
+        for node in cluster.nodes:
+            true(serves_reads(node), f"{node.id} serves reads")
+    if whom == "all":
+        for node in cluster.nodes:
+            node.kill()
+        cluster.start()
+        cluster.leader(within=30)
+        for node in cluster.nodes:
+            true(serves_reads(node), f"{node.id} serves reads after a start on a full disk")
+    before = load.count()
+    for node in chosen:
+        disks[node.id].free()
+    freed = time.monotonic()
+    within(30, lambda: load.count() > before, "records are accepted again")
+    took = time.monotonic() - freed
+    checks.in_time(took, RESUMED_WITHIN, "resuming")
+    for node in cluster.nodes:
+        true(node.is_up(), f"{node.id} is up")
+    return took
+
+
+def check_report_without_majority(cluster, disks, load):
+    """One follower is down, and the other one's disk is full. The leader must refuse records, and report why."""
+    leader = cluster.leader(within=20)
+    full, down = (node for node in cluster.nodes if node is not leader)
+    down.kill()
+    disks[full.id].fill()
+
+    def is_reported():
+        try:
+            told = json.loads(cluster.client("-o", "json", "cluster", "status", code=10))["message"]
+        except AssertionError:
+            return False
+        # Either of the two may lead by now.
+        return f"the disk of {full.id}" in told and f"{down.id} is down" in told
+
+    within(60, is_reported, "the status says that writes have stopped, and why")
+    within(10, lambda: refuses_writes(cluster.leader(among=(leader, full))), "writers learn it, too")
+    true(b"accepts writes" not in cluster.client("doctor", code=10), "doctor does not say that writes are accepted")
+    before = load.count()
+    disks[full.id].free()
+    within(30, lambda: load.count() > before, "records are accepted again")
+    down.start()
+
+
+def check_limits_of_named_logs(workspace):
+    """The disk has no byte left. The server deletes what the limits do not keep, and nothing else."""
+    mount = ext4.Tmpfs(workspace.path / "alone", 64)
+    mount.mount()
+    disk, server = FullDisk(mount.folder), workspace.server("--storage-segment-bytes", "1MiB", "--storage-full", "0")
+    server.data = mount.folder / "data"
+    server.start()
+    client = Client(server)
+    client.create("bulk")
+    client.create("kept", retention_bytes=-1)
+    client.create("short", retention_bytes=-1)
+    client.produce("short", b"not for long")
+    logclient.expiring(client.update, "short", 5)
+    for number in range(100):
+        client.produce("bulk", bytes(100_000))
+        if number == 50:
+            client.produce("kept", b"for ever")
+    disk.fill()
+    for size in 100_000, 1000, 1:
+        with contextlib.suppress(grpc.RpcError):
+            while True:
+                client.produce("bulk", bytes(size))
+    server.kill()
+    disk.fill()
+    server.flags += ["--logs-retention-bytes", "2MiB"]
+    server.start()
+    client = Client(server)
+
+    def accepts():
+        with contextlib.suppress(grpc.RpcError):
+            return client.produce("bulk", bytes(100_000))
+    within(20, accepts, "retention makes space")
+    checks.equal(client.read("kept"), [b"for ever"], "the log without limits")
+
+    def has_its_limit():
+        # Retention may overtake the read.
+        with contextlib.suppress(grpc.RpcError):
+            return sum(map(len, client.read("bulk"))) > 1.9 * MIB
+    within(20, has_its_limit, "the limit is kept")
+    checks.equal(server.terminate(), 0, "exit code")
+    mount.unmount()
+
+
+def check_fast_producer(cluster):
+    """It fills the disks in less than the second between two measurements. Deleting its log must still work, and free them."""
+    cluster.client("produce", "kept")
+    cluster.client("log", "create", "big")
+    cluster.client("produce", "--log", "big", "--batch", "100", "--max-in-flight", "4", text=(b"x" * 999 + b"\n") * 70_000, code=75)
+    cluster.client("log", "delete", "big", "--yes")
+    cluster.client("cluster", "health", "--wait", "--timeout", "60s", timeout=90)
+
+
+@contextlib.contextmanager
+def cluster_on_small_disks(workspace, *flags, segment="1MiB"):
+    cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", segment, *flags, *clusters.CALM])
+    disks, mounts = {}, []
+    for node in cluster.nodes:
+        mount = ext4.Tmpfs(workspace.path / f"disk{node.number}", 64)
+        mount.mount()
+        mounts.append(mount)
+        node.data = mount.folder / "data"
+        disks[node.id] = FullDisk(mount.folder)
+    yield cluster.start(), disks
+    for node in cluster.nodes:
+        checks.equal(node.terminate(), 0, "exit code")
+    for mount in mounts:
+        mount.unmount()
+
+
+def main():
+    options = argparse.ArgumentParser()
+    options.add_argument("--fills", type=int, default=3)
+    options.add_argument("--seed", type=int, default=1)
+    options = options.parse_args()
+    if not ext4.inside_own_mounts(as_root=False):
+        print("NOT TRIED: no tmpfs can be mounted here")
+        print("ok cluster_full_disks")
+        return 0
+    checks.give_up_after(100 + 60 * options.fills)
+    chance = random.Random(options.seed)
+    with servers.Workspace() as workspace:
+        check_limits_of_named_logs(workspace)
+    with servers.Workspace() as workspace, cluster_on_small_disks(workspace, "--storage-full", "3%", segment="40MiB") as (cluster, _):
+        check_fast_producer(cluster)
+    with servers.Workspace() as workspace, cluster_on_small_disks(workspace) as (cluster, disks):
+        load = Load(cluster)
+        for number in range(options.fills):
+            whom = ("leader", "follower", "all")[number % 3]
+            took = one_fill(cluster, disks, load, whom, chance)
+            print(f"ok fill {number + 1}", flush=True)
+            print(f"  {whom}: records were accepted {took:.1f} s after space was freed", file=sys.stderr)
+        check_report_without_majority(cluster, disks, load)
+        load.finish()
+        true(cluster.verify()["same"], "all servers have the same records")
+        for node in cluster.nodes:
+            checks.equal(judge(load.history, clusters.read_all(node)), [], f"{node.id}, seed {options.seed}")
+        print(f"{load.count()} acknowledged, 0 lost, refusals {load.producer.refusals}", file=sys.stderr)
+        print("ok cluster_full_disks")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,169 @@
+"""A full disk loses nothing, and deleting frees it: three real servers, each on a file system of its own.
+
+    disk_space.py [--disk tmpfs|ext4] [--segment-mib N] [CHECK...]
+
+Disks and logs are sized in segments. With --segment-mib 64 the storage has its default settings. Prints how soon writes resume
+after each deletion. ext4 needs root, tmpfs a user namespace; without, the script prints NOT TRIED.
+"""
+
+# test: --disk ext4
+# long: --disk tmpfs
+
+import argparse
+import contextlib
+import pathlib
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import grpc
+
+import checks
+import ext4
+import stubs
+from checks import equal, true, within
+from logclient import Client, request
+from smalldisks import LONG, MIB, small_disks
+from stubs import log_pb2
+
+check = checks.Checks()
+
+
+@contextlib.contextmanager
+def started(options, *sizes):
+    with small_disks(options.disk, options.segment_mib * MIB, sizes) as disks:
+        disks.start()
+        yield disks
+
+
+def resumes_after(disks, *command):
+    disks.cluster.client("log", *command, "--yes")
+    begun = time.monotonic()
+    within(LONG, lambda: disks.accepts(""), "writes resume")
+    print(f"  writes resumed {time.monotonic() - begun:.1f} s after log {command[0]}", file=sys.stderr)
+
+
+def with_old_record(disks):
+    for name in "quiet", "busy":
+        disks.client.create(name)
+    disks.client.produce("quiet", b"first")
+
+
+def commit(disks, log, offset, **fields):
+    disks.client.cursors.CommitCursor(log_pb2.CommitCursorRequest(log=log, name="slow", next_offset=offset, **fields), timeout=30)
+
+
+@check
+def two_small_followers_stop_records_in_time_for_a_deletion(options):
+    with started(options, 12, 8, 8) as disks:
+        with_old_record(disks)
+        disks.fill("busy")
+        true("delete or truncate a large log" in disks.alarms("DISK_FULL")["node2"], "the alarm names the remedy")
+        resumes_after(disks, "delete", "busy")
+        disks.expect_everywhere("quiet", [b"first"])
+        disks.expect_healthy()
+
+
+@check
+def one_small_follower_stays_behind_and_catches_up_after_a_deletion(options):
+    with started(options, 16, 16, 8) as disks:
+        with_old_record(disks)
+        disks.write("busy", 9)
+        disks.client.produce("quiet", b"second")
+        within(LONG, lambda: list(disks.alarms("DISK_FULL")) == ["node3"], "only the small one is full")
+        disks.client.delete("busy")
+        disks.expect_everywhere("quiet", [b"first", b"second"])
+        disks.expect_healthy()
+
+
+@check
+def a_full_leader_hands_over_and_cursors_keep_their_records(options):
+    with started(options, 8, 8, 8) as disks:
+        disks.client.create("held", retention_records=10, retain_for_cursors=log_pb2.TOGGLE_ON)
+        disks.client.create("witness", retention_records=1)
+        commit(disks, "held", 0)
+        values = [b"%d" % number for number in range(1000)]
+        disks.client.produce("held", *values)
+        disks.ballast[0].fill(leaving=disks.segment // 64)
+        # The open segment has space for some more records.
+        within(LONG, lambda: disks.accepts("", disks.value) and disks.cluster.leader() is not disks.nodes[0], "it hands over")
+        leader = Client(disks.cluster.leader())
+        leader.produce("witness", b"1", b"2")
+        within(LONG, lambda: leader.offsets("witness") == (1, 2), "retention has run")
+        disks.ballast[0].free()
+        disks.expect_everywhere("held", values)
+
+
+@check
+def a_deleted_log_behind_small_records_of_many_logs_is_freed(options):
+    with started(options, 10, 10, 10) as disks:
+        names = [f"old{number}" for number in range(100)]
+        for name in *names, "busy":
+            disks.client.create(name)
+        rounds = 0
+        while len(list(disks.nodes[0].data.glob("logs/*/*.store"))) < 3:
+            disks.client.produce_all(*(request(name, bytes(100)) for name in names))
+            rounds += 1
+        disks.fill("busy")
+        resumes_after(disks, "delete", "busy")
+        within(LONG, lambda: all(disks.stored(node) < 4.2 for node in disks.nodes), "its space comes back")
+        disks.expect_everywhere("old99", [bytes(100)] * rounds)
+        disks.expect_healthy()
+
+
+@check
+def a_deletion_frees_disks_whose_last_byte_another_program_has_taken(options):
+    with started(options, 10, 10, 10) as disks:
+        with_old_record(disks)
+        disks.write("busy", 4.6)
+        disks.expect_everywhere("quiet", [b"first"])
+        # A stop frees what the open segment has taken ahead, so that nothing is left but the reserve.
+        for node, ballast in zip(disks.nodes, disks.ballast, strict=True):
+            equal(node.terminate(), 0, "exit code")
+            ballast.fill()
+        disks.start()
+        disks.cluster.client("produce", "--log", "busy", "one", "--timeout", "2s", code=75, says="full")
+        resumes_after(disks, "delete", "busy")
+        within(LONG, lambda: all(disks.stored(node) < 2 for node in disks.nodes), "its space comes back")
+        disks.expect_everywhere("quiet", [b"first"])
+
+
+@check
+def cursor_commits_leave_room_for_a_truncation(options):
+    with started(options, 8, 8, 8) as disks:
+        disks.fill("")
+        # With small segments, these take more than the share of commands.
+        for number in range(options.commits):
+            try:
+                commit(disks, "", 0, metadata=f"{number:256}")
+            except grpc.RpcError as error:
+                equal(stubs.Failure(error).info.reason, "DISK_FULL", "refusal")
+        resumes_after(disks, "truncate", "--before", str(disks.client.offsets("")[1]))
+        disks.expect_healthy()
+
+
+@check
+def other_defaults_of_retention_raise_an_alarm(options):
+    with small_disks(options.disk, options.segment_mib * MIB, (8, 8, 8)) as disks:
+        disks.nodes[2].flags = [*disks.nodes[2].flags, "--logs-retention-bytes", "1GiB"]
+        disks.start()
+        true("node3" in within(LONG, lambda: disks.alarms("RETENTION_DIFFERS"), "the alarm")["node1"], "it names the server")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--disk", choices=["tmpfs", "ext4"], default="tmpfs")
+    parser.add_argument("--segment-mib", type=int, default=1)
+    parser.add_argument("--commits", type=int, default=600)
+    parser.add_argument("only", nargs="*")
+    options = parser.parse_args()
+    if not ext4.inside_own_mounts(as_root=options.disk != "tmpfs"):
+        print(f"NOT TRIED: no {options.disk} can be mounted here")
+        return 0
+    checks.give_up_after(450 + 10 * options.segment_mib)
+    return check.run(options, only=options.only)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,33 @@
+#!/usr/bin/env bash
+# Makes a Debian package of what scripts/package/package.sh has laid out (`make dist` runs both):
+#
+#   scripts/package/deb.sh <prefix> <version> <folder for the package>
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+umask 022
+
+prefix=$1 version=$2 out=$3
+root=$(mktemp -d)
+trap 'rm -rf "$root"' EXIT
+chmod 755 "$root"
+cp -r "$prefix" "$root/usr"
+mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"
+mv "$root/usr/share/doc/distlog/LICENSE" "$root/usr/share/doc/distlog/copyright"
+install -D -m 644 -t "$root/lib/systemd/system" deploy/systemd/distlogd.service
+install -D -m 644 -t "$root/etc/distlog" deploy/debian/distlogd.yaml certs/policy.csv
+install -D -m 755 -t "$root/DEBIAN" deploy/debian/postinst deploy/debian/prerm
+(cd "$root" && find etc -type f -printf '/%p\n' | sort >DEBIAN/conffiles)
+cat >"$root/DEBIAN/control" <<END
+Package: distlog
+Version: $version
+Architecture: $(dpkg --print-architecture)
+Maintainer: ${DEBFULLNAME:-distlog maintainers} <${DEBEMAIL:-root@localhost}>
+Section: database
+Priority: optional
+Installed-Size: $(du -sk --apparent-size "$root" | cut -f1)
+Depends: libc6 (>= $(getconf GNU_LIBC_VERSION | cut -d' ' -f2)), libstdc++6, libssl3, libnghttp2-14, zlib1g, libsnappy1v5, liblz4-1, libzstd1, passwd
+Description: replicated, durable commit log
+ Clients append records over gRPC with mutual TLS, and read them in order.
+ An acknowledged record is on the disks of a majority of the servers.
+END
+dpkg-deb --root-owner-group -Zgzip --build "$root" "$out"

@@ -1,0 +1,25 @@
+#!/usr/bin/env bash
+# Lays out the files of the container image, which deploy/Dockerfile copies: the programs, and the libraries of this machine
+# that they need. Make it again after a security update of one of them, such as OpenSSL.
+#
+#   scripts/package/image.sh <programs> <new folder>
+set -euo pipefail
+umask 022
+
+programs=$1 root=$2
+mkdir "$root" "$root/etc"
+install -D -m 755 -t "$root/usr/bin" "$programs/distlogd" "$programs/distlog-client"
+install -D -m 644 "$(dirname "$0")/../../LICENSE" "$root/usr/share/doc/distlog/copyright"
+for library in $(ldd "$root"/usr/bin/* | grep -oP '/\S+(?= \(0x)' | sort -u); do
+  install -D -m 755 "$library" "$root$library"
+  # Its licence, and its version where vulnerability scanners look for it.
+  package=$(dpkg-query --search "*$library" 2>/dev/null | grep -v '^diversion' | cut -d: -f1 | sed -n 1p) || continue
+  [ ! -e "/usr/share/doc/$package/copyright" ] ||
+    install -D -m 644 -t "$root/usr/share/doc/$package" "/usr/share/doc/$package/copyright"
+  mkdir -p "$root/var/lib/dpkg/status.d"
+  dpkg-query --status "$package:$(dpkg --print-architecture)" >"$root/var/lib/dpkg/status.d/$package"
+done
+cp -L /etc/os-release "$root/etc"
+echo 'distlog:x:65532:65532::/var/lib/distlog:/sbin/nologin' >"$root/etc/passwd"
+echo 'distlog:x:65532:' >"$root/etc/group"
+echo 'hosts: files dns' >"$root/etc/nsswitch.conf"
