@@ -1,6 +1,8 @@
 """Makes report.md and its plots from what scripts/bench/bench.sh has measured, and prints the result.
 
     report.py FOLDER
+
+Also writes manual.md: the marked blocks of docs/performance.md, to be copied there. They have no targets and no earlier versions.
 """
 
 import collections
@@ -143,14 +145,39 @@ def table(head, rows, left):
     return "\n".join(map(text, [head, rule, *rows]))
 
 
+def other_systems(found):
+    return [system for system in dict.fromkeys(system for _, system, _ in PEER_ROWS) if any(system in each.ahead for each in found)]
+
+
+def factors(line, systems):
+    return [f"{line.ahead[system]:.1f} x" if system in line.ahead else "" for system in systems]
+
+
+def headline(results):
+    return (f"Three servers on {results.rounds[0]['cores']} cores acknowledge {results.pairs.median(PIPELINED, RATE):,.0f} records a second, "
+            f"or {results.pairs.median(CALLERS, RATE):,.0f} with one record a call, each synced on a majority")
+
+
+def manual(results):
+    """The marked blocks of docs/performance.md."""
+    found = list(lines(results))
+    parts = ["<!-- results of make bench -->", f"{headline(results)}.",
+             table(["Three servers", "distlog"], [[each.title, each.figure] for each in found], {0})]
+    if systems := other_systems(found):
+        rows = [[each.title, each.figure, *factors(each, systems)] for each in found if each.ahead]
+        parts += ["A factor under another system says how many times better distlog is. Below 1, that system is better.",
+                  table(["Three servers", "distlog", *systems], rows, {0})]
+    parts += ["<!-- end of results -->", "<!-- limits of make bench -->", leader_limit(results), "<!-- end of limits -->"]
+    return "\n\n".join(parts) + "\n"
+
+
 def summary(results):
     found = list(lines(results))
-    systems = [system for system in dict.fromkeys(system for _, system, _ in PEER_ROWS) if any(system in each.ahead for each in found)]
+    systems = other_systems(found)
     sentence = (
-        f"Three servers on {results.rounds[0]['cores']} cores acknowledge {results.pairs.median(PIPELINED, RATE):,.0f} records a second, "
-        f"or {results.pairs.median(CALLERS, RATE):,.0f} with one record a call, each synced on a majority; "
+        f"{headline(results)}; "
         f"{sum(bool(each.is_reached) for each in found)} of {sum(each.is_reached is not None for each in found)} targets are reached.")
-    rows = [[each.title, each.figure, each.to_old, *(f"{each.ahead[system]:.1f} x" if system in each.ahead else "" for system in systems),
+    rows = [[each.title, each.figure, each.to_old, *factors(each, systems),
              each.target, {True: "yes", False: "no", None: "not compared"}[each.is_reached]] for each in found]
     note = f"Medians of {len(results.rounds)} pairs with 1.0.0, and the range of their ratios; records have 128 bytes; CPU and disk are for one record."
     if systems:
@@ -215,6 +242,7 @@ def main():
     results = Results(folder)
     if not results.rounds:
         raise SystemExit(f"{folder} has no results of a pair: run the part pair-1")
+    (folder / "manual.md").write_text(manual(results))
     first = summary(results)
     print(f"\n{first}\nPlots and references: {folder / 'report.md'}")
     parts = ["# Results", first, "## The limit of one leader", leader_limit(results), "## References of the same run"]
