@@ -18,7 +18,6 @@ import sys
 import threading
 import time
 
-
 import attack
 import checks
 import web
@@ -157,7 +156,11 @@ def hundreds_of_requests_for_metrics_take_turns(target):
 @check
 def clients_that_send_slowly_cannot_keep_others_out(target):
     """Each holds more connections than the port has for one client, all with an unfinished request."""
-    resource.setrlimit(resource.RLIMIT_NOFILE, (4096, resource.getrlimit(resource.RLIMIT_NOFILE)[1]))
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    if most < 4096:
+        print(f"NOT TRIED: slow clients, because they need 4096 open files and the hard limit is {most}")
+        return
+    resource.setrlimit(resource.RLIMIT_NOFILE, (4096, most))
     server, port, health = ports(target, "slow")
     tls = web.context(target.root)
     equal(web.ask(port, "POST", body=RECORD, tls=tls).status, 200)

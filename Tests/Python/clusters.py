@@ -40,17 +40,23 @@ def free_ports(count):
     time could, too, so each port is reserved by the name of a Unix socket until this process ends."""
     ports = []
     while len(ports) < count:
-        port, reservation = random.randrange(10_000, 32_000), socket.socket(socket.AF_UNIX)
-        try:
-            reservation.bind(f"\0distlog-test-port-{port}")
-            with socket.socket() as probe:
-                probe.bind(("127.0.0.1", port))
-        except OSError:
-            reservation.close()
-            continue
-        _reservations.append(reservation)
-        ports.append(port)
+        if reserve_port(port := random.randrange(10_000, 32_000)):
+            ports.append(port)
     return ports
+
+
+def reserve_port(port):
+    """Returns whether the port was free."""
+    reservation = socket.socket(socket.AF_UNIX)
+    try:
+        reservation.bind(f"\0distlog-test-port-{port}")
+        with socket.socket() as probe:
+            probe.bind(("127.0.0.1", port))
+    except OSError:
+        reservation.close()
+        return False
+    _reservations.append(reservation)
+    return True
 
 
 def issue(workspace, name, host="127.0.0.1", days=30):
@@ -192,10 +198,11 @@ class Cluster:
         return self.await_followers()
 
     def await_followers(self):
-        """Waits until all running servers know the leader. `cluster health` does not: it tolerates a few seconds of silence."""
+        """Waits until all running servers know a confirmed leader. `cluster health` does not: it tolerates a few seconds
+        of silence."""
         def agree():
             names = {servers_of(node).leader_id for node in self.up()}
-            return len(names) == 1 and names <= {node.id for node in self.up()}
+            return len(names) == 1 and any(node.id in names and is_confirmed(node) for node in self.up())
         checks.within(60, agree, "all servers know the leader")
         return self
 
@@ -218,9 +225,10 @@ class Cluster:
     def node(self, name):
         return next(node for node in self.nodes if node.id == name)
 
-    def leader(self, within=15, among=None):
-        """Waits until a majority of the running servers reports the same leader, which must
-        confirm it. Returns this server."""
+    def leader(self, within=15, among=None, confirmed=True):
+        """Waits until a majority of the running servers reports the same leader, and it `is_confirmed`. Returns this server.
+        Call it between a fault and a request that is not repeated. `confirmed=False` is for a leader that may be unable to
+        commit its first entry."""
         def found():
             told = {}
             for node in among or self.up():
@@ -231,7 +239,8 @@ class Cluster:
             names = [answer.leader_id for answer in told.values()]
             for name in set(names) - {""}:
                 if 2 * names.count(name) > len(names) and name in told and told[name].leader_id == name:
-                    return self.node(name)
+                    leader = self.node(name)
+                    return leader if not confirmed or len(told[name].servers) == 1 or is_confirmed(leader) else None
             return None
         return checks.within(within, found, "a majority knows the leader")
 
@@ -259,8 +268,8 @@ class Cluster:
             return self.client(*words, "--timeout", "10s", **options)
 
     def verify(self):
-        """Waits until all servers have the same end offset, then compares their records."""
-        self.await_same_end()
+        """Waits until all servers follow the leader and have the same end offset, then compares their records."""
+        self.await_followers().await_same_end()
         return json.loads(self.client("-o", "json", "cluster", "verify"))
 
     def await_same_end(self):
@@ -294,6 +303,28 @@ def check_removed_server_is_harmless(removed, others, go_on):
 def servers_of(node, timeout=LONG):
     return node.call(lambda channel: log_pb2_grpc.LogStub(channel).GetServers(
         log_pb2.GetServersRequest(include_learners=True), timeout=timeout))
+
+
+def is_confirmed(node):
+    """Whether `node` leads, and a majority has answered it during this call.
+
+    A leader without a majority calls itself the leader until its election timeout ends, and then steps down with the requests
+    that it has accepted. A linearizable read writes nothing, but needs a new round of heartbeats, which restarts that timeout.
+    """
+    def ask(channel):
+        log = log_pb2_grpc.LogStub(channel)
+        try:
+            log.Consume(log_pb2.ConsumeRequest(start=log_pb2.START_NEXT, consistency=log_pb2.READ_LINEARIZABLE), timeout=5)
+        except grpc.RpcError as error:
+            # Other refusals are about the log: it has no next record, or this server lacks old ones.
+            info = stubs.Failure(error).info
+            if not info or info.reason in ("NO_LEADER", "DRAINING") or error.code() == grpc.StatusCode.DEADLINE_EXCEEDED:
+                return False
+        return log.GetServers(log_pb2.GetServersRequest(), timeout=5).leader_id == node.id  # a follower can read, too
+    try:
+        return node.call(ask)
+    except grpc.RpcError:
+        return False
 
 
 def first_offset(node):

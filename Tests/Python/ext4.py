@@ -26,7 +26,8 @@ def inside_own_mounts(as_root=True):
     prefix = ["unshare", "--mount", "--propagation", "private"]
     if os.geteuid() != 0:
         prefix.append("--map-root-user")
-    if subprocess.run([*prefix, "true"], capture_output=True, timeout=60).returncode:
+    # Some systems let a user create a namespace, but mount nothing in it.
+    if subprocess.run([*prefix, "mount", "-t", "tmpfs", "tmpfs", "/tmp"], capture_output=True, timeout=60).returncode:
         return False
     os.environ[_MARK] = "1"
     os.execvp("unshare", [*prefix, sys.executable, *sys.argv])

@@ -389,6 +389,7 @@ def a_server_is_replaced_under_load(cluster):
     within(20, lambda: any(server.id == added.id and server.role == log_pb2.SERVER_ROLE_VOTER
                            for server in servers_of(cluster.leader()).servers), "the added server is a voter")
     old.kill()
+    cluster.leader()
     cluster.client("cluster", "remove", "--yes", old.id)
     left = [node for node in cluster.nodes if node is not old]
     before = len(history.acknowledged)

@@ -79,6 +79,7 @@ def servers_join_move_leave_and_lose_their_disks(workspace):
     third.flags = [*third.flags, "--shutdown-leave", "on"]
     third.terminate()
     third.start()
+    cluster.await_followers()
     third.terminate()
     agree(cluster, [node for node in nodes if node is not third])
     third.flags = third.flags[:-2]
@@ -92,6 +93,7 @@ def servers_join_move_leave_and_lose_their_disks(workspace):
         node.flags = [*node.flags, "--shutdown-leave", "on"]
         node.terminate()
         node.start()
+        cluster.await_followers()
     for node in (third, fourth):
         node.signal()
     for node in (third, fourth):
@@ -112,6 +114,7 @@ def servers_join_move_leave_and_lose_their_disks(workspace):
                "the server says why it cannot join")
         equal(servers_of(wiped).cluster_id, id, "the cluster's id")
         others = [node for node in nodes if node is not wiped]
+        cluster.leader(among=others)
         cluster.client("cluster", "remove", "--yes", wiped.id, servers_at=",".join(node.address for node in others))
         within(20, lambda: sum(server.role == log_pb2.SERVER_ROLE_VOTER
                                for server in servers_of(fifth).servers) == 5, "it has joined, and is a voter")
@@ -132,6 +135,7 @@ def servers_join_move_leave_and_lose_their_disks(workspace):
         cluster.client("cluster", "transfer", fifth.id)
     third.kill()
     left = [node for node in nodes if node is not third]
+    cluster.leader()
     cluster.client("cluster", "remove", "--yes", third.id, servers_at=",".join(node.address for node in left))
     third.start()
     within(20, lambda: "was removed from the cluster" in third.log() or "not a member" in third.log(), "it says why")

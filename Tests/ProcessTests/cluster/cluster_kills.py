@@ -103,7 +103,7 @@ def main():
                 leader.start()
             elif kind == "transfer":
                 for _ in range(5):
-                    leader = cluster.leader(within=30)
+                    leader = cluster.await_followers().leader(within=30)
                     successor = chance.choice([node for node in cluster.nodes if node is not leader])
                     cluster.client("cluster", "transfer", successor.id)
             elif kind == "stop":

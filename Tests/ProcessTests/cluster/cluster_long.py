@@ -151,6 +151,9 @@ def drop_from_page_cache(folder):
 
 
 def steady(options):
+    if options.cuts and os.geteuid() != 0:
+        print("NOT TRIED: cutting connections, because `ss -K` needs root")
+        options.cuts = False
     kept = int(options.cold_gib * GIB)
     flags = ["--logs-retention-bytes", str(kept + kept // 5)]
     with servers.Workspace() as workspace, printing_logs(clusters.Cluster(workspace, flags=flags)) as cluster:

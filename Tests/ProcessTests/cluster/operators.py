@@ -43,6 +43,7 @@ def output_of(cluster, *words, code=0, at=None, timeout=servers.CLIENT_TIMEOUT):
 def wait_until_healthy(cluster):
     within(30, lambda: "Writes stopped" not in output_of(cluster, "cluster", "status", code=(0, 10)), "writes go on")
     cluster.client("--timeout", "30s", "cluster", "health", "--wait")
+    cluster.leader()
 
 
 @check

@@ -32,7 +32,7 @@ def kill_leader(cluster):
     leader = cluster.leader()
     leader.kill()
     cluster.leader()
-    cluster.start([leader])
+    cluster.start([leader]).await_followers()
 
 
 @check

@@ -46,7 +46,7 @@ def upgraded(workspace, old):
         node.flags = flags
         node.start()
         cluster.client("cluster", "health", "--wait")
-    cluster.client("cluster", "upgrade", "--yes")
+    cluster.await_followers().client("cluster", "upgrade", "--yes")
     return cluster.await_brokers()
 
 

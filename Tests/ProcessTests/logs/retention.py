@@ -115,7 +115,7 @@ def retention_frees_a_full_disk(workspace):
     folder = workspace.path / "full"
     folder.mkdir()
     if not namespace_possible(folder):
-        print("NOT TRIED: no mount namespace can be made here")
+        print("NOT TRIED: retention on a full disk, because no mount namespace can be made here")
         return
     server = workspace.server(
         "--storage-segment-bytes", "1MiB", "--logs-retention-bytes", "7MiB", data="full/data")

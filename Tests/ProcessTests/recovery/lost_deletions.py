@@ -48,6 +48,7 @@ def with_holes(workspace):
     other.kill()
     shutil.copytree(other.data, earlier)
     other.start()
+    cluster.leader(60)  # It may be `other` now. Below, `leader` only has to know the truncations.
     for name, before in ("short", "12"), ("default", "12"), ("empty", "10"):
         cluster.client("log", "truncate", name, "--before", before, "--yes", "--timeout", "50s")
     cluster.client("produce", "after")

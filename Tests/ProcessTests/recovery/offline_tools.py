@@ -276,7 +276,7 @@ def refuse_damaged(workspace, backup, copy):
 @check
 def root_writes_as_the_owner_of_a_data_folder(workspace):
     if os.geteuid() != 0:
-        return print("  NOT TRIED: needs root", file=sys.stderr)
+        return print("NOT TRIED: tools on the data folder of another user, because chown needs root")
     server = fill(workspace, "owned", records=3)
     root, backup = workspace.certificate("root"), workspace.path / "owned.backup"
     subprocess.run([servers.program("distlog-client"), "--servers", server.address, "--ca", root.ca, "--cert", root.certificate,

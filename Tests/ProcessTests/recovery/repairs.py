@@ -75,6 +75,7 @@ def the_advice_in_place_of_a_repair_keeps_all_records(workspace):
     true("Start this server with --join" in told, told)
     cluster.seeds, node.expect = [second.address], 0
     node.start()
+    cluster.leader(60)
     equal(Client(node).read(""), [b"MARKMARK", b"later"])
 
 

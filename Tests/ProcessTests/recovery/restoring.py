@@ -73,8 +73,8 @@ def a_new_volume_counts_as_an_empty_folder(workspace):
     true("for one server" in run(program, "restore", backup, "--data", server.data).stderr, "restore says whom it is for")
     equal(sorted(path.name for path in server.data.iterdir()), ["identity", "lock", "logs", "lost+found"])
     equal(Client(server.start()).read(""), [b"first"])
-    if run("unshare", "-rm", "true").returncode != 0:
-        print("  NOT TRIED: needs a mount namespace", file=sys.stderr)
+    if run("unshare", "-rm", "mount", "-t", "tmpfs", "none", workspace.path).returncode != 0:
+        print("NOT TRIED: a restore to a mount point, because nothing can be mounted here")
         return
     point = workspace.path / "point"
     point.mkdir()

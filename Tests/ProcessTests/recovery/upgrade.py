@@ -235,7 +235,7 @@ def raise_level(cluster, load, before, old, new):
     early = refused.data.with_name("early")
     shutil.copytree(refused.data, early)
     refused.start()
-    cluster.client("cluster", "upgrade", "--yes")
+    cluster.await_followers().client("cluster", "upgrade", "--yes")
     checks.true(level(cluster) > before, "the feature level has risen")
     cluster.client("log", "create", "orders", "--if-not-exists")
     cluster.client("produce", "--log", "orders", "first")
@@ -278,7 +278,7 @@ def a_cluster_can_be_upgraded_and_downgraded_under_load(old, new):
             if programs == old:
                 use_programs(new)
                 # Versions before 0.5 do not know the request. Later ones have nothing to upgrade.
-                cluster.client("cluster", "upgrade", "--yes", "-o", "json", code=0 if before else 10)
+                cluster.await_followers().client("cluster", "upgrade", "--yes", "-o", "json", code=0 if before else 10)
             stall = load.longest_stall()
             print(f"{what}: longest stall {stall * 1000:.0f} ms")
             checks.true(stall < 1, f"{what}: a producer waited {stall:.2f} s")
@@ -315,7 +315,7 @@ def streams_are_written_only_when_all_servers_know_them(old, new):
             cluster.await_followers()
             checks.equal(Stream(first).put(501).reason(), "FEATURE_LEVEL")
             Stream(first, name="default").get()
-        cluster.client("cluster", "upgrade", "--yes")
+        cluster.await_followers().client("cluster", "upgrade", "--yes")
         Stream(first).having().produce(b"x", 0, 0)
 
 
@@ -339,7 +339,7 @@ def the_kafka_port_serves_once_the_upgrade_is_finished(old, new):
                 with cluster.raw(node) as connection:
                     connection.send("Metadata", topics=[])
                     checks.within(5, lambda: "needs feature level 6" in cluster.nodes[0].log(), "the client is refused")
-        cluster.client("cluster", "upgrade", "--yes")
+        cluster.await_followers().client("cluster", "upgrade", "--yes")
         checks.equal(cluster.await_brokers().kcat("-C", "-t", "default", "-e").stdout, b"before\n")
 
 

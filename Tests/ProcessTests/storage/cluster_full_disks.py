@@ -102,7 +102,7 @@ def one_fill(cluster, disks, load, whom, chance):
     if whom != "all":
         within(20, lambda before=load.count(): load.count() > before + 300, "the others accept writes")
     else:
-        within(20, lambda: refuses_writes(cluster.leader(within=20)), "the leader refuses records")
+        within(20, lambda: refuses_writes(cluster.leader(within=20, confirmed=False)), "the leader refuses records")
 
         def report():
             """A write can meet the full disk up to a second before the server measures its free space."""
@@ -116,7 +116,7 @@ def one_fill(cluster, disks, load, whom, chance):
         for node in cluster.nodes:
             node.kill()
         cluster.start()
-        cluster.leader(within=30)
+        cluster.leader(within=30, confirmed=False)
         for node in cluster.nodes:
             true(serves_reads(node), f"{node.id} serves reads after a start on a full disk")
     before = load.count()
@@ -147,7 +147,7 @@ def check_report_without_majority(cluster, disks, load):
         return f"the disk of {full.id}" in told and f"{down.id} is down" in told
 
     within(60, is_reported, "the status says that writes have stopped, and why")
-    within(10, lambda: refuses_writes(cluster.leader(among=(leader, full))), "writers learn it, too")
+    within(10, lambda: refuses_writes(cluster.leader(among=(leader, full), confirmed=False)), "writers learn it, too")
     true(b"accepts writes" not in cluster.client("doctor", code=10), "doctor does not say that writes are accepted")
     before = load.count()
     disks[full.id].free()
