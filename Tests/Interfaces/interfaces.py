@@ -27,7 +27,7 @@ def interface(tree: pathlib.Path) -> Iterator[str]:
     yield from (settings := list(programs.settings()))
     yield from programs.api(tree)
     if "setting listen.http" in settings:
-        yield from programs.served(tree)
+        yield from programs.served(tree, has_kafka="setting listen.kafka" in settings)
     for module in "CommitLog", "DistlogClient":
         yield from libraries.swift(tree, products, module)
     if (tree / "Sources/Client/Python").exists():

@@ -75,20 +75,40 @@ def _parameters(text: str) -> tuple[list[str], str]:
 
 
 def python(folder: pathlib.Path) -> Iterator[str]:
-    """What the package exports, and the client and producer for asyncio."""
+    """What the package exports, and the client, producer and member for asyncio."""
     sys.path.insert(0, str(folder))
     package = importlib.import_module("distlog")
     yield f"python distlog: {' '.join(package.__all__)}"
     exported = {name: getattr(package, name) for name in package.__all__}
-    for owner, kind in {**exported, "aio.Client": package.aio.Client, "aio.Producer": package.aio.Producer}.items():
+    exported |= {f"aio.{name}": getattr(package.aio, name, None) for name in ("Client", "Producer", "Member")}
+    for owner, kind in _with_named_types(exported).items():
         if not inspect.isclass(kind):
             continue
-        attributes = {*getattr(kind, "__annotations__", ()), *re.findall(r"self\.([a-z]\w*)(?:: | = )", inspect.getsource(kind))}
+        assigned = re.findall(r"self\.([a-z]\w*)(?=: |(?:, self\.\w+)* = )", inspect.getsource(kind))
+        attributes = {*getattr(kind, "__annotations__", ()), *assigned}
         attributes |= {name for name, member in vars(kind).items() if isinstance(member, property)}
         yield f"python {owner}: {' '.join(sorted(attributes))}".removesuffix(": ")
         for name, function in inspect.getmembers(kind, lambda member: inspect.isfunction(member) or inspect.ismethod(member)):
-            if re.fullmatch(r"[a-z]\w*|__(init|a?enter|a?exit)__", name):
+            if name == "__init__" and owner in ("Member", "aio.Member", "Work"):  # only the library creates these
+                continue
+            if re.fullmatch(r"[a-z]\w*|__(init|a?enter|a?exit|a?iter)__", name):
                 yield f"python {owner}.{name}: {' '.join(_arguments(function))}"
+
+
+def _with_named_types(exported: dict[str, Any]) -> dict[str, Any]:
+    """Adds the types that callers use without importing them: of fields, and of `**options`."""
+    defined = {name: kind for module in list(sys.modules) if module.startswith("distlog.")
+               for name, kind in inspect.getmembers(sys.modules[module], inspect.isclass) if kind.__module__ == module}
+    found, unread = dict(exported), list(filter(inspect.isclass, exported.values()))
+    while unread:
+        kind = unread.pop()
+        texts = [str(text) for name, text in getattr(kind, "__annotations__", {}).items() if not name.startswith("_")]
+        for _, function in inspect.getmembers(kind, inspect.isfunction):
+            texts += re.findall(r"Unpack\[\w+", str(function.__annotations__))
+        for name in set(re.findall(r"\w+", " ".join(texts))) & defined.keys() - found.keys():
+            found[name] = defined[name]
+            unread.append(defined[name])
+    return found
 
 
 def _arguments(function: Any) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""Lists the commands, flags, settings, gRPC API, HTTP routes and metrics of the programs that are built."""
+"""Lists the commands, flags, settings, gRPC API, HTTP routes, Kafka APIs and metrics of the programs that are built."""
 
 import json
 import pathlib
@@ -11,6 +11,7 @@ from google.protobuf.descriptor_pb2 import FileDescriptorSet
 
 import checks
 import collector
+import rawkafka
 import servers
 import streams
 import web
@@ -61,17 +62,20 @@ def api(tree: pathlib.Path) -> Iterator[str]:
         yield f"grpc {name}: {' '.join(f'{part.name}={part.number}' for part in parts)}".removesuffix(": ")
 
 
-def served(tree: pathlib.Path) -> Iterator[str]:
-    """The routes and metrics of the leader of a real cluster. Tries each text in the sources that looks like a path."""
+def served(tree: pathlib.Path, has_kafka: bool) -> Iterator[str]:
+    """The routes, Kafka APIs and metrics of a real cluster's leader. Tries each text in the sources that looks like a path."""
     sources = "".join(path.read_text() for path in tree.glob("Sources/Node/**/*.swift"))
     paths = sorted({"/", "/v1/stream/log", *re.findall(r'"(/[a-z0-9]+(?:/[a-z0-9]+)*)"', sources)})
     with servers.Workspace() as workspace, collector.Collector() as traces:
-        # Some metrics exist only with a tracer, a cursor, or an alarm.
+        # Some metrics exist only with a tracer, a cursor, a group, a Kafka request, or an alarm.
         cluster = streams.cluster(workspace, "--listen-health", "127.0.0.1:0", "--storage-low", "1000TiB",
-                                  "--trace-otlp", traces.url)
+                                  "--trace-otlp", traces.url, *["--listen-kafka", "127.0.0.1:0"] * has_kafka)
         cluster.client("log", "create", "named")
         cluster.client("cursor", "set", "reader", "--to", "0", "--log", "named")
         leader = cluster.leader()
+        if has_kafka:  # groups came with the same release
+            cluster.client("group", "create", "workers", "named")
+            yield from _kafka(web.port(leader, "kafka"), web.context(cluster.root))
         for port, tls in ("http", web.context(cluster.root)), ("health", None):
             for path in paths:
                 if methods := _methods(web.port(leader, port), path, tls):
@@ -79,11 +83,20 @@ def served(tree: pathlib.Path) -> Iterator[str]:
 
         def scraped() -> str:
             text = web.ask(web.port(cluster.leader(), "health"), path="/metrics").body.decode()
-            return text if "DISK_LOW" in text and "distlog_raft_is_leader 1" in text else ""
-        text = checks.within(20, scraped, "the metrics show a leader with the alarm DISK_LOW")
+            awaited = ["DISK_LOW", "distlog_raft_is_leader 1", *['group="workers"'] * has_kafka]
+            return text if all(each in text for each in awaited) else ""
+        text = checks.within(20, scraped, "the metrics show a leader with its groups and the alarm DISK_LOW")
     for name, kind in re.findall(r"^# TYPE (\w+) (\w+)", text, re.MULTILINE):
         samples = " ".join(re.findall(rf"^{name}(?:_bucket)?\{{.*", text, re.MULTILINE))
         yield " ".join([f"metric {name}:", kind, *sorted(set(re.findall(r'(\w+=)"', samples)))])
+
+
+def _kafka(port: int, tls: Any) -> Iterator[str]:
+    """Each API by its key, with all its versions."""
+    with rawkafka.Connection("127.0.0.1", port, tls) as connection:
+        for each in connection.ask("ApiVersions", 0).api_keys:
+            yield f"kafka api {each.api_key}: {' '.join(f'v{n}' for n in range(each.min_version, each.max_version + 1))}"
+        yield f"kafka sasl: {' '.join(sorted(connection.ask('SaslHandshake', mechanism='').mechanisms))}"
 
 
 def _methods(port: int, path: str, tls: Any) -> list[str]:
