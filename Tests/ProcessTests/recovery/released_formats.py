@@ -6,7 +6,7 @@
 Each archive in Tests/Fixtures/released has the folder, the backup, and what the release itself served from each.
 """
 
-# test: => level_0_opens_whole, level_5_opens_whole
+# test: => level_0_opens_whole, level_6_opens_whole
 
 import argparse
 import json
@@ -19,6 +19,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 from google.protobuf.json_format import MessageToDict, ParseDict
 
 import checks
+import released_level_6 as level_6
 import servers
 from checks import equal, true, within
 from logclient import Client, request
@@ -27,17 +28,17 @@ from streams import Stream
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 FIXTURES = servers.REPOSITORY / "Tests/Fixtures/released"
-CURSORS, NAMED_LOGS, STREAMS, PACKS = 2, 3, 4, 5  # the feature levels that brought them
-CENTURY_MS = 100 * 365 * 86_400_000
+CURSORS, NAMED_LOGS, STREAMS, PACKS, GROUPS = 2, 3, 4, 5, 6  # the feature levels that brought them
 
 
-def start(workspace, data, level):
+def start(workspace, data, level, limits=()):
     http = ["--listen-http", "127.0.0.1:0"] if level >= STREAMS else []
-    server = workspace.server("--storage-segment-bytes", "1MiB", *http, data=data).start()
+    more = [*level_6.flags(workspace), *limits] if level >= GROUPS else []
+    server = workspace.server("--storage-segment-bytes", "1MiB", *http, *more, data=data).start()
     return server, Client(server)
 
 
-def content(client, level):
+def content(server, client, level):
     """The records, settings and cursors of all logs. Without sizes and ids, which packing and a restore change."""
     found = {}
     for name in client.names()[0]:
@@ -51,12 +52,26 @@ def content(client, level):
             found[name]["cursors"] = [[each.name, each.next_offset, each.revision, each.metadata, each.updated_unix_nano]
                                       for each in cursors]
     order = [[log, offset] for log, offset, _ in client.in_order("*")[0]] if level >= NAMED_LOGS else []
-    return {"logs": found, "order": order}
+    return {"logs": found, "order": order, "state": level_6.content(server, client) if level >= GROUPS else {}}
+
+
+def includes(found, expected, what):
+    """Later versions may have more fields."""
+    if isinstance(expected, dict) and isinstance(found, dict):
+        for key, value in expected.items():
+            includes(found.get(key), value, f"{what}: {key}")
+    elif isinstance(expected, list) and isinstance(found, list) and len(found) == len(expected):
+        for place, value in enumerate(expected):
+            includes(found[place], value, f"{what}[{place}]")
+    else:
+        equal(found, expected, what)
 
 
 def compare(found, expected, what):
     equal(list(found["logs"]), list(expected["logs"]), f"the logs of {what}")
     equal(found["order"], expected["order"], f"the order of all records of {what}")
+    equal(list(found["state"]), list(expected.get("state", {})), f"the groups and topics of {what}")
+    includes(found["state"], expected.get("state", {}), what)
     for name, log in expected["logs"].items():
         now = found["logs"][name]
         now["config"] = {key: now["config"].get(key) for key in log["config"]}  # later versions have more settings
@@ -72,18 +87,20 @@ def opens_whole(workspace, level):
     distlogd("verify", folder / "data")
     distlogd("restore", folder / "backup", "--data-dir", folder / "restored")
     for data in "data", "restored":
-        server, client = start(workspace, folder / data, level)
-        compare(content(client, level), expected[data], data)
+        server, client = start(workspace, folder / data, level, level_6.LIMITS)
+        compare(content(server, client, level), expected[data], data)
         end = client.offsets("default")[1]
         if data == "data":
             again = client.log.Produce(ParseDict(expected["last request"], pb.ProduceRequest()), timeout=30)
             equal((again.duplicate, again.offset), (True, end - 1), "the response to a repeated request")
         if level >= STREAMS:
             Stream(server, name="stream").produce(b"once", 0, 0, status=204)
+        if level >= GROUPS:
+            level_6.clients_go_on(server, client, expected["held"], is_restored=data == "restored")
         equal(client.produce("", b"new").offset, end, "the next offset")
-        before = content(client, level)
+        before = content(server, client, level)
         equal(server.terminate(), 0, "the exit code")
-        compare(content(Client(server.start()), level), before, f"{data} after a restart")
+        compare(content(server, Client(server.start()), level), before, f"{data} after a restart")
         server.kill()
 
 
@@ -96,7 +113,7 @@ def fill(server, client, level):
                    pb.Record(), pb.Record(value=bytes([number]) * 280_000)]
         client.log.Produce(pb.ProduceRequest(records=records), timeout=30)
     client.truncate("default", 2)
-    client.update("default", retention_bytes=1 << 30, retention_ms=CENTURY_MS)
+    client.update("default", retention_bytes=1 << 30, retention_ms=level_6.CENTURY_MS)
     if level >= CURSORS:
         for name, offset in ("billing", 3), ("deleted", 4), ("billing", 5):
             client.cursors.CommitCursor(pb.CommitCursorRequest(name=name, next_offset=offset, metadata="by me"), timeout=30)
@@ -126,15 +143,39 @@ def fill(server, client, level):
     return last
 
 
-def write(workspace, level):
-    server, client = start(workspace, "data", level)
+def back_up(client, path):
+    path.write_bytes(b"".join(chunk.data for chunk in rpc.ClusterStub(client.channel).Backup(pb.BackupRequest(), timeout=30)))
+
+
+def start_at_level(workspace, data, level):
+    server, client = start(workspace, data, level)
     cluster = rpc.ClusterStub(client.channel)
     within(30, lambda: cluster.GetStatus(pb.GetStatusRequest(), timeout=30).feature_level == level, f"the level is {level}")
-    expected = {"last request": MessageToDict(fill(server, client, level)), "data": content(client, level)}
-    (workspace.path / "backup").write_bytes(b"".join(chunk.data for chunk in cluster.Backup(pb.BackupRequest(), timeout=30)))
+    return server, client
+
+
+def write(workspace, level):
+    held = {}
+    if level >= GROUPS:  # the folder begins with a restore, so that it has two histories
+        server, client = start_at_level(workspace, "former", level)
+        held = level_6.lose_a_record(server, client, lambda: back_up(client, workspace.path / "backup"))
+        server.kill()
+        distlogd("restore", workspace.path / "backup", "--data-dir", workspace.path / "data")
+    server, client = start_at_level(workspace, "data", level)
+    if level >= GROUPS:
+        held["early"] = level_6.fill(server, client, "early")
+    last = fill(server, client, level)
+    if level >= GROUPS:
+        within(30, lambda: files(server, "*.pack.places"), "a segment has become a pack unchanged")
+        held["late"] = level_6.fill(server, client, "late")
+    expected = {"last request": MessageToDict(last), "held": held, "data": content(server, client, level)}
+    back_up(client, workspace.path / "backup")
     equal(server.terminate(), 0, "the exit code")
     distlogd("restore", workspace.path / "backup", "--data-dir", workspace.path / "restored")
-    expected["restored"] = content(start(workspace, "restored", level)[1], level)
+    expected["restored"] = content(*start(workspace, "restored", level), level)
+    for group in expected["restored"]["state"].values():
+        for slot in group.get("slots", []):
+            del slot["state"]["epoch"]  # a restore takes new ones from the clock
     for name, log in expected["data"]["logs"].items():
         true(expected["restored"]["logs"][name]["records"] == log["records"], f"the backup has the records of {name}")
     (workspace.path / "content.json").write_text(json.dumps(expected, indent=1))
