@@ -194,7 +194,8 @@ extension DistlogClient {
   /// Finishes an upgrade: raises the cluster's feature level, after which servers cannot go back to an earlier version.
   @discardableResult
   public func finishUpgrade() async throws(DistlogError) -> ClusterStatus {
-    ClusterStatus(try await callLeader(.finishUpgrade, FinishUpgradeRequest().serialized()))
+    ClusterStatus(
+      try await callLeader(.finishUpgrade, FinishUpgradeRequest().serialized(), isRepeatable: true))
   }
 
   /// Asks any server for a checksum of its records from the start of `offsets`. The checksum may end before `offsets`

@@ -127,13 +127,13 @@ extension DistlogClient {
     -> LogDescription
   {
     let request = UpdateLogRequest(name: name, config: options.config)
-    return try options.check(await callLeader(.updateLog, request.serialized()))
+    return try options.check(await changeLog(name, .updateLog, request))
   }
 
   /// Closes a log for good: it takes no more records, and reads that follow it end at its last one.
   @discardableResult
   public func closeLog(_ name: String) async throws(DistlogError) -> LogDescription {
-    LogDescription(try await callLeader(.closeLog, CloseLogRequest(name: name).serialized()))
+    LogDescription(try await changeLog(name, .closeLog, CloseLogRequest(name: name)))
   }
 
   /// Permanently deletes a log with its partitions, records and cursors.
@@ -155,6 +155,32 @@ extension DistlogClient {
         return logs
       }
       request.after = last
+    }
+  }
+
+  /// Makes a change that has no further effect if it is made twice. After an unknown outcome it is repeated, unless the
+  /// name has come to mean another log. A caller without the right `describe` cannot know that, and gets the error.
+  func changeLog(
+    _ name: String, _ method: LogMethod, _ request: some ProtobufMessage
+  ) async throws(DistlogError) -> LogInfo {
+    let limit: ContinuousClock.Instant = .now + configuration.timeout
+    func instance(waitsForServer: Bool) async throws(DistlogError) -> String? {
+      do {
+        let info: LogInfo = try await callLeader(
+          path: LogMethod.describeLog.path, DescribeLogRequest(name: name).serialized(),
+          isRepeatable: waitsForServer, before: limit, mayRepeat: { true })
+        return info.instanceId
+      } catch {
+        guard !error.isTransient else { throw error }
+        return nil
+      }
+    }
+    let meant: String? = try await instance(waitsForServer: false)
+    return try await callLeader(
+      path: method.path, request.serialized(), isRepeatable: false, before: limit
+    ) {
+      guard let meant else { return false }
+      return (try? await instance(waitsForServer: true)) == meant
     }
   }
 }

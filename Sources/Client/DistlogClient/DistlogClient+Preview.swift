@@ -10,7 +10,9 @@ extension DistlogClient {
   ) async throws(DistlogError) -> (log: LogDescription, start: UInt64?) {
     var request = DescribeLogRequest(name: name)
     request.preview = options?.config
-    let info: LogInfo = try await callLeader(.describeLog, request.serialized())
+    let info: LogInfo = try await callLeader(
+      path: LogMethod.describeLog.path, request.serialized(), isRepeatable: false,
+      mayRepeat: { true })
     return (LogDescription(info), info.previewed ? info.previewStartOffset : nil)
   }
 }

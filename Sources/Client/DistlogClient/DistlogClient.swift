@@ -128,7 +128,7 @@ public final class DistlogClient: Sendable {
     _ name: String = "", before offset: UInt64
   ) async throws(DistlogError) -> LogDescription {
     let request = TruncateLogRequest(name: name, beforeOffset: offset)
-    return LogDescription(try await callLeader(.truncateLog, request.serialized()))
+    return LogDescription(try await changeLog(name, .truncateLog, request))
   }
 
   /// Finds the first record whose timestamp is `timestamp` (nanoseconds since 1970) or later.
@@ -262,10 +262,12 @@ public final class DistlogClient: Sendable {
     try await callLeader(path: method.path, request, isRepeatable: isRepeatable, before: limit)
   }
 
-  /// - Parameter longPoll: the timeout of each attempt, if the server holds the request on purpose.
+  /// - Parameters:
+  ///   - longPoll: the timeout of each attempt, if the server holds the request on purpose.
+  ///   - mayRepeat: for a request that is not always repeatable; asked after each attempt with an unknown outcome.
   func callLeader<Response: ProtobufMessage>(
     path: String, _ request: [UInt8], isRepeatable: Bool, longPoll: Duration? = nil,
-    before limit: ContinuousClock.Instant? = nil
+    before limit: ContinuousClock.Instant? = nil, mayRepeat: () async -> Bool = { false }
   ) async throws(DistlogError) -> Response {
     let limit = limit ?? .now + configuration.timeout
     let notice = longPoll == nil ? noticeOfWaiting(until: limit) : nil
@@ -273,23 +275,27 @@ public final class DistlogClient: Sendable {
     // Start no attempt in the last tenth of the time. It could time out, and its outcome would be unknown.
     let lastStart = limit - configuration.timeout / 10
     var refusal: DistlogError?
+    // The error of an attempt that may have taken effect. A later refusal must not hide it.
+    var doubt: DistlogError?
     while true {
       let channel: RPCChannel
       do {
-        channel = try await seeds.leader(before: lastStart, retries: isRepeatable)
+        channel = try await seeds.leader(before: lastStart, retries: isRepeatable || doubt != nil)
       } catch {
         // If the time is over, throw the error of the last attempt, which says more than "timed out".
-        throw error.code == "DEADLINE_EXCEEDED" ? refusal ?? error : error
+        throw doubt ?? (error.code == "DEADLINE_EXCEEDED" ? refusal ?? error : error)
       }
       let timeLeft = limit - .now
       do {
         let timeout = longPoll ?? (isRepeatable ? timeLeft / 2 : timeLeft)
         return try await call(path, request, on: channel, timeout: timeout)
       } catch {
-        guard error.failure.isTransient else { throw error.failure }
+        guard error.failure.isTransient else { throw doubt ?? error.failure }
         await seeds.recordFailure(error.failure, from: channel)
-        guard isRepeatable || error.outcome == .notWritten, .now < lastStart else {
-          throw error.failure
+        guard .now < lastStart else { throw doubt ?? error.failure }
+        if !isRepeatable, error.outcome == .inDoubt {
+          guard await mayRepeat() else { throw error.failure }
+          doubt = error.failure
         }
         refusal = error.failure
       }

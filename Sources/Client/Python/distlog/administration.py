@@ -72,7 +72,7 @@ class AdministrationCalls:
 
     async def finish_upgrade(self) -> ClusterStatus:
         """Raises the cluster's feature level. After that, servers cannot go back to an earlier version."""
-        return status_of(await self._change("FinishUpgrade"))
+        return status_of(await self._cluster.call("/log.v1.Cluster/FinishUpgrade"))
 
     async def _change(self, method: str, **fields: Any) -> Any:
         return await self._cluster.call(f"/log.v1.Cluster/{method}", repeats=False, **fields)

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import datetime
 import math
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypedDict
 
 import grpc
 
-from .cluster import Cluster
+from .cluster import Cluster, is_temporary
 from .types import DistlogError, nanoseconds
 
 if TYPE_CHECKING:
@@ -78,15 +81,15 @@ class LogCalls:
 
     async def update_log(self, name: str, **options: Unpack[LogOptions]) -> LogInfo:
         """Changes the given settings of a log."""
-        return await self._log_call("UpdateLog", name, config=_config(options))
+        return await self._change_log("UpdateLog", name, config=_config(options))
 
     async def truncate_log(self, name: str, *, before: int) -> LogInfo:
         """Deletes the records before an offset for good."""
-        return await self._log_call("TruncateLog", name, before_offset=before)
+        return await self._change_log("TruncateLog", name, before_offset=before)
 
     async def close_log(self, name: str) -> LogInfo:
         """Closes a log for good: it takes no more records, and reads end at its last one."""
-        return await self._log_call("CloseLog", name)
+        return await self._change_log("CloseLog", name)
 
     async def delete_log(self, name: str) -> None:
         """Deletes a log with its records and cursors for good."""
@@ -104,6 +107,33 @@ class LogCalls:
             found += map(_info, page.logs)
             if not page.more:
                 return found
+
+    async def _change_log(self, method: str, name: str, **fields: Any) -> LogInfo:
+        """Makes a change that has no further effect if it is made twice. After an unknown outcome it is repeated, unless the
+        name has come to mean another log. A caller without the right `describe` cannot know that, and gets the error."""
+        async def instance() -> str:
+            try:
+                return str((await self._cluster.call("/log.v1.Logs/DescribeLog", name=_named(name))).instance_id)
+            except DistlogError as error:
+                if is_temporary(error):
+                    raise
+                return ""
+
+        limit = time.monotonic() + self._cluster.settings.timeout
+        meant = await instance()
+        doubt: DistlogError | None = None  # a later refusal must not hide it
+        while True:
+            try:
+                return await self._log_call(method, name, **fields)
+            except DistlogError as error:
+                if not error.is_outcome_unknown:
+                    raise doubt or error from None
+                doubt = error
+            await asyncio.sleep(0.05)
+            with contextlib.suppress(DistlogError):
+                if meant and time.monotonic() < limit and await instance() == meant:
+                    continue
+            raise doubt
 
     async def _log_call(self, method: str, name: str, repeats: bool = False, **fields: Any) -> LogInfo:
         info = _info(await self._cluster.call(f"/log.v1.Logs/{method}", name=_named(name), repeats=repeats, **fields))
