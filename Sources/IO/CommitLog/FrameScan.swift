@@ -135,7 +135,12 @@ struct FrameScan<File: DiskFile> {
       _ = try region.load(file, at: place, need: 1, want: 1 << 20, mayBlock: true)
       let bytes = region.bytes(from: place)
       guard bytes.count > 0 else { break }
-      if let last = bytes.lastIndex(where: { $0 != 0 }) { found = place + UInt64(last) + 1 }
+      // Most of a preallocated file is zeros, so skip them a word at a time.
+      var end: Int = bytes.count
+      while end >= 8, bytes.loadUnaligned(fromByteOffset: end - 8, as: UInt64.self) == 0 {
+        end -= 8
+      }
+      if let last = bytes[..<end].lastIndex(where: { $0 != 0 }) { found = place + UInt64(last) + 1 }
       place += UInt64(bytes.count)
     }
     return found

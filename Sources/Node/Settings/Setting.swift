@@ -104,5 +104,8 @@ extension Setting {
     all.contains { $0.key.hasPrefix(name + ".") }
   }
 
-  package static func named(_ key: String) -> Setting? { all.first { $0.key == key } }
+  package static func named(_ key: String) -> Setting? { byKey[key] }
+
+  private static let byKey: [String: Setting] = Dictionary(
+    uniqueKeysWithValues: all.map { ($0.key, $0) })
 }

@@ -47,10 +47,15 @@ struct Distlogd: AsyncParsableCommand {
     do {
       // Settings have their own parsers, which also serve the configuration file.
       let hasSettings = ["serve", "check"].contains(word ?? "serve")
-      var command = try await asyncParseAsRoot(
-        hasSettings
-          ? arguments
-          : ArgumentRewriting.withPlainValues(arguments).map { HomePath.expanded(argument: $0) })
+      var command: any ParsableCommand
+      if word == "serve", let serve = Serve(onlySettings: Array(arguments.dropFirst())) {
+        command = serve
+      } else {
+        command = try await asyncParseAsRoot(
+          hasSettings
+            ? arguments
+            : ArgumentRewriting.withPlainValues(arguments).map { HomePath.expanded(argument: $0) })
+      }
       if var command = command as? any AsyncParsableCommand {
         try await command.run()
       } else {

@@ -101,3 +101,13 @@ struct Serve: AsyncParsableCommand {
     }
   }
 }
+
+extension Serve {
+  /// Nil for help, mistakes and other flags, which the root command handles. Without optimization, its parser validates all
+  /// settings again for each level of nesting, which is most of the time that a server needs to start.
+  init?(onlySettings arguments: [String]) {
+    guard let options = try? ServerOptions.parse(arguments) else { return nil }
+    self.options = options
+    stopWithStdin = false
+  }
+}

@@ -3,7 +3,7 @@ import Foundation
 import Settings
 
 /// The command-line flags for all settings, and the flag that names the configuration file.
-struct ServerOptions: ParsableArguments {
+struct ServerOptions: ParsableCommand {
   @Option(name: .long, help: "YAML configuration file. (DISTLOG_CONFIG)")
   var config: String?
 

@@ -46,8 +46,9 @@ struct PackHeader: Sendable, Equatable {
 
   /// The entries of the pack with this file name; nil if it is not the name of a pack.
   static func indexes(named name: String) -> ClosedRange<UInt64>? {
+    guard name.hasSuffix(".pack") else { return nil }
     let numbers = name.dropLast(5).split(separator: "-").compactMap { UInt64($0) }
-    guard name.hasSuffix(".pack"), numbers.count == 2, 1 <= numbers[0], numbers[0] <= numbers[1],
+    guard numbers.count == 2, 1 <= numbers[0], numbers[0] <= numbers[1],
       numbers[1] < CountLimit.end
     else { return nil }
     return numbers[0]...numbers[1]

@@ -152,7 +152,7 @@ final class DevCluster {
         source \(DevFolder.quoted(file))
 
         distlog-client cluster status
-        seq 1 1000000 | distlog-client produce --rate 100000 &    # takes 10 seconds
+        seq 1 100000 | distlog-client produce --rate 10000 &    # takes 10 seconds
         kill -9 \(servers[0].id)      # meanwhile; the server restarts after 5 s
         distlog-client cluster verify
         \(curl)
