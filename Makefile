@@ -8,30 +8,21 @@ MAKEFLAGS += --no-print-directory
 # One compiler at a time uses all cores already, and two would fight over .build.
 .NOTPARALLEL:
 
-# An import that the manifest does not declare compiles without this flag, and breaks later.
-IMPORTS := --explicit-target-dependency-import-check error
-# More flags for the builds of `check`, `test` and `sim`. All that share a folder need the same, or everything is built twice.
+# More flags for the quick build and for the simulator's. A change of them compiles everything again.
 export BUILD_FLAGS :=
 SWIFT_SOURCES := Package.swift Sources Tests Examples
-# Tests of values and of simulated disks only compute. All others have servers, files, threads or time limits, and run in lanes.
-SIMULATED_DISKS := (Backup|Damage|Fault|Inspection|Model|PowerCut|RandomRead|SegmentRepair|TimeLookUp|TornWrite)Tests
-ONLY_COMPUTE := ^((BootstrapTests|RaftCoreTests|LogStateTests|LogGroupTests|SimulationTests)\.|CommitLogTests\.$(SIMULATED_DISKS)/)
+QUICK_BUILD := scripts/build/quick.sh
+PYTHON := .tools/venv/bin/python
+OPTIMIZED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
+# AREA and ONLY select tests.
+RUN_TESTS = $(PYTHON) Tests/Python/run.py $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
-.PHONY: help deps deps-run deps-test build release run up down test test-long test-go test-kafka test-kafka-java check fix ci simulator simulations certs protos docs bench bench-stalls bench-logs old dist install \
+.PHONY: help deps deps-run deps-test build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-stalls bench-logs old dist install \
 	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean
-
-# Seeds whose runs of 60 s once found a bug. Those of shorter runs are in SimulationTests.
-FAILED_SEEDS := 411165 415994 500063 600058 606374 700983 701356 800046 800092 816318 1100197 1100653 1300660 2000949 2201295 2401802 2601084 \
-	2602935 2603639 2303480 2204094 2901186 3000374 3004169 3004724 3034236 3132503 3201030 3530564 5000162
-# The same for runs of 20 s.
-FAILED_SHORT_SEEDS := 900016 900150 900325 900372 1001852 1003093 1003255 1003263
-# The same for the profile space.
-FAILED_SPACE_SEEDS := 5100042 5200125 5200196 5200207
-# The same for the profile producers.
-FAILED_PRODUCER_SEEDS := 7001020 7001021
 
 # Where the simulator is built.
 SIM_BUILD := .build/simulations
+SIM_FLAGS := -debug-info-format none
 # FAST=1 is for campaigns: the same runs, much faster. CI keeps the checks for overlapping accesses.
 # With -enable-cmo-everything, the compiler emits some functions twice.
 # Do not add -assume-single-threaded: the process that starts the runs has several threads.
@@ -56,14 +47,21 @@ deps-test:
 	@scripts/deps.sh test
 	@scripts/python-env.sh
 
-build: deps-run ## build everything but the tests, with debug information
-	swift build $(IMPORTS)
+build: deps-run ## the quick build of all programs, in .build/debug: not optimized
+	@$(QUICK_BUILD)
 
 release: deps-run ## build both programs, optimised
 	scripts/build/release.sh distlogd distlog-client
 
-run: ## the whole way once: three nodes, a real file in, kill -9 of the leader, the same bytes on all
+run: ## three servers, a real file in, kill -9 of the leader, the same bytes on all; RELEASE=1: optimized, with rates
+ifeq ($(RELEASE),1)
 	@started=$$(date +%s); $(MAKE) deps-run release certs; DISTLOG_STARTED=$$started scripts/run.sh
+else
+	@started=$$(date +%s); $(MAKE) deps-run certs; \
+	echo 'Building distlogd and distlog-client. The first build takes 2 to 5 minutes on two cores.'; \
+	$(QUICK_BUILD) distlogd distlog-client; \
+	DISTLOG_STARTED=$$started DISTLOG_QUICK=1 DISTLOG_BIN_DIR=.build/debug scripts/run.sh
+endif
 
 up: deps-run release certs ## start three nodes and leave them running, data in the folder cluster
 	@scripts/cluster.sh up
@@ -71,64 +69,51 @@ up: deps-run release certs ## start three nodes and leave them running, data in 
 down: ## stop what `make up` started; the data stays
 	@scripts/cluster.sh down
 
-test: deps-test certs ## build with the tests and run them all
-	swift build --build-tests $(IMPORTS) $(BUILD_FLAGS)
-	@scripts/test/examples.sh
-	DISTLOG_BIN_DIR="$$(swift build --show-bin-path)" scripts/test/five-minutes.sh
-	scripts/test-lanes.sh '$(ONLY_COMPUTE)'
+test: deps-test certs ## the Swift tests, and real servers for each feature; AREA=<name> or ONLY=<pattern>: those, with all their scripts
+	@$(RUN_TESTS) --build $(if $(AREA)$(ONLY),,--tier test)
 
-test-long: deps-test release certs ## endurance runs of servers and clients, and further variants of long tests
+test-release: deps-test release certs ## each script once, with the optimized programs; also with AREA or ONLY
 	scripts/check/closures.sh .build/release/distlogd .build/release/distlog-client
-	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python -B Tests/Python/run.py --long
+	@$(OPTIMIZED) $(RUN_TESTS) $(if $(ONLY),,'\.py')
+
+test-long: deps-test release certs ## endurance runs, further variants of scripts, and long lists of seeds; also with AREA or ONLY
+	@$(OPTIMIZED) $(RUN_TESTS) --tier long
+	@$(if $(AREA)$(ONLY),,$(MAKE) simulator && scripts/test/simulations.sh $(SIM_BUILD)/release long)
 
 test-go: deps-test release ## stock clients in Go and Python write through a follower while leaders are killed: ROUNDS (20)
-	@DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" scripts/test/go.sh --rounds $${ROUNDS:-20}
+	@$(OPTIMIZED) scripts/test/go.sh --rounds $${ROUNDS:-20}
 
 test-kafka: deps-test release ## sarama, rsyslog and quixstreams on the Kafka port; its clients through ROUNDS (30) failovers
-	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" scripts/test/kafka.sh
-	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/kafka/kafka_failover.py --rounds $${ROUNDS:-30}
+	$(OPTIMIZED) scripts/test/kafka.sh
+	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/kafka/kafka_failover.py --rounds $${ROUNDS:-30}
 
 test-kafka-java: deps-test release ## Kafka's Java client and a Connect worker, from the folder JARS; CHECK runs one of the two
 	@scripts/deps.sh java
-	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/Kafka/java.py '$(JARS)' $(CHECK)
+	$(OPTIMIZED) $(PYTHON) Tests/Kafka/java.py '$(JARS)' $(CHECK)
 
 check: deps-test ## format, layers, protos, documents, linters; then builds, and compares with what was released
 	@scripts/check/all.sh
-	swift build $(IMPORTS) $(BUILD_FLAGS)
-	@DISTLOG_BIN_DIR="$$(swift build --show-bin-path)" .tools/venv/bin/python -B Tests/Interfaces/interfaces.py
+	@$(QUICK_BUILD) distlogd distlog-client
+	@scripts/check/no-mutants.sh .build/debug/distlogd
+	@DISTLOG_BIN_DIR="$(CURDIR)/.build/debug" $(PYTHON) -B Tests/Interfaces/interfaces.py
 
 fix: ## format the Swift sources, and list their imports in Package.swift
 	scripts/check/imports.py --fix
 	swift format --in-place --recursive $(SWIFT_SOURCES)
 
-# The simulator only computes. It runs in the time that all other steps leave. Its build, in a folder of its own, does not wait
-# for that time: it mostly uses one processor, and would end last.
-# Its process group (set -m) is stopped if the checks or the build fail. A second SIGTERM, which make forwards, must not interrupt that.
-# What has failed stands at the end of the output.
-# Nobody debugs this build, or builds it again: it has no debug information, and each module is compiled at once, still without
-# optimization. Without -num-threads, such a compiler cannot write the index that SwiftPM needs.
-CI_FLAGS := -debug-info-format none $(addprefix -Xswiftc ,-whole-module-optimization -disable-batch-mode -num-threads 2)
-ci: ## what must pass before a change is merged
+# The simulator only computes, so it runs beside the other steps, in the time that they leave.
+# Its process group (set -m) is stopped if one of them fails. A second SIGTERM, which make forwards, must not interrupt that.
+ci: ## what must pass before a change is merged: check, test, each other script once, and test-sim
 	@scripts/deps.sh test
-	@log=$$(mktemp); code=0; set -m; \
-	$(MAKE) simulations SIM_BUILD=.build/simulations BUILD_FLAGS='-debug-info-format none --static-swift-stdlib' </dev/null >"$$log" 2>&1 & simulations=$$!; \
+	@log=$$(mktemp); set -m; \
+	chrt --idle 0 $(MAKE) test-sim </dev/null >"$$log" 2>&1 & simulations=$$!; \
 	set +m; trap 'kill -- -$$simulations 2>/dev/null || true; rm -f "$$log"' EXIT; trap 'trap "" TERM; exit 143' TERM; \
-	$(MAKE) check BUILD_FLAGS='$(CI_FLAGS)'; \
-	swift build --build-tests $(IMPORTS) $(CI_FLAGS); \
-	$(MAKE) test BUILD_FLAGS='$(CI_FLAGS)' || code=$$?; \
-	wait $$simulations || { cat "$$log"; exit 1; }; [ $$code -ne 0 ] || cat "$$log"; exit $$code
+	$(MAKE) check test; \
+	$(RUN_TESTS) --tier ci; \
+	echo 'Waiting for the simulator.'; code=0; wait $$simulations || code=$$?; cat "$$log"; exit $$code
 
-IDLE_SIM = chrt --idle 0 $(SIM_BUILD)/release/distlog-sim
-simulations: simulator # what the simulator does in CI
-	@$(IDLE_SIM) --seed 1 --seeds 500 --seconds 20
-	@$(IDLE_SIM) --seed 1 --seeds 20 --seconds 20 --profile history
-	@$(IDLE_SIM) --seed 1 --seeds 60 --seconds 20 --profile groups
-	@$(IDLE_SIM) --seed 1 --seeds 20 --seconds 20 --profile producers
-	@$(IDLE_SIM) --seed 1 --seeds 100 --seconds 20 --mutants
-	@echo $(FAILED_SEEDS) | xargs -n 1 -P 2 $(IDLE_SIM) --seed
-	@echo $(FAILED_SHORT_SEEDS) | xargs -n 1 -P 2 $(IDLE_SIM) --seconds 20 --seed
-	@echo $(FAILED_SPACE_SEEDS) | xargs -n 1 -P 2 $(IDLE_SIM) --profile space --seed
-	@echo $(FAILED_PRODUCER_SEEDS) | xargs -n 1 -P 2 $(IDLE_SIM) --profile producers --seed
+release-check: ## the release list of CONTRIBUTING.md; resumes after the last step that passed, unless FRESH=1; needs root
+	@PREVIOUS=$(PREVIOUS) scripts/test/release-check.sh
 
 certs: deps-run ## make development certificates, unless there are good ones
 	@scripts/certs.sh
@@ -137,15 +122,21 @@ protos: deps-test ## make the C code that the tests judge the codec with
 	@scripts/build/protos.sh
 
 docs: deps-run ## make the documentation of the two libraries; any warning is an error
-	swift build $(IMPORTS) --target CommitLog
-	swift build $(IMPORTS) --target DistlogClient
+	@$(QUICK_BUILD) CommitLog DistlogClient
 	@scripts/build/docs.sh
 
+SIM_BUILDER = swift build -c release --scratch-path $(SIM_BUILD) $(BUILD_FLAGS) $(SIM_FLAGS) -Xswiftc -DDISTLOG_MUTANTS
 simulator: deps-run
-	swift build -c release --scratch-path $(SIM_BUILD) $(IMPORTS) $(BUILD_FLAGS) $(SIM_FLAGS) -Xswiftc -DDISTLOG_MUTANTS --product distlog-sim
+	$(SIM_BUILDER) --product distlog-sim
+
+test-sim: deps-run ## the simulator's own tests, each mutant, and some seeds of each kind
+	DISTLOG_BUILD_ONLY='distlog-sim|SimulationTests' $(SIM_BUILDER) --build-tests
+	@scripts/test/simulations.sh $(SIM_BUILD)/release
+
+simulations: test-sim
 
 sim: simulator ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated seconds each or LENGTH; MUTANTS=1 breaks each rule in turn; FAST=1
-	@"$$(swift build -c release --scratch-path $(SIM_BUILD) --show-bin-path)/distlog-sim" --seed $${SEED:-1} --seeds $${SEEDS:-100} \
+	@$(SIM_BUILD)/release/distlog-sim --seed $${SEED:-1} --seeds $${SEEDS:-100} \
 	  $${LENGTH:+--seconds $$LENGTH} $${PROFILE:+--profile $$PROFILE} $${NODES:+--nodes $$NODES} $${MUTANTS:+--mutants}
 
 bench: deps-test release certs ## measure three servers; PEERS=<folder>: other systems, too; AGAINST=<commit, version or folder>: is this build slower?
@@ -153,8 +144,9 @@ bench: deps-test release certs ## measure three servers; PEERS=<folder>: other s
 	@$(if $(AGAINST),scripts/bench/compare.sh '$(AGAINST)',scripts/bench/bench.sh $(if $(PEERS),'$(PEERS)'))
 
 bench-stalls: deps-test release certs ## hold stalls, latencies and CPU costs to their targets; ONLY=<pattern> of scripts; needs an idle machine
-	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python -B Tests/Python/run.py --bench '$(ONLY)'
-	$(if $(ONLY),,DISTLOG_STRICT=1 swift test $(IMPORTS) $(BUILD_FLAGS) --no-parallel --filter 'KeptInputTests|MergeTests')
+	$(OPTIMIZED) $(RUN_TESTS) --tier bench
+	$(if $(AREA)$(ONLY),,$(QUICK_BUILD) FuzzTests CodecTests --build-tests && \
+	  DISTLOG_STRICT=1 .build/debug/distlogPackageTests.xctest --no-parallel --filter 'KeptInputTests|MergeTests')
 
 bench-logs: release certs ## measure three servers with 100,000 named logs
 	scripts/build/release.sh distlog-bench
@@ -187,25 +179,25 @@ test-deploy: deps-test dist ## that, and the Kubernetes manifests, the Helm char
 	promtool test rules Tests/Deployment/rules-test.yaml
 	HELM=$$(scripts/test/helm.sh); export HELM; \
 	for test in chart.py pods.py "pods.py --helm" alerts.py "runbooks.py $(if $(OLD),--old $(OLD))"; do \
-	  DISTLOG_BIN_DIR=$$PWD/dist/image/usr/bin .tools/venv/bin/python Tests/Deployment/$$test; done
+	  DISTLOG_BIN_DIR=$$PWD/dist/image/usr/bin $(PYTHON) Tests/Deployment/$$test; done
 
 soak: deps-test release ## mixed load for MINUTES (60) with a leader killed each minute: nothing lost, nothing leaked, no false alarm
 	@scripts/deps.sh deploy
-	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/Deployment/soak.py --minutes $${MINUTES:-60}
+	$(OPTIMIZED) $(PYTHON) Tests/Deployment/soak.py --minutes $${MINUTES:-60}
 
 # The newest release before this version.
 PREVIOUS = $(shell awk -v own="$$(grep -o '[0-9]*\.[0-9]*\.[0-9]*' Sources/Core/LogAPI/ProjectVersion.swift)" '/^[0-9]/ && $$1 != own { last = $$1 } END { print last }' scripts/versions.txt)
 
 chaos: deps-test release ## real servers under all faults at once, upgrades from the previous release or VERSION included, for MINUTES (120); needs root
-	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/Deployment/chaos.py --minutes $${MINUTES:-120} \
+	$(OPTIMIZED) $(PYTHON) Tests/Deployment/chaos.py --minutes $${MINUTES:-120} \
 	  --old "$$(scripts/build/old.sh $(or $(VERSION),$(PREVIOUS)))"
 
 test-upgrade: deps-test release ## upgrade from the previous release, or from VERSION, and go back
-	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/recovery/upgrade.py \
+	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/recovery/upgrade.py \
 	  --old "$$(scripts/build/old.sh $(or $(VERSION),$(PREVIOUS)))"
-	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/recovery/upgrade_space.py \
+	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/recovery/upgrade_space.py \
 	  --old "$$(scripts/build/old.sh 1.0.0)"
-	DISTLOG_BIN_DIR="$$(swift build -c release --show-bin-path)" .tools/venv/bin/python Tests/ProcessTests/kafka/kafka_backup.py \
+	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/kafka/kafka_backup.py \
 	  --old "$$(scripts/build/old.sh 1.0.0)"
 
 fuzz: deps-test ## each fuzz target for FUZZ_SECONDS (60); fails on a crash, a hang, or too much memory

@@ -205,7 +205,7 @@ let tests: [Target] = [
     products: nio + [.product(name: "NIOEmbedded", package: "swift-nio")]),
   test(
     "SimulationTests",
-    uses: "Raft", "CommitLog", "SimulatedDisk", "Simulator"),
+    uses: "Raft", "CommitLog", "SimulatedDisk", "Simulator", "TestSupport"),
   test(
     "BootstrapTests",
     uses: "Raft", "ClusterProtocol"),
@@ -282,9 +282,10 @@ for name in ["LogGroup", "LogOperations"] {
     in: package.targets)
 }
 
-// SwiftPM builds all tests or none. The sanitizers need only some, and their optimized builds are slow.
+// SwiftPM builds one program or all, and all tests or none. This selects some, as in `distlogd|JSONTests`.
 if let names = Context.environment["DISTLOG_BUILD_ONLY"] {
   package.targets = needed(for: names.components(separatedBy: "|"), of: package.targets)
+  package.products = []
 }
 
 // MARK: - Helpers

@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
 # Sends a real file line by line through a cluster of three, kills the leader with -9 half-way, starts it again and
-# compares what each of the three serves, byte for byte. Needs the release build and the certificates (`make run` makes
-# both).
+# compares what each of the three serves, byte for byte. Needs the programs and the certificates (`make run` makes both).
 #
 #   DISTLOG_RUN_LINES   how many lines to send, at least 1 (default 120000)
 #   DISTLOG_BIN_DIR     where distlogd and distlog-client are (default: the release build)
+#   DISTLOG_QUICK       if set, they are not optimized, and no rate or latency is printed
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 lines=${DISTLOG_RUN_LINES:-120000}
 started_at=${DISTLOG_STARTED:-$(date +%s)}
+quick=${DISTLOG_QUICK:-}
 ready_within=30 # seconds
 host=127.0.0.1
 
@@ -159,6 +160,7 @@ find_leader() {
 now() { echo "${EPOCHREALTIME/[.,]/}"; } # microseconds
 
 row() { # <verb> <file> <microseconds>
+  [ -z "$quick" ] || return 0
   awk -v verb="$1" -v lines="$(wc -l <"$2")" -v bytes="$(wc -c <"$2")" -v us="$3" 'BEGIN {
     s = us / 1e6; if (s <= 0) s = 1e-6
     printf "  %-12s %9d %12d %9.2f %12.0f %9.1f\n", verb, lines, bytes, s, lines / s, bytes / s / 1048576 }'
@@ -197,6 +199,7 @@ produced=$(($(now) - begun))
 summary=$(tail -n 1 "$work/client.log")
 # Each record has one offset, and no two the same.
 acknowledged=$(sort -un "$work/out" | wc -l)
+[ -z "$quick" ] || summary="$acknowledged records acknowledged"
 find_leader
 second=$leads
 
@@ -209,7 +212,7 @@ echo
 echo "  node$first led and was killed with -9 after $killed_at acknowledgements; node$second leads now"
 echo "  produce: $summary"
 echo
-echo '                    records        bytes   seconds    records/s     MiB/s'
+[ -n "$quick" ] || echo '                    records        bytes   seconds    records/s     MiB/s'
 row 'produce' "$work/sent" "$produced"
 sent=$(sha256sum <"$work/sent")
 sums=''
@@ -223,7 +226,7 @@ for node in 1 2 3; do
   [ "$last" = $((lines - 1)) ] || fail "node$node ends at offset $last, not $((lines - 1)): something is there twice"
   sums+="  SHA-256 of node$node  $(sha256sum <"$work/received$node" | cut -d ' ' -f 1)"$'\n'
 done
-awk -v us="$restarted" 'BEGIN { printf "  the killed one was ready again after %.2f s\n\n", us / 1e6 }'
+[ -n "$quick" ] || awk -v us="$restarted" 'BEGIN { printf "  the killed one was ready again after %.2f s\n\n", us / 1e6 }'
 
 echo "  SHA-256 sent      ${sent%% *}"
 printf '%s' "$sums"
@@ -235,3 +238,4 @@ for node in 1 2 3; do
   }
 done
 echo "  equal: nothing lost, nothing twice, the same on all three. Done in $(($(date +%s) - started_at)) s."
+[ -z "$quick" ] || printf '\n%s\n' 'Next: docs/tutorial.md. These programs are not optimized; `make run RELEASE=1` shows rates.'

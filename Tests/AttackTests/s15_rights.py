@@ -3,12 +3,10 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s15_rights.py [--strict] [NAME...]
 """
 
-import pathlib
 import signal
 import socket
 import ssl
 import sys
-
 
 import hpack
 

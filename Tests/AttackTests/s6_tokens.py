@@ -3,6 +3,8 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s6_tokens.py [--strict] [--long] [NAME...]
 """
 
+# test:
+
 import base64
 import json
 import sys

@@ -3,6 +3,8 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: w4_protocol.py [--strict] [NAME...]
 """
 
+# test:
+
 import sys
 
 import attack

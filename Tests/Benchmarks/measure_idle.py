@@ -8,7 +8,7 @@ measured until the first byte arrives on the consumer's socket: from sending the
 disk, and from the acknowledgement at the producer, which is the cost of consuming alone.
 """
 
-# test: --seconds 2 --records 20 --most-ms inf => idle_consumers_are_cheap
+# ci: --seconds 2 --records 20 --most-ms inf => idle_consumers_are_cheap
 # bench: => idle_consumers_are_cheap
 
 import argparse

@@ -9,7 +9,7 @@ result during the stall is compared with the worse of the other two, because the
 one stalled consumer continues, and must get its backlog from the first record on.
 """
 
-# test: --consumers 60 --backlog-mib 8 --seconds 1 --most-kib 256 --or-ms inf => stalled_consumers_are_cheap
+# ci: --consumers 60 --backlog-mib 8 --seconds 1 --most-kib 256 --or-ms inf => stalled_consumers_are_cheap
 # bench: => stalled_consumers_are_cheap
 
 import argparse

@@ -6,7 +6,7 @@ Each connection gets `--each` calls of WatchServers and as many of ConsumeStream
 measured, and a record must reach every consumer.
 """
 
-# test: --connections 20 --seconds 1 => waiting_clients_are_cheap
+# ci: --connections 20 --seconds 1 => waiting_clients_are_cheap
 # bench: => waiting_clients_are_cheap
 
 import argparse

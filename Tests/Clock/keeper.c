@@ -21,14 +21,28 @@ struct awake {
   } threads[MOST_AWAKE];
 };
 
+enum file { STAT, SCHEDSTAT, CHILDREN, FILES };
+
+// Opening a file of /proc costs more than reading it, so they stay open. Threads whose ids collide take turns.
+#define KEPT_THREADS 251
+static struct kept {
+  int id, file;
+} kept_files[KEPT_THREADS][FILES];
+
 // The text is empty if the thread has ended. It is valid until the next call.
-static const char *read_file(DIR *threads, int id, const char *name) {
+static const char *read_file(DIR *threads, int id, enum file which) {
+  static const char *names[FILES] = {"stat", "schedstat", "children"};
   static char text[4096];
-  char path[64];
-  snprintf(path, sizeof path, "%d/%s", id, name);
-  int file = openat(dirfd(threads), path, O_RDONLY | O_CLOEXEC);
-  ssize_t count = file < 0 ? 0 : read(file, text, sizeof text - 1);
-  if (file >= 0) close(file);
+  struct kept *kept = &kept_files[id % KEPT_THREADS][which];
+  ssize_t count = kept->id == id ? pread(kept->file, text, sizeof text - 1, 0) : -1;
+  if (count < 0) {
+    char path[64];
+    snprintf(path, sizeof path, "%d/%s", id, names[which]);
+    if (kept->id != 0) close(kept->file);
+    kept->file = openat(dirfd(threads), path, O_RDONLY | O_CLOEXEC);
+    kept->id = kept->file < 0 ? 0 : id;
+    count = pread(kept->file, text, sizeof text - 1, 0);
+  }
   text[count > 0 ? count : 0] = 0;
   return text;
 }
@@ -41,12 +55,12 @@ static void find_awake(long process, struct awake *found) {
   for (struct dirent *entry; (entry = readdir(threads));) {
     int id = atoi(entry->d_name);
     if (id == 0 || id == gettid()) continue;
-    const char *name_end = strrchr(read_file(threads, id, "stat"), ')');
+    const char *name_end = strrchr(read_file(threads, id, STAT), ')');
     if (name_end && (name_end[2] == 'R' || name_end[2] == 'D') && found->count < MOST_AWAKE) {
       found->threads[found->count].id = id;
-      found->threads[found->count++].processor_time = atoll(read_file(threads, id, "schedstat"));
+      found->threads[found->count++].processor_time = atoll(read_file(threads, id, SCHEDSTAT));
     }
-    char *children = strdup(read_file(threads, id, "children")), *next = children;
+    char *children = strdup(read_file(threads, id, CHILDREN)), *next = children;
     for (long child; next && (child = strtol(next, &next, 10));) find_awake(child, found);
     free(children);
   }

@@ -386,7 +386,7 @@ def main():
     options = parser.parse_args()
     servers.POLICY = servers.OLD_POLICY
     if not network.inside_own_network():
-        return print("NOT TRIED: all faults, because they need network namespaces: run this as root, with iproute2 installed")
+        raise SystemExit("this test needs network namespaces: run it as root, with iproute2 installed")
     print(f"seed {options.seed}", flush=True)
     checks.give_up_after(60 * options.minutes + 900)
     with servers.Workspace() as workspace:

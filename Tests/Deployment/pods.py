@@ -249,7 +249,7 @@ def replicas_can_be_added_and_removed(site):
 
 def main():
     if os.geteuid() != 0 or not network.inside_own_network():
-        return print("NOT TRIED: the pods, because they need root and network namespaces")
+        return "this test needs root and network namespaces"
     os.umask(0o022)
     folders = [word for word in sys.argv[1:] if word != "--helm"]
     image = pathlib.Path(folders[0]).resolve() if folders else servers.REPOSITORY / "dist" / "image"

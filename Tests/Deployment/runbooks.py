@@ -231,7 +231,7 @@ def main():
     parser.add_argument("--old", type=pathlib.Path)
     options = parser.parse_args()
     if not network.inside_own_network():
-        return print("NOT TRIED: the runbooks, because no network namespace can be created here")
+        return "this test needs network namespaces"
     checks.give_up_after(600)
     with servers.Workspace() as workspace:
         for ending in (".pem", "-key.pem"):

@@ -147,11 +147,12 @@ extension Interop {
         var line: String?
         // Tries again if the line is missing, because the server logs only some
         // refusals a second one by one.
-        for _ in 0..<3 where line == nil {
+        for seconds in [2.0, 2, 60] where line == nil {
           let said = try await blocking { try fixture.connect(row) }
           #expect(
             row.alert.contains { said.lowercased().contains($0) }, "\(row): \(said.suffix(800))")
-          line = try await fixture.server.logLine(containing: row.reason, after: before)
+          line = try await fixture.server.logLine(
+            containing: row.reason, after: before, withinSeconds: seconds)
         }
         let log = fixture.server.log.utf8.dropFirst(before)
         #expect(line != nil, "\(row): the log says \(String(Substring(log)))")

@@ -3,6 +3,8 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: grpcio_contract.py [NAME...]
 """
 
+# test:
+
 import pathlib
 import sys
 import threading

@@ -1,13 +1,13 @@
-"""Finds the test scripts, and judges what they print.
+"""Finds the tests, and checks what they print.
 
-Every program in a folder of FOLDERS is a test. It runs once without arguments, and has to print `ok <name>` for each function
-under `@check`. Comments at the start of a line change that:
+Each Swift test target is a run of `make test`. Every program in a folder of FOLDERS is a test, too, and has to print `ok <name>`
+for each function under `@check`. Comments at the start of a line give its runs; without any, it has one in the tier `ci`:
 
-    # test: --disk ext4                           one run for each such line, with these arguments
-    # test: --rounds ${ROUNDS:-4} => all_rounds   the run has to print these names too, separated by commas
-    # bench: --rounds 20                          the same for `make bench-stalls`, where durations have targets
-    # long: --minutes 5                           the same for `make test-long`
-    # no test: `make test-upgrade` runs it        `make test` leaves it out
+    # test: --disk ext4                         a run of `make test`, with these arguments
+    # ci: --rounds ${ROUNDS:-4} => all_rounds   a run of CI and of its area, which has to print these names, too
+    # long: --minutes 5                         a run of `make test-long`
+    # bench: --rounds 20                        a run of `make bench-stalls`, where durations have targets
+    # no test: `make test-upgrade` runs it      CI leaves it out
 """
 
 import dataclasses
@@ -15,9 +15,13 @@ import os
 import pathlib
 import re
 import shlex
+import sys
 
 TESTS = pathlib.Path(__file__).resolve().parents[1]
-FOLDERS = {"AttackTests": "*.py", "InteropTests": "*.py", "ProcessTests": "*/*.py", "Benchmarks": "*.py", "Python": "test_*.py"}
+FOLDERS = {"AttackTests": "*.py", "InteropTests": "*.py", "ProcessTests": "**/*.py", "Benchmarks": "*.py", "Python": "test_*.py"}
+TIERS = ("test", "ci", "long", "bench")
+QUICK_BUILD = TESTS.parent / ".build/debug"
+NOT_TRIED = re.compile(r"^.*NOT TRIED.*", re.M)
 
 
 @dataclasses.dataclass
@@ -25,20 +29,30 @@ class Run:
     """A script with one set of arguments."""
 
     script: pathlib.Path
+    folder: str
     arguments: list[str]
     expected: list[str]
+    is_swift = False
 
     def __str__(self):
         return shlex.join([f"{self.script.parent.name}/{self.script.name}", *self.arguments])
+
+    @property
+    def command(self):
+        return [sys.executable, self.script, *self.arguments]
+
+    @property
+    def floods(self):
+        return self.folder == "AttackTests"
 
     def faults(self, code, output, may_skip):
         """What is wrong with a run. If a script stops early, names are missing, whatever its exit code is."""
         passed = re.findall(r"^ok (.*)", output, re.M)
         found = re.findall(r"^FAIL (.*)", output, re.M)
-        skipped = re.findall(r"^.*NOT TRIED.*", output, re.M)
+        skipped = NOT_TRIED.findall(output)
         missing = [name for name in self.expected if name not in passed]
         if not self.expected:
-            found.append("it has neither `@check` nor `# test: => name`")
+            found.append("it has neither `@check` nor `# ci: => name`")
         if missing and (passed or not skipped):
             found.append(f"not ok: {', '.join(missing)}")
         if not may_skip:
@@ -46,19 +60,46 @@ class Run:
         return found + ([f"exit code {code}"] if code else [])
 
 
-def runs_of(script, kind):
+@dataclasses.dataclass
+class SwiftRun:
+    """The tests of one Swift target, one after the other and on the test clock."""
+
+    folder: str
+    is_swift = True
+    floods = False
+
+    def __str__(self):
+        return self.folder
+
+    @property
+    def command(self):
+        return [sys.executable, TESTS / "Python/testclock.py", QUICK_BUILD / "distlogPackageTests.xctest", "--no-parallel",
+                "--filter", rf"^{self.folder}\."]
+
+    def faults(self, code, output, may_skip):
+        found = re.findall(r"^.*(?:recorded an issue|\) → |Fatal error).*", output, re.M) + [f"exit code {code}"] if code else []
+        if not code and not re.search(r"Test run with [1-9]\d* tests? .*passed", output):
+            found.append("no test has run")
+        return found + ([] if may_skip else NOT_TRIED.findall(output))
+
+
+def runs_of(script, folder, tier):
     text = script.read_text()
     declared = re.findall(r"^@check\n(?:@.*\n)*def (\w+)", text, re.M)
-    if (kind == "test" and re.search(r"^# no test: ", text, re.M)) or not (declared or "__main__" in text):
+    if not (declared or "__main__" in text):
         return []
+    if not re.search(r"^# (test|ci|no test):", text, re.M):
+        text += "\n# ci:"
     runs = []
-    for line in re.findall(rf"^# {kind}:(.*)", text, re.M) or ([""] if kind == "test" else []):
+    for line in re.findall(rf"^# {tier}:(.*)", text, re.M):
         line = re.sub(r"\$\{(\w+):-([^}]*)\}", lambda found: os.environ.get(found[1]) or found[2], line)
         arguments, _, names = line.partition("=>")
-        runs.append(Run(script, shlex.split(arguments), declared + [name.strip() for name in names.split(",") if name]))
+        runs.append(Run(script, folder, shlex.split(arguments), declared + [name.strip() for name in names.split(",") if name]))
     return runs
 
 
-def all_runs(tests=TESTS, kind="test"):
+def all_runs(tiers, tests=TESTS):
+    targets = {path.parent.name for path in tests.glob("*Tests/*.swift") if "test" in tiers}
     scripts = [script for folder, pattern in FOLDERS.items() for script in sorted((tests / folder).glob(pattern))]
-    return [run for script in scripts for run in runs_of(script, kind)]
+    return [SwiftRun(name) for name in sorted(targets)] + [
+        run for script in scripts for tier in tiers for run in runs_of(script, str(script.parent.relative_to(tests)), tier)]

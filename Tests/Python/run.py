@@ -1,10 +1,11 @@
-"""Runs the test scripts that discovery.py finds. They wait most of the time, so several lanes take them from one queue."""
+"""Builds and runs the tests that discovery.py finds. They wait much of the time, so several run at once, the longest first."""
 
 import argparse
 import concurrent.futures
+import dataclasses
+import math
 import os
 import re
-import shlex
 import signal
 import subprocess
 import sys
@@ -12,88 +13,131 @@ import tempfile
 import threading
 import time
 
+import areas
+import certpool
 import discovery
+import durations
 
 HANGS_AFTER = 3600  # seconds; scripts have lower limits of their own
+PROCESSORS = len(os.sched_getaffinity(0))
+
+
+@dataclasses.dataclass
+class Outcome:
+    code: int
+    output: str
+    errors: str
+    seconds: float
+    cpu_seconds: float
 
 
 def execute(command, limit=HANGS_AFTER):
-    """Returns the exit code and both outputs. Those go to files: a child that outlives its script would keep a pipe open."""
-    environment = {"DISTLOG_BIN_DIR": str(discovery.TESTS.parent / ".build/debug"), **os.environ,
-                   "PYTHONDONTWRITEBYTECODE": "1", "PYTHONUNBUFFERED": "1"}
+    """The outputs go to files: a child that outlives its script would keep a pipe open."""
+    environment = {"DISTLOG_BIN_DIR": str(discovery.QUICK_BUILD), **os.environ, "PYTHONUNBUFFERED": "1"}
     with tempfile.TemporaryFile("w+", errors="replace") as output, tempfile.TemporaryFile("w+", errors="replace") as errors:
-        try:
-            code = subprocess.call(
-                command, stdin=subprocess.DEVNULL, stdout=output, stderr=errors, env=environment, timeout=limit)
-        except subprocess.TimeoutExpired:
-            code = -signal.SIGKILL
+        began = time.monotonic()
+        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=errors, env=environment)
+        timer = threading.Timer(limit, os.kill, [process.pid, signal.SIGKILL])
+        timer.start()
+        _, status, usage = os.wait4(process.pid, 0)
+        timer.cancel()
+        process.returncode, took = os.waitstatus_to_exitcode(status), time.monotonic() - began
+        if took >= limit:
             print(f"\nFAIL it did not end within {limit} s", file=output)
         output.seek(0)
         errors.seek(0)
-        return code, output.read(), errors.read()
+        return Outcome(process.returncode, output.read(), errors.read(), took, usage.ru_utime + usage.ru_stime)
 
 
-def run_scripts(runs, stopped):
-    """Runs one after the other. Returns the number of those that failed."""
-    failed = 0
-    for run in runs:
-        if stopped.is_set():
-            break
-        began = time.monotonic()
-        code, output, errors = execute([sys.executable, run.script, *run.arguments])
+def in_lanes(runs, lanes, seconds):
+    """Yields each run with its outcome. One that is not in `seconds` may be long, and so is among the first."""
+    waiting, running = sorted(runs, key=lambda run: -seconds.get(str(run), math.inf)), {}
+    with concurrent.futures.ThreadPoolExecutor(lanes) as threads:
+        while waiting or running:
+            # A flood takes a whole processor. So they run one after the other, from the start.
+            is_flooded = any(run.floods for run in running.values())
+            ready = sorted((run for run in waiting if not (run.floods and is_flooded)), key=lambda run: not run.floods)
+            if ready and len(running) < lanes:
+                waiting.remove(ready[0])
+                running[threads.submit(execute, ready[0].command)] = ready[0]
+                continue
+            for job in concurrent.futures.wait(running, return_when=concurrent.futures.FIRST_COMPLETED).done:
+                yield running.pop(job), job.result()
+
+
+def print_list(title, lines):
+    if lines:
+        print(f"\n{title}:", *lines, sep="\n  ")
+
+
+def run_all(runs, lanes):
+    """Returns the number of runs that failed."""
+    began, outcomes, failed, left_out = time.monotonic(), {}, [], []
+    logs = discovery.QUICK_BUILD.with_name("test-logs")
+    logs.mkdir(parents=True, exist_ok=True)
+    for run, outcome in in_lanes(runs, lanes, durations.read(durations.SHARED, durations.LOCAL)):
+        outcomes[str(run)] = outcome
+        (logs / (re.sub(r"\W+", "-", str(run)) + ".log")).write_text(outcome.output + outcome.errors)
         # A machine without namespaces or mounts cannot run all tests. CI must.
-        faults = run.faults(code, output, may_skip="CI" not in os.environ)
-        lines = [f"{'FAILED' if faults else 'passed'} {run} in {time.monotonic() - began:.0f} s {'; '.join(faults)}".strip()]
-        lines += [f"  {line}" for line in output.splitlines() if not line.startswith("ok ")]
-        print("\n".join(lines + ([errors[-6000:]] if faults else [])) + "\n", end="", flush=True)
-        failed += bool(faults)
-    return failed
+        faults = run.faults(outcome.code, outcome.output + run.is_swift * outcome.errors, may_skip="CI" not in os.environ)
+        left_out += [f"{run}: {line.strip()}" for line in discovery.NOT_TRIED.findall(outcome.output)]
+        print(f"[{len(outcomes)}/{len(runs)}] {'FAILED' if faults else 'passed'} {run} in {outcome.seconds:.0f} s"
+              f" ({outcome.cpu_seconds:.0f} s of CPU)", flush=True)
+        if faults or "DISTLOG_STRICT" in os.environ:
+            for text in outcome.output, outcome.errors:
+                print(re.sub(r"^(ok|◇|✔) .*\n", "", text, flags=re.M)[-6000:], flush=True)
+        if faults:
+            # A cause stands at the start or at the end of its line.
+            failed.append(f"{run}: " + re.sub(r"^(.{450}).+(.{450})$", r"\1 … \2", "; ".join(faults)))
+        else:
+            durations.write(durations.LOCAL, durations.read(durations.LOCAL) | {str(run): outcome.seconds})
+    slowest = sorted(outcomes, key=lambda name: -outcomes[name].seconds)[:10]
+    print_list("The slowest", [f"{outcomes[name].seconds:4.0f} s  {name}" for name in slowest])
+    print_list("Left out, because this user or machine cannot run it", left_out)
+    print_list("Failed", failed)
+    print(f"\n{len(runs)} runs in {time.monotonic() - began:.0f} s, {len(failed)} failed. Their output is in .build/test-logs.")
+    return len(failed)
 
 
-def run_command(command):
-    code, output, errors = execute(shlex.split(command))
-    print(output + errors + (f"FAILED {command}: exit code {code}\n" if code else ""), end="", flush=True)
-    return int(code != 0)
-
-
-def queue(runs):
-    """Lists of runs, the long ones first, so that all lanes end together. A script's size stands for its duration."""
-    # Floods take a whole processor, so they share one lane.
-    floods = [run for run in runs if run.script.parent.name == "AttackTests"]
-    others = sorted((run for run in runs if run not in floods), key=lambda run: -run.script.stat().st_size)
-    return [floods] + [[run] for run in others]
+def build(runs):
+    """Builds what these runs need, and nothing else. Returns the exit code."""
+    tests = sorted({run.folder for run in runs if run.is_swift})
+    if not tests and "DISTLOG_BIN_DIR" in os.environ:
+        return 0
+    script = discovery.TESTS.parent / "scripts/build/quick.sh"
+    return subprocess.call([script, "distlogd", "distlog-client", *tests, *(["--build-tests"] if tests else [])])
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("pattern", nargs="?", default="", help="only runs whose path and arguments match this expression")
-    parser.add_argument("--lanes", type=int, default=4)
-    parser.add_argument("--first", metavar="COMMAND", help="a command with which one lane begins")
+    parser.add_argument("--area", choices=areas.AREAS)
+    parser.add_argument("--tier", choices=discovery.TIERS, help="default: test and ci; those of bench run one at a time")
+    parser.add_argument("--lanes", type=int, default=min(2 * PROCESSORS + 1, 16), help="number of runs at a time")
+    parser.add_argument("--build", action="store_true", help="first build what the runs need")
     parser.add_argument("--list", action="store_true", help="print the runs and exit")
-    parser.add_argument("--bench", action="store_true", help="run the `# bench:` lines, one at a time")
-    parser.add_argument("--long", action="store_true", help="run the `# long:` lines")
+    parser.add_argument("--record", action="store_true", help="copy this machine's durations to durations.txt and exit")
     options = parser.parse_args()
-    if options.bench:
+    if options.record:
+        names = {str(run) for run in discovery.all_runs(discovery.TIERS)}
+        known = durations.read(durations.SHARED, durations.LOCAL)
+        return durations.write(durations.SHARED, {name: known[name] for name in names & known.keys()})
+    if options.tier == "bench":
         options.lanes, os.environ["DISTLOG_STRICT"] = 1, "1"
-    found = discovery.all_runs(kind="bench" if options.bench else "long" if options.long else "test")
-    runs = [run for run in found if re.search(options.pattern, str(run))]
+    runs = [run for run in discovery.all_runs([options.tier] if options.tier else ["test", "ci"])
+            if re.search(options.pattern, str(run)) and (not options.area or areas.contains(options.area, run.folder))]
     if not runs:
-        parser.error(f"no test matches {options.pattern!r}")
+        parser.error(f"no test matches {options.pattern!r}" + (f" in the area {options.area}" if options.area else ""))
     if options.list:
         return print(*runs, sep="\n")
     # A background job of a shell ignores SIGINT, and the programs under test would inherit that.
     signal.signal(signal.SIGINT, signal.default_int_handler)
-    stopped = threading.Event()
-    with concurrent.futures.ThreadPoolExecutor(options.lanes) as lanes:
-        jobs = [lanes.submit(run_command, options.first)] if options.first else []
-        jobs += [lanes.submit(run_scripts, some, stopped) for some in queue(runs)]
-        try:
-            failed = sum(job.result() for job in jobs)
-        finally:
-            stopped.set()
-    print(f"{len(runs) + bool(options.first)} runs, {failed} failed")
-    return 1 if failed else 0
+    certpool.folder()
+    return 1 if options.build and build(runs) or run_all(runs, options.lanes) else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    try:
+        sys.exit(main())
+    except KeyboardInterrupt:
+        sys.exit(130)

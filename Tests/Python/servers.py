@@ -12,6 +12,7 @@ import sys
 import tempfile
 import time
 
+import certpool
 import checks
 import testclock
 
@@ -43,9 +44,6 @@ def is_measuring():
 class Workspace:
     """A temporary folder with certificates that no other open workspace has. Use it with `with`."""
 
-    # The certificate files of workspaces that have ended, as they were made. Making them costs more than many a check.
-    _spare = []
-
     def __init__(self, inside=None):
         self.path = pathlib.Path(tempfile.mkdtemp(prefix="distlog-", dir=inside))
         self.certificates = self.path / "certs"
@@ -54,21 +52,11 @@ class Workspace:
     def __enter__(self):
         if not is_measuring():
             testclock.start()
-        if self._spare:
-            folder, files = self._made = self._spare.pop()
-            self.certificates.mkdir(0o700)
-            for name, mode, text in files:
-                (self.certificates / name).write_text(text.replace(str(folder), str(self.certificates)))
-                (self.certificates / name).chmod(mode)
-        else:
-            subprocess.run(
-                [REPOSITORY / "scripts" / "certs.sh", self.certificates],
-                check=True, stdout=subprocess.DEVNULL, timeout=60)
-            self._made = self.certificates, [(path.name, path.stat().st_mode, path.read_text()) for path in self.certificates.iterdir()]
+        self._lease = certpool.copy_to(self.certificates)
         return self
 
     def __exit__(self, *_):
-        self._spare.append(self._made)
+        self._lease.close()
         for server in self.servers:
             server.kill()
         if os.environ.get("DISTLOG_KEEP"):

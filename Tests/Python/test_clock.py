@@ -1,5 +1,7 @@
 """The timers of a real client follow the test clock."""
 
+# test:
+
 import contextlib
 import os
 import socket

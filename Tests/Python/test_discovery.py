@@ -1,12 +1,16 @@
 """A new script is run, and one that makes fewer checks than it declares fails."""
 
+# test:
+
 import os
 import pathlib
 import sys
 import tempfile
 
+import areas
 import checks
 import discovery
+import durations
 import run
 from checks import equal, true
 
@@ -14,11 +18,11 @@ check = checks.Checks()
 TWO_CHECKS = "@check\ndef one(): pass\n@check\ndef two(): pass\n"
 
 
-def found(folder, text):
+def found(folder, text, tiers=("test", "ci")):
     script = pathlib.Path(folder) / "ProcessTests/logs/new.py"
     script.parent.mkdir(parents=True, exist_ok=True)
     script.write_text(text)
-    return discovery.all_runs(pathlib.Path(folder))
+    return discovery.all_runs(tiers, pathlib.Path(folder))
 
 
 @check
@@ -48,8 +52,38 @@ def only_a_script_that_completes_all_its_checks_passes(folder):
 
 @check
 def a_script_that_hangs_is_ended(_):
-    code, output, _ = run.execute([sys.executable, "-c", "import signal; signal.pause()"], limit=0.2)
-    true(code != 0 and "FAIL it did not end" in output, output)
+    outcome = run.execute([sys.executable, "-c", "import signal; signal.pause()"], limit=0.2)
+    true(outcome.code != 0 and "FAIL it did not end" in outcome.output, outcome)
+
+
+@check
+def a_script_without_a_tier_runs_in_ci(folder):
+    for comments, expected in ("", ["ci"]), ("# test:\n", ["test"]), ("# long: -a\n# bench:\n", ["ci", "long", "bench"]):
+        equal([tier for tier in discovery.TIERS if found(folder, comments + TWO_CHECKS, [tier])], expected, comments)
+
+
+@check
+def every_test_is_in_an_area_and_make_test_has_a_script_of_each(_):
+    folders = {one.folder for one in discovery.all_runs(discovery.TIERS)}
+    equal([folder for folder in folders if not any(areas.contains(area, folder) for area in areas.AREAS)], [], "in no area")
+    equal({folder for some in areas.AREAS.values() for folder in some} - folders, set(), "without tests")
+    quick = {one.folder for one in discovery.all_runs(["test"]) if not one.is_swift}
+    equal([area for area in areas.AREAS if not any(areas.contains(area, folder) for folder in quick)], [], "not in `make test`")
+
+
+@check
+def a_swift_target_that_was_not_built_fails(_):
+    faults = discovery.SwiftRun("NewTests").faults
+    equal(faults(0, "✔ Test run with 10 tests in 2 suites passed after 1 second.", False), [])
+    equal(faults(0, "✔ Test run with 0 tests in 0 suites passed after 1 second.", False), ["no test has run"])
+    equal(faults(1, "✔ a\n✘ b recorded an issue", False), ["✘ b recorded an issue", "exit code 1"])
+
+
+@check
+def new_runs_start_first_and_then_the_longest(folder):
+    runs = found(folder, "# test: short\n# test: long\n# test: new\n'__main__'")
+    durations.write(path := pathlib.Path(folder) / "durations", {"logs/new.py short": 9, "logs/new.py long": 10})
+    equal([one.arguments[0] for one, _ in run.in_lanes(runs, 1, durations.read(path))], ["new", "long", "short"])
 
 
 if __name__ == "__main__":

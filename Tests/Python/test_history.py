@@ -1,5 +1,7 @@
 """Tests `history.judge`: it must find each kind of fault, and accept correct logs."""
 
+# test:
+
 import sys
 
 import checks

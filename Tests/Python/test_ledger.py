@@ -1,5 +1,7 @@
 """The bookkeeping of a group's member in the Python library, under random orders of reads, handlers, commits and epochs."""
 
+# test:
+
 import pathlib
 import random
 import sys

@@ -1,5 +1,7 @@
 """Tests `longclients.Reading`: it must find each kind of fault, and accept correct records."""
 
+# test:
+
 import array
 import sys
 import types

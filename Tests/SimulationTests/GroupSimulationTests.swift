@@ -3,28 +3,30 @@ import Simulator
 import Testing
 
 @Suite struct GroupSimulationTests {
-  private func run(_ seed: UInt64, _ profile: Profile, _ mutant: RaftMutant? = nil)
+  private func run(_ seed: UInt64, _ profile: Profile, _ mutant: MutantName? = nil)
     -> Simulation.Verdict
   {
     var options = Simulation.Options(seed: seed)
-    (options.duration, options.profile, options.mutant) = (8_000_000_000, profile, mutant)
+    (options.duration, options.profile, options.mutant) = (8_000_000_000, profile, mutant?.mutant)
     var simulation = Simulation(options)
     return simulation.run()
   }
 
-  @Test(arguments: [Profile.groups, .history])
+  @Test(.inSimulatorBuild, arguments: [Profile.groups, .history])
   func `a consumer group works under faults, the same way for the same seed`(_ profile: Profile) {
     let verdict = run(6, profile)
     #expect(verdict.breach == nil && verdict.groupOutputs > 20, "\(verdict)")
     #expect(run(6, profile).description == verdict.description)
   }
 
-  @Test(arguments: [
-    (RaftMutant.groupIgnoresEpoch, "two owners"), (.groupIgnoresStart, "out of order"),
-    (.groupRepeatAppends, "not once"), (.groupSkipsOnTakeover, "skipped"),
-  ])
+  @Test(
+    .inSimulatorBuild,
+    arguments: [
+      (MutantName.groupIgnoresEpoch, "two owners"), (.groupIgnoresStart, "out of order"),
+      (.groupRepeatAppends, "not once"), (.groupSkipsOnTakeover, "skipped"),
+    ])
   func `each guarantee of a group has a mutant that violates it`(
-    _ mutant: RaftMutant, _ breach: String
+    _ mutant: MutantName, _ breach: String
   ) {
     #expect(
       (1...20).contains { run($0, .groups, mutant).breach?.contains(": \(breach): ") == true })
@@ -35,13 +37,16 @@ import Testing
     #expect(verdict.breach == nil && verdict.kafkaOffsets > 4, "\(verdict)")
   }
 
-  @Test(arguments: [
-    (RaftMutant.offsetsIgnoreGeneration, "not fenced"), (.generationBeforeCommit, "not committed"),
-    (.rebalanceEndsEarly, "two owners"), (.failoverEndsSessions, "removed early"),
-    (.offsetsExpireByTimeOfDay, "expired early"),
-  ])
+  @Test(
+    .inSimulatorBuild,
+    arguments: [
+      (MutantName.offsetsIgnoreGeneration, "not fenced"),
+      (.generationBeforeCommit, "not committed"),
+      (.rebalanceEndsEarly, "two owners"), (.failoverEndsSessions, "removed early"),
+      (.offsetsExpireByTimeOfDay, "expired early"),
+    ])
   func `each guarantee of a group of Kafka clients has a mutant that violates it`(
-    _ mutant: RaftMutant, _ breach: String
+    _ mutant: MutantName, _ breach: String
   ) {
     let seeds = stride(from: UInt64(1), to: 40, by: 2)
     let profile: Profile = mutant == .offsetsExpireByTimeOfDay ? .clocks : .groups

@@ -5,13 +5,14 @@ import Testing
 /// Mutants are deliberate bugs that break one rule each. `make ci` runs them all with `distlog-sim
 /// --mutants`.
 @Suite struct MutantTests {
-  @Test func `a failing plan is reduced to a few steps that fail in the same way`() throws {
+  @Test(.inSimulatorBuild)
+  func `a failing plan is reduced to a few steps that fail in the same way`() throws {
     func options(_ seed: UInt64) -> Simulation.Options {
       var options = Simulation.Options(seed: seed)
       options.nodes = 3
       options.duration = 6_000_000_000
       options.profile = .crash
-      options.mutant = .acknowledgedBeforeSync
+      options.mutant = MutantName.acknowledgedBeforeSync.mutant
       return options
     }
     let failing = (1...60 as ClosedRange<UInt64>).lazy.map { Case(options($0)) }.first {

@@ -2,7 +2,7 @@ import Simulator
 import Testing
 
 @Suite struct SequenceSimulationTests {
-  @Test
+  @Test(.inSimulatorBuild)
   func `Kafka's producers store each batch once under faults, the same way for the same seed`() {
     var options = Simulation.Options(seed: 6)
     (options.duration, options.profile) = (8_000_000_000, .producers)

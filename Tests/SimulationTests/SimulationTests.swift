@@ -19,7 +19,7 @@ import Testing
     return simulation.run()
   }
 
-  @Test(arguments: Profile.allCases)
+  @Test(.inSimulatorBuild, arguments: Profile.allCases)
   func `a short run with each fault profile violates no rule`(_ profile: Profile) {
     let verdict = run(options(1, profile))
     #expect(verdict.breach == nil, "\(verdict)")
@@ -34,7 +34,7 @@ import Testing
   /// (175, 195); a log started after the known commit index (666); bugs of the simulator (141,
   /// 163). Plans have changed since, so these bugs have their own tests in `ReplicationRuleTests`,
   /// `MemberElectionTests` and `ReplicaTests`.
-  @Test(arguments: [116, 130, 141, 151, 163, 175, 195, 666] as [UInt64])
+  @Test(.inSimulatorBuild, arguments: [116, 130, 141, 151, 163, 175, 195, 666] as [UInt64])
   func `seeds that have failed once pass`(_ seed: UInt64) {
     let verdict = run(options(seed))
     #expect(verdict.breach == nil, "\(verdict)")
@@ -42,7 +42,7 @@ import Testing
 
   /// Bugs that these seeds found with membership changes: clusters that could not elect a leader
   /// (rules 15 and 19), and a final check before a member could accept an unknown leader (1396).
-  @Test(arguments: [2, 4, 16, 22, 1396] as [UInt64])
+  @Test(.inSimulatorBuild, arguments: [2, 4, 16, 22, 1396] as [UInt64])
   func `seeds that have failed once pass with membership changes`(_ seed: UInt64) {
     let verdict = run(options(seed, .members))
     #expect(verdict.breach == nil, "\(verdict)")
@@ -63,7 +63,8 @@ import Testing
     #expect(found)
   }
 
-  @Test func `when the log's start moves, a server that was away gets a snapshot`() {
+  @Test(.inSimulatorBuild)
+  func `when the log's start moves, a server that was away gets a snapshot`() {
     let runs = (1...3 as ClosedRange<UInt64>).map { run(options($0, seconds: 12, .trims)) }
     #expect(runs.allSatisfy { $0.breach == nil && $0.trims > 0 && $0.segments > 0 }, "\(runs)")
     #expect(runs.reduce(0) { $0 + $1.snapshots } >= 3, "\(runs)")
@@ -71,7 +72,8 @@ import Testing
     #expect(runs.reduce(0) { $0 + $1.repeats } > 0, "\(runs)")
   }
 
-  @Test func `damaged files of a running server are repaired`() {
+  @Test(.inSimulatorBuild)
+  func `damaged files of a running server are repaired`() {
     let runs = (1...3 as ClosedRange<UInt64>).map { run(options($0, seconds: 20, .rot)) }
     #expect(runs.allSatisfy { $0.breach == nil }, "\(runs)")
     #expect(runs.reduce(0) { $0 + $1.repairs } > 0, "\(runs)")
@@ -83,7 +85,8 @@ import Testing
     #expect(verdict.consumed > 500 && verdict.backups > 1 && verdict.diskChecks > 0, "\(verdict)")
   }
 
-  @Test func `runs with the members profile change the membership`() {
+  @Test(.inSimulatorBuild)
+  func `runs with the members profile change the membership`() {
     let changes = (1...3 as ClosedRange<UInt64>).map { run(options($0, seconds: 12, .members)) }
     #expect(changes.reduce(0) { $0 + $1.changes } >= 6, "\(changes)")
   }

@@ -7,6 +7,6 @@ set -euo pipefail
 program=${1:?usage: check-no-mutants.sh PROGRAM}
 [ -r "$program" ] || { echo "cannot read $program" >&2; exit 2; }
 if ! LC_ALL=C grep -qazE 'NoMutant$' -- "$program"; then
-  echo "$program contains mutants: build it with -c release, and without -DDISTLOG_MUTANTS" >&2
+  echo "$program contains mutants: build it without -DDISTLOG_MUTANTS" >&2
   exit 1
 fi

@@ -12,18 +12,13 @@ stop() {
 }
 trap stop EXIT
 
-# In the folder of the other builds, so that what they have built is not built again: that took more than four minutes.
-read -ra flags <<<"${BUILD_FLAGS:-}"
-examples() { swift build --package-path Examples --scratch-path .build "${flags[@]}" "$@"; }
-
-# The flags that `make` builds with: others would build everything twice.
-swift build --explicit-target-dependency-import-check error "${flags[@]}" --product distlogd
-examples
-programs=$(examples --show-bin-path)
+# In the folder of the quick build, so that the libraries are not built again.
+scripts/build/quick.sh --package-path Examples --scratch-path .build
+programs=.build/debug
 
 "$programs/CommitLogExample" "$folder/log"
 
-"$(swift build --show-bin-path)/distlogd" serve --id node1 --data "$folder/data" --listen 127.0.0.1:0 --expect 1 \
+"${1:-$programs/distlogd}" serve --id node1 --data "$folder/data" --listen 127.0.0.1:0 --expect 1 \
   --tls-cert certs/node1.pem --tls-key certs/node1-key.pem --tls-ca certs/ca.pem \
   --acl-policy certs/policy.csv >"$folder/ready" 2>"$folder/server.log" </dev/null &
 server=$!

@@ -26,7 +26,7 @@ compilers=$(dirname "$(readlink -f "$(command -v swift)")")
 quietly() { "$@" 2> >(grep -v 'Cannot export local symbol' >&2); }
 
 # Optimised: without it the accesses of UnsafeRawPointer are calls into the standard library, which is not instrumented.
-flags=(-c release --sanitize "$kind" --scratch-path "$scratch" -Xswiftc -enable-testing -Xswiftc -DDISTLOG_MUTANTS
+flags=(-c release --sanitize "$kind" --scratch-path "$scratch" -Xswiftc -enable-testing
   -debug-info-format none -Xswiftc -gline-tables-only)
 only="DISTLOG_BUILD_ONLY=distlogd|distlog-client|$suites"
 quietly env "$only" swift build --build-tests "${flags[@]}"

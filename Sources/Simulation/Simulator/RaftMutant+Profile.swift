@@ -1,6 +1,6 @@
 package import Raft
 
-#if !DEBUG && !DISTLOG_MUTANTS
+#if !DISTLOG_MUTANTS
   extension NoMutant {
     var concernsPacks: Bool { false }
   }

@@ -86,7 +86,7 @@ def consume_finds_records_that_are_wrong(cluster):
                               ([values[1], values[0]], {"reordered": 1}), ([values[0][:-1] + b"!"], {"corrupt": 1})):
         start = end(cluster)
         cluster.client("produce", text=b"\n".join(written))
-        cluster.verify()
+        cluster.await_same_end()
         equal(faults(run(cluster, "consume", "--from", str(start), code=10 if expected else 0)), expected)
 
 

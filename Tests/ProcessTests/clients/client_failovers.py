@@ -4,8 +4,8 @@ must read every record once and in order.
     client_failovers.py [--kills N] [--freezes N] [--rate N] [--language swift|python] [--seed S]
 """
 
-# test: --kills 2 --freezes 1 --language swift
-# test: --kills 2 --freezes 1 --language python
+# ci: --kills 2 --freezes 1 --language swift
+# ci: --kills 2 --freezes 1 --language python
 
 import argparse
 import pathlib

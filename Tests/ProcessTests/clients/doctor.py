@@ -1,5 +1,7 @@
 """`distlog-client doctor` in setups with one fault each: it must name the cause, and have the right exit code."""
 
+# test:
+
 import datetime
 import json
 import pathlib

@@ -1,5 +1,7 @@
 """The Python client: what it reports when it is used wrongly, interrupted or closed, and how it finds its settings."""
 
+# test:
+
 import asyncio
 import datetime
 import os

@@ -1,5 +1,7 @@
 """Commands that are safe to repeat are repeated after an unknown outcome. Usage: repeated_commands.py [CHECK ...]"""
 
+# test:
+
 import contextlib
 import pathlib
 import sys

@@ -7,8 +7,8 @@ must lead within a second, and records are still acknowledged. The failed server
 After its restart, all servers have the same records.
 """
 
-# test: --kind sync --calls 1-3 => cluster_disk_errors
-# test: --kind write --calls 1-3 => cluster_disk_errors
+# ci: --kind sync --calls 1-3 => cluster_disk_errors
+# long: --kind write --calls 1-3 => cluster_disk_errors
 # bench: --kind sync --calls 1-3 => cluster_disk_errors
 
 import argparse

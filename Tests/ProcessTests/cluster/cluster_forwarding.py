@@ -11,7 +11,7 @@ killed, and starts again. At the end, all servers must have the same records, an
 The writers use grpcio. With --go, others use grpc-go: `make test-go` builds their programs in FOLDER.
 """
 
-# test: --rounds 3 => round 3, all_rounds
+# ci: --rounds 3 => round 3, all_rounds
 
 import argparse
 import json

@@ -4,6 +4,8 @@ members within five seconds.
     cluster_joining.py
 """
 
+# test:
+
 import pathlib
 import random
 import shutil

@@ -15,10 +15,10 @@ batches are complete.
 """
 
 # test: --rounds ${DISTLOG_KILL_ROUNDS:-4} --seed ${DISTLOG_KILL_SEED:-1} => all_rounds
-# test: --rounds 4 --seed 2 --kind stop => round 4, all_rounds
-# test: --rounds 4 --seed 2 --kind slow => round 4, all_rounds
-# test: --rounds 4 --seed 2 --kind transfer => round 4, all_rounds
-# test: --rounds 4 --seed 2 --kind terminate => round 4, all_rounds
+# long: --rounds 4 --seed 2 --kind stop => round 4, all_rounds
+# long: --rounds 4 --seed 2 --kind slow => round 4, all_rounds
+# long: --rounds 4 --seed 2 --kind transfer => round 4, all_rounds
+# long: --rounds 4 --seed 2 --kind terminate => round 4, all_rounds
 
 import argparse
 import pathlib

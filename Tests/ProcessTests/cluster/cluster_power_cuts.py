@@ -8,7 +8,7 @@ acknowledged record may be missing or moved, and all servers must have the same 
 nothing, and the script must find a loss within five cuts. This shows that it would find one.
 """
 
-# test: --cuts 3 => cut 3, all_cuts
+# ci: --cuts 3 => cut 3, all_cuts
 
 import argparse
 import pathlib

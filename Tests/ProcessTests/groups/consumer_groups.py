@@ -3,6 +3,8 @@
 consumer_groups.py [CHECK ...]
 """
 
+# test:
+
 import pathlib
 import shutil
 import sys

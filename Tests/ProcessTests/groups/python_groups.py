@@ -3,6 +3,8 @@
     python_groups.py [CHECK ...]
 """
 
+# test:
+
 import asyncio
 import concurrent.futures
 import contextlib

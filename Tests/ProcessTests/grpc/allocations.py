@@ -7,7 +7,7 @@ Unoptimized code also allocates for generic loops and closures. It has limits of
 `make bench-stalls` runs this with the optimized server. When a change saves allocations, lower the limits.
 """
 
-# test:
+# ci:
 # bench:
 
 import pathlib

@@ -207,7 +207,8 @@ def no_field_at_its_limits_crashes_a_server(cluster):
         for node in (leader, next(node for node in cluster.nodes if node is not leader)):
             # Names that are among the values of fields.
             for name in "a", "a" * 64:
-                cluster.client("log", "create", name, "--if-not-exists")
+                node.call(lambda channel: log_pb2_grpc.LogsStub(channel).CreateLog(
+                    log_pb2.CreateLogRequest(name=name, if_not_exists=True), timeout=clusters.LONG))
             member = join(leader) if "Group" in path else None
             cases = list(requests(path, end_of(leader), member, rng))
             try:

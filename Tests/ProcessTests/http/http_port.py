@@ -3,6 +3,8 @@
     http_port.py [name of a check...]
 """
 
+# test:
+
 import base64
 import json
 import pathlib

@@ -3,6 +3,8 @@
     http_records.py [CHECK ...]
 """
 
+# test:
+
 import gzip
 import json
 import pathlib

@@ -3,6 +3,8 @@
     stream_defaults.py [name of a check...]
 """
 
+# test:
+
 import datetime
 import json
 import pathlib

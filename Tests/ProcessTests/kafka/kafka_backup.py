@@ -3,6 +3,8 @@
     kafka_backup.py [--old FOLDER]     with the programs of an earlier version, as in `make test-upgrade`
 """
 
+# test:
+
 import argparse
 import os
 import pathlib

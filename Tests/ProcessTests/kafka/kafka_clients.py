@@ -1,5 +1,7 @@
 """Stock Kafka clients, with their defaults but for address and credentials. Usage: kafka_clients.py [CHECK ...]"""
 
+# test:
+
 import asyncio
 import contextlib
 import json

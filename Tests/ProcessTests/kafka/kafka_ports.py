@@ -1,5 +1,7 @@
 """What is written on one of the ports for Kafka, gRPC and HTTP is read on all three. Usage: kafka_ports.py [CHECK ...]"""
 
+# test:
+
 import base64
 import contextlib
 import datetime

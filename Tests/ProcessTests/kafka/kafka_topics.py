@@ -3,6 +3,8 @@
     kafka_topics.py [CHECK ...]
 """
 
+# test:
+
 import pathlib
 import sys
 

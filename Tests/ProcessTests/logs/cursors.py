@@ -3,7 +3,7 @@
     cursors.py [--kills N] [--seed S] [CHECK ...]
 """
 
-# test: --kills 5
+# ci: --kills 5
 # bench: --kills 5
 
 import argparse

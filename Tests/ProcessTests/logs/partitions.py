@@ -3,6 +3,8 @@
     partitions.py [CHECK ...]
 """
 
+# test:
+
 import json
 import pathlib
 import sys

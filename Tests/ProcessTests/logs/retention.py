@@ -1,6 +1,8 @@
 """Retention of a real server: the log's start moves while records arrive, readers below it get an
 error, a full disk is freed."""
 
+# test:
+
 import pathlib
 import sys
 import time

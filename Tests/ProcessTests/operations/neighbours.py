@@ -3,6 +3,8 @@
     neighbours.py [name of a check...]
 """
 
+# test:
+
 import contextlib
 import http.client
 import http.server

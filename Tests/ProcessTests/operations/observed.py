@@ -3,6 +3,8 @@
     observed.py [name of a check...]
 """
 
+# test:
+
 import json
 import os
 import pathlib

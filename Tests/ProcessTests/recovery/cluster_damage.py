@@ -8,7 +8,7 @@ find all servers equal, and no acknowledged record may be missing. At the end `d
 by byte.
 """
 
-# test: --runs 5 --seed 3 => run 5, all_runs
+# ci: --runs 5 --seed 3 => run 5, all_runs
 
 import argparse
 import json

@@ -3,6 +3,8 @@
     lost_deletions.py [CHECK ...]
 """
 
+# test:
+
 import pathlib
 import re
 import shutil

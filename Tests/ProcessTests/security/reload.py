@@ -3,6 +3,7 @@
     reload.py [--rotations 3] [--reload 200ms] [check...]
 """
 
+# test:
 # bench:
 
 import argparse

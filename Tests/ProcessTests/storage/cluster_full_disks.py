@@ -10,7 +10,7 @@ missing. At the end, one follower's disk is full and the other follower is down:
 stopped. Needs a user namespace; prints NOT TRIED without one.
 """
 
-# test: => cluster_full_disks
+# ci: => cluster_full_disks
 # bench: => cluster_full_disks
 
 import argparse

@@ -10,7 +10,7 @@ accept a record, and close with an index for each store. --every: each point aro
 removing files.
 """
 
-# test: --seed ${DISTLOG_FAULT_SEED:-1} => crash_points
+# ci: --seed ${DISTLOG_FAULT_SEED:-1} => crash_points
 
 import argparse
 import collections

@@ -9,7 +9,7 @@ effect.
 --every: flips one bit in each byte of the small closed folder.
 """
 
-# test: --seed ${DISTLOG_FAULT_SEED:-1} => damaged_folder
+# ci: --seed ${DISTLOG_FAULT_SEED:-1} => damaged_folder
 
 import argparse
 import collections

@@ -11,13 +11,13 @@ refused, health must be NOT_SERVING, and a message must name file and errno. The
 sometimes with a power cut, and the next start must have all acknowledged records.
 """
 
-# test: --seed ${DISTLOG_FAULT_SEED:-1} --kind write --calls ${DISTLOG_FAULT_CALLS:-1,2,40} => disk_errors
-# test: --seed ${DISTLOG_FAULT_SEED:-1} --kind write --lasting --calls ${DISTLOG_FAULT_CALLS:-1,2,40} => disk_errors
+# long: --seed ${DISTLOG_FAULT_SEED:-1} --kind write --calls ${DISTLOG_FAULT_CALLS:-1,2,40} => disk_errors
+# long: --seed ${DISTLOG_FAULT_SEED:-1} --kind write --lasting --calls ${DISTLOG_FAULT_CALLS:-1,2,40} => disk_errors
 # test: --seed ${DISTLOG_FAULT_SEED:-1} --kind sync --calls ${DISTLOG_FAULT_CALLS:-1,2,40} => disk_errors
-# test: --seed ${DISTLOG_FAULT_SEED:-1} --kind sync --lasting --calls ${DISTLOG_FAULT_CALLS:-1,2,40} => disk_errors
-# test: --seed ${DISTLOG_FAULT_SEED:-1} --kind write --file /meta --calls 1 => disk_errors
-# test: --seed ${DISTLOG_FAULT_SEED:-1} --kind names --calls 1-5 => disk_errors
-# test: --seed ${DISTLOG_FAULT_SEED:-1} --kind unlink --calls 1,2 => disk_errors
+# long: --seed ${DISTLOG_FAULT_SEED:-1} --kind sync --lasting --calls ${DISTLOG_FAULT_CALLS:-1,2,40} => disk_errors
+# long: --seed ${DISTLOG_FAULT_SEED:-1} --kind write --file /meta --calls 1 => disk_errors
+# long: --seed ${DISTLOG_FAULT_SEED:-1} --kind names --calls 1-5 => disk_errors
+# long: --seed ${DISTLOG_FAULT_SEED:-1} --kind unlink --calls 1,2 => disk_errors
 # bench: --kind sync --calls 1,2,40 => disk_errors
 
 import argparse

@@ -6,7 +6,7 @@ Disks and logs are sized in segments. With --segment-mib 64 the storage has its 
 after each deletion. ext4 needs root, tmpfs a user namespace; without, the script prints NOT TRIED.
 """
 
-# test: --disk ext4
+# ci: --disk ext4
 # long: --disk tmpfs
 
 import argparse

@@ -8,7 +8,7 @@ one, and after SIGTERM. The server ends with exit code 74 and a message with fil
 call. The next start, without faults, has everything that was acknowledged.
 """
 
-# test: --seed ${DISTLOG_FAULT_SEED:-1} => errors_at_ends
+# ci: --seed ${DISTLOG_FAULT_SEED:-1} => errors_at_ends
 # bench: => errors_at_ends
 
 import argparse

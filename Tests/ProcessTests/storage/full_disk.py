@@ -13,8 +13,8 @@ none, the script prints NOT TRIED and passes.
 """
 
 # test: --disk tmpfs --seed ${DISTLOG_FAULT_SEED:-1} => full_disk
-# test: --disk ext4 --seed ${DISTLOG_FAULT_SEED:-1} => full_disk
-# test: --disk ext3 --seed ${DISTLOG_FAULT_SEED:-1} => full_disk
+# long: --disk ext4 --seed ${DISTLOG_FAULT_SEED:-1} => full_disk
+# long: --disk ext3 --seed ${DISTLOG_FAULT_SEED:-1} => full_disk
 # bench: --disk tmpfs => full_disk
 
 import argparse

@@ -7,7 +7,7 @@ every second call that writes, syncs, truncates or reserves space ends with EINT
 No record may be refused, and the next start must have all acknowledged records. This is rule 38.
 """
 
-# test: --seed ${DISTLOG_FAULT_SEED:-1} => interrupted_calls
+# ci: --seed ${DISTLOG_FAULT_SEED:-1} => interrupted_calls
 
 import argparse
 import errno

@@ -10,8 +10,8 @@ moved, offsets have no gaps, there are no duplicates, and batches are complete.
 checks must find this, which shows that the test would find a loss.
 """
 
-# test: --rounds ${DISTLOG_KILL_ROUNDS:-5} --seed ${DISTLOG_KILL_SEED:-1} => all_rounds
-# test: --control => control
+# ci: --rounds ${DISTLOG_KILL_ROUNDS:-5} --seed ${DISTLOG_KILL_SEED:-1} => all_rounds
+# long: --control => control
 
 import argparse
 import pathlib

@@ -7,7 +7,7 @@ each fallocate. Then each index must use as much space on the disk as its size. 
 file system of this kind, if it can be mounted. This is rule 37.
 """
 
-# test: => no_fallocate
+# ci: => no_fallocate
 
 import errno
 import pathlib

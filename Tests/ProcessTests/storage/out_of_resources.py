@@ -9,9 +9,9 @@ writes succeed after the resource is available again, without a restart. The ser
 without a message, or lose a record.
 """
 
-# test: --what open --seed ${DISTLOG_FAULT_SEED:-1} => out_of_resources
-# test: --what mmap --seed ${DISTLOG_FAULT_SEED:-1} => out_of_resources
-# test: --what fallocate --seed ${DISTLOG_FAULT_SEED:-1} => out_of_resources
+# ci: --what open --seed ${DISTLOG_FAULT_SEED:-1} => out_of_resources
+# long: --what mmap --seed ${DISTLOG_FAULT_SEED:-1} => out_of_resources
+# long: --what fallocate --seed ${DISTLOG_FAULT_SEED:-1} => out_of_resources
 # bench: --what open => out_of_resources
 
 import argparse

@@ -13,10 +13,10 @@ This shows that it would find one.
 """
 
 # test: --cuts ${DISTLOG_POWER_CUTS:-4} --seed ${DISTLOG_FAULT_SEED:-1} --disk model => model
-# test: --cuts ${DISTLOG_POWER_CUTS:-4} --seed ${DISTLOG_FAULT_SEED:-1} --disk model --retention 1MiB => model
-# test: --cuts ${DISTLOG_POWER_CUTS:-4} --seed ${DISTLOG_FAULT_SEED:-1} --disk ext4 => ext4
-# test: --cuts ${DISTLOG_POWER_CUTS:-4} --seed ${DISTLOG_FAULT_SEED:-1} --disk model --control => control
-# test: --cuts ${DISTLOG_POWER_CUTS:-4} --seed ${DISTLOG_FAULT_SEED:-1} --disk ext4 --control => control
+# long: --cuts ${DISTLOG_POWER_CUTS:-4} --seed ${DISTLOG_FAULT_SEED:-1} --disk model --retention 1MiB => model
+# long: --cuts ${DISTLOG_POWER_CUTS:-4} --seed ${DISTLOG_FAULT_SEED:-1} --disk ext4 => ext4
+# long: --cuts ${DISTLOG_POWER_CUTS:-4} --seed ${DISTLOG_FAULT_SEED:-1} --disk model --control => control
+# long: --cuts ${DISTLOG_POWER_CUTS:-4} --seed ${DISTLOG_FAULT_SEED:-1} --disk ext4 --control => control
 
 import argparse
 import pathlib

@@ -8,7 +8,7 @@ removed from the page cache before. The start with an empty log is subtracted, b
 and certificates.
 """
 
-# test: => a_start_reads_at_most_the_last_segment
+# ci: => a_start_reads_at_most_the_last_segment
 
 import argparse
 import json

@@ -1,10 +1,10 @@
-#if DEBUG || DISTLOG_MUTANTS
-  /// The deliberate bug that a server runs with. Only debug builds and `make sim` have any.
+#if DISTLOG_MUTANTS
+  /// The deliberate bug that a server runs with. Only the simulator's own build has any.
   package typealias RaftMutant = MutantName
 #else
   package typealias RaftMutant = NoMutant
 
-  /// Has no values, so in a release a `RaftMutant?` is always nil, and `mutant == .name` is the constant false.
+  /// Has no values, so a `RaftMutant?` is always nil, and `mutant == .name` is the constant false.
   package enum NoMutant: CaseIterable, RawRepresentable, Hashable, Sendable {
     package init?(rawValue: String) { nil }
 

@@ -2,7 +2,7 @@ import TestSupport
 import Testing
 
 /// Tests the command distlog-sim. SimulationTests tests the simulator itself.
-@Suite struct SimulatorProgramTests {
+@Suite(.inSimulatorBuild) struct SimulatorProgramTests {
   private func simulate(_ arguments: String...) throws -> Subprocess {
     try Subprocess.run([try Programs.path("distlog-sim")] + arguments, timeoutSeconds: 120)
   }
@@ -25,7 +25,7 @@ import Testing
     #expect(run.status == 0, "\(run)")
     #expect(
       words(run.output).contains("truncatesOnShortAppend 1 1 an assertion failed: "), "\(run)")
-    #expect(run.output.contains("is committed"), "what a debug build's assertion says: \(run)")
+    #expect(run.output.contains("1 of 1 mutants detected"), "\(run)")
   }
 
   @Test func `a mutant that is not found is a failure`() throws {

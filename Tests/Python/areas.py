@@ -1,0 +1,22 @@
+"""The areas of `make test AREA=...`. Each has the scripts of its folder in ProcessTests, and the folders of Tests named here."""
+
+AREAS = {
+    "clients": ["ClientProgramTests", "DistlogClientTests", "ProcessTests"],
+    "cluster": ["BootstrapTests", "GroupRunnerTests", "LogGroupTests", "RaftCoreTests"],
+    "groups": ["LogGroupTests", "LogStateTests"],
+    "grpc": ["CodecTests", "GRPCFrontendTests", "GRPCWireTests", "HTTP2Tests", "InteropTests", "ProtobufTests", "RPCTests"],
+    "http": ["JSONTests"],
+    "kafka": ["KafkaWireTests", "LogGroupTests"],
+    "logs": ["LogGroupTests", "LogOperationsTests", "LogStateTests"],
+    "manual": [],
+    "operations": ["MetricsTests", "ObservabilityTests", "PortsTests", "SettingsTests"],
+    "recovery": ["CommitLogTests", "LogGroupTests"],
+    "security": ["AccessControlTests", "AccessGateTests", "AccessTokensTests", "AttackTests", "FuzzTests", "TLSTests"],
+    "storage": ["CommitLogTests"],
+    "tools": ["BenchTests", "Benchmarks", "Python", "SimulationTests"],
+}
+
+
+def contains(area: str, folder: str) -> bool:
+    """`folder` is relative to Tests."""
+    return folder == f"ProcessTests/{area}" or folder in AREAS[area]

@@ -1,0 +1,31 @@
+#!/usr/bin/env bash
+# The quick build in .build/debug, which `make run`, `build`, `check`, `test` and `ci` share: no optimization, debug information or index.
+#
+#   scripts/build/quick.sh [TARGET...] [OPTION...]     these targets and what they use, or else all; options go to `swift build`
+#
+# A build with other flags in the same folder compiles everything again.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+
+while [[ $# -gt 0 && $1 != -* ]]; do
+  export DISTLOG_BUILD_ONLY=${DISTLOG_BUILD_ONLY:+$DISTLOG_BUILD_ONLY|}$1
+  shift
+done
+
+read -ra flags <<<"${BUILD_FLAGS:-}"
+flags+=(--disable-index-store -debug-info-format none)
+# One compiler process for each module, so that each declaration is checked once. SwiftPM expects an object file for each
+# source file, and only -num-threads gives that.
+for flag in -whole-module-optimization -no-emit-module-separately-wmo -disable-batch-mode -num-threads 2 -use-ld=lld; do
+  flags+=(-Xswiftc "$flag")
+done
+# The compiler's checks of its own output. The optimized builds keep them.
+for flag in -sil-verify-none -disable-llvm-verify; do
+  flags+=(-Xswiftc -Xfrontend -Xswiftc "$flag")
+done
+
+# Leaves one line for each module and program.
+swift build "${flags[@]}" "$@" 2>&1 | sed -uE \
+  -e '/^remark: Incremental compilation has been disabled/d' \
+  -e '/^\[[0-9/]+\] (Write |Wrapping AST|Copying |Compiling .*\.c$)/d' \
+  -e 's/^(\[[0-9/]+\] Compiling [^ ]+) .*/\1/'

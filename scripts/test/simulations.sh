@@ -1,0 +1,29 @@
+#!/usr/bin/env bash
+# The simulator's part of CI, or with `long`, of `make test-long`.
+#
+#   scripts/test/simulations.sh FOLDER [long]     FOLDER has the simulator's own build
+set -euo pipefail
+
+export DISTLOG_BIN_DIR=${1:?the folder of distlog-sim}
+simulate() { "$DISTLOG_BIN_DIR/distlog-sim" "$@"; }
+each_seed() { xargs -n 1 -P "$(nproc)" "$DISTLOG_BIN_DIR/distlog-sim" "$@" --seed; }
+
+if [ "${2:-}" != long ]; then
+  "$DISTLOG_BIN_DIR/distlogPackageTests.xctest" 2>&1 | grep -v '^◇'
+  simulate --seconds 20 --seeds 100 --mutants
+  simulate --seconds 20 --seed 101 --seeds 40
+  for profile in history groups producers space; do simulate --seconds 20 --seeds 5 --profile $profile; done
+  exit
+fi
+
+simulate --seconds 20 --seeds 500
+simulate --seconds 20 --seeds 20 --profile history
+simulate --seconds 20 --seeds 60 --profile groups
+simulate --seconds 20 --seeds 20 --profile producers
+
+# Seeds that once found a bug. Those of shorter runs are in SimulationTests.
+each_seed <<<'411165 415994 500063 600058 606374 700983 701356 800046 800092 816318 1100197 1100653 1300660 2000949 2201295
+  2401802 2601084 2602935 2603639 2303480 2204094 2901186 3000374 3004169 3004724 3034236 3132503 3201030 3530564 5000162'
+each_seed --seconds 20 <<<'900016 900150 900325 900372 1001852 1003093 1003255 1003263'
+each_seed --profile space <<<'5100042 5200125 5200196 5200207'
+each_seed --profile producers <<<'7001020 7001021'
