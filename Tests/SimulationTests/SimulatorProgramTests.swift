@@ -4,7 +4,8 @@ import Testing
 /// Tests the command distlog-sim. SimulationTests tests the simulator itself.
 @Suite(.inSimulatorBuild) struct SimulatorProgramTests {
   private func simulate(_ arguments: String...) throws -> Subprocess {
-    try Subprocess.run([try Programs.path("distlog-sim")] + arguments, timeoutSeconds: 120)
+    // In CI, this gets only the time that all other tests leave.
+    try Subprocess.run([try Programs.path("distlog-sim")] + arguments, timeoutSeconds: 3_600)
   }
 
   /// The text with single spaces, so that the width of columns does not matter.

@@ -9,7 +9,7 @@ simulate() { "$DISTLOG_BIN_DIR/distlog-sim" "$@"; }
 each_seed() { xargs -n 1 -P "$(nproc)" "$DISTLOG_BIN_DIR/distlog-sim" "$@" --seed; }
 
 if [ "${2:-}" != long ]; then
-  "$DISTLOG_BIN_DIR/distlogPackageTests.xctest" 2>&1 | grep -v '^◇'
+  "$DISTLOG_BIN_DIR/distlogPackageTests.xctest" 2>&1 | grep -v '◇'
   simulate --seconds 20 --seeds 100 --mutants
   simulate --seconds 20 --seed 101 --seeds 40
   for profile in history groups producers space; do simulate --seconds 20 --seeds 5 --profile $profile; done

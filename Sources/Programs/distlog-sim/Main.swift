@@ -22,10 +22,7 @@ import Simulator
   @Option(help: "Number of runs in parallel.") var jobs = 2
   @Option(help: "Run this mutant (a deliberate bug, see --list-mutants) until it is detected.")
   var mutant: String?
-  @Flag(
-    help: """
-      Run all mutants. Each must be detected within --seeds runs. With --seconds below 60, mutants that need long runs are skipped.
-      """)
+  @Flag(help: "Run all mutants. Each must be detected within --seeds runs.")
   var mutants = false
   /// Set in the child processes that this program starts.
   @Flag(help: .private) var isChild = false
@@ -70,7 +67,7 @@ import Simulator
     } else if let plan {
       try replay(plan)
     } else if mutants {
-      try testMutants(MutantName.allCases.filter { seconds >= 60 || $0.profile != nil })
+      try testMutants(MutantName.allCases)
     } else if traceFrom != nil {
       // Runs in this process and not in a child, so that the trace is printed while the run goes on.
       printLine("\(Case(options(seed)).run(tracing: options(seed)))")

@@ -10,12 +10,17 @@ extension DistlogSim {
     let detections = Mutex<[RunReport]>([])
     try inParallel(mutants.count) { number in
       let mutant = mutants[number]
-      let found = try detect(mutant)
+      let all: Range<UInt64> = seed..<seed + seeds
+      let likely: RunReport? = try mutant.likelySeed.flatMap {
+        all.contains($0) ? try detect(mutant, in: $0..<$0 + 1) : nil
+      }
+      let found: RunReport? = try likely ?? detect(mutant, in: all)
+      let runs: UInt64 = likely != nil ? 1 : found.map { $0.seed - seed + 1 } ?? seeds
       detections.withLock { detections in
         if let found { detections.append(found) }
         printLine(
           row(
-            mutant.rawValue, "\(found.map { $0.seed - seed + 1 } ?? seeds)",
+            mutant.rawValue, "\(runs)",
             found.map { "\($0.seed)" } ?? "-", found?.breach ?? "NOT FOUND"))
       }
     }
@@ -32,14 +37,14 @@ extension DistlogSim {
   private func with(_ mutant: MutantName) -> DistlogSim {
     var command = self
     command.mutant = mutant.rawValue
-    command.profile = profile ?? mutant.profile?.rawValue
+    command.profile = profile ?? mutant.profile.rawValue
     return command
   }
 
   /// Runs one seed after another until one detects the mutant, and returns that run; nil if none does.
-  private func detect(_ mutant: MutantName) throws -> RunReport? {
+  private func detect(_ mutant: MutantName, in seeds: Range<UInt64>) throws -> RunReport? {
     let child = try ChildRun(
-      with(mutant).arguments + ["--seed", "\(seed)", "--seeds", "\(seeds)"])
+      with(mutant).arguments + ["--seed", "\(seeds.lowerBound)", "--seeds", "\(seeds.count)"])
     for case .ended(let report) in child.reports where report.breach != nil { return report }
     return try child.crash()
   }

@@ -49,7 +49,8 @@ final class Inode: @unchecked Sendable {
     guard capacity > memory.count else { return }
     let larger = UnsafeMutableRawBufferPointer.allocate(
       byteCount: max(capacity, memory.count * 2), alignment: 16)
-    larger.initializeMemory(as: UInt8.self, repeating: 0)
+    // Without optimization, `initializeMemory` writes byte by byte.
+    if let start = larger.baseAddress { memset(start, 0, larger.count) }
     larger.copyMemory(from: UnsafeRawBufferPointer(rebasing: memory[..<size]))
     precondition(mappings == 0, "a mapped file of the simulated disk grew beyond its mapping")
     memory.deallocate()

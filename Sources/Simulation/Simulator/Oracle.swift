@@ -241,6 +241,12 @@ struct Oracle {
     }
     votes[key] = candidate
   }
+
+  /// Checks that a node without a vote has not sent one. A second vote would show that, too, but needs a second candidate.
+  mutating func noteNoVote(_ node: NodeID, term: UInt64) {
+    guard let candidate = votes[VoteKey(node: node, term: term)] else { return }
+    fail("\(node) has forgotten its vote for \(candidate) in term \(term)")
+  }
 }
 
 /// A shared reference to the oracle, for the callbacks of the replicas.

@@ -14,8 +14,28 @@ extension MutantName {
     ].contains(self) || profile == .space
   }
 
-  /// The fault profile that detects this mutant (a deliberate bug) soonest; nil = the one that the seed selects.
-  package var profile: Profile? {
+  /// For a mutant that few runs detect: a seed whose run of 20 s does. It only saves time, and may become outdated.
+  package var likelySeed: UInt64? {
+    switch self {
+    case .cursorsJudgedByApplied, .removesWhatOtherLogsNeed, .atomicAppendInPieces,
+      .fetchedCountsAsCurrent, .snapshotBeforeFetch:
+      12
+    case .offsetsExpireByTimeOfDay: 13
+    case .incompleteCountsAsUp: 14
+    case .staleVotesCounted: 15
+    case .preVotesCountedAsVotes: 21
+    case .packsBeyondApplied: 23
+    case .resendsWholeLog: 26
+    case .confirmedByFirstAppend: 30
+    case .packsByUncommitted: 36
+    case .lateSurveyCounted: 58
+    case .startsAtUncommitted: 68
+    default: nil
+    }
+  }
+
+  /// The fault profile that detects this mutant (a deliberate bug) soonest.
+  package var profile: Profile {
     switch self {
     case .acknowledgedBeforeSync: .crash
     case .votesForShorterLog, .answersBeforeCommit, .answersTwice, .answersForgotten,
@@ -51,7 +71,12 @@ extension MutantName {
     case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,
       .failoverEndsSessions:
       .groups
-    default: nil
+    case .voteNotPersisted, .termSavedWithoutVote, .voteClearedInSameTerm: .elections
+    case .truncatesOnShortAppend, .duplicateAnsweredEarly: .net
+    case .readsWithoutQuorum: .reads
+    case .twoChangesAtOnce, .membershipOutlivesTruncation, .learnersCounted: .members
+    case .staleAnswersCounted, .entriesFromThePast: .late
+    case .uncommittedApplied, .offsetsOutliveTruncation: .leader
     }
   }
 }

@@ -13,6 +13,7 @@ extension Simulation {
     let term = replica.core.hard.term
     if term < nodes[node].lastTerm { oracle.fail("the term of n\(node + 1) decreased") }
     nodes[node].lastTerm = term
+    if replica.core.hard.vote == nil { oracle.noteNoVote(id(node), term: term) }
     let committed = replica.applied.tail.nextIndex - 1
     checkAppliedStart(node, replica)
     checkLevel(node, replica)
