@@ -18,3 +18,12 @@ let package = Package(
   ],
   swiftLanguageModes: [.v6]
 )
+
+// Only for distlog's tests, which build this package in distlog's own build folder. SwiftPM would remove from there the
+// packages that the libraries do not need.
+if Context.environment["DISTLOG_SHARED_BUILD"] != nil {
+  package.dependencies += [
+    .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
+    .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
+  ]
+}

@@ -92,12 +92,15 @@ def within(seconds, holds, what):
     seconds = max(seconds * PATIENCE, HANG)
     begun = testclock.now()
     while True:
+        asked = testclock.now()
         value = holds()
         if value:
             return value
         waited = testclock.now() - begun
         if waited > seconds:
             raise AssertionError(f"not within {seconds} s: {what}")
+        # A question that starts a program or opens a connection would otherwise take a whole processor.
+        time.sleep(min(testclock.now() - asked, waited / 4, 0.2))
         testclock.sleep(min(0.005 + waited / 20, 0.05))
 
 

@@ -24,8 +24,10 @@ for flag in -sil-verify-none -disable-llvm-verify; do
   flags+=(-Xswiftc -Xfrontend -Xswiftc "$flag")
 done
 
-# Leaves one line for each module and program.
+# Leaves one line for each package, module and program. swift-distributed-tracing causes warnings about its CMake files.
 swift build "${flags[@]}" "$@" 2>&1 | sed -uE \
+  -e '/^(Fetched|Computing version|Computed|Creating working copy|Working copy) /d' \
+  -e '/swift-distributed-tracing.*(which are unhandled|CMakeLists.txt$)/d' \
   -e '/^remark: Incremental compilation has been disabled/d' \
   -e '/^\[[0-9/]+\] (Write |Wrapping AST|Copying |Compiling .*\.c$)/d' \
   -e 's/^(\[[0-9/]+\] Compiling [^ ]+) .*/\1/'

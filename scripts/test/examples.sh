@@ -13,7 +13,8 @@ stop() {
 trap stop EXIT
 
 # In the folder of the quick build, so that the libraries are not built again.
-scripts/build/quick.sh --package-path Examples --scratch-path .build
+[ ! -f Package.resolved ] || cp Package.resolved Examples
+DISTLOG_SHARED_BUILD=1 scripts/build/quick.sh --package-path Examples --scratch-path .build
 programs=.build/debug
 
 "$programs/CommitLogExample" "$folder/log"

@@ -5,7 +5,7 @@ must read every record once and in order.
 """
 
 # ci: --kills 2 --freezes 1 --language swift
-# ci: --kills 2 --freezes 1 --language python
+# long: --kills 2 --freezes 1 --language python
 
 import argparse
 import pathlib

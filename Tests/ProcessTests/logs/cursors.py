@@ -47,9 +47,9 @@ class Load:
 
     def _write(self):
         for number in itertools.count():
-            if self.ends.wait(0.01):
+            if self.ends.wait(0.04):
                 return self.process.stdin.close()
-            self.process.stdin.write(b"".join(b"%d\n" % value for value in range(20 * number, 20 * number + 20)))
+            self.process.stdin.write(b"".join(b"%d\n" % value for value in range(40 * number, 40 * number + 40)))
             self.process.stdin.flush()
 
     def finish(self):
