@@ -22,7 +22,7 @@ RUN_TESTS = $(PYTHON) Tests/Python/run.py $(if $(AREA),--area '$(AREA)') $(if $(
 
 # Where the simulator is built.
 SIM_BUILD := .build/simulations
-SIM_FLAGS := -debug-info-format none
+SIM_FLAGS := -debug-info-format none $(addprefix -Xswiftc ,-Xfrontend -sil-verify-none -Xfrontend -disable-llvm-verify)
 # FAST=1 is for campaigns: the same runs, much faster. CI keeps the checks for overlapping accesses.
 # With -enable-cmo-everything, the compiler emits some functions twice.
 # Do not add -assume-single-threaded: the process that starts the runs has several threads.
@@ -101,12 +101,12 @@ fix: ## format the Swift sources, and list their imports in Package.swift
 	scripts/check/imports.py --fix
 	swift format --in-place --recursive $(SWIFT_SOURCES)
 
-# The simulator only computes, so it runs beside the other steps, in the time that they leave.
+# The simulator only computes, so it runs beside the other steps, with a lower priority.
 # Its process group (set -m) is stopped if one of them fails. A second SIGTERM, which make forwards, must not interrupt that.
 ci: ## what must pass before a change is merged: check, test, each other script once, and test-sim
 	@scripts/deps.sh test
 	@log=$$(mktemp); set -m; \
-	chrt --idle 0 $(MAKE) test-sim </dev/null >"$$log" 2>&1 & simulations=$$!; \
+	nice $(MAKE) test-sim </dev/null >"$$log" 2>&1 & simulations=$$!; \
 	set +m; trap 'kill -- -$$simulations 2>/dev/null || true; rm -f "$$log"' EXIT; trap 'trap "" TERM; exit 143' TERM; \
 	$(MAKE) check test; \
 	$(RUN_TESTS) --tier ci; \

@@ -4,6 +4,7 @@ input, and other clients are served meanwhile. Only a benchmark judges the costs
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s13_costs.py [--strict] [NAME...]
 """
 
+# long:
 # bench:
 
 import sys
@@ -18,7 +19,7 @@ from rawgrpc import message
 
 # These calls end when the client resets them.
 FOLLOWING = (CONSUME_STREAM, "/log.v1.Cluster/WatchServers", "/grpc.health.v1.Health/Watch")
-SIZE = 28_000  # bytes; most methods accept 64 KiB
+SIZE = checks.scaled(7_000, 28_000)  # bytes; most methods accept 64 KiB
 AT_ONCE = 4
 CHEAP, NOISE = 0.1, 0.03  # seconds of CPU time; the server has other work, too
 HEADERS = ("content-type", "grpc-encoding", "grpc-timeout", "user-agent", "x-other", "x-other-bin", "authorization", ":path")

@@ -3,6 +3,7 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s19_http.py [--strict] [NAME...]
 """
 
+# long:
 # bench:
 
 import base64
@@ -215,7 +216,7 @@ def text_from_clients_costs_little(target):
 
     excess = min(cost(2 * MIB) - 2.5 * cost(MIB) for _ in range(3 if checks.STRICT else 1))
     checks.in_time(excess, 0.1, "for twice the name, the work beyond 2.5 times")
-    for filler in (b"[],", b"0,", b'{"":0},'):
+    for filler in checks.scaled([b"[],"], [b"[],", b"0,", b'{"":0},']):
         body = b'{"record":{"value":""},"x":[' + filler * (4_100_000 // len(filler)) + b"0]}"
         before = server.cpu_seconds()
         equal(web.ask(port, "POST", body=body, tls=tls).status, 400)

@@ -82,6 +82,11 @@ def true(holds, what):
         raise AssertionError(what)
 
 
+def scaled(brief, full):
+    """For repetitions and variants: `brief` in `make test` and CI. The script needs a `# long:` line, which runs `full`."""
+    return brief if os.environ.get("DISTLOG_BRIEF") else full
+
+
 def in_time(took, target, what):
     """Holds a duration to its target in a benchmark. In a test, only the event counts."""
     true(not STRICT or took <= target, f"{what} took {took:.3f} s, the target is {target} s")

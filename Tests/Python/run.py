@@ -113,7 +113,7 @@ def main():
     parser.add_argument("pattern", nargs="?", default="", help="only runs whose path and arguments match this expression")
     parser.add_argument("--area", choices=areas.AREAS)
     parser.add_argument("--tier", choices=discovery.TIERS, help="default: test and ci; those of bench run one at a time")
-    parser.add_argument("--lanes", type=int, default=min(2 * PROCESSORS + 1, 16), help="number of runs at a time")
+    parser.add_argument("--lanes", type=int, default=min(2 * PROCESSORS, 16), help="number of runs at a time")
     parser.add_argument("--build", action="store_true", help="first build what the runs need")
     parser.add_argument("--list", action="store_true", help="print the runs and exit")
     parser.add_argument("--record", action="store_true", help="copy this machine's durations to durations.txt and exit")
@@ -124,6 +124,8 @@ def main():
         return durations.write(durations.SHARED, {name: known[name] for name in names & known.keys()})
     if options.tier == "bench":
         options.lanes, os.environ["DISTLOG_STRICT"] = 1, "1"
+    elif options.tier != "long":
+        os.environ["DISTLOG_BRIEF"] = "1"
     runs = [run for run in discovery.all_runs([options.tier] if options.tier else ["test", "ci"])
             if re.search(options.pattern, str(run)) and (not options.area or areas.contains(options.area, run.folder))]
     if not runs:

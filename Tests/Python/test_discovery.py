@@ -72,6 +72,13 @@ def every_test_is_in_an_area_and_make_test_has_a_script_of_each(_):
 
 
 @check
+def a_script_that_is_brief_in_ci_has_a_long_run(_):
+    brief = {one.script for one in discovery.all_runs(["test", "ci"])
+             if not one.is_swift and one.folder != "Python" and "checks.scaled(" in one.script.read_text()}
+    equal(brief - {one.script for one in discovery.all_runs(["long"])}, set())
+
+
+@check
 def a_swift_target_that_was_not_built_fails(_):
     faults = discovery.SwiftRun("NewTests").faults
     equal(faults(0, "✔ Test run with 10 tests in 2 suites passed after 1 second.", False), [])

@@ -4,7 +4,7 @@ import Testing
 /// Tests the command distlog-sim. SimulationTests tests the simulator itself.
 @Suite(.inSimulatorBuild) struct SimulatorProgramTests {
   private func simulate(_ arguments: String...) throws -> Subprocess {
-    // In CI, this gets only the time that all other tests leave.
+    // In CI, this has a lower priority than all other tests.
     try Subprocess.run([try Programs.path("distlog-sim")] + arguments, timeoutSeconds: 3_600)
   }
 

@@ -19,14 +19,14 @@ flags+=(--disable-index-store -debug-info-format none)
 for flag in -whole-module-optimization -no-emit-module-separately-wmo -disable-batch-mode -num-threads 2 -use-ld=lld; do
   flags+=(-Xswiftc "$flag")
 done
-# The compiler's checks of its own output. The optimized builds keep them.
+# The compiler's checks of its own output. The release build keeps them.
 for flag in -sil-verify-none -disable-llvm-verify; do
   flags+=(-Xswiftc -Xfrontend -Xswiftc "$flag")
 done
 
 # Leaves one line for each package, module and program. swift-distributed-tracing causes warnings about its CMake files.
 swift build "${flags[@]}" "$@" 2>&1 | sed -uE \
-  -e '/^(Fetched|Computing version|Computed|Creating working copy|Working copy) /d' \
+  -e '/^(Fetched|Updated|Computing version|Computed|Creating working copy|Working copy) /d' \
   -e '/swift-distributed-tracing.*(which are unhandled|CMakeLists.txt$)/d' \
   -e '/^remark: Incremental compilation has been disabled/d' \
   -e '/^\[[0-9/]+\] (Write |Wrapping AST|Copying |Compiling .*\.c$)/d' \

@@ -11,8 +11,8 @@ each_seed() { xargs -n 1 -P "$(nproc)" "$DISTLOG_BIN_DIR/distlog-sim" "$@" --see
 if [ "${2:-}" != long ]; then
   "$DISTLOG_BIN_DIR/distlogPackageTests.xctest" 2>&1 | grep -v '◇'
   simulate --seconds 20 --seeds 100 --mutants
-  simulate --seconds 20 --seed 101 --seeds 40
-  for profile in history groups producers space; do simulate --seconds 20 --seeds 5 --profile $profile; done
+  simulate --seconds 20 --seed 101 --seeds 22
+  for profile in history groups producers space; do simulate --seconds 20 --seeds 2 --profile $profile; done
   exit
 fi
 

@@ -3,6 +3,8 @@
     cluster_forming.py [name of a check...]
 """
 
+# long:
+
 import pathlib
 import random
 import shutil
@@ -55,7 +57,7 @@ def six_servers_that_expect_three_form_one_cluster(workspace):
 @check
 def kills_during_bootstrap_never_create_two_clusters(workspace):
     chance = random.Random(SEED)
-    for turn in range(6):
+    for turn in range(checks.scaled(2, 6)):
         cluster = clusters.Cluster(sub_workspace(workspace, f"kills{turn}"), count=3)
         for node in cluster.nodes:
             node.begin()

@@ -8,7 +8,8 @@ Prints `ok steady` or `ok replace`, and the measurements.
 """
 
 # long: --calm steady --minutes 0.3 --cold-gib 0.2 => steady
-# ci: --calm replace --records 80000 => replace
+# ci: --calm replace --records 20000 => replace
+# long: --calm replace --records 80000 => replace
 # bench: steady --minutes 1 --cold-gib 0.5 => steady
 # bench: replace --records 200000 => replace
 
@@ -246,7 +247,7 @@ def replace(options):
             within(20, lambda: old.id not in roles(), "the old one is removed")
             left = [node for node in cluster.nodes if node is not old]
             before = len(history.acknowledged)
-            clusters.check_removed_server_is_harmless(old, left, lambda: len(history.acknowledged) > before + 1000)
+            clusters.check_removed_server_is_harmless(old, left, lambda: len(history.acknowledged) > before + checks.scaled(200, 1000))
             equal(status(leader).term, term, "the term: no election in all that time")
             stop.set()
             for thread in threads:

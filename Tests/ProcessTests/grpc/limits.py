@@ -4,6 +4,8 @@ servers. Then all servers are killed and started again.
     limits.py [name of a check...]
 """
 
+# long:
+
 import itertools
 import pathlib
 import random
@@ -204,7 +206,9 @@ def no_field_at_its_limits_crashes_a_server(cluster):
     for path in shapes.METHODS:
         accepted = set()
         leader = cluster.leader()
-        for node in (leader, next(node for node in cluster.nodes if node is not leader)):
+        follower = next(node for node in cluster.nodes if node is not leader)
+        # A follower passes changes on, so both servers see them.
+        for node in checks.scaled([follower], [leader, follower]):
             # Names that are among the values of fields.
             for name in "a", "a" * 64:
                 node.call(lambda channel: log_pb2_grpc.LogsStub(channel).CreateLog(

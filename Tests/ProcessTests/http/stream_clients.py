@@ -3,6 +3,8 @@
     DISTLOG_KILLS=20 stream_clients.py [name of a check...]
 """
 
+# long:
+
 import functools
 import http.server
 import os
@@ -25,7 +27,7 @@ from checks import equal, true
 from streams import JSON, Stream
 
 check = checks.Checks()
-KILLS = int(os.environ.get("DISTLOG_KILLS", 3))
+KILLS = int(os.environ.get("DISTLOG_KILLS", checks.scaled(1, 3)))
 
 
 def kill_leader(cluster):

@@ -3,7 +3,8 @@
     cursors.py [--kills N] [--seed S] [CHECK ...]
 """
 
-# ci: --kills 5
+# ci: --kills 3
+# long: --kills 5
 # bench: --kills 5
 
 import argparse
@@ -131,7 +132,7 @@ def next_offset(cluster, name):
 
 
 def kill_consumers(cluster, options, language, command):
-    """Kills a consumer again and again, and the leader in every fifth round."""
+    """Kills a consumer again and again, and the leader in every third round."""
     chance = random.Random(options.seed)
     before, moved, repeated, leaders, fastest = [], 0, 0, 0, float("inf")
     # If the interval were ignored, this one would commit before a later one has done so twice.
@@ -154,7 +155,7 @@ def kill_consumers(cluster, options, language, command):
         if number == 0:
             equal((rare.failure(), next_offset(cluster, f"rare-{language}")), (None, 0), "failure and cursor within the interval")
             rare.kill()
-        dies = number % 5 == 4
+        dies = number % 3 == 1
         if dies:
             node = cluster.leader(60)
             node.kill()

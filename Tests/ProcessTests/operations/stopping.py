@@ -3,6 +3,8 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: stopping.py [NAME...]
 """
 
+# long:
+
 import pathlib
 import signal
 import subprocess
@@ -235,7 +237,7 @@ def a_sigterm_during_the_start_is_not_lost(workspace):
         return (int(status["SigIgn"], 16) | int(status["SigCgt"], 16)) >> (signal.SIGTERM - 1) & 1
 
     server = workspace.server(data="early")
-    for _ in range(50):
+    for _ in range(checks.scaled(10, 50)):
         with open(server.log_path, "ab") as log:
             server.process = subprocess.Popen(server.command(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
         limit = time.monotonic() + servers.READY_WITHIN

@@ -8,7 +8,8 @@ find all servers equal, and no acknowledged record may be missing. At the end `d
 by byte.
 """
 
-# ci: --runs 5 --seed 3 => run 5, all_runs
+# ci: --runs 2 --seed 3 => run 2, all_runs
+# long: --runs 5 --seed 3 => run 5, all_runs
 
 import argparse
 import json

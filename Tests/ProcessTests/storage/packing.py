@@ -3,6 +3,8 @@
     packing.py [CHECK ...]
 """
 
+# long:
+
 import base64
 import json
 import os
@@ -350,7 +352,7 @@ def a_follower_serves_no_record_whose_deletion_was_acknowledged(workspace):
     cluster = clusters.Cluster(workspace, flags=FLAGS).start_without_timeouts()
     leader = cluster.leader(60)
     writer, reader = Client(leader), Client(next(node for node in cluster.nodes if node is not leader))
-    for start in range(1000):
+    for start in range(checks.scaled(150, 1000)):
         writer.produce("", b"x")
         writer.truncate("default", start)
         begin = {"start": pb.START_TIMESTAMP, "start_timestamp_unix_nano": 1} if start % 2 else {}
