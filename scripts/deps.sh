@@ -14,7 +14,8 @@ need() {
   shift
   "$@" >/dev/null 2>&1 || missing+=("$package")
 }
-has() { command -v "$1"; }
+# Only root has the folders sbin on its PATH.
+has() { PATH=$PATH:/usr/sbin:/sbin command -v "$1"; }
 library() { pkg-config --exists --print-errors "$1"; }
 # protoc comes without google/protobuf/*.proto, which it looks for beside its own installation.
 well_known_protos() { test -f "$(dirname "$(dirname "$(command -v protoc)")")/include/google/protobuf/any.proto"; }
