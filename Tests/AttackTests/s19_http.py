@@ -157,11 +157,9 @@ def hundreds_of_requests_for_metrics_take_turns(target):
 @check
 def clients_that_send_slowly_cannot_keep_others_out(target):
     """Each holds more connections than the port has for one client, all with an unfinished request."""
-    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    if most < 4096:
-        print(f"NOT TRIED: slow clients, because they need 4096 open files and the hard limit is {most}")
+    if not checks.may_open(4096, "slow clients"):
         return
-    resource.setrlimit(resource.RLIMIT_NOFILE, (4096, most))
+    resource.setrlimit(resource.RLIMIT_NOFILE, (4096, checks.OPEN_FILES))
     server, port, health = ports(target, "slow")
     tls = web.context(target.root)
     equal(web.ask(port, "POST", body=RECORD, tls=tls).status, 200)

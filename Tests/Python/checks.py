@@ -4,6 +4,7 @@ discovery.py compares these names with those that the script declares. So a scri
 """
 
 import os
+import resource
 import sys
 import threading
 import time
@@ -21,6 +22,9 @@ PATIENCE = float(os.environ.get("DISTLOG_PATIENCE", 4))
 HANG = 15 * PATIENCE
 # Whether this run is a benchmark (`make bench-stalls`), in which durations have targets.
 STRICT = "--strict" in sys.argv or bool(os.environ.get("DISTLOG_STRICT"))
+# The usual soft limit of 1,024 is too low for tests with many connections.
+OPEN_FILES = min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], 1 << 20)
+resource.setrlimit(resource.RLIMIT_NOFILE, (OPEN_FILES, OPEN_FILES))
 
 
 class Checks:
@@ -85,6 +89,13 @@ def true(holds, what):
 def scaled(brief, full):
     """For repetitions and variants: `brief` in `make test` and CI. The script needs a `# long:` line, which runs `full`."""
     return brief if os.environ.get("DISTLOG_BRIEF") else full
+
+
+def may_open(files, what):
+    """Whether the limit of open files is enough. If it is not, says that `what` is left out."""
+    if OPEN_FILES < files:
+        print(f"NOT TRIED: {what}, because they need {files} open files and the hard limit is {OPEN_FILES}")
+    return OPEN_FILES >= files
 
 
 def in_time(took, target, what):

@@ -159,6 +159,8 @@ def followers_serve_reads_and_pass_on_writes(workspace):
 @check
 def slow_and_idle_connections_make_room(workspace):
     """More connections than the port takes, all of them without a request."""
+    if not checks.may_open(2048, "idle connections"):
+        return
     import socket
     one = server(workspace, "--limits-http-connections", "512", data="places").start()
     port, tls = web.port(one), web.context(workspace.certificate("root"))
