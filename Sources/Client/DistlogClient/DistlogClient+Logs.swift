@@ -176,11 +176,22 @@ extension DistlogClient {
       }
     }
     let meant: String? = try await instance(waitsForServer: false)
-    return try await callLeader(
-      path: method.path, request.serialized(), isRepeatable: false, before: limit
-    ) {
-      guard let meant else { return false }
-      return (try? await instance(waitsForServer: true)) == meant
+    var isInDoubt: Bool = false
+    do {
+      return try await callLeader(
+        path: method.path, request.serialized(), isRepeatable: false, before: limit
+      ) {
+        isInDoubt = true
+        guard let meant else { return false }
+        return (try? await instance(waitsForServer: true)) == meant
+      }
+    } catch {
+      guard isInDoubt || error.isOutcomeUnknown else { throw error }
+      var failure: DistlogError = error
+      failure.isOutcomeUnknown = true
+      failure.hint =
+        "the change may have taken effect, or still do so: check `cluster health`, then `log show`"
+      throw failure
     }
   }
 }

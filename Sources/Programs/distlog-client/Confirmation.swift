@@ -1,5 +1,6 @@
 import ArgumentParser
 import ClientProgram
+import DistlogClient
 import Glibc
 import JSON
 
@@ -38,6 +39,24 @@ struct Confirmation: ParsableArguments {
       return false
     }
     if let text = effect.text { try Self.ask("this will \(text)") }
+    return true
+  }
+
+  /// For a change of a log. Also throws if the log was deleted and created again while the prompt waited.
+  @MainActor
+  func permits(
+    _ context: VerbContext, on log: String, _ effect: () async throws -> Effect
+  ) async throws -> Bool {
+    guard !yes, !dryRun, isatty(STDIN_FILENO) == 1 else {
+      return try await permits(context, effect)
+    }
+    let shown: LogDescription = try await context.client().preview(log).log
+    guard try await permits(context, effect) else { return false }
+    guard try await context.client().preview(log).log.instanceID == shown.instanceID else {
+      throw ProgramFailure(
+        .precondition, code: "NOT_CONFIRMED",
+        "log \"\(shown.name)\" was deleted and created again after the question; nothing was done")
+    }
     return true
   }
 

@@ -34,7 +34,7 @@ struct LogSetCommand: Verb {
   @MainActor
   func run(_ context: VerbContext) async throws {
     let log = try target.name(context)
-    let goesOn = try await confirmation.permits(context) {
+    let goesOn = try await confirmation.permits(context, on: log) {
       try await effect(context.client(), settings.options, on: log)
     }
     guard goesOn else { return }
@@ -101,7 +101,9 @@ struct LogTruncateCommand: Verb {
 
   @MainActor
   func run(_ context: VerbContext) async throws {
-    let goesOn = try await confirmation.permits(context) { try await effect(context) }
+    let goesOn = try await confirmation.permits(context, on: target.name(context)) {
+      try await effect(context)
+    }
     guard goesOn else { return }
     do {
       let description = try await context.client().truncateLog(target.name(context), before: before)

@@ -159,7 +159,7 @@ struct LogCloseCommand: Verb {
   @MainActor
   func run(_ context: VerbContext) async throws {
     context.namedLog = log
-    let goesOn = try await confirmation.permits(context) {
+    let goesOn = try await confirmation.permits(context, on: log) {
       let there = try await context.client().describeLog(log)
       var effect = Confirmation.Effect()
       if !there.isClosed { effect.text = "close log \"\(there.name)\" for good" }
@@ -190,7 +190,7 @@ struct LogDeleteCommand: Verb {
   @MainActor
   func run(_ context: VerbContext) async throws {
     context.namedLog = log
-    let goesOn = try await confirmation.permits(context) {
+    let goesOn = try await confirmation.permits(context, on: log) {
       let there = try await context.client().preview(log).log
       var effect = Confirmation.Effect()
       effect.text =

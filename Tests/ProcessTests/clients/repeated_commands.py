@@ -3,8 +3,11 @@
 # test:
 
 import contextlib
+import os
 import pathlib
+import pty
 import sys
+import threading
 from concurrent import futures
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
@@ -16,7 +19,7 @@ import servers
 from checks import equal, true
 from logclient import Client
 from python_client import distlog, raises
-from reader_gaps import alone
+from reader_gaps import alone, running
 from stubs import log_pb2 as pb
 
 check = checks.Checks()
@@ -27,6 +30,7 @@ class Relay(grpc.GenericRpcHandler):
 
     def __init__(self, cluster, server):
         self.cluster, self.behind, self.faults, self.denied = cluster, Client(server), {}, set()
+        self.recreating = threading.Lock()
         own = cluster.workspace.certificate("node1")
         self.listener = grpc.server(futures.ThreadPoolExecutor(4), [self])
         pair = pathlib.Path(own.key).read_bytes(), pathlib.Path(own.certificate).read_bytes()
@@ -39,6 +43,8 @@ class Relay(grpc.GenericRpcHandler):
         def answer(request, context):
             def send():
                 return self.behind.channel.unary_unary(details.method)(request, timeout=checks.HANG)
+            with self.recreating:
+                pass  # on a slow machine, Python asks again before the fault has ended
             if name in self.denied:
                 context.abort(grpc.StatusCode.PERMISSION_DENIED, "denied")
             if fault := self.faults.pop(name, None):
@@ -59,15 +65,16 @@ class Relay(grpc.GenericRpcHandler):
         return distlog.Client([self.address], ca=root.ca, cert=root.certificate, key=root.key, timeout=checks.HANG)
 
     def new_log(self, *_):
-        with contextlib.suppress(grpc.RpcError):
-            self.behind.delete("a")
-        self.behind.create("a")
-        self.behind.produce("a", b"0", b"1", b"2")
+        with self.recreating:
+            with contextlib.suppress(grpc.RpcError):
+                self.behind.delete("a")
+            self.behind.create("a")
+            self.behind.produce("a", b"0", b"1", b"2")
 
     def truncation_stays_unknown(self, fault):
         self.new_log()
         self.faults = {"TruncateLog": fault}
-        self.command("log", "truncate", "a", "--before", "2", "--yes", code=75, says="the response is lost")
+        self.command("log", "truncate", "a", "--before", "2", "--yes", code=75, says="the change may have taken effect")
         equal(self.behind.offsets("a"), (0, 3))
         self.faults = {"TruncateLog": fault}
         with self.library() as library:
@@ -99,6 +106,31 @@ def a_change_is_made_whether_its_request_or_its_response_is_lost(relay):
 @check
 def a_log_that_is_created_again_meanwhile_keeps_its_records(relay):
     relay.truncation_stays_unknown(relay.new_log)
+
+
+@check
+def python_repeats_a_change_that_is_never_answered(relay):
+    relay.new_log()
+    done = threading.Event()
+    relay.faults = {"TruncateLog": lambda _: done.wait(2 * checks.HANG)}
+    with relay.library() as library:
+        equal(library.truncate_log("a", before=2).offsets, range(2, 3))
+    done.set()
+
+
+@check
+def a_confirmation_holds_only_for_the_log_that_it_named(relay):
+    def confirm(words, meanwhile):
+        keyboard, terminal = pty.openpty()
+        with running(relay.cluster, "log", *words, "a", stdin=terminal) as command:
+            true(b"Continue?" in (question := command.stderr.read(4096)), question)
+            meanwhile()
+            os.write(keyboard, b"y\n")
+            return command.wait(checks.HANG), relay.behind.offsets("a")
+    relay.new_log()
+    for words in ["truncate", "--before", "2"], ["set", "--retention-records", "1"], ["close"], ["delete"]:
+        equal(confirm(words, relay.new_log), (12, (0, 3)), f"the result of {words}")
+    equal(confirm(["truncate", "--before", "2"], lambda: None), (0, (2, 3)))
 
 
 @check

@@ -7,7 +7,7 @@ import contextvars
 import pathlib
 import random
 import time
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
 
 import grpc
@@ -144,9 +144,11 @@ class Cluster:
             metadata.append(("authorization", f"Bearer {typed_text.read(pathlib.Path(self.settings.token_file)).strip()}"))
         return tuple(metadata)
 
-    async def call(self, path: str, request: Any = None, *, repeats: bool = True, wait: float = 0, **fields: Any) -> Any:
+    async def call(self, path: str, request: Any = None, *, repeats: bool = True, wait: float = 0,
+                   may_repeat: Callable[[], Awaitable[bool]] | None = None, **fields: Any) -> Any:
         """Calls the leader, or another server, which asks the leader. Repeats the call until the timeout: if `repeats`,
-        after all temporary errors, else only if nothing was changed. `wait`: how long the server may hold the call."""
+        after all temporary errors, else only if nothing was changed. `wait`: how long the server may hold the call.
+        `may_repeat` is asked before each attempt that follows one with an unknown outcome."""
         request = request or method(path)[0](**fields)
         began, attempt, is_in_doubt, server = time.monotonic(), self.call_pace.limit, False, ""
         while True:
@@ -182,6 +184,8 @@ class Cluster:
             if not is_harmless or time.monotonic() + 0.1 > limit:
                 raise failure
             await asyncio.sleep(0.05)
+            if is_in_doubt and may_repeat and not await may_repeat():
+                raise failure
 
     async def call_reader(self, path: str, *, wait: float, **fields: Any) -> Any:
         """Like `call`, for a read that any server can answer. Stays with one server until that fails."""

@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-import asyncio
-import contextlib
 import datetime
 import math
-import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypedDict
@@ -119,21 +116,14 @@ class LogCalls:
                     raise
                 return ""
 
-        limit = time.monotonic() + self._cluster.settings.timeout
-        meant = await instance()
-        doubt: DistlogError | None = None  # a later refusal must not hide it
-        while True:
+        async def is_same() -> bool:
             try:
-                return await self._log_call(method, name, **fields)
-            except DistlogError as error:
-                if not error.is_outcome_unknown:
-                    raise doubt or error from None
-                doubt = error
-            await asyncio.sleep(0.05)
-            with contextlib.suppress(DistlogError):
-                if meant and time.monotonic() < limit and await instance() == meant:
-                    continue
-            raise doubt
+                return await instance() == meant
+            except Exception:  # the change's own error says that its outcome is unknown
+                return False
+
+        meant = await instance()
+        return await self._log_call(method, name, repeats=bool(meant), may_repeat=is_same, **fields)
 
     async def _log_call(self, method: str, name: str, repeats: bool = False, **fields: Any) -> LogInfo:
         info = _info(await self._cluster.call(f"/log.v1.Logs/{method}", name=_named(name), repeats=repeats, **fields))

@@ -46,7 +46,9 @@ final class DevFolder {
     }
     guard flock(lock, LOCK_EX | LOCK_NB) == 0 else {
       throw DevFolderError(
-        description: "a cluster already runs in \(self.path); choose another folder")
+        description:
+          "a cluster already runs in \(self.path); use it with its context.sh, or choose another folder with --data"
+      )
     }
     let held = (1...Self.maxNodes).filter { there.contains("node\($0)") }.count
     guard let count, held > 0, count != held else {
@@ -55,7 +57,8 @@ final class DevFolder {
     }
     throw DevFolderError(
       description:
-        "\(self.path) holds a cluster of \(held) servers, not \(count); choose another folder")
+        "\(self.path) holds a cluster of \(held) servers, not \(count); use it with its context.sh, or choose another folder with --data"
+    )
   }
 
   func file(_ name: String) -> String { "\(path)/\(name)" }
