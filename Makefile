@@ -36,7 +36,11 @@ PREFIX := /usr/local
 DESTDIR :=
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-15s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { \
+	  group = $$1 ~ /^(run|test|build|release|up|down)$$/ ? 1 : $$1 ~ /^(test-|sim|soak|chaos|fuzz)/ ? 3 : $$1 ~ /^bench/ ? 4 : $$1 ~ /dist|install|release|old/ ? 5 : 2; \
+	  lines[group] = lines[group] sprintf("  %-15s %s\n", $$1, $$2) } \
+	  END { split("Start,Develop,More tests,Measure,Ship", titles, ","); for (n = 1; n <= 5; n++) printf "%s:\n%s\n", titles[n], lines[n] }' Makefile
+	@echo Areas: $(notdir $(patsubst %/,%,$(wildcard Tests/ProcessTests/*/))) tools
 
 deps: deps-test ## install every system package and Python package that is missing
 
@@ -50,10 +54,10 @@ deps-test:
 build: deps-run ## the quick build of all programs, in .build/debug: not optimized
 	@$(QUICK_BUILD)
 
-release: deps-run ## build both programs, optimised
+release: deps-run ## build both programs, optimized
 	scripts/build/release.sh distlogd distlog-client
 
-run: ## three servers, a real file in, kill -9 of the leader, the same bytes on all; RELEASE=1: optimized, with rates
+run: ## start three servers, write a file, kill the leader, compare the bytes; RELEASE=1: optimized, with rates
 ifeq ($(RELEASE),1)
 	@started=$$(date +%s); $(MAKE) deps-run release certs; DISTLOG_STARTED=$$started scripts/run.sh
 else
@@ -63,13 +67,13 @@ else
 	DISTLOG_STARTED=$$started DISTLOG_QUICK=1 DISTLOG_BIN_DIR=.build/debug scripts/run.sh
 endif
 
-up: deps-run release certs ## start three nodes and leave them running, data in the folder cluster
+up: deps-run release certs ## start three servers and leave them running, data in the folder cluster
 	@scripts/cluster.sh up
 
 down: ## stop what `make up` started; the data stays
 	@scripts/cluster.sh down
 
-test: deps-test certs ## the Swift tests, and real servers for each feature; AREA=<name> or ONLY=<pattern>: those, with all their scripts
+test: deps-test certs ## run the quick tests; AREA=kafka or ONLY=<regex> runs all that match
 	@$(RUN_TESTS) --build $(if $(AREA)$(ONLY),,--tier test)
 
 test-release: deps-test release certs ## each script once, with the optimized programs; also with AREA or ONLY
@@ -113,12 +117,13 @@ ci: ## what must pass before a change is merged: check, test, each other script 
 	echo 'Waiting for the simulator.'; code=0; wait $$simulations || code=$$?; cat "$$log"; exit $$code
 
 release-check: ## the release list of CONTRIBUTING.md; resumes after the last step that passed, unless FRESH=1; needs root
+	@[ $$(id -u) = 0 ] || { echo 'release-check: some steps need root' >&2; exit 77; }
 	@PREVIOUS=$(PREVIOUS) scripts/test/release-check.sh
 
 certs: deps-run ## make development certificates, unless there are good ones
 	@scripts/certs.sh
 
-protos: deps-test ## make the C code that the tests judge the codec with
+protos: deps-test ## generate the reference C codec for the tests
 	@scripts/build/protos.sh
 
 docs: deps-run ## make the documentation of the two libraries; any warning is an error
@@ -170,10 +175,10 @@ uninstall: ## remove what `make install` put below PREFIX
 	  share/zsh/site-functions/_distlog-client share/fish/vendor_completions.d/distlogd.fish \
 	  share/fish/vendor_completions.d/distlog-client.fish && rm -rf share/doc/distlog
 
-test-dist: ## run that archive and package in a bare Debian 12 root (needs root and debootstrap)
+test-dist: ## run the archive and the package of `make dist` in a bare Debian 12 root (needs root and debootstrap)
 	@scripts/test/dist.sh
 
-test-deploy: deps-test dist ## that, and the Kubernetes manifests, the Helm chart, the alerts and the runbooks with real servers (needs root); OLD=<folder> to upgrade from
+test-deploy: deps-test dist ## test-dist, plus the Kubernetes manifests, the Helm chart, the alerts and the runbooks with real servers (needs root); OLD=<folder> to upgrade from
 	@scripts/deps.sh deploy
 	@scripts/test/dist.sh
 	promtool test rules Tests/Deployment/rules-test.yaml

@@ -177,7 +177,7 @@ work=$(mktemp -d "${TMPDIR:-/tmp}/distlog-run.XXXXXX")
 port=$(free_ports)
 servers=$(address 1),$(address 2),$(address 3)
 collect
-echo "three times distlogd on $servers, mutual TLS, data in $work; $lines lines of this machine's own text"
+echo "Three servers on $servers, mutual TLS, data in $work; $lines lines of this machine's own text"
 
 for node in 1 2 3; do launch $node; done
 for node in 1 2 3; do await_ready $node; done

@@ -92,10 +92,11 @@ def run_all(runs, lanes):
         else:
             durations.write(durations.LOCAL, durations.read(durations.LOCAL) | {str(run): outcome.seconds})
     slowest = sorted(outcomes, key=lambda name: -outcomes[name].seconds)[:10]
-    print_list("The slowest", [f"{outcomes[name].seconds:4.0f} s  {name}" for name in slowest])
+    print_list("The slowest", [f"{outcomes[name].seconds:4.0f} s  {name}" for name in slowest if len(runs) > 1])
     print_list("Left out, because this user or machine cannot run it", left_out)
     print_list("Failed", failed)
-    print(f"\n{len(runs)} runs in {time.monotonic() - began:.0f} s, {len(failed)} failed. Their output is in .build/test-logs.")
+    print(f"\n{len(runs) - len(failed)} passed and {len(failed)} failed in {time.monotonic() - began:.0f} s."
+          " The output is in .build/test-logs.")
     return len(failed)
 
 
@@ -108,10 +109,24 @@ def build(runs):
     return subprocess.call([script, "distlogd", "distlog-client", *tests, *(["--build-tests"] if tests else [])])
 
 
+def select(tier, area, pattern):
+    if area and area not in areas.AREAS:
+        sys.exit(f"there is no area {area!r}; the areas are {', '.join(areas.AREAS)}")
+    try:
+        wanted = re.compile(re.sub(r"^(\./)?Tests/(ProcessTests/(?=.))?", "", pattern), re.IGNORECASE)
+    except re.error as error:
+        sys.exit(f"{pattern!r} is no regular expression ({error}); a part of a name is enough, as in ONLY=kafka")
+    runs = [run for run in discovery.all_runs([tier] if tier else ["test", "ci"])
+            if wanted.search(str(run)) and (not area or areas.contains(area, run.folder))]
+    if not runs:
+        sys.exit(f"no test{f' of {area}' if area else ''} matches {pattern!r}; `python3 Tests/Python/run.py --list` lists all")
+    return runs
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("pattern", nargs="?", default="", help="only runs whose path and arguments match this expression")
-    parser.add_argument("--area", choices=areas.AREAS)
+    parser.add_argument("--area", help=", ".join(areas.AREAS))
     parser.add_argument("--tier", choices=discovery.TIERS, help="default: test and ci; those of bench run one at a time")
     parser.add_argument("--lanes", type=int, default=min(2 * PROCESSORS, 16), help="number of runs at a time")
     parser.add_argument("--build", action="store_true", help="first build what the runs need")
@@ -126,10 +141,7 @@ def main():
         options.lanes, os.environ["DISTLOG_STRICT"] = 1, "1"
     elif options.tier != "long":
         os.environ["DISTLOG_BRIEF"] = "1"
-    runs = [run for run in discovery.all_runs([options.tier] if options.tier else ["test", "ci"])
-            if re.search(options.pattern, str(run)) and (not options.area or areas.contains(options.area, run.folder))]
-    if not runs:
-        parser.error(f"no test matches {options.pattern!r}" + (f" in the area {options.area}" if options.area else ""))
+    runs = select(options.tier, options.area, options.pattern)
     if options.list:
         return print(*runs, sep="\n")
     # A background job of a shell ignores SIGINT, and the programs under test would inherit that.

@@ -79,6 +79,12 @@ def a_script_that_is_brief_in_ci_has_a_long_run(_):
 
 
 @check
+def tests_are_selected_by_path_or_in_any_case(_):
+    for pattern, name in ("Tests/ProcessTests/kafka/kafka_values.py", "kafka/kafka_values.py"), ("kafkawire", "KafkaWireTests"):
+        equal([str(one) for one in run.select(None, "kafka", pattern)], [name])
+
+
+@check
 def a_swift_target_that_was_not_built_fails(_):
     faults = discovery.SwiftRun("NewTests").faults
     equal(faults(0, "✔ Test run with 10 tests in 2 suites passed after 1 second.", False), [])

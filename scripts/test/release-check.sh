@@ -36,4 +36,5 @@ for number in "${!steps[@]}"; do
 done
 echo "release-check: all steps have passed, at these commits:"
 cat "$passed"
+earlier=$(cut -f 1 "$passed" | grep -cvxF "$commit") && echo "warning: $earlier of them did not run at $commit; FRESH=1 runs all"
 mv "$passed" "$folder/result"
