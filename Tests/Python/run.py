@@ -106,7 +106,10 @@ def build(runs):
     if not tests and "DISTLOG_BIN_DIR" in os.environ:
         return 0
     script = discovery.TESTS.parent / "scripts/build/quick.sh"
-    return subprocess.call([script, "distlogd", "distlog-client", *tests, *(["--build-tests"] if tests else [])])
+    programs = ["distlogd", "distlog-client"]
+    if any(not run.is_swift and '"distlog-bench"' in run.script.read_text() for run in runs):
+        programs.append("distlog-bench")
+    return subprocess.call([script, *programs, *tests, *(["--build-tests"] if tests else [])])
 
 
 def select(tier, area, pattern):
