@@ -47,10 +47,11 @@ class Load:
         threading.Thread(target=self._write, daemon=True).start()
 
     def _write(self):
+        count = checks.scaled(40, 20)
         for number in itertools.count():
-            if self.ends.wait(0.04):
+            if self.ends.wait(checks.scaled(0.04, 0.01)):
                 return self.process.stdin.close()
-            self.process.stdin.write(b"".join(b"%d\n" % value for value in range(40 * number, 40 * number + 40)))
+            self.process.stdin.write(b"".join(b"%d\n" % value for value in range(count * number, count * (number + 1))))
             self.process.stdin.flush()
 
     def finish(self):
