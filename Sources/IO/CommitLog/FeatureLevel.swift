@@ -3,7 +3,7 @@
 /// A data folder stores its level, so that an older version refuses to open it.
 package enum FeatureLevel {
   /// The level of this version. Versions before 0.5 have level 0.
-  package static let current: UInt32 = 6
+  package static let current: UInt32 = 7
   package static let cursors: UInt32 = 2
   package static let namedLogs: UInt32 = 3
   /// The level that brings the state of the Durable Streams protocol, and entries with both records and a change of their log.
@@ -22,4 +22,6 @@ package enum FeatureLevel {
   package static let sequences: UInt32 = 6
   package static let partitions: UInt32 = 6
   package static let groups: UInt32 = 6
+  /// The level from which groups can pause, wait out an outage, and take their dead letters back.
+  package static let redrive: UInt32 = 7
 }
