@@ -18,7 +18,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator, S
 from contextlib import AsyncExitStack, ExitStack, aclosing, asynccontextmanager
 from typing import TYPE_CHECKING, Any, Literal
 
-from . import forks
+from . import forks, losses
 from .administration import AdministrationCalls
 from .cluster import Cluster, is_temporary, trace_metadata
 from .groups.calls import GroupCalls, GroupOptions, config_of, start_of
@@ -143,6 +143,7 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
         `ReadOptions` has the other arguments, such as `log` and `logs`.
         """
         read = Read(self._cluster, start, stop, key, on_lost, cursor, **options)
+        check_commit_every(commit_every, cursor)
         keeper = await CursorKeeper.open(self, cursor, start, commit_every, read.name) if cursor else None
         try:
             async with aclosing(self._read(read, keeper)) as responses:
@@ -163,11 +164,13 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
                     yield batch
 
     async def _read(self, read: Read, keeper: CursorKeeper | None = None) -> AsyncGenerator[Any, None]:
+        losses.warn_of_unused(read.on_lost, read.on_gap, reads_several=read.logs is not None)
         if keeper:
             read.start, read.log_id = keeper.cursor.next_offset, read.log_id or keeper.cursor.log_id
         try:
             async with aclosing(follow(self._cluster, await read.request())) as responses:
                 async for response in responses:
+                    await losses.await_losses(response, read.name, read.on_lost, read.on_gap)
                     yield response
         except DistlogError as error:
             if keeper and error.reason == "POSITION_MISMATCH":
@@ -179,7 +182,7 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
         return start if isinstance(start, int) else (await locate(self._cluster, self._cluster.log(log), start)).next_offset
 
     def group(self, name: str, logs: str | Sequence[str], *, start: Start = "earliest", stop: Literal["end"] | None = None,
-              on_gap: Callable[[Gap], None] | None = None, **options: Unpack[GroupOptions]) -> Member:
+              on_gap: Callable[[Gap], object] | None = None, **options: Unpack[GroupOptions]) -> Member:
         """A worker that shares `logs` with the other members of a group: one log, or names and prefixes such as `orders-*`.
 
         The first member creates the group, at `start`. With `stop="end"`, the worker ends when the whole group has passed what
@@ -255,6 +258,8 @@ class CursorKeeper:
         # Stored before the first record is read: a start such as "latest" would mean a later offset after a crash.
         cursor = await client.cursor(name, log=log) or await client.commit(
             name, await client.offset(start, log=log), log=log, expected_revision=0, metadata=owner)
+        if cursor.metadata != owner and start not in ("earliest", cursor.next_offset):
+            _log.warning('`start` applies only to a new cursor: "%s" goes on at offset %d', name, cursor.next_offset)
         return cls(client, cursor, owner, interval)
 
     def passed(self, offset: int, history: int | None = None) -> None:
@@ -297,6 +302,11 @@ class CursorKeeper:
                     self.cursor = await self._client.commit(
                         self.cursor.name, offset, log=self.cursor.log, expected_revision=self.cursor.revision,
                         metadata=self._owner, history=history)
+
+
+def check_commit_every(seconds: float, cursor: str) -> None:
+    if seconds != 1.0 and not cursor:
+        _log.warning("`commit_every` has no effect without `cursor`: this read stores no position")
 
 
 def records_in(response: Any, read: Read, keeper: CursorKeeper | None = None) -> Iterator[Record]:

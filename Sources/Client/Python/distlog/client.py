@@ -120,6 +120,7 @@ class Client:
         `ReadOptions` has the other arguments, such as `log` and `logs`.
         """
         read = Read(self._client._cluster, start, stop, key, on_lost, cursor, **options)
+        aio.check_commit_every(commit_every, cursor)
         keeper = self._run(aio.CursorKeeper.open(self._client, cursor, start, commit_every, read.name)) if cursor else None
         # The cycle collector may end this generator in any thread, and while that holds any lock. Then waiting for the commit
         # could deadlock. It first clears the weak references to what it frees, at least those with a callback.
@@ -152,7 +153,7 @@ class Client:
             self._start(lambda: _close(responses))
 
     def group(self, name: str, logs: str | Sequence[str], *, start: Start = "earliest", stop: Literal["end"] | None = None,
-              on_gap: Callable[[Gap], None] | None = None, **options: Unpack[GroupOptions]) -> Member:
+              on_gap: Callable[[Gap], object] | None = None, **options: Unpack[GroupOptions]) -> Member:
         """A worker that shares `logs` with the other members of a group; see `aio.Client.group`."""
         return Member(self, self._client.group(name, logs, start=start, stop=stop, on_gap=on_gap, **options)._session)
 

@@ -1,0 +1,60 @@
+"""Reports records that a read goes on without: to the application's callback, or else in a warning."""
+
+from __future__ import annotations
+
+import inspect
+import logging
+from collections.abc import Callable
+from typing import Any
+
+from .types import Gap, OnLost
+
+_log: logging.Logger = logging.getLogger("distlog")
+
+
+def warn_of_unused(on_lost: OnLost, on_gap: Callable[[Gap], object] | None, reads_several: bool) -> None:
+    if reads_several and callable(on_lost):
+        _log.warning("`on_lost` is not called in a read of several logs, which cannot count lost records: use `on_gap`")
+    if on_gap and not reads_several and on_lost == "fail":
+        _log.warning('`on_gap` is not called, because a read of one log fails at deleted records: add `on_lost="skip"`')
+
+
+def report_losses(response: Any, log: str, on_lost: OnLost, on_gap: Callable[[Gap], object] | None) -> None:
+    """Calls the plain functions, in the reader's thread. `log`: of a read of one log."""
+    calls: list[tuple[Callable[[Any], object], object]] = _calls(response, log, on_lost, on_gap)
+    for callback, argument in calls:
+        if not inspect.iscoroutinefunction(callback):
+            check_has_run(callback(argument), "`on_lost` and `on_gap` must be plain or `async` functions")
+    if response.lost_records and not calls:
+        if response.gap:
+            _log.warning("the read goes on without records of %s: %s", response.log or "some logs", response.gap)
+        else:
+            _log.warning("skipped records that were already deleted: %d", response.lost_records)
+
+
+async def await_losses(response: Any, log: str, on_lost: OnLost, on_gap: Callable[[Gap], object] | None) -> None:
+    """Calls the `async` functions, in the client's event loop."""
+    for callback, argument in _calls(response, log, on_lost, on_gap):
+        if inspect.iscoroutinefunction(callback):
+            await callback(argument)
+
+
+def _calls(response: Any, log: str, on_lost: OnLost,
+           on_gap: Callable[[Gap], object] | None) -> list[tuple[Callable[[Any], object], object]]:
+    if response.gap:
+        return [(on_gap, Gap(response.log, response.gap, response.lost_records > 0))] if on_gap else []
+    calls: list[tuple[Callable[[Any], object], object]] = []
+    if response.lost_records and callable(on_lost):
+        calls.append((on_lost, response.lost_records))
+    if response.lost_records and on_gap:
+        calls.append((on_gap, Gap(log, "OFFSET_TRUNCATED", True, response.lost_records)))
+    return calls
+
+
+def check_has_run(result: object, advice: str) -> None:
+    """Raises an error if a callback has returned a coroutine or generator, whose body has not run."""
+    if inspect.iscoroutine(result):
+        result.close()
+    elif not (inspect.isgenerator(result) or inspect.isasyncgen(result)):
+        return
+    raise TypeError(f"{advice}; this one has returned a {type(result).__name__} that nothing runs")
