@@ -3851,7 +3851,7 @@ const ProtobufCMessageDescriptor log__v1__header__descriptor =
   (ProtobufCMessageInit) log__v1__header__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__produce_request__field_descriptors[8] =
+static const ProtobufCFieldDescriptor log__v1__produce_request__field_descriptors[9] =
 {
   {
     "record",
@@ -3949,11 +3949,24 @@ static const ProtobufCFieldDescriptor log__v1__produce_request__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "partitioner",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ProduceRequest, partitioner),
+    &log__v1__partitioner__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__produce_request__field_indices_by_name[] = {
   6,   /* field[6] = expected_offset */
   7,   /* field[7] = inline_failures */
   1,   /* field[1] = log */
+  8,   /* field[8] = partitioner */
   4,   /* field[4] = producer_epoch */
   3,   /* field[3] = producer_id */
   0,   /* field[0] = record */
@@ -3965,7 +3978,7 @@ static const ProtobufCIntRange log__v1__produce_request__number_ranges[3 + 1] =
   { 1, 0 },
   { 8, 1 },
   { 15, 7 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor log__v1__produce_request__descriptor =
 {
@@ -3975,14 +3988,14 @@ const ProtobufCMessageDescriptor log__v1__produce_request__descriptor =
   "Log__V1__ProduceRequest",
   "log.v1",
   sizeof(Log__V1__ProduceRequest),
-  8,
+  9,
   log__v1__produce_request__field_descriptors,
   log__v1__produce_request__field_indices_by_name,
   3,  log__v1__produce_request__number_ranges,
   (ProtobufCMessageInit) log__v1__produce_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__produce_response__field_descriptors[7] =
+static const ProtobufCFieldDescriptor log__v1__produce_response__field_descriptors[10] =
 {
   {
     "offset",
@@ -4057,6 +4070,18 @@ static const ProtobufCFieldDescriptor log__v1__produce_response__field_descripto
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "partitions",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ProduceResponse, partitions),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "failure",
     15,
     PROTOBUF_C_LABEL_NONE,
@@ -4068,13 +4093,40 @@ static const ProtobufCFieldDescriptor log__v1__produce_response__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "record_partitions",
+    16,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT32,
+    offsetof(Log__V1__ProduceResponse, n_record_partitions),
+    offsetof(Log__V1__ProduceResponse, record_partitions),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "record_offsets",
+    17,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Log__V1__ProduceResponse, n_record_offsets),
+    offsetof(Log__V1__ProduceResponse, record_offsets),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__produce_response__field_indices_by_name[] = {
   3,   /* field[3] = duplicate */
   5,   /* field[5] = durability */
-  6,   /* field[6] = failure */
+  7,   /* field[7] = failure */
   1,   /* field[1] = last_offset */
   0,   /* field[0] = offset */
+  6,   /* field[6] = partitions */
+  9,   /* field[9] = record_offsets */
+  8,   /* field[8] = record_partitions */
   4,   /* field[4] = term */
   2,   /* field[2] = timestamp_unix_nano */
 };
@@ -4082,8 +4134,8 @@ static const ProtobufCIntRange log__v1__produce_response__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 8, 1 },
-  { 15, 6 },
-  { 0, 7 }
+  { 15, 7 },
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor log__v1__produce_response__descriptor =
 {
@@ -4093,7 +4145,7 @@ const ProtobufCMessageDescriptor log__v1__produce_response__descriptor =
   "Log__V1__ProduceResponse",
   "log.v1",
   sizeof(Log__V1__ProduceResponse),
-  7,
+  10,
   log__v1__produce_response__field_descriptors,
   log__v1__produce_response__field_indices_by_name,
   3,  log__v1__produce_response__number_ranges,
@@ -4304,7 +4356,7 @@ const ProtobufCMessageDescriptor log__v1__failure__descriptor =
   (ProtobufCMessageInit) log__v1__failure__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__consume_request__field_descriptors[20] =
+static const ProtobufCFieldDescriptor log__v1__consume_request__field_descriptors[21] =
 {
   {
     "offset",
@@ -4535,6 +4587,18 @@ static const ProtobufCFieldDescriptor log__v1__consume_request__field_descriptor
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "whole_topic",
+    26,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ConsumeRequest, whole_topic),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "history",
     30,
     PROTOBUF_C_LABEL_NONE,
@@ -4551,7 +4615,7 @@ static const unsigned log__v1__consume_request__field_indices_by_name[] = {
   7,   /* field[7] = consistency */
   6,   /* field[6] = cursor */
   13,   /* field[13] = heartbeat_ms */
-  19,   /* field[19] = history */
+  20,   /* field[20] = history */
   15,   /* field[15] = key_filter */
   1,   /* field[1] = log */
   18,   /* field[18] = log_id */
@@ -4568,13 +4632,14 @@ static const unsigned log__v1__consume_request__field_indices_by_name[] = {
   10,   /* field[10] = stop_offset */
   11,   /* field[11] = stop_timestamp_unix_nano */
   8,   /* field[8] = wait_ms */
+  19,   /* field[19] = whole_topic */
 };
 static const ProtobufCIntRange log__v1__consume_request__number_ranges[3 + 1] =
 {
   { 1, 0 },
   { 8, 1 },
-  { 30, 19 },
-  { 0, 20 }
+  { 30, 20 },
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor log__v1__consume_request__descriptor =
 {
@@ -4584,14 +4649,14 @@ const ProtobufCMessageDescriptor log__v1__consume_request__descriptor =
   "Log__V1__ConsumeRequest",
   "log.v1",
   sizeof(Log__V1__ConsumeRequest),
-  20,
+  21,
   log__v1__consume_request__field_descriptors,
   log__v1__consume_request__field_indices_by_name,
   3,  log__v1__consume_request__number_ranges,
   (ProtobufCMessageInit) log__v1__consume_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__consume_response__field_descriptors[13] =
+static const ProtobufCFieldDescriptor log__v1__consume_response__field_descriptors[14] =
 {
   {
     "record",
@@ -4738,6 +4803,18 @@ static const ProtobufCFieldDescriptor log__v1__consume_response__field_descripto
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "partitions",
+    19,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ConsumeResponse, partitions),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "history",
     30,
     PROTOBUF_C_LABEL_NONE,
@@ -4754,11 +4831,12 @@ static const unsigned log__v1__consume_response__field_indices_by_name[] = {
   3,   /* field[3] = end_offset */
   11,   /* field[11] = gap */
   5,   /* field[5] = heartbeat */
-  12,   /* field[12] = history */
+  13,   /* field[13] = history */
   7,   /* field[7] = log */
   10,   /* field[10] = log_id */
   6,   /* field[6] = lost_records */
   2,   /* field[2] = next_offset */
+  12,   /* field[12] = partitions */
   8,   /* field[8] = position */
   0,   /* field[0] = record */
   1,   /* field[1] = records */
@@ -4769,8 +4847,8 @@ static const ProtobufCIntRange log__v1__consume_response__number_ranges[3 + 1] =
 {
   { 2, 0 },
   { 8, 1 },
-  { 30, 12 },
-  { 0, 13 }
+  { 30, 13 },
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor log__v1__consume_response__descriptor =
 {
@@ -4780,7 +4858,7 @@ const ProtobufCMessageDescriptor log__v1__consume_response__descriptor =
   "Log__V1__ConsumeResponse",
   "log.v1",
   sizeof(Log__V1__ConsumeResponse),
-  13,
+  14,
   log__v1__consume_response__field_descriptors,
   log__v1__consume_response__field_indices_by_name,
   3,  log__v1__consume_response__number_ranges,
@@ -5161,7 +5239,7 @@ const ProtobufCMessageDescriptor log__v1__init_producer_response__descriptor =
   (ProtobufCMessageInit) log__v1__init_producer_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__cursor__field_descriptors[9] =
+static const ProtobufCFieldDescriptor log__v1__cursor__field_descriptors[11] =
 {
   {
     "log",
@@ -5271,6 +5349,30 @@ static const ProtobufCFieldDescriptor log__v1__cursor__field_descriptors[9] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "partitions",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Cursor, partitions),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "partition_cursors",
+    11,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__Cursor, n_partition_cursors),
+    offsetof(Log__V1__Cursor, partition_cursors),
+    &log__v1__cursor__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__cursor__field_indices_by_name[] = {
   5,   /* field[5] = lag */
@@ -5280,13 +5382,15 @@ static const unsigned log__v1__cursor__field_indices_by_name[] = {
   6,   /* field[6] = metadata */
   1,   /* field[1] = name */
   2,   /* field[2] = next_offset */
+  10,   /* field[10] = partition_cursors */
+  9,   /* field[9] = partitions */
   3,   /* field[3] = revision */
   4,   /* field[4] = updated_unix_nano */
 };
 static const ProtobufCIntRange log__v1__cursor__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 11 }
 };
 const ProtobufCMessageDescriptor log__v1__cursor__descriptor =
 {
@@ -5296,14 +5400,14 @@ const ProtobufCMessageDescriptor log__v1__cursor__descriptor =
   "Log__V1__Cursor",
   "log.v1",
   sizeof(Log__V1__Cursor),
-  9,
+  11,
   log__v1__cursor__field_descriptors,
   log__v1__cursor__field_indices_by_name,
   1,  log__v1__cursor__number_ranges,
   (ProtobufCMessageInit) log__v1__cursor__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__commit_cursor_request__field_descriptors[7] =
+static const ProtobufCFieldDescriptor log__v1__commit_cursor_request__field_descriptors[8] =
 {
   {
     "log",
@@ -5389,6 +5493,18 @@ static const ProtobufCFieldDescriptor log__v1__commit_cursor_request__field_desc
     0 | PROTOBUF_C_FIELD_FLAG_ONEOF,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "position",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__CommitCursorRequest, position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__commit_cursor_request__field_indices_by_name[] = {
   4,   /* field[4] = allow_rewind */
@@ -5398,11 +5514,12 @@ static const unsigned log__v1__commit_cursor_request__field_indices_by_name[] = 
   5,   /* field[5] = metadata */
   1,   /* field[1] = name */
   2,   /* field[2] = next_offset */
+  7,   /* field[7] = position */
 };
 static const ProtobufCIntRange log__v1__commit_cursor_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor log__v1__commit_cursor_request__descriptor =
 {
@@ -5412,14 +5529,14 @@ const ProtobufCMessageDescriptor log__v1__commit_cursor_request__descriptor =
   "Log__V1__CommitCursorRequest",
   "log.v1",
   sizeof(Log__V1__CommitCursorRequest),
-  7,
+  8,
   log__v1__commit_cursor_request__field_descriptors,
   log__v1__commit_cursor_request__field_indices_by_name,
   1,  log__v1__commit_cursor_request__number_ranges,
   (ProtobufCMessageInit) log__v1__commit_cursor_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__get_cursor_request__field_descriptors[2] =
+static const ProtobufCFieldDescriptor log__v1__get_cursor_request__field_descriptors[3] =
 {
   {
     "log",
@@ -5445,15 +5562,28 @@ static const ProtobufCFieldDescriptor log__v1__get_cursor_request__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "whole_topic",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GetCursorRequest, whole_topic),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__get_cursor_request__field_indices_by_name[] = {
   0,   /* field[0] = log */
   1,   /* field[1] = name */
+  2,   /* field[2] = whole_topic */
 };
 static const ProtobufCIntRange log__v1__get_cursor_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor log__v1__get_cursor_request__descriptor =
 {
@@ -5463,7 +5593,7 @@ const ProtobufCMessageDescriptor log__v1__get_cursor_request__descriptor =
   "Log__V1__GetCursorRequest",
   "log.v1",
   sizeof(Log__V1__GetCursorRequest),
-  2,
+  3,
   log__v1__get_cursor_request__field_descriptors,
   log__v1__get_cursor_request__field_indices_by_name,
   1,  log__v1__get_cursor_request__number_ranges,
@@ -5598,7 +5728,7 @@ const ProtobufCMessageDescriptor log__v1__list_cursors_response__descriptor =
   (ProtobufCMessageInit) log__v1__list_cursors_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__delete_cursor_request__field_descriptors[2] =
+static const ProtobufCFieldDescriptor log__v1__delete_cursor_request__field_descriptors[3] =
 {
   {
     "log",
@@ -5624,15 +5754,28 @@ static const ProtobufCFieldDescriptor log__v1__delete_cursor_request__field_desc
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "whole_topic",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__DeleteCursorRequest, whole_topic),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__delete_cursor_request__field_indices_by_name[] = {
   0,   /* field[0] = log */
   1,   /* field[1] = name */
+  2,   /* field[2] = whole_topic */
 };
 static const ProtobufCIntRange log__v1__delete_cursor_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor log__v1__delete_cursor_request__descriptor =
 {
@@ -5642,7 +5785,7 @@ const ProtobufCMessageDescriptor log__v1__delete_cursor_request__descriptor =
   "Log__V1__DeleteCursorRequest",
   "log.v1",
   sizeof(Log__V1__DeleteCursorRequest),
-  2,
+  3,
   log__v1__delete_cursor_request__field_descriptors,
   log__v1__delete_cursor_request__field_indices_by_name,
   1,  log__v1__delete_cursor_request__number_ranges,
@@ -10441,6 +10584,36 @@ const ProtobufCEnumDescriptor log__v1__durability__descriptor =
   log__v1__durability__enum_values_by_name,
   1,
   log__v1__durability__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue log__v1__partitioner__enum_values_by_number[3] =
+{
+  { "PARTITIONER_UNSPECIFIED", "LOG__V1__PARTITIONER__PARTITIONER_UNSPECIFIED", 0 },
+  { "PARTITIONER_MURMUR2", "LOG__V1__PARTITIONER__PARTITIONER_MURMUR2", 1 },
+  { "PARTITIONER_CRC32", "LOG__V1__PARTITIONER__PARTITIONER_CRC32", 2 },
+};
+static const ProtobufCIntRange log__v1__partitioner__value_ranges[] = {
+{0, 0},{0, 3}
+};
+static const ProtobufCEnumValueIndex log__v1__partitioner__enum_values_by_name[3] =
+{
+  { "PARTITIONER_CRC32", 2 },
+  { "PARTITIONER_MURMUR2", 1 },
+  { "PARTITIONER_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor log__v1__partitioner__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "log.v1.Partitioner",
+  "Partitioner",
+  "Log__V1__Partitioner",
+  "log.v1",
+  3,
+  log__v1__partitioner__enum_values_by_number,
+  3,
+  log__v1__partitioner__enum_values_by_name,
+  1,
+  log__v1__partitioner__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
 static const ProtobufCEnumValue log__v1__start_from__enum_values_by_number[7] =

@@ -35,6 +35,8 @@ package struct ConsumeRequest: ProtobufMessage {
   package var logID: UInt64 = 0
   /// The `history` of the response whose `nextOffset` is `offset`; nil if the offset is from elsewhere.
   package var history: UInt64?
+  /// For ConsumeStream: read all partitions of `log`, like `logs`.
+  package var wholeTopic: Bool = false
 
   package init() {}
 
@@ -59,6 +61,7 @@ package struct ConsumeRequest: ProtobufMessage {
     FieldDescription(23, "logs", .string, repeated: true),
     FieldDescription(24, "position", .bytes),
     FieldDescription(25, "log_id", .uint64),
+    FieldDescription(26, "whole_topic", .bool),
     FieldDescription(30, "history", .uint64),
   ]
 
@@ -84,6 +87,7 @@ package struct ConsumeRequest: ProtobufMessage {
       case .length(23): logs.append(try reader.string(field: 23))
       case .length(24): position = try reader.byteArray()
       case .varint(25): logID = try reader.varint()
+      case .varint(26): wholeTopic = try reader.bool()
       case .varint(30): history = try reader.varint()
       default: try reader.skip(tag)
       }
@@ -110,6 +114,7 @@ package struct ConsumeRequest: ProtobufMessage {
     for log in logs { writer.string(23, log, always: true) }
     writer.bytes(24, position)
     writer.varint(25, logID)
+    writer.bool(26, wholeTopic)
     if let history { writer.varint(30, history, always: true) }
   }
 }
@@ -139,6 +144,8 @@ package struct ConsumeResponse: ProtobufMessage {
   package var history: UInt64 = 0
   /// Why a read of several logs goes on without some records; empty in other responses.
   package var gap = ""
+  /// Of the topic, if it has several or the request has `wholeTopic`.
+  package var partitions: UInt32 = 0
 
   package init() {}
 
@@ -156,6 +163,7 @@ package struct ConsumeResponse: ProtobufMessage {
     FieldDescription(16, "stalled", .bool),
     FieldDescription(17, "log_id", .uint64),
     FieldDescription(18, "gap", .string),
+    FieldDescription(19, "partitions", .uint32),
     FieldDescription(30, "history", .uint64),
   ]
 
@@ -175,6 +183,7 @@ package struct ConsumeResponse: ProtobufMessage {
       case .varint(17): logID = try reader.varint()
       case .varint(30): history = try reader.varint()
       case .length(18): gap = try reader.string(field: 18)
+      case .varint(19): partitions = try reader.uint32()
       default: try reader.skip(tag)
       }
     }
@@ -193,6 +202,7 @@ package struct ConsumeResponse: ProtobufMessage {
     writer.bool(16, stalled)
     writer.varint(17, logID)
     writer.string(18, gap)
+    writer.varint(19, partitions)
     writer.varint(30, history)
   }
 }

@@ -15,6 +15,10 @@ package struct CursorInfo: TableDrivenMessage {
   /// Number of records that were deleted before the consumer passed them.
   package var lost: UInt64 = 0
   package var logID: UInt64 = 0
+  /// Of the topic, if it has several or the request is about the whole topic.
+  package var partitions: UInt32 = 0
+  /// For a whole topic: one for each partition.
+  package var partitionCursors: [CursorInfo] = []
 
   package init() {}
 
@@ -29,6 +33,8 @@ package struct CursorInfo: TableDrivenMessage {
     .string(7, "metadata", \.metadata),
     .uint64(8, "lost", \.lost),
     .uint64(9, "log_id", \.logID),
+    .uint32(10, "partitions", \.partitions),
+    .messages(11, "partition_cursors", \.partitionCursors),
   ]
 }
 
@@ -44,6 +50,8 @@ package struct CommitCursorRequest: ProtobufMessage {
   package var metadata = ""
   /// The `history` of the response that led to `nextOffset`; nil if the offset is from elsewhere.
   package var history: UInt64?
+  /// Instead of `nextOffset`: the position of a read of the whole topic.
+  package var position: [UInt8] = []
 
   package init() {}
 
@@ -57,7 +65,7 @@ package struct CommitCursorRequest: ProtobufMessage {
     FieldDescription(3, "next_offset", .uint64),
     FieldDescription(4, "expected_revision", .uint64),
     FieldDescription(5, "allow_rewind", .bool), FieldDescription(6, "metadata", .string),
-    FieldDescription(7, "history", .uint64),
+    FieldDescription(7, "history", .uint64), FieldDescription(8, "position", .bytes),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -70,6 +78,7 @@ package struct CommitCursorRequest: ProtobufMessage {
       case .varint(5): allowRewind = try reader.bool()
       case .length(6): metadata = try reader.string(field: 6)
       case .varint(7): history = try reader.varint()
+      case .length(8): position = try reader.byteArray()
       default: try reader.skip(tag)
       }
     }
@@ -84,12 +93,14 @@ package struct CommitCursorRequest: ProtobufMessage {
     writer.bool(5, allowRewind)
     writer.string(6, metadata)
     if let history { writer.varint(7, history, always: true) }
+    writer.bytes(8, position)
   }
 }
 
 package struct GetCursorRequest: TableDrivenMessage {
   package var log = ""
   package var name = ""
+  package var wholeTopic: Bool = false
 
   package init() {}
 
@@ -100,7 +111,7 @@ package struct GetCursorRequest: TableDrivenMessage {
 
   package static let descriptorName = "log.v1.GetCursorRequest"
   package static let table: [TableField<Self>] = [
-    .string(1, "log", \.log), .string(2, "name", \.name),
+    .string(1, "log", \.log), .string(2, "name", \.name), .bool(3, "whole_topic", \.wholeTopic),
   ]
 }
 
@@ -150,6 +161,7 @@ package struct ListCursorsResponse: TableDrivenMessage {
 package struct DeleteCursorRequest: TableDrivenMessage {
   package var log = ""
   package var name = ""
+  package var wholeTopic: Bool = false
 
   package init() {}
 
@@ -160,7 +172,7 @@ package struct DeleteCursorRequest: TableDrivenMessage {
 
   package static let descriptorName = "log.v1.DeleteCursorRequest"
   package static let table: [TableField<Self>] = [
-    .string(1, "log", \.log), .string(2, "name", \.name),
+    .string(1, "log", \.log), .string(2, "name", \.name), .bool(3, "whole_topic", \.wholeTopic),
   ]
 }
 

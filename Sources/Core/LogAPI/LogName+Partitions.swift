@@ -2,9 +2,9 @@
 extension LogName {
   package static let maxPartitions: Int32 = 1_000
 
-  /// Whether a log can have this name: it is valid, or that of a partition.
+  /// Whether a log can have this name: it is valid, or that of a partition after the first.
   package static func isLog(_ name: String) -> Bool {
-    isValid(name) || isValid(split(name).topic)
+    isValid(name) || TopicPartition(name)?.index ?? 0 > 0
   }
 
   /// Whether names that `isLog` accepts can begin with `text`.
@@ -14,19 +14,21 @@ extension LogName {
 
   /// The name of a partition's log; nil if there can be no such partition.
   package static func partition(_ index: Int32, of topic: String) -> String? {
-    guard isValid(topic), (0..<maxPartitions).contains(index) else { return nil }
-    return index == 0 ? topic : "\(topic)@\(index)"
+    TopicPartition(topic: topic, index: index)?.logName
   }
 
   package static func topic(of log: String) -> String { split(log).topic }
 
-  /// A name without the suffix of a partition is partition 0 of itself.
+  /// Any text that names no partition is partition 0 of itself.
   package static func split(_ log: String) -> (topic: String, partition: Int32) {
-    guard let mark = log.utf8.firstIndex(of: UInt8(ascii: "@")),
-      case let digits = log.utf8[mark...].dropFirst(),
-      (UInt8(ascii: "1")...UInt8(ascii: "9")).contains(digits.first ?? 0),
-      let index = Int32(String(decoding: digits, as: UTF8.self)), index < maxPartitions
-    else { return (log, 0) }
-    return (String(decoding: log.utf8[..<mark], as: UTF8.self), index)
+    guard log.utf8.contains(UInt8(ascii: "@")), let found = TopicPartition(log) else {
+      return (log, 0)
+    }
+    return (found.topic, found.index)
+  }
+
+  /// The name that a log has in the cluster and in responses: "orders" for "orders@0". Any other text stays.
+  package static func canonical(_ name: String) -> String {
+    name.utf8.last == UInt8(ascii: "0") ? TopicPartition(name)?.logName ?? name : name
   }
 }

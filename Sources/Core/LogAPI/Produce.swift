@@ -17,6 +17,8 @@ package struct ProduceRequest: ProtobufMessage {
   package var expectedOffset: UInt64?
   /// For ProduceStream: report a failed request in its response instead of ending the stream.
   package var inlineFailures = false
+  /// Unless `unspecified`, `log` means a whole topic, and each record goes to the partition of its key.
+  package var partitioner: KeyPartitioner = .unspecified
 
   package init() {}
 
@@ -28,6 +30,7 @@ package struct ProduceRequest: ProtobufMessage {
     FieldDescription(10, "producer_id", .uint64), FieldDescription(11, "producer_epoch", .uint32),
     FieldDescription(12, "sequence", .uint64), FieldDescription(13, "expected_offset", .uint64),
     FieldDescription(15, "inline_failures", .bool),
+    FieldDescription(16, "partitioner", .enum, of: "log.v1.Partitioner"),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -41,6 +44,7 @@ package struct ProduceRequest: ProtobufMessage {
       case .varint(12): sequence = try reader.varint()
       case .varint(13): expectedOffset = try reader.varint()
       case .varint(15): inlineFailures = try reader.bool()
+      case .varint(16): partitioner = KeyPartitioner(rawValue: try reader.int32())
       default: try reader.skip(tag)
       }
     }
@@ -59,6 +63,7 @@ package struct ProduceRequest: ProtobufMessage {
       writer.rawVarint(expectedOffset)
     }
     writer.bool(15, inlineFailures)
+    writer.signed(16, partitioner.rawValue)
   }
 }
 
@@ -74,6 +79,11 @@ package struct ProduceResponse: ProtobufMessage {
   package var durability = Durability.unspecified
   /// Why the request failed. Only set for requests with `inlineFailures`.
   package var failure: Failure?
+  /// Of the topic, if it has several or the request has a partitioner.
+  package var partitions: UInt32 = 0
+  /// With a partitioner, one of each for each record.
+  package var recordPartitions: [UInt32] = []
+  package var recordOffsets: [UInt64] = []
 
   package init() {}
 
@@ -97,7 +107,10 @@ package struct ProduceResponse: ProtobufMessage {
     FieldDescription(10, "duplicate", .bool),
     FieldDescription(11, "term", .uint64),
     FieldDescription(12, "durability", .enum, of: "log.v1.Durability"),
+    FieldDescription(13, "partitions", .uint32),
     FieldDescription(15, "failure", .message, of: "log.v1.Failure"),
+    FieldDescription(16, "record_partitions", .uint32, repeated: true),
+    FieldDescription(17, "record_offsets", .uint64, repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -109,7 +122,10 @@ package struct ProduceResponse: ProtobufMessage {
       case .varint(10): duplicate = try reader.bool()
       case .varint(11): term = try reader.varint()
       case .varint(12): durability = Durability(rawValue: try reader.int32())
+      case .varint(13): partitions = try reader.uint32()
       case .length(15): try reader.message(into: &failure)
+      case .varint(16), .length(16): try reader.varints(tag, appendingTo: &recordPartitions)
+      case .varint(17), .length(17): try reader.varints(tag, appendingTo: &recordOffsets)
       default: try reader.skip(tag)
       }
     }
@@ -122,7 +138,10 @@ package struct ProduceResponse: ProtobufMessage {
     writer.bool(10, duplicate)
     writer.varint(11, term)
     writer.signed(12, durability.rawValue)
+    writer.varint(13, partitions)
     writer.message(15, failure)
+    writer.packed(16, recordPartitions) { $0.rawVarint(UInt64($1)) }
+    writer.packed(17, recordOffsets) { $0.rawVarint($1) }
   }
 }
 

@@ -115,6 +115,21 @@ typedef enum _Log__V1__Durability {
   LOG__V1__DURABILITY__DURABILITY_QUORUM_SYNCED = 1
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(LOG__V1__DURABILITY)
 } Log__V1__Durability;
+/*
+ * The records of a request that have no key go to one partition, which the leader chooses.
+ */
+typedef enum _Log__V1__Partitioner {
+  LOG__V1__PARTITIONER__PARTITIONER_UNSPECIFIED = 0,
+  /*
+   * as Kafka's Java client and kafka-python
+   */
+  LOG__V1__PARTITIONER__PARTITIONER_MURMUR2 = 1,
+  /*
+   * as librdkafka: kcat, confluent-kafka
+   */
+  LOG__V1__PARTITIONER__PARTITIONER_CRC32 = 2
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(LOG__V1__PARTITIONER)
+} Log__V1__Partitioner;
 typedef enum _Log__V1__StartFrom {
   /*
    * at `offset`, as in proglog
@@ -303,6 +318,12 @@ struct  Log__V1__ProduceRequest
    * ProduceStream: report a failure in the
    */
   protobuf_c_boolean inline_failures;
+  /*
+   * response and keep the stream open
+   * `log` means a whole topic, and each record goes to the partition of its key, all or none. Not with expected_offset. Needs
+   * feature level 7. Servers before 1.2 ignore this field; write `log` as "orders@key", and they refuse the request instead.
+   */
+  Log__V1__Partitioner partitioner;
   Log__V1__ProduceRequest__ExpectCase expect_case;
   union {
     /*
@@ -313,7 +334,7 @@ struct  Log__V1__ProduceRequest
 };
 #define LOG__V1__PRODUCE_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__produce_request__descriptor) \
-    , NULL, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0, LOG__V1__PRODUCE_REQUEST__EXPECT__NOT_SET, {0} }
+    , NULL, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0, LOG__V1__PARTITIONER__PARTITIONER_UNSPECIFIED, LOG__V1__PRODUCE_REQUEST__EXPECT__NOT_SET, {0} }
 
 
 struct  Log__V1__ProduceResponse
@@ -335,17 +356,28 @@ struct  Log__V1__ProduceResponse
   uint64_t term;
   Log__V1__Durability durability;
   /*
+   * of the topic, if it has several or the request has a partitioner
+   */
+  uint32_t partitions;
+  /*
    * why the request failed; only with inline_failures
    */
   Log__V1__Failure *failure;
+  /*
+   * With a partitioner, one of each for each record. `offset` and `last_offset` are the first and the last of record_offsets.
+   */
+  size_t n_record_partitions;
+  uint32_t *record_partitions;
+  size_t n_record_offsets;
+  uint64_t *record_offsets;
 };
 #define LOG__V1__PRODUCE_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__produce_response__descriptor) \
-    , 0, 0, 0, 0, 0, LOG__V1__DURABILITY__DURABILITY_UNSPECIFIED, NULL }
+    , 0, 0, 0, 0, 0, LOG__V1__DURABILITY__DURABILITY_UNSPECIFIED, 0, NULL, 0,NULL, 0,NULL }
 
 
 /*
- * Each request is for another log. At most 100 logs, 10,000 records and 1 MiB. An idempotent producer sets producer_id,
+ * Each request is for another log. At most 1,000 logs, 10,000 records and 1 MiB. An idempotent producer sets producer_id,
  * producer_epoch and sequence in the first request only; the records of all requests take up sequence numbers.
  */
 struct  Log__V1__ProduceAllRequest
@@ -445,7 +477,7 @@ struct  Log__V1__ConsumeRequest
    */
   ProtobufCBinaryData key_filter;
   /*
-   * ConsumeStream of several logs, in the order of their commits: up to 100 names, or prefixes such as orders-* and *. A
+   * ConsumeStream of several logs, in the order of their commits: names of up to 100 topics, or prefixes such as orders-* and *. A
    * prefix means the logs that the caller may consume, also future ones. Not with log, offsets, a cursor or filters.
    * START_TIMESTAMP goes by the time of the append.
    */
@@ -459,6 +491,11 @@ struct  Log__V1__ConsumeRequest
    * to resume: that of an earlier response. LOG_NOT_FOUND if that log was deleted, also if its name is used again
    */
   uint64_t log_id;
+  /*
+   * ConsumeStream of all partitions of `log`, also later ones. Works like `logs`, and also takes START_TAIL, START_LATEST,
+   * START_CURSOR and filters. To resume, repeat the request with `position`. Needs feature level 7.
+   */
+  protobuf_c_boolean whole_topic;
   Log__V1__ConsumeRequest__ResumeCase resume_case;
   union {
     uint64_t history;
@@ -466,7 +503,7 @@ struct  Log__V1__ConsumeRequest
 };
 #define LOG__V1__CONSUME_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__consume_request__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, LOG__V1__START_FROM__START_OFFSET, 0, 0, LOG__V1__STOP_AT__STOP_NEVER, (char *)protobuf_c_empty_string, LOG__V1__READ_CONSISTENCY__READ_LOCAL, 0, 0, 0, 0, LOG__V1__ON_TRUNCATED__ON_TRUNCATED_FAIL, 0, 0, {0,NULL}, 0,NULL, {0,NULL}, 0, LOG__V1__CONSUME_REQUEST__RESUME__NOT_SET, {0} }
+    , 0, (char *)protobuf_c_empty_string, LOG__V1__START_FROM__START_OFFSET, 0, 0, LOG__V1__STOP_AT__STOP_NEVER, (char *)protobuf_c_empty_string, LOG__V1__READ_CONSISTENCY__READ_LOCAL, 0, 0, 0, 0, LOG__V1__ON_TRUNCATED__ON_TRUNCATED_FAIL, 0, 0, {0,NULL}, 0,NULL, {0,NULL}, 0, 0, LOG__V1__CONSUME_REQUEST__RESUME__NOT_SET, {0} }
 
 
 struct  Log__V1__ConsumeResponse
@@ -527,10 +564,14 @@ struct  Log__V1__ConsumeResponse
    * a deleted log was read to its end; that is sent only with heartbeat_ms.
    */
   char *gap;
+  /*
+   * without `logs`: of the topic, if it has several or the request has whole_topic
+   */
+  uint32_t partitions;
 };
 #define LOG__V1__CONSUME_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__consume_response__descriptor) \
-    , NULL, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, {0,NULL}, 0, 0, 0, (char *)protobuf_c_empty_string }
+    , NULL, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, {0,NULL}, 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Log__V1__GetServersRequest
@@ -655,10 +696,19 @@ struct  Log__V1__Cursor
    * for ConsumeRequest.log_id: a server that lags may still have an earlier log of this name
    */
   uint64_t log_id;
+  /*
+   * of the topic, if it has several or the request is about the whole topic
+   */
+  uint32_t partitions;
+  /*
+   * For a whole topic: one for each partition, with revision 0 if it has no such cursor. next_offset, lag and lost are sums.
+   */
+  size_t n_partition_cursors;
+  Log__V1__Cursor **partition_cursors;
 };
 #define LOG__V1__CURSOR__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__cursor__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0,NULL }
 
 
 typedef enum {
@@ -688,6 +738,11 @@ struct  Log__V1__CommitCursorRequest
    * lost is recognized by it, and gets the same response.
    */
   char *metadata;
+  /*
+   * Instead of next_offset, expected_revision and history: the position of a read with whole_topic. Moves the cursor of this
+   * name in each partition of `log`. Without allow_rewind, those that are further stay. Repeat the request after a failure.
+   */
+  ProtobufCBinaryData position;
   Log__V1__CommitCursorRequest__ExpectCase expect_case;
   union {
     /*
@@ -702,7 +757,7 @@ struct  Log__V1__CommitCursorRequest
 };
 #define LOG__V1__COMMIT_CURSOR_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__commit_cursor_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, LOG__V1__COMMIT_CURSOR_REQUEST__EXPECT__NOT_SET, {0}, LOG__V1__COMMIT_CURSOR_REQUEST__ORIGIN__NOT_SET, {0} }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, {0,NULL}, LOG__V1__COMMIT_CURSOR_REQUEST__EXPECT__NOT_SET, {0}, LOG__V1__COMMIT_CURSOR_REQUEST__ORIGIN__NOT_SET, {0} }
 
 
 struct  Log__V1__GetCursorRequest
@@ -710,10 +765,11 @@ struct  Log__V1__GetCursorRequest
   ProtobufCMessage base;
   char *log;
   char *name;
+  protobuf_c_boolean whole_topic;
 };
 #define LOG__V1__GET_CURSOR_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__get_cursor_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -751,10 +807,11 @@ struct  Log__V1__DeleteCursorRequest
   ProtobufCMessage base;
   char *log;
   char *name;
+  protobuf_c_boolean whole_topic;
 };
 #define LOG__V1__DELETE_CURSOR_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__delete_cursor_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Log__V1__DeleteCursorResponse
@@ -4209,6 +4266,7 @@ void log__v1__groups__delete_group(ProtobufCService *service,
 /* --- descriptors --- */
 
 extern const ProtobufCEnumDescriptor    log__v1__durability__descriptor;
+extern const ProtobufCEnumDescriptor    log__v1__partitioner__descriptor;
 extern const ProtobufCEnumDescriptor    log__v1__start_from__descriptor;
 extern const ProtobufCEnumDescriptor    log__v1__stop_at__descriptor;
 extern const ProtobufCEnumDescriptor    log__v1__read_consistency__descriptor;
