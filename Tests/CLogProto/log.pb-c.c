@@ -3406,6 +3406,141 @@ void   log__v1__delete_group_response__free_unpacked
   assert(message->base.descriptor == &log__v1__delete_group_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   log__v1__update_group_request__init
+                     (Log__V1__UpdateGroupRequest         *message)
+{
+  static const Log__V1__UpdateGroupRequest init_value = LOG__V1__UPDATE_GROUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__update_group_request__get_packed_size
+                     (const Log__V1__UpdateGroupRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__update_group_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__update_group_request__pack
+                     (const Log__V1__UpdateGroupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__update_group_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__update_group_request__pack_to_buffer
+                     (const Log__V1__UpdateGroupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__update_group_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__UpdateGroupRequest *
+       log__v1__update_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__UpdateGroupRequest *)
+     protobuf_c_message_unpack (&log__v1__update_group_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__update_group_request__free_unpacked
+                     (Log__V1__UpdateGroupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__update_group_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__redrive_group_request__init
+                     (Log__V1__RedriveGroupRequest         *message)
+{
+  static const Log__V1__RedriveGroupRequest init_value = LOG__V1__REDRIVE_GROUP_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__redrive_group_request__get_packed_size
+                     (const Log__V1__RedriveGroupRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__redrive_group_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__redrive_group_request__pack
+                     (const Log__V1__RedriveGroupRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__redrive_group_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__redrive_group_request__pack_to_buffer
+                     (const Log__V1__RedriveGroupRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__redrive_group_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__RedriveGroupRequest *
+       log__v1__redrive_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__RedriveGroupRequest *)
+     protobuf_c_message_unpack (&log__v1__redrive_group_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__redrive_group_request__free_unpacked
+                     (Log__V1__RedriveGroupRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__redrive_group_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__redrive_group_response__init
+                     (Log__V1__RedriveGroupResponse         *message)
+{
+  static const Log__V1__RedriveGroupResponse init_value = LOG__V1__REDRIVE_GROUP_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__redrive_group_response__get_packed_size
+                     (const Log__V1__RedriveGroupResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__redrive_group_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__redrive_group_response__pack
+                     (const Log__V1__RedriveGroupResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__redrive_group_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__redrive_group_response__pack_to_buffer
+                     (const Log__V1__RedriveGroupResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__redrive_group_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__RedriveGroupResponse *
+       log__v1__redrive_group_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__RedriveGroupResponse *)
+     protobuf_c_message_unpack (&log__v1__redrive_group_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__redrive_group_response__free_unpacked
+                     (Log__V1__RedriveGroupResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__redrive_group_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   log__v1__group_info__init
                      (Log__V1__GroupInfo         *message)
 {
@@ -8516,7 +8651,7 @@ const ProtobufCMessageDescriptor log__v1__group_start__descriptor =
   (ProtobufCMessageInit) log__v1__group_start__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__join_group_request__field_descriptors[6] =
+static const ProtobufCFieldDescriptor log__v1__join_group_request__field_descriptors[7] =
 {
   {
     "group",
@@ -8590,6 +8725,18 @@ static const ProtobufCFieldDescriptor log__v1__join_group_request__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "takes_redrives",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JoinGroupRequest, takes_redrives),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__join_group_request__field_indices_by_name[] = {
   1,   /* field[1] = config */
@@ -8598,11 +8745,12 @@ static const unsigned log__v1__join_group_request__field_indices_by_name[] = {
   5,   /* field[5] = max_uncommitted */
   3,   /* field[3] = member_name */
   2,   /* field[2] = start */
+  6,   /* field[6] = takes_redrives */
 };
 static const ProtobufCIntRange log__v1__join_group_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor log__v1__join_group_request__descriptor =
 {
@@ -8612,14 +8760,14 @@ const ProtobufCMessageDescriptor log__v1__join_group_request__descriptor =
   "Log__V1__JoinGroupRequest",
   "log.v1",
   sizeof(Log__V1__JoinGroupRequest),
-  6,
+  7,
   log__v1__join_group_request__field_descriptors,
   log__v1__join_group_request__field_indices_by_name,
   1,  log__v1__join_group_request__number_ranges,
   (ProtobufCMessageInit) log__v1__join_group_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__group_assignment__field_descriptors[6] =
+static const ProtobufCFieldDescriptor log__v1__group_assignment__field_descriptors[10] =
 {
   {
     "group_id",
@@ -8693,19 +8841,71 @@ static const ProtobufCFieldDescriptor log__v1__group_assignment__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "processing_limit_ms",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupAssignment, processing_limit_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "feature_level",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupAssignment, feature_level),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "group_paused",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupAssignment, group_paused),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "dead_letter_slots",
+    10,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT32,
+    offsetof(Log__V1__GroupAssignment, n_dead_letter_slots),
+    offsetof(Log__V1__GroupAssignment, dead_letter_slots),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__group_assignment__field_indices_by_name[] = {
+  9,   /* field[9] = dead_letter_slots */
   5,   /* field[5] = duplicate */
+  7,   /* field[7] = feature_level */
   2,   /* field[2] = generation */
   0,   /* field[0] = group_id */
+  8,   /* field[8] = group_paused */
   1,   /* field[1] = member_id */
+  6,   /* field[6] = processing_limit_ms */
   4,   /* field[4] = session_ms */
   3,   /* field[3] = slots */
 };
 static const ProtobufCIntRange log__v1__group_assignment__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor log__v1__group_assignment__descriptor =
 {
@@ -8715,14 +8915,14 @@ const ProtobufCMessageDescriptor log__v1__group_assignment__descriptor =
   "Log__V1__GroupAssignment",
   "log.v1",
   sizeof(Log__V1__GroupAssignment),
-  6,
+  10,
   log__v1__group_assignment__field_descriptors,
   log__v1__group_assignment__field_indices_by_name,
   1,  log__v1__group_assignment__number_ranges,
   (ProtobufCMessageInit) log__v1__group_assignment__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__group_slot__field_descriptors[7] =
+static const ProtobufCFieldDescriptor log__v1__group_slot__field_descriptors[8] =
 {
   {
     "slot",
@@ -8808,6 +9008,18 @@ static const ProtobufCFieldDescriptor log__v1__group_slot__field_descriptors[7] 
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "redrive_end",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlot, redrive_end),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__group_slot__field_indices_by_name[] = {
   3,   /* field[3] = attempts */
@@ -8815,13 +9027,14 @@ static const unsigned log__v1__group_slot__field_indices_by_name[] = {
   6,   /* field[6] = isolated */
   5,   /* field[5] = paused */
   2,   /* field[2] = position */
+  7,   /* field[7] = redrive_end */
   4,   /* field[4] = release */
   0,   /* field[0] = slot */
 };
 static const ProtobufCIntRange log__v1__group_slot__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor log__v1__group_slot__descriptor =
 {
@@ -8831,14 +9044,14 @@ const ProtobufCMessageDescriptor log__v1__group_slot__descriptor =
   "Log__V1__GroupSlot",
   "log.v1",
   sizeof(Log__V1__GroupSlot),
-  7,
+  8,
   log__v1__group_slot__field_descriptors,
   log__v1__group_slot__field_indices_by_name,
   1,  log__v1__group_slot__number_ranges,
   (ProtobufCMessageInit) log__v1__group_slot__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__heartbeat_group_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor log__v1__heartbeat_group_request__field_descriptors[7] =
 {
   {
     "group",
@@ -8900,18 +9113,44 @@ static const ProtobufCFieldDescriptor log__v1__heartbeat_group_request__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "takes_redrives",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__HeartbeatGroupRequest, takes_redrives),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "leaving",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__HeartbeatGroupRequest, leaving),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__heartbeat_group_request__field_indices_by_name[] = {
   4,   /* field[4] = busy_ms */
   2,   /* field[2] = generation */
   0,   /* field[0] = group */
+  6,   /* field[6] = leaving */
   1,   /* field[1] = member_id */
+  5,   /* field[5] = takes_redrives */
   3,   /* field[3] = wait_ms */
 };
 static const ProtobufCIntRange log__v1__heartbeat_group_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor log__v1__heartbeat_group_request__descriptor =
 {
@@ -8921,7 +9160,7 @@ const ProtobufCMessageDescriptor log__v1__heartbeat_group_request__descriptor =
   "Log__V1__HeartbeatGroupRequest",
   "log.v1",
   sizeof(Log__V1__HeartbeatGroupRequest),
-  5,
+  7,
   log__v1__heartbeat_group_request__field_descriptors,
   log__v1__heartbeat_group_request__field_indices_by_name,
   1,  log__v1__heartbeat_group_request__number_ranges,
@@ -9366,7 +9605,7 @@ const ProtobufCMessageDescriptor log__v1__commit_group_request__descriptor =
   (ProtobufCMessageInit) log__v1__commit_group_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__group_progress__field_descriptors[7] =
+static const ProtobufCFieldDescriptor log__v1__group_progress__field_descriptors[9] =
 {
   {
     "slot",
@@ -9452,20 +9691,46 @@ static const ProtobufCFieldDescriptor log__v1__group_progress__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "retry_after_ms",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupProgress, retry_after_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "never_retry",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupProgress, never_retry),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__group_progress__field_indices_by_name[] = {
   6,   /* field[6] = attempt */
   1,   /* field[1] = epoch */
   5,   /* field[5] = error */
   2,   /* field[2] = from_position */
+  8,   /* field[8] = never_retry */
   4,   /* field[4] = release */
+  7,   /* field[7] = retry_after_ms */
   0,   /* field[0] = slot */
   3,   /* field[3] = to_position */
 };
 static const ProtobufCIntRange log__v1__group_progress__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor log__v1__group_progress__descriptor =
 {
@@ -9475,7 +9740,7 @@ const ProtobufCMessageDescriptor log__v1__group_progress__descriptor =
   "Log__V1__GroupProgress",
   "log.v1",
   sizeof(Log__V1__GroupProgress),
-  7,
+  9,
   log__v1__group_progress__field_descriptors,
   log__v1__group_progress__field_indices_by_name,
   1,  log__v1__group_progress__number_ranges,
@@ -9845,7 +10110,7 @@ const ProtobufCMessageDescriptor log__v1__reset_group_request__descriptor =
   (ProtobufCMessageInit) log__v1__reset_group_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__skip_group_record_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor log__v1__skip_group_record_request__field_descriptors[4] =
 {
   {
     "group",
@@ -9883,16 +10148,29 @@ static const ProtobufCFieldDescriptor log__v1__skip_group_record_request__field_
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "redrive_position",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__SkipGroupRecordRequest, redrive_position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__skip_group_record_request__field_indices_by_name[] = {
   0,   /* field[0] = group */
   2,   /* field[2] = position */
+  3,   /* field[3] = redrive_position */
   1,   /* field[1] = slot */
 };
 static const ProtobufCIntRange log__v1__skip_group_record_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor log__v1__skip_group_record_request__descriptor =
 {
@@ -9902,7 +10180,7 @@ const ProtobufCMessageDescriptor log__v1__skip_group_record_request__descriptor 
   "Log__V1__SkipGroupRecordRequest",
   "log.v1",
   sizeof(Log__V1__SkipGroupRecordRequest),
-  3,
+  4,
   log__v1__skip_group_record_request__field_descriptors,
   log__v1__skip_group_record_request__field_indices_by_name,
   1,  log__v1__skip_group_record_request__number_ranges,
@@ -9965,7 +10243,238 @@ const ProtobufCMessageDescriptor log__v1__delete_group_response__descriptor =
   (ProtobufCMessageInit) log__v1__delete_group_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__group_info__field_descriptors[15] =
+static const ProtobufCFieldDescriptor log__v1__update_group_request__field_descriptors[6] =
+{
+  {
+    "group",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__UpdateGroupRequest, group),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "config",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__UpdateGroupRequest, config),
+    &log__v1__group_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "clear_max_attempts",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__UpdateGroupRequest, clear_max_attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "clear_dead_letter_log",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__UpdateGroupRequest, clear_dead_letter_log),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "pause",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__UpdateGroupRequest, pause),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "resume",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__UpdateGroupRequest, resume),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__update_group_request__field_indices_by_name[] = {
+  3,   /* field[3] = clear_dead_letter_log */
+  2,   /* field[2] = clear_max_attempts */
+  1,   /* field[1] = config */
+  0,   /* field[0] = group */
+  4,   /* field[4] = pause */
+  5,   /* field[5] = resume */
+};
+static const ProtobufCIntRange log__v1__update_group_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor log__v1__update_group_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.UpdateGroupRequest",
+  "UpdateGroupRequest",
+  "Log__V1__UpdateGroupRequest",
+  "log.v1",
+  sizeof(Log__V1__UpdateGroupRequest),
+  6,
+  log__v1__update_group_request__field_descriptors,
+  log__v1__update_group_request__field_indices_by_name,
+  1,  log__v1__update_group_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__update_group_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__redrive_group_request__field_descriptors[4] =
+{
+  {
+    "group",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__RedriveGroupRequest, group),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "all",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__RedriveGroupRequest, all),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "offsets",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Log__V1__RedriveGroupRequest, n_offsets),
+    offsetof(Log__V1__RedriveGroupRequest, offsets),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "discard",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__RedriveGroupRequest, discard),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__redrive_group_request__field_indices_by_name[] = {
+  1,   /* field[1] = all */
+  3,   /* field[3] = discard */
+  0,   /* field[0] = group */
+  2,   /* field[2] = offsets */
+};
+static const ProtobufCIntRange log__v1__redrive_group_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor log__v1__redrive_group_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.RedriveGroupRequest",
+  "RedriveGroupRequest",
+  "Log__V1__RedriveGroupRequest",
+  "log.v1",
+  sizeof(Log__V1__RedriveGroupRequest),
+  4,
+  log__v1__redrive_group_request__field_descriptors,
+  log__v1__redrive_group_request__field_indices_by_name,
+  1,  log__v1__redrive_group_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__redrive_group_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__redrive_group_response__field_descriptors[2] =
+{
+  {
+    "count",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__RedriveGroupResponse, count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "group",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__RedriveGroupResponse, group),
+    &log__v1__group_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__redrive_group_response__field_indices_by_name[] = {
+  0,   /* field[0] = count */
+  1,   /* field[1] = group */
+};
+static const ProtobufCIntRange log__v1__redrive_group_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__redrive_group_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.RedriveGroupResponse",
+  "RedriveGroupResponse",
+  "Log__V1__RedriveGroupResponse",
+  "log.v1",
+  sizeof(Log__V1__RedriveGroupResponse),
+  2,
+  log__v1__redrive_group_response__field_descriptors,
+  log__v1__redrive_group_response__field_indices_by_name,
+  1,  log__v1__redrive_group_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__redrive_group_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__group_info__field_descriptors[21] =
 {
   {
     "name",
@@ -10147,20 +10656,98 @@ static const ProtobufCFieldDescriptor log__v1__group_info__field_descriptors[15]
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "paused",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, paused),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "dead_letters_waiting",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, dead_letters_waiting),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "redriving",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, redriving),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "isolated_slots",
+    19,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, isolated_slots),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failing",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, failing),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "notes",
+    21,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Log__V1__GroupInfo, n_notes),
+    offsetof(Log__V1__GroupInfo, notes),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__group_info__field_indices_by_name[] = {
   6,   /* field[6] = blocked_slots */
   2,   /* field[2] = config */
   7,   /* field[7] = dead_letters */
+  16,   /* field[16] = dead_letters_waiting */
   13,   /* field[13] = end_position */
+  19,   /* field[19] = failing */
   1,   /* field[1] = group_id */
+  18,   /* field[18] = isolated_slots */
   14,   /* field[14] = kafka */
   4,   /* field[4] = lag */
   9,   /* field[9] = lost */
   3,   /* field[3] = member_count */
   11,   /* field[11] = members */
   0,   /* field[0] = name */
+  20,   /* field[20] = notes */
   5,   /* field[5] = oldest_waiting_unix_nano */
+  15,   /* field[15] = paused */
+  17,   /* field[17] = redriving */
   8,   /* field[8] = skipped */
   12,   /* field[12] = slots */
   10,   /* field[10] = updated_unix_nano */
@@ -10168,7 +10755,7 @@ static const unsigned log__v1__group_info__field_indices_by_name[] = {
 static const ProtobufCIntRange log__v1__group_info__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 15 }
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor log__v1__group_info__descriptor =
 {
@@ -10178,7 +10765,7 @@ const ProtobufCMessageDescriptor log__v1__group_info__descriptor =
   "Log__V1__GroupInfo",
   "log.v1",
   sizeof(Log__V1__GroupInfo),
-  15,
+  21,
   log__v1__group_info__field_descriptors,
   log__v1__group_info__field_indices_by_name,
   1,  log__v1__group_info__number_ranges,
@@ -10455,7 +11042,7 @@ const ProtobufCMessageDescriptor log__v1__group_member_info__descriptor =
   (ProtobufCMessageInit) log__v1__group_member_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__group_slot_info__field_descriptors[6] =
+static const ProtobufCFieldDescriptor log__v1__group_slot_info__field_descriptors[10] =
 {
   {
     "state",
@@ -10529,6 +11116,54 @@ static const ProtobufCFieldDescriptor log__v1__group_slot_info__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "redrive_position",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlotInfo, redrive_position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "suspect",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlotInfo, suspect),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retry_at_unix_nano",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlotInfo, retry_at_unix_nano),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "rejected",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlotInfo, rejected),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__group_slot_info__field_indices_by_name[] = {
   4,   /* field[4] = error */
@@ -10536,12 +11171,16 @@ static const unsigned log__v1__group_slot_info__field_indices_by_name[] = {
   1,   /* field[1] = member_id */
   3,   /* field[3] = offset */
   5,   /* field[5] = record */
+  6,   /* field[6] = redrive_position */
+  9,   /* field[9] = rejected */
+  8,   /* field[8] = retry_at_unix_nano */
   0,   /* field[0] = state */
+  7,   /* field[7] = suspect */
 };
 static const ProtobufCIntRange log__v1__group_slot_info__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor log__v1__group_slot_info__descriptor =
 {
@@ -10551,7 +11190,7 @@ const ProtobufCMessageDescriptor log__v1__group_slot_info__descriptor =
   "Log__V1__GroupSlotInfo",
   "log.v1",
   sizeof(Log__V1__GroupSlotInfo),
-  6,
+  10,
   log__v1__group_slot_info__field_descriptors,
   log__v1__group_slot_info__field_indices_by_name,
   1,  log__v1__group_slot_info__number_ranges,
@@ -11240,7 +11879,7 @@ void log__v1__access__init (Log__V1__Access_Service *service,
                                      &log__v1__access__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor log__v1__groups__method_descriptors[11] =
+static const ProtobufCMethodDescriptor log__v1__groups__method_descriptors[14] =
 {
   { "JoinGroup", &log__v1__join_group_request__descriptor, &log__v1__group_assignment__descriptor },
   { "HeartbeatGroup", &log__v1__heartbeat_group_request__descriptor, &log__v1__group_assignment__descriptor },
@@ -11253,6 +11892,9 @@ static const ProtobufCMethodDescriptor log__v1__groups__method_descriptors[11] =
   { "ResetGroup", &log__v1__reset_group_request__descriptor, &log__v1__group_info__descriptor },
   { "SkipGroupRecord", &log__v1__skip_group_record_request__descriptor, &log__v1__group_info__descriptor },
   { "DeleteGroup", &log__v1__delete_group_request__descriptor, &log__v1__delete_group_response__descriptor },
+  { "UpdateGroup", &log__v1__update_group_request__descriptor, &log__v1__group_info__descriptor },
+  { "RedriveGroup", &log__v1__redrive_group_request__descriptor, &log__v1__redrive_group_response__descriptor },
+  { "ReadRedriven", &log__v1__read_group_request__descriptor, &log__v1__read_group_response__descriptor },
 };
 const unsigned log__v1__groups__method_indices_by_name[] = {
   3,        /* CommitGroup */
@@ -11264,8 +11906,11 @@ const unsigned log__v1__groups__method_indices_by_name[] = {
   4,        /* LeaveGroup */
   7,        /* ListGroups */
   2,        /* ReadGroup */
+  13,        /* ReadRedriven */
+  12,        /* RedriveGroup */
   8,        /* ResetGroup */
-  9         /* SkipGroupRecord */
+  9,        /* SkipGroupRecord */
+  11         /* UpdateGroup */
 };
 const ProtobufCServiceDescriptor log__v1__groups__descriptor =
 {
@@ -11274,7 +11919,7 @@ const ProtobufCServiceDescriptor log__v1__groups__descriptor =
   "Groups",
   "Log__V1__Groups",
   "log.v1",
-  11,
+  14,
   log__v1__groups__method_descriptors,
   log__v1__groups__method_indices_by_name
 };
@@ -11365,6 +12010,30 @@ void log__v1__groups__delete_group(ProtobufCService *service,
 {
   assert(service->descriptor == &log__v1__groups__descriptor);
   service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__groups__update_group(ProtobufCService *service,
+                                   const Log__V1__UpdateGroupRequest *input,
+                                   Log__V1__GroupInfo_Closure closure,
+                                   void *closure_data)
+{
+  assert(service->descriptor == &log__v1__groups__descriptor);
+  service->invoke(service, 11, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__groups__redrive_group(ProtobufCService *service,
+                                    const Log__V1__RedriveGroupRequest *input,
+                                    Log__V1__RedriveGroupResponse_Closure closure,
+                                    void *closure_data)
+{
+  assert(service->descriptor == &log__v1__groups__descriptor);
+  service->invoke(service, 12, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__groups__read_redriven(ProtobufCService *service,
+                                    const Log__V1__ReadGroupRequest *input,
+                                    Log__V1__ReadGroupResponse_Closure closure,
+                                    void *closure_data)
+{
+  assert(service->descriptor == &log__v1__groups__descriptor);
+  service->invoke(service, 13, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void log__v1__groups__init (Log__V1__Groups_Service *service,
                             Log__V1__Groups_ServiceDestroy destroy)

@@ -30,6 +30,7 @@ let codecMessages: [any ProtobufMessage.Type] = [
   LeaveGroupResponse.self, CreateGroupRequest.self, DescribeGroupRequest.self,
   ListGroupsRequest.self, ListGroupsResponse.self, ResetGroupRequest.self,
   SkipGroupRecordRequest.self, DeleteGroupRequest.self, DeleteGroupResponse.self, GroupInfo.self,
+  UpdateGroupRequest.self, RedriveGroupRequest.self, RedriveGroupResponse.self,
   GroupMemberInfo.self, GroupSlotInfo.self, KafkaGroupInfo.self, KafkaPartitionInfo.self,
   LogStart.self, LogSettings.self, AppendedRequest.self,
   ReportRequest.self, ServerReport.self, ServerAlarm.self, FetchRequest.self, FetchResponse.self,

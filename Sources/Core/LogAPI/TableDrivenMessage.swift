@@ -14,6 +14,10 @@ extension TableDrivenMessage {
     while let tag = try reader.next() {
       if let field = Self.table.first(where: { $0.tag == tag }) {
         try field.read(&self, &reader)
+      } else if let read = Self.table.first(where: { tag == .varint($0.description.number) })?
+        .readUnpacked
+      {
+        try read(&self, &reader)
       } else {
         try reader.skip(tag)
       }
@@ -33,6 +37,8 @@ package struct TableField<Message: Sendable>: Sendable {
   let tag: WireTag
   let read: @Sendable (inout Message, inout WireReader) throws(ProtobufError) -> Void
   let write: @Sendable (Message, inout WireWriter) -> Void
+  /// Of repeated numbers, which a sender need not pack.
+  var readUnpacked: (@Sendable (inout Message, inout WireReader) throws(ProtobufError) -> Void)?
 }
 
 extension TableField {
@@ -91,6 +97,23 @@ extension TableField {
         message[keyPath: property] = decode(try reader.varint())
       },
       write: { $1.varint(number, encode($0[keyPath: property])) })
+  }
+
+  package static func packed<Value: FixedWidthInteger & UnsignedInteger & Sendable>(
+    _ number: UInt32, _ name: String, _ property: Property<[Value]>
+  ) -> Self {
+    let kind: FieldDescription.Kind = Value.bitWidth == 32 ? .uint32 : .uint64
+    return Self(
+      description: FieldDescription(number, name, kind, repeated: true), tag: .length(number),
+      read: { (message, reader) throws(ProtobufError) in
+        try reader.varints(.length(number), appendingTo: &message[keyPath: property])
+      },
+      write: { message, writer in
+        writer.packed(number, message[keyPath: property]) { $0.rawVarint(UInt64($1)) }
+      },
+      readUnpacked: { (message, reader) throws(ProtobufError) in
+        try reader.varints(.varint(number), appendingTo: &message[keyPath: property])
+      })
   }
 
   package static func fixed64(

@@ -94,6 +94,9 @@ typedef struct Log__V1__ResetGroupRequest Log__V1__ResetGroupRequest;
 typedef struct Log__V1__SkipGroupRecordRequest Log__V1__SkipGroupRecordRequest;
 typedef struct Log__V1__DeleteGroupRequest Log__V1__DeleteGroupRequest;
 typedef struct Log__V1__DeleteGroupResponse Log__V1__DeleteGroupResponse;
+typedef struct Log__V1__UpdateGroupRequest Log__V1__UpdateGroupRequest;
+typedef struct Log__V1__RedriveGroupRequest Log__V1__RedriveGroupRequest;
+typedef struct Log__V1__RedriveGroupResponse Log__V1__RedriveGroupResponse;
 typedef struct Log__V1__GroupInfo Log__V1__GroupInfo;
 typedef struct Log__V1__KafkaGroupInfo Log__V1__KafkaGroupInfo;
 typedef struct Log__V1__KafkaPartitionInfo Log__V1__KafkaPartitionInfo;
@@ -1448,7 +1451,8 @@ struct  Log__V1__GroupConfig
    */
   char *dead_letter_log;
   /*
-   * before a record becomes a dead letter, or raises an alarm; default 5
+   * Failures before a record becomes a dead letter, or raises an alarm. A group without it gives a record up after five
+   * failures with others succeeding between them, or after ten minutes of failing. Before feature level 7, the default is 5.
    */
   uint32_t max_attempts;
   /*
@@ -1501,10 +1505,14 @@ struct  Log__V1__JoinGroupRequest
    * most records of one slot that the member handles ahead of its commits; default 1,000
    */
   uint32_t max_uncommitted;
+  /*
+   * the member knows GroupSlot.redrive_end
+   */
+  protobuf_c_boolean takes_redrives;
 };
 #define LOG__V1__JOIN_GROUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__join_group_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Log__V1__GroupAssignment
@@ -1529,10 +1537,27 @@ struct  Log__V1__GroupAssignment
    * CommitGroup: the progress was stored already, and nothing was appended now
    */
   protobuf_c_boolean duplicate;
+  /*
+   * a member should fail a record that takes longer
+   */
+  uint32_t processing_limit_ms;
+  /*
+   * of the cluster; 0 = at most 6
+   */
+  uint32_t feature_level;
+  /*
+   * no member gets slots until the group is resumed
+   */
+  protobuf_c_boolean group_paused;
+  /*
+   * CommitGroup: the slots whose record has become a dead letter
+   */
+  size_t n_dead_letter_slots;
+  uint32_t *dead_letter_slots;
 };
 #define LOG__V1__GROUP_ASSIGNMENT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_assignment__descriptor) \
-    , 0, 0, 0, 0,NULL, 0, 0 }
+    , 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, 0,NULL }
 
 
 struct  Log__V1__GroupSlot
@@ -1563,10 +1588,15 @@ struct  Log__V1__GroupSlot
    * its owners have died: handle its records alone, each after a commit with `attempt`
    */
   protobuf_c_boolean isolated;
+  /*
+   * Not 0: in this epoch, the slot's positions are places in the queue of redriven dead letters. Read it with ReadRedriven.
+   * The commit that reaches this position takes the slot back to the source, with a new epoch.
+   */
+  uint64_t redrive_end;
 };
 #define LOG__V1__GROUP_SLOT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_slot__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Log__V1__HeartbeatGroupRequest
@@ -1586,10 +1616,18 @@ struct  Log__V1__HeartbeatGroupRequest
    * for how long the member's oldest running handler has had its record
    */
   uint32_t busy_ms;
+  /*
+   * as in JoinGroupRequest, which has no effect before feature level 7
+   */
+  protobuf_c_boolean takes_redrives;
+  /*
+   * all its slots get `release`, and it gets no others; from feature level 7
+   */
+  protobuf_c_boolean leaving;
 };
 #define LOG__V1__HEARTBEAT_GROUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__heartbeat_group_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Log__V1__ReadGroupRequest
@@ -1753,10 +1791,18 @@ struct  Log__V1__GroupProgress
    * response has another epoch for the slot, the record must not be handled.
    */
   protobuf_c_boolean attempt;
+  /*
+   * with `error`, from feature level 7: pause so long, at most 7 days, and count no attempt
+   */
+  uint32_t retry_after_ms;
+  /*
+   * with `error`, from feature level 7: this was the last attempt
+   */
+  protobuf_c_boolean never_retry;
 };
 #define LOG__V1__GROUP_PROGRESS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_progress__descriptor) \
-    , 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
+    , 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Log__V1__LeaveGroupRequest
@@ -1846,7 +1892,7 @@ struct  Log__V1__ResetGroupRequest
 
 
 /*
- * Fails with SLOT_MOVED unless the slot is at `position`, so a repeat skips nothing more.
+ * Fails with SLOT_MOVED unless the slot is at `position` and `redrive_position`, so a repeat skips nothing more.
  */
 struct  Log__V1__SkipGroupRecordRequest
 {
@@ -1854,10 +1900,11 @@ struct  Log__V1__SkipGroupRecordRequest
   char *group;
   uint32_t slot;
   uint64_t position;
+  uint64_t redrive_position;
 };
 #define LOG__V1__SKIP_GROUP_RECORD_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__skip_group_record_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Log__V1__DeleteGroupRequest
@@ -1877,6 +1924,61 @@ struct  Log__V1__DeleteGroupResponse
 #define LOG__V1__DELETE_GROUP_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__delete_group_response__descriptor) \
      }
+
+
+struct  Log__V1__UpdateGroupRequest
+{
+  ProtobufCMessage base;
+  char *group;
+  Log__V1__GroupConfig *config;
+  protobuf_c_boolean clear_max_attempts;
+  protobuf_c_boolean clear_dead_letter_log;
+  /*
+   * members finish their records, and release all slots
+   */
+  protobuf_c_boolean pause;
+  /*
+   * also ends every back-off
+   */
+  protobuf_c_boolean resume;
+};
+#define LOG__V1__UPDATE_GROUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__update_group_request__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0 }
+
+
+/*
+ * Needs either `all` or `offsets`. Fails with NOT_A_DEAD_LETTER, and does nothing, if an offset is no waiting letter of the group.
+ */
+struct  Log__V1__RedriveGroupRequest
+{
+  ProtobufCMessage base;
+  char *group;
+  protobuf_c_boolean all;
+  /*
+   * in the dead-letter log; at most 10,000
+   */
+  size_t n_offsets;
+  uint64_t *offsets;
+  /*
+   * the letters stop waiting, and are not delivered. They stay in their log
+   */
+  protobuf_c_boolean discard;
+};
+#define LOG__V1__REDRIVE_GROUP_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__redrive_group_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0,NULL, 0 }
+
+
+struct  Log__V1__RedriveGroupResponse
+{
+  ProtobufCMessage base;
+  uint64_t count;
+  Log__V1__GroupInfo *group;
+};
+#define LOG__V1__REDRIVE_GROUP_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__redrive_group_response__descriptor) \
+    , 0, NULL }
 
 
 struct  Log__V1__GroupInfo
@@ -1926,10 +2028,29 @@ struct  Log__V1__GroupInfo
    * set for a group of Kafka clients, which has partitions instead of slots
    */
   Log__V1__KafkaGroupInfo *kafka;
+  protobuf_c_boolean paused;
+  /*
+   * neither redriven, discarded nor deleted
+   */
+  uint64_t dead_letters_waiting;
+  /*
+   * redriven letters that some slot has not passed
+   */
+  uint64_t redriving;
+  uint32_t isolated_slots;
+  /*
+   * records keep failing and none succeeds, so the group backs off
+   */
+  protobuf_c_boolean failing;
+  /*
+   * not in lists: sentences for operators on what holds the group up
+   */
+  size_t n_notes;
+  char **notes;
 };
 #define LOG__V1__GROUP_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_info__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0, NULL }
+    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0, NULL, 0, 0, 0, 0, 0, 0,NULL }
 
 
 struct  Log__V1__KafkaGroupInfo
@@ -2014,10 +2135,26 @@ struct  Log__V1__GroupSlotInfo
   uint64_t offset;
   char *error;
   Log__V1__Record *record;
+  /*
+   * if state.redrive_end > 0; here, state.position is always in the source
+   */
+  uint64_t redrive_position;
+  /*
+   * `log` and `offset` name the oldest record that may have killed the group's workers
+   */
+  protobuf_c_boolean suspect;
+  /*
+   * a handler has put the record off until then; `log`, `offset` and `error` are set
+   */
+  uint64_t retry_at_unix_nano;
+  /*
+   * a handler has said never_retry, and the record is no dead letter yet
+   */
+  protobuf_c_boolean rejected;
 };
 #define LOG__V1__GROUP_SLOT_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_slot_info__descriptor) \
-    , NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL }
+    , NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0 }
 
 
 /* Log__V1__Record methods */
@@ -3457,6 +3594,63 @@ Log__V1__DeleteGroupResponse *
 void   log__v1__delete_group_response__free_unpacked
                      (Log__V1__DeleteGroupResponse *message,
                       ProtobufCAllocator *allocator);
+/* Log__V1__UpdateGroupRequest methods */
+void   log__v1__update_group_request__init
+                     (Log__V1__UpdateGroupRequest         *message);
+size_t log__v1__update_group_request__get_packed_size
+                     (const Log__V1__UpdateGroupRequest   *message);
+size_t log__v1__update_group_request__pack
+                     (const Log__V1__UpdateGroupRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__update_group_request__pack_to_buffer
+                     (const Log__V1__UpdateGroupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__UpdateGroupRequest *
+       log__v1__update_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__update_group_request__free_unpacked
+                     (Log__V1__UpdateGroupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__RedriveGroupRequest methods */
+void   log__v1__redrive_group_request__init
+                     (Log__V1__RedriveGroupRequest         *message);
+size_t log__v1__redrive_group_request__get_packed_size
+                     (const Log__V1__RedriveGroupRequest   *message);
+size_t log__v1__redrive_group_request__pack
+                     (const Log__V1__RedriveGroupRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__redrive_group_request__pack_to_buffer
+                     (const Log__V1__RedriveGroupRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__RedriveGroupRequest *
+       log__v1__redrive_group_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__redrive_group_request__free_unpacked
+                     (Log__V1__RedriveGroupRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__RedriveGroupResponse methods */
+void   log__v1__redrive_group_response__init
+                     (Log__V1__RedriveGroupResponse         *message);
+size_t log__v1__redrive_group_response__get_packed_size
+                     (const Log__V1__RedriveGroupResponse   *message);
+size_t log__v1__redrive_group_response__pack
+                     (const Log__V1__RedriveGroupResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__redrive_group_response__pack_to_buffer
+                     (const Log__V1__RedriveGroupResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__RedriveGroupResponse *
+       log__v1__redrive_group_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__redrive_group_response__free_unpacked
+                     (Log__V1__RedriveGroupResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Log__V1__GroupInfo methods */
 void   log__v1__group_info__init
                      (Log__V1__GroupInfo         *message);
@@ -3790,6 +3984,15 @@ typedef void (*Log__V1__DeleteGroupRequest_Closure)
                   void *closure_data);
 typedef void (*Log__V1__DeleteGroupResponse_Closure)
                  (const Log__V1__DeleteGroupResponse *message,
+                  void *closure_data);
+typedef void (*Log__V1__UpdateGroupRequest_Closure)
+                 (const Log__V1__UpdateGroupRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__RedriveGroupRequest_Closure)
+                 (const Log__V1__RedriveGroupRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__RedriveGroupResponse_Closure)
+                 (const Log__V1__RedriveGroupResponse *message,
                   void *closure_data);
 typedef void (*Log__V1__GroupInfo_Closure)
                  (const Log__V1__GroupInfo *message,
@@ -4199,6 +4402,18 @@ struct Log__V1__Groups_Service
                        const Log__V1__DeleteGroupRequest *input,
                        Log__V1__DeleteGroupResponse_Closure closure,
                        void *closure_data);
+  void (*update_group)(Log__V1__Groups_Service *service,
+                       const Log__V1__UpdateGroupRequest *input,
+                       Log__V1__GroupInfo_Closure closure,
+                       void *closure_data);
+  void (*redrive_group)(Log__V1__Groups_Service *service,
+                        const Log__V1__RedriveGroupRequest *input,
+                        Log__V1__RedriveGroupResponse_Closure closure,
+                        void *closure_data);
+  void (*read_redriven)(Log__V1__Groups_Service *service,
+                        const Log__V1__ReadGroupRequest *input,
+                        Log__V1__ReadGroupResponse_Closure closure,
+                        void *closure_data);
 };
 typedef void (*Log__V1__Groups_ServiceDestroy)(Log__V1__Groups_Service *);
 void log__v1__groups__init (Log__V1__Groups_Service *service,
@@ -4217,7 +4432,10 @@ void log__v1__groups__init (Log__V1__Groups_Service *service,
       function_prefix__ ## list_groups,\
       function_prefix__ ## reset_group,\
       function_prefix__ ## skip_group_record,\
-      function_prefix__ ## delete_group  }
+      function_prefix__ ## delete_group,\
+      function_prefix__ ## update_group,\
+      function_prefix__ ## redrive_group,\
+      function_prefix__ ## read_redriven  }
 void log__v1__groups__join_group(ProtobufCService *service,
                                  const Log__V1__JoinGroupRequest *input,
                                  Log__V1__GroupAssignment_Closure closure,
@@ -4262,6 +4480,18 @@ void log__v1__groups__delete_group(ProtobufCService *service,
                                    const Log__V1__DeleteGroupRequest *input,
                                    Log__V1__DeleteGroupResponse_Closure closure,
                                    void *closure_data);
+void log__v1__groups__update_group(ProtobufCService *service,
+                                   const Log__V1__UpdateGroupRequest *input,
+                                   Log__V1__GroupInfo_Closure closure,
+                                   void *closure_data);
+void log__v1__groups__redrive_group(ProtobufCService *service,
+                                    const Log__V1__RedriveGroupRequest *input,
+                                    Log__V1__RedriveGroupResponse_Closure closure,
+                                    void *closure_data);
+void log__v1__groups__read_redriven(ProtobufCService *service,
+                                    const Log__V1__ReadGroupRequest *input,
+                                    Log__V1__ReadGroupResponse_Closure closure,
+                                    void *closure_data);
 
 /* --- descriptors --- */
 
@@ -4352,6 +4582,9 @@ extern const ProtobufCMessageDescriptor log__v1__reset_group_request__descriptor
 extern const ProtobufCMessageDescriptor log__v1__skip_group_record_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__delete_group_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__delete_group_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__update_group_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__redrive_group_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__redrive_group_response__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__group_info__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__kafka_group_info__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__kafka_partition_info__descriptor;

@@ -27,6 +27,8 @@ package struct GroupProgress: ProtobufMessage {
   package var release = false
   package var error = ""
   package var attempt = false
+  package var retryAfterMs: UInt32 = 0
+  package var neverRetry: Bool = false
 
   package init() {}
 
@@ -39,6 +41,8 @@ package struct GroupProgress: ProtobufMessage {
     FieldDescription(5, "release", .bool),
     FieldDescription(6, "error", .string),
     FieldDescription(7, "attempt", .bool),
+    FieldDescription(8, "retry_after_ms", .uint32),
+    FieldDescription(9, "never_retry", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -51,6 +55,8 @@ package struct GroupProgress: ProtobufMessage {
       case .varint(5): release = try reader.bool()
       case .length(6): error = try reader.string(field: 6)
       case .varint(7): attempt = try reader.bool()
+      case .varint(8): retryAfterMs = try reader.uint32()
+      case .varint(9): neverRetry = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -64,5 +70,7 @@ package struct GroupProgress: ProtobufMessage {
     writer.bool(5, release)
     writer.string(6, error)
     writer.bool(7, attempt)
+    writer.varint(8, retryAfterMs)
+    writer.bool(9, neverRetry)
   }
 }

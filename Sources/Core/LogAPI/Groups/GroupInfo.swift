@@ -17,6 +17,12 @@ package struct GroupInfo: TableDrivenMessage {
   package var slots: [GroupSlotInfo] = []
   package var endPosition: UInt64 = 0
   package var kafka: KafkaGroupInfo?
+  package var paused: Bool = false
+  package var deadLettersWaiting: UInt64 = 0
+  package var redriving: UInt64 = 0
+  package var isolatedSlots: UInt32 = 0
+  package var failing: Bool = false
+  package var notes: [String] = []
 
   package init() {}
 
@@ -37,6 +43,12 @@ package struct GroupInfo: TableDrivenMessage {
     .messages(13, "slots", \.slots),
     .uint64(14, "end_position", \.endPosition),
     .message(15, "kafka", \.kafka),
+    .bool(16, "paused", \.paused),
+    .uint64(17, "dead_letters_waiting", \.deadLettersWaiting),
+    .uint64(18, "redriving", \.redriving),
+    .uint32(19, "isolated_slots", \.isolatedSlots),
+    .bool(20, "failing", \.failing),
+    .strings(21, "notes", \.notes),
   ]
 }
 
@@ -65,6 +77,10 @@ package struct GroupSlotInfo: TableDrivenMessage {
   package var offset: UInt64 = 0
   package var error = ""
   package var record: Record?
+  package var redrivePosition: UInt64 = 0
+  package var suspect: Bool = false
+  package var retryAtUnixNano: UInt64 = 0
+  package var rejected: Bool = false
 
   package init() {}
 
@@ -76,5 +92,9 @@ package struct GroupSlotInfo: TableDrivenMessage {
     .uint64(4, "offset", \.offset),
     .string(5, "error", \.error),
     .message(6, "record", \.record),
+    .uint64(7, "redrive_position", \.redrivePosition),
+    .bool(8, "suspect", \.suspect),
+    .fixed64(9, "retry_at_unix_nano", \.retryAtUnixNano),
+    .bool(10, "rejected", \.rejected),
   ]
 }

@@ -134,6 +134,7 @@ package struct SkipGroupRecordRequest: TableDrivenMessage {
   package var group = ""
   package var slot: UInt32 = 0
   package var position: UInt64 = 0
+  package var redrivePosition: UInt64 = 0
 
   package init() {}
 
@@ -142,6 +143,7 @@ package struct SkipGroupRecordRequest: TableDrivenMessage {
     .string(1, "group", \.group),
     .uint32(2, "slot", \.slot),
     .uint64(3, "position", \.position),
+    .uint64(4, "redrive_position", \.redrivePosition),
   ]
 }
 

@@ -8,6 +8,7 @@ package struct JoinGroupRequest: TableDrivenMessage {
   package var memberName = ""
   package var groupID: UInt64 = 0
   package var maxUncommitted: UInt32 = 0
+  package var takesRedrives: Bool = false
 
   package init() {}
 
@@ -19,6 +20,7 @@ package struct JoinGroupRequest: TableDrivenMessage {
     .string(4, "member_name", \.memberName),
     .uint64(5, "group_id", \.groupID),
     .uint32(6, "max_uncommitted", \.maxUncommitted),
+    .bool(7, "takes_redrives", \.takesRedrives),
   ]
 }
 
@@ -30,6 +32,10 @@ package struct GroupAssignment: TableDrivenMessage {
   package var slots: [GroupSlot] = []
   package var sessionMs: UInt32 = 0
   package var duplicate = false
+  package var processingLimitMs: UInt32 = 0
+  package var featureLevel: UInt32 = 0
+  package var groupPaused: Bool = false
+  package var deadLetterSlots: [UInt32] = []
 
   package init() {}
 
@@ -41,6 +47,10 @@ package struct GroupAssignment: TableDrivenMessage {
     .messages(4, "slots", \.slots),
     .uint32(5, "session_ms", \.sessionMs),
     .bool(6, "duplicate", \.duplicate),
+    .uint32(7, "processing_limit_ms", \.processingLimitMs),
+    .uint32(8, "feature_level", \.featureLevel),
+    .bool(9, "group_paused", \.groupPaused),
+    .packed(10, "dead_letter_slots", \.deadLetterSlots),
   ]
 }
 
@@ -53,6 +63,7 @@ package struct GroupSlot: ProtobufMessage {
   package var release = false
   package var paused = false
   package var isolated = false
+  package var redriveEnd: UInt64 = 0
 
   package init() {}
 
@@ -65,6 +76,7 @@ package struct GroupSlot: ProtobufMessage {
     FieldDescription(5, "release", .bool),
     FieldDescription(6, "paused", .bool),
     FieldDescription(7, "isolated", .bool),
+    FieldDescription(8, "redrive_end", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -77,6 +89,7 @@ package struct GroupSlot: ProtobufMessage {
       case .varint(5): release = try reader.bool()
       case .varint(6): paused = try reader.bool()
       case .varint(7): isolated = try reader.bool()
+      case .varint(8): redriveEnd = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -90,6 +103,7 @@ package struct GroupSlot: ProtobufMessage {
     writer.bool(5, release)
     writer.bool(6, paused)
     writer.bool(7, isolated)
+    writer.varint(8, redriveEnd)
   }
 }
 
@@ -100,6 +114,8 @@ package struct HeartbeatGroupRequest: TableDrivenMessage {
   package var generation: UInt64 = 0
   package var waitMs: UInt32 = 0
   package var busyMs: UInt32 = 0
+  package var takesRedrives: Bool = false
+  package var leaving: Bool = false
 
   package init() {}
 
@@ -110,6 +126,8 @@ package struct HeartbeatGroupRequest: TableDrivenMessage {
     .uint64(3, "generation", \.generation),
     .uint32(4, "wait_ms", \.waitMs),
     .uint32(5, "busy_ms", \.busyMs),
+    .bool(6, "takes_redrives", \.takesRedrives),
+    .bool(7, "leaving", \.leaving),
   ]
 }
 

@@ -11,6 +11,9 @@ package enum GroupMethod: String, CaseIterable, Sendable {
   case reset = "/log.v1.Groups/ResetGroup"
   case skip = "/log.v1.Groups/SkipGroupRecord"
   case delete = "/log.v1.Groups/DeleteGroup"
+  case update = "/log.v1.Groups/UpdateGroup"
+  case redrive = "/log.v1.Groups/RedriveGroup"
+  case readRedriven = "/log.v1.Groups/ReadRedriven"
 
   package var path: String { rawValue }
 }

@@ -52,6 +52,7 @@ package struct GroupOperations: Sendable {
     case .delete: return try await run(commands.decode(request) as DeleteGroupRequest)
     case .describe: return try await describe(commands.decode(request), by: caller).serialized()
     case .list: return try await list(commands.decode(request), by: caller).serialized()
+    case .update, .redrive, .readRedriven: throw OperationError(.unimplemented, method.path)
     case .read: throw OperationError(.unimplemented, "\(method.path) changes nothing")
     }
   }
