@@ -3594,7 +3594,7 @@ const ProtobufCMessageDescriptor raft__v1__forwarded_appends__descriptor =
   (ProtobufCMessageInit) raft__v1__forwarded_appends__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__forwarded_append__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raft__v1__forwarded_append__field_descriptors[12] =
 {
   {
     "caller",
@@ -3716,13 +3716,39 @@ static const ProtobufCFieldDescriptor raft__v1__forwarded_append__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "key_hashes",
+    11,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__ForwardedAppend, n_key_hashes),
+    offsetof(Raft__V1__ForwardedAppend, key_hashes),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "partitions",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ForwardedAppend, partitions),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__forwarded_append__field_indices_by_name[] = {
   0,   /* field[0] = caller */
   6,   /* field[6] = expected_offset */
   2,   /* field[2] = inline_failures */
   8,   /* field[8] = is_atomic */
+  10,   /* field[10] = key_hashes */
   7,   /* field[7] = log */
+  11,   /* field[11] = partitions */
   4,   /* field[4] = producer_epoch */
   3,   /* field[3] = producer_id */
   1,   /* field[1] = record_count */
@@ -3732,7 +3758,7 @@ static const unsigned raft__v1__forwarded_append__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__forwarded_append__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raft__v1__forwarded_append__descriptor =
 {
@@ -3742,7 +3768,7 @@ const ProtobufCMessageDescriptor raft__v1__forwarded_append__descriptor =
   "Raft__V1__ForwardedAppend",
   "raft.v1",
   sizeof(Raft__V1__ForwardedAppend),
-  10,
+  12,
   raft__v1__forwarded_append__field_descriptors,
   raft__v1__forwarded_append__field_indices_by_name,
   1,  raft__v1__forwarded_append__number_ranges,
@@ -4070,7 +4096,7 @@ const ProtobufCMessageDescriptor raft__v1__forwarded_outcomes__descriptor =
   (ProtobufCMessageInit) raft__v1__forwarded_outcomes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__forwarded_outcome__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raft__v1__forwarded_outcome__field_descriptors[7] =
 {
   {
     "first_offset",
@@ -4120,17 +4146,56 @@ static const ProtobufCFieldDescriptor raft__v1__forwarded_outcome__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "partitions",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ForwardedOutcome, partitions),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "record_partitions",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__ForwardedOutcome, n_record_partitions),
+    offsetof(Raft__V1__ForwardedOutcome, record_partitions),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "record_offsets",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__ForwardedOutcome, n_record_offsets),
+    offsetof(Raft__V1__ForwardedOutcome, record_offsets),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__forwarded_outcome__field_indices_by_name[] = {
   3,   /* field[3] = failure */
   0,   /* field[0] = first_offset */
   2,   /* field[2] = is_duplicate */
+  4,   /* field[4] = partitions */
+  6,   /* field[6] = record_offsets */
+  5,   /* field[5] = record_partitions */
   1,   /* field[1] = timestamp */
 };
 static const ProtobufCIntRange raft__v1__forwarded_outcome__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raft__v1__forwarded_outcome__descriptor =
 {
@@ -4140,7 +4205,7 @@ const ProtobufCMessageDescriptor raft__v1__forwarded_outcome__descriptor =
   "Raft__V1__ForwardedOutcome",
   "raft.v1",
   sizeof(Raft__V1__ForwardedOutcome),
-  4,
+  7,
   raft__v1__forwarded_outcome__field_descriptors,
   raft__v1__forwarded_outcome__field_indices_by_name,
   1,  raft__v1__forwarded_outcome__number_ranges,

@@ -23,14 +23,11 @@ package struct KeyPartitioner: RawRepresentable, Hashable, Sendable {
 
   package var isKnown: Bool { self == .murmur2 || self == .crc32 }
 
-  /// The partition of a key; nil if any will do. Java hashes an empty key, and librdkafka treats it as missing.
-  package func partition(of key: UnsafeRawBufferPointer, hasEmptyKey: Bool, among count: UInt32)
-    -> UInt32?
-  {
-    if self == .murmur2 {
-      return key.isEmpty && !hasEmptyKey ? nil : (Self.murmurHash(of: key) & 0x7FFF_FFFF) % count
-    }
-    return key.isEmpty ? nil : Self.checksum(of: key) % count
+  /// A key's partition is this modulo their number; nil if any will do. Java hashes an empty key, and librdkafka treats it
+  /// as missing.
+  package func hash(of key: UnsafeRawBufferPointer, hasEmptyKey: Bool) -> UInt32? {
+    guard self == .murmur2 else { return key.isEmpty ? nil : Self.checksum(of: key) }
+    return key.isEmpty && !hasEmptyKey ? nil : Self.murmurHash(of: key) & 0x7FFF_FFFF
   }
 
   /// MurmurHash2 of 32 bits, with Kafka's seed.

@@ -95,6 +95,7 @@ package final class ProduceRequestReader {
       case .varint(12): scratch.varint(12, try request.varint(), always: true)
       case .varint(13): scratch.varint(13, try request.varint(), always: true)
       case .varint(15): scratch.bool(15, try request.bool(), always: true)
+      case .varint(16): scratch.varint(16, try request.varint(), always: true)
       default: try request.skip(tag)
       }
     }

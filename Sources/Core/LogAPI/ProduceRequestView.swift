@@ -10,6 +10,7 @@ package struct ProduceRequestView {
   package var inlineFailures = false
   package var producerID: UInt64 = 0
   package var producerEpoch: UInt32 = 0
+  package var partitioner: KeyPartitioner = .unspecified
   package var sequence: UInt64 = 0
   package var expectedOffset: UInt64?
   /// The request's bytes from its first `records` field to the end.
@@ -39,7 +40,7 @@ package struct RecordViews: Sequence, IteratorProtocol {
         return RecordScanner.scan(content, trusted: isTrusted, maxHeaders: .max, into: &record)
           ? record : nil
       }
-      guard cursor.skipField(tag) else { return nil }
+      guard tag == 0x80 ? cursor.field16() != nil : cursor.skipField(tag) else { return nil }
     }
     return nil
   }
@@ -107,10 +108,19 @@ extension ProduceRequestView {
       case 0x78:
         guard let flag = cursor.varint() else { return false }
         inlineFailures = flag != 0
+      case 0x80:
+        guard let number = cursor.field16() else { return false }
+        partitioner = KeyPartitioner(rawValue: Int32(truncatingIfNeeded: number))
       default:
         guard cursor.skipField(tag) else { return false }
       }
     }
     return true
   }
+}
+
+extension ByteCursor {
+  /// After the byte 0x80: the value of the varint field 16, whose tag has two bytes. Nil for another field.
+  @inline(__always)
+  fileprivate mutating func field16() -> UInt64? { byte() == 0x01 ? varint() : nil }
 }

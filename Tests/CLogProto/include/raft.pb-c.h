@@ -502,6 +502,15 @@ struct  Raft__V1__ForwardedAppend
    * needs feature level 4; the request may then have no records
    */
   Raft__V1__StreamWrite *stream;
+  /*
+   * to route by key: for each record, its hash plus 1, or 0 for none; needs feature level 7
+   */
+  size_t n_key_hashes;
+  uint64_t *key_hashes;
+  /*
+   * with key_hashes: as many as the sender knows, to estimate the cost
+   */
+  uint32_t partitions;
   Raft__V1__ForwardedAppend__ExpectCase expect_case;
   union {
     uint64_t expected_offset;
@@ -509,7 +518,7 @@ struct  Raft__V1__ForwardedAppend
 };
 #define RAFT__V1__FORWARDED_APPEND__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__forwarded_append__descriptor) \
-    , 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, NULL, RAFT__V1__FORWARDED_APPEND__EXPECT__NOT_SET, {0} }
+    , 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, NULL, 0,NULL, 0, RAFT__V1__FORWARDED_APPEND__EXPECT__NOT_SET, {0} }
 
 
 /*
@@ -625,10 +634,18 @@ struct  Raft__V1__ForwardedOutcome
    * none if the records are committed
    */
   Raft__V1__ForwardedFailure *failure;
+  /*
+   * this and the following as in log.v1.ProduceResponse
+   */
+  uint32_t partitions;
+  size_t n_record_partitions;
+  uint64_t *record_partitions;
+  size_t n_record_offsets;
+  uint64_t *record_offsets;
 };
 #define RAFT__V1__FORWARDED_OUTCOME__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__forwarded_outcome__descriptor) \
-    , 0, 0, 0, NULL }
+    , 0, 0, 0, NULL, 0, 0,NULL, 0,NULL }
 
 
 struct  Raft__V1__ForwardedFailure

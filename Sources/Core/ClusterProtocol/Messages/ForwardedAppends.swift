@@ -60,6 +60,10 @@ package struct ForwardedAppend: ProtobufMessage {
   /// Whether all requests of the same caller are appended together, or none.
   package var isAtomic = false
   package var stream: StreamWrite?
+  /// To route by key: for each record, its hash plus 1, or 0 for none.
+  package var keyHashes: [UInt64] = []
+  /// With `keyHashes`: as many as the sender knows.
+  package var partitions: UInt32 = 0
 
   package init() {}
 
@@ -71,6 +75,8 @@ package struct ForwardedAppend: ProtobufMessage {
     FieldDescription(7, "expected_offset", .uint64), FieldDescription(8, "log", .string),
     FieldDescription(9, "is_atomic", .bool),
     FieldDescription(10, "stream", .message, of: "raft.v1.StreamWrite"),
+    FieldDescription(11, "key_hashes", .uint64, repeated: true),
+    FieldDescription(12, "partitions", .uint32),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -86,6 +92,10 @@ package struct ForwardedAppend: ProtobufMessage {
       case .length(8): log = try reader.string(field: 8)
       case .varint(9): isAtomic = try reader.bool()
       case .length(10): try reader.message(into: &stream)
+      case .varint(11): keyHashes.append(try reader.varint())
+      case .length(11):
+        try reader.packed { inner throws(ProtobufError) in keyHashes.append(try inner.varint()) }
+      case .varint(12): partitions = try reader.uint32()
       default: try reader.skip(tag)
       }
     }
@@ -102,6 +112,8 @@ package struct ForwardedAppend: ProtobufMessage {
     writer.string(8, log)
     writer.bool(9, isAtomic)
     writer.message(10, stream)
+    writer.packed(11, keyHashes) { $0.rawVarint($1) }
+    writer.varint(12, partitions)
   }
 }
 
@@ -148,6 +160,10 @@ package struct ForwardedOutcome: ProtobufMessage {
   package var isDuplicate = false
   /// Nil if the records are committed.
   package var failure: ForwardedFailure?
+  /// This and the following as in `ProduceResponse`.
+  package var partitions: UInt32 = 0
+  package var recordPartitions: [UInt64] = []
+  package var recordOffsets: [UInt64] = []
 
   package init() {}
 
@@ -156,6 +172,9 @@ package struct ForwardedOutcome: ProtobufMessage {
     FieldDescription(1, "first_offset", .uint64), FieldDescription(2, "timestamp", .fixed64),
     FieldDescription(3, "is_duplicate", .bool),
     FieldDescription(4, "failure", .message, of: "raft.v1.ForwardedFailure"),
+    FieldDescription(5, "partitions", .uint32),
+    FieldDescription(6, "record_partitions", .uint64, repeated: true),
+    FieldDescription(7, "record_offsets", .uint64, repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -165,6 +184,13 @@ package struct ForwardedOutcome: ProtobufMessage {
       case .fixed64(2): timestamp = try reader.fixed64()
       case .varint(3): isDuplicate = try reader.bool()
       case .length(4): try reader.message(into: &failure)
+      case .varint(5): partitions = try reader.uint32()
+      case .varint(6): recordPartitions.append(try reader.varint())
+      case .length(6):
+        try reader.packed { inner throws(ProtobufError) in recordPartitions.append(try inner.varint()) }
+      case .varint(7): recordOffsets.append(try reader.varint())
+      case .length(7):
+        try reader.packed { inner throws(ProtobufError) in recordOffsets.append(try inner.varint()) }
       default: try reader.skip(tag)
       }
     }
@@ -175,6 +201,9 @@ package struct ForwardedOutcome: ProtobufMessage {
     writer.fixed64(2, timestamp)
     writer.bool(3, isDuplicate)
     writer.message(4, failure)
+    writer.varint(5, partitions)
+    writer.packed(6, recordPartitions) { $0.rawVarint($1) }
+    writer.packed(7, recordOffsets) { $0.rawVarint($1) }
   }
 }
 
