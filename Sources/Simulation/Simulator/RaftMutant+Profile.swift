@@ -61,7 +61,7 @@ extension MutantName {
     case .levelWithoutAll, .cursorsJudgedByApplied, .atomicAppendInPieces: .calm
     case .electsWithoutProof: .links
     case .dropsWhenFull, .admitsByOwnDisk, .reserveIsFreeSpace, .packsGrow, .fullFollowerWaits,
-      .stateAheadCountsAsApplied:
+      .stateAheadCountsAsApplied, .reserveIgnoresState:
       .space
     case .forwardsAgain: .net
     case .sequencesJudgedByApplied, .snapshotWithoutSequences, .sequencesForgottenEarly,

@@ -137,6 +137,8 @@ package enum MutantName: String, CaseIterable, Sendable {
   case admitsByOwnDisk
   /// Breaks rule 39: the reserve is only free space, which another program can take.
   case reserveIsFreeSpace
+  /// Breaks rule 39: the reserve keeps its size while the replicated state grows.
+  case reserveIgnoresState
   /// Breaks rule 39: a segment is copied even if its pack is larger.
   case packsGrow
   /// Breaks rule 39: a follower without room does not ask the leader what is deleted.
