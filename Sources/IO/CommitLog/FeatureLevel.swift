@@ -24,6 +24,8 @@ package enum FeatureLevel {
   package static let groups: UInt32 = 6
   /// The level from which the oldest checkpoint may hold a later state than its name says.
   package static let laterCheckpoints: UInt32 = 7
+  /// The level from which the leader routes records by key, and takes requests for all partitions of a topic.
+  package static let topics: UInt32 = 7
   /// The level from which groups can pause, wait out an outage, and take their dead letters back.
   package static let redrive: UInt32 = 7
 }

@@ -20,6 +20,8 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   var packing = PackingProgress<D>()
   /// An entry before which `settleMissingRecords` has found no live records.
   let completeFrom = Atomic<UInt64>(0)
+  /// By the id of a log: the entry from which groups of several logs hold it, and its first offset from there on.
+  let groupHolds: Mutex<[UInt64: (index: UInt64, offset: UInt64)]> = Mutex([:])
   /// The bytes of all entries that this process has written.
   let writtenBytes = Atomic<UInt64>(0)
   /// The size of the last checkpoint that was written, or that did not fit.

@@ -68,6 +68,7 @@ extension MutantName {
       .refusesRememberedRepeat, .sequenceErrorAfterRefusal:
       .producers
     case .groupIgnoresEpoch, .groupIgnoresStart, .groupRepeatAppends, .groupSkipsOnTakeover: .groups
+    case .groupRedrivesTwice, .groupIgnoresPause: .groups
     case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,
       .failoverEndsSessions:
       .groups

@@ -171,6 +171,10 @@ package enum MutantName: String, CaseIterable, Sendable {
   case groupRepeatAppends
   /// Breaks rule 50: the slots of a lost member go on at the end of the source.
   case groupSkipsOnTakeover
+  /// Breaks rule 50: a redriven letter goes on waiting, so the next redrive delivers it again.
+  case groupRedrivesTwice
+  /// Breaks rule 50: the members of a paused group get slots.
+  case groupIgnoresPause
   /// Breaks rule 52: a member of an earlier generation can commit offsets.
   case offsetsIgnoreGeneration
   /// Breaks rule 52: members learn a generation or an assignment before it is committed.
