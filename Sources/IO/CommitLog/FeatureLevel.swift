@@ -26,6 +26,8 @@ package enum FeatureLevel {
   package static let laterCheckpoints: UInt32 = 7
   /// The level from which the leader routes records by key, and takes requests for all partitions of a topic.
   package static let topics: UInt32 = 7
+  /// The level from which groups of Kafka clients store their topics.
+  package static let subscriptions: UInt32 = 7
   /// The level from which groups can pause, wait out an outage, and take their dead letters back.
   package static let redrive: UInt32 = 7
 }

@@ -175,6 +175,8 @@ package enum MutantName: String, CaseIterable, Sendable {
   case groupRedrivesTwice
   /// Breaks rule 50: the members of a paused group get slots.
   case groupIgnoresPause
+  /// Breaks rule 52: retention ignores a subscribed partition in which the group has no offset.
+  case onlyOffsetsHold
   /// Breaks rule 52: a member of an earlier generation can commit offsets.
   case offsetsIgnoreGeneration
   /// Breaks rule 52: members learn a generation or an assignment before it is committed.
