@@ -1729,6 +1729,51 @@ void   raft__v1__kafka_group_change__free_unpacked
   assert(message->base.descriptor == &raft__v1__kafka_group_change__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raft__v1__kafka_subscription__init
+                     (Raft__V1__KafkaSubscription         *message)
+{
+  static const Raft__V1__KafkaSubscription init_value = RAFT__V1__KAFKA_SUBSCRIPTION__INIT;
+  *message = init_value;
+}
+size_t raft__v1__kafka_subscription__get_packed_size
+                     (const Raft__V1__KafkaSubscription *message)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_subscription__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__kafka_subscription__pack
+                     (const Raft__V1__KafkaSubscription *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_subscription__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__kafka_subscription__pack_to_buffer
+                     (const Raft__V1__KafkaSubscription *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_subscription__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__KafkaSubscription *
+       raft__v1__kafka_subscription__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__KafkaSubscription *)
+     protobuf_c_message_unpack (&raft__v1__kafka_subscription__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__kafka_subscription__free_unpacked
+                     (Raft__V1__KafkaSubscription *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__kafka_subscription__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raft__v1__kafka_member_state__init
                      (Raft__V1__KafkaMemberState         *message)
 {
@@ -6276,7 +6321,7 @@ const ProtobufCMessageDescriptor raft__v1__cursors__descriptor =
   (ProtobufCMessageInit) raft__v1__cursors__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__kafka_group_change__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raft__v1__kafka_group_change__field_descriptors[13] =
 {
   {
     "name",
@@ -6410,6 +6455,30 @@ static const ProtobufCFieldDescriptor raft__v1__kafka_group_change__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "subscriptions",
+    12,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__KafkaGroupChange, n_subscriptions),
+    offsetof(Raft__V1__KafkaGroupChange, subscriptions),
+    &raft__v1__kafka_subscription__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unsubscribed",
+    13,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raft__V1__KafkaGroupChange, n_unsubscribed),
+    offsetof(Raft__V1__KafkaGroupChange, unsubscribed),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__kafka_group_change__field_indices_by_name[] = {
   2,   /* field[2] = creator */
@@ -6423,11 +6492,13 @@ static const unsigned raft__v1__kafka_group_change__field_indices_by_name[] = {
   3,   /* field[3] = phase */
   6,   /* field[6] = protocol_name */
   5,   /* field[5] = protocol_type */
+  11,   /* field[11] = subscriptions */
+  12,   /* field[12] = unsubscribed */
 };
 static const ProtobufCIntRange raft__v1__kafka_group_change__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raft__v1__kafka_group_change__descriptor =
 {
@@ -6437,11 +6508,88 @@ const ProtobufCMessageDescriptor raft__v1__kafka_group_change__descriptor =
   "Raft__V1__KafkaGroupChange",
   "raft.v1",
   sizeof(Raft__V1__KafkaGroupChange),
-  11,
+  13,
   raft__v1__kafka_group_change__field_descriptors,
   raft__v1__kafka_group_change__field_indices_by_name,
   1,  raft__v1__kafka_group_change__number_ranges,
   (ProtobufCMessageInit) raft__v1__kafka_group_change__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__kafka_subscription__field_descriptors[4] =
+{
+  {
+    "topic",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaSubscription, topic),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "log",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaSubscription, log),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "ends",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__KafkaSubscription, n_ends),
+    offsetof(Raft__V1__KafkaSubscription, ends),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_former",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaSubscription, is_former),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__kafka_subscription__field_indices_by_name[] = {
+  2,   /* field[2] = ends */
+  3,   /* field[3] = is_former */
+  1,   /* field[1] = log */
+  0,   /* field[0] = topic */
+};
+static const ProtobufCIntRange raft__v1__kafka_subscription__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raft__v1__kafka_subscription__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.KafkaSubscription",
+  "KafkaSubscription",
+  "Raft__V1__KafkaSubscription",
+  "raft.v1",
+  sizeof(Raft__V1__KafkaSubscription),
+  4,
+  raft__v1__kafka_subscription__field_descriptors,
+  raft__v1__kafka_subscription__field_indices_by_name,
+  1,  raft__v1__kafka_subscription__number_ranges,
+  (ProtobufCMessageInit) raft__v1__kafka_subscription__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raft__v1__kafka_member_state__field_descriptors[9] =

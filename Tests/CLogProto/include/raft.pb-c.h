@@ -55,6 +55,7 @@ typedef struct Raft__V1__DeletedLog Raft__V1__DeletedLog;
 typedef struct Raft__V1__NamedLogState Raft__V1__NamedLogState;
 typedef struct Raft__V1__Cursors Raft__V1__Cursors;
 typedef struct Raft__V1__KafkaGroupChange Raft__V1__KafkaGroupChange;
+typedef struct Raft__V1__KafkaSubscription Raft__V1__KafkaSubscription;
 typedef struct Raft__V1__KafkaMemberState Raft__V1__KafkaMemberState;
 typedef struct Raft__V1__KafkaMemberProtocol Raft__V1__KafkaMemberProtocol;
 typedef struct Raft__V1__CursorState Raft__V1__CursorState;
@@ -1276,10 +1277,46 @@ struct  Raft__V1__KafkaGroupChange
    */
   size_t n_left;
   char **left;
+  /*
+   * each replaces that of its topic; needs feature level 7
+   */
+  size_t n_subscriptions;
+  Raft__V1__KafkaSubscription **subscriptions;
+  /*
+   * topics; needs feature level 7
+   */
+  size_t n_unsubscribed;
+  char **unsubscribed;
 };
 #define RAFT__V1__KAFKA_GROUP_CHANGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__kafka_group_change__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL }
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0,NULL, 0,NULL }
+
+
+/*
+ * A topic to which members of a group of Kafka clients have subscribed.
+ */
+struct  Raft__V1__KafkaSubscription
+{
+  ProtobufCMessage base;
+  char *topic;
+  /*
+   * id of partition 0 when the subscription began
+   */
+  uint64_t log;
+  /*
+   * of the partitions at that time; missing ones are 0
+   */
+  size_t n_ends;
+  uint64_t *ends;
+  /*
+   * no member has named the topic in the last rebalance
+   */
+  protobuf_c_boolean is_former;
+};
+#define RAFT__V1__KAFKA_SUBSCRIPTION__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__kafka_subscription__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0,NULL, 0 }
 
 
 /*
@@ -2345,6 +2382,25 @@ Raft__V1__KafkaGroupChange *
 void   raft__v1__kafka_group_change__free_unpacked
                      (Raft__V1__KafkaGroupChange *message,
                       ProtobufCAllocator *allocator);
+/* Raft__V1__KafkaSubscription methods */
+void   raft__v1__kafka_subscription__init
+                     (Raft__V1__KafkaSubscription         *message);
+size_t raft__v1__kafka_subscription__get_packed_size
+                     (const Raft__V1__KafkaSubscription   *message);
+size_t raft__v1__kafka_subscription__pack
+                     (const Raft__V1__KafkaSubscription   *message,
+                      uint8_t             *out);
+size_t raft__v1__kafka_subscription__pack_to_buffer
+                     (const Raft__V1__KafkaSubscription   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__KafkaSubscription *
+       raft__v1__kafka_subscription__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__kafka_subscription__free_unpacked
+                     (Raft__V1__KafkaSubscription *message,
+                      ProtobufCAllocator *allocator);
 /* Raft__V1__KafkaMemberState methods */
 void   raft__v1__kafka_member_state__init
                      (Raft__V1__KafkaMemberState         *message);
@@ -2714,6 +2770,9 @@ typedef void (*Raft__V1__Cursors_Closure)
 typedef void (*Raft__V1__KafkaGroupChange_Closure)
                  (const Raft__V1__KafkaGroupChange *message,
                   void *closure_data);
+typedef void (*Raft__V1__KafkaSubscription_Closure)
+                 (const Raft__V1__KafkaSubscription *message,
+                  void *closure_data);
 typedef void (*Raft__V1__KafkaMemberState_Closure)
                  (const Raft__V1__KafkaMemberState *message,
                   void *closure_data);
@@ -2885,6 +2944,7 @@ extern const ProtobufCMessageDescriptor raft__v1__deleted_log__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__cursors__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__kafka_group_change__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__kafka_subscription__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__kafka_member_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__kafka_member_protocol__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__cursor_state__descriptor;

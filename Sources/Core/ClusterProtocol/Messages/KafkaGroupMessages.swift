@@ -21,6 +21,9 @@ package struct KafkaGroupChange: ProtobufMessage, Equatable {
   package var members: [KafkaMemberState] = []
   /// Ids of members.
   package var left: [String] = []
+  /// Each replaces that of its topic.
+  package var subscriptions: [KafkaSubscription] = []
+  package var unsubscribed: [String] = []
 
   package init() {}
 
@@ -37,6 +40,9 @@ package struct KafkaGroupChange: ProtobufMessage, Equatable {
     FieldDescription(9, "idle_since", .fixed64),
     FieldDescription(10, "members", .message, of: "raft.v1.KafkaMemberState", repeated: true),
     FieldDescription(11, "left", .string, repeated: true),
+    FieldDescription(
+      12, "subscriptions", .message, of: "raft.v1.KafkaSubscription", repeated: true),
+    FieldDescription(13, "unsubscribed", .string, repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -53,6 +59,8 @@ package struct KafkaGroupChange: ProtobufMessage, Equatable {
       case .fixed64(9): idleSince = try reader.fixed64()
       case .length(10): try reader.message(appendingTo: &members)
       case .length(11): left.append(try reader.string(field: 11))
+      case .length(12): try reader.message(appendingTo: &subscriptions)
+      case .length(13): unsubscribed.append(try reader.string(field: 13))
       default: try reader.skip(tag)
       }
     }
@@ -70,6 +78,8 @@ package struct KafkaGroupChange: ProtobufMessage, Equatable {
     writer.fixed64(9, idleSince)
     writer.messages(10, members)
     for id in left { writer.string(11, id, always: true) }
+    writer.messages(12, subscriptions)
+    for topic in unsubscribed { writer.string(13, topic, always: true) }
   }
 }
 
