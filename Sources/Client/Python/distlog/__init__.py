@@ -8,8 +8,8 @@ from .groups.work import Work
 from .logs import LogInfo
 from .reading import Batch
 from .status import AccessDecision, Checksum, ClusterStatus, Identity
-from .types import NULL, Acknowledgement, Append, Cursor, DistlogError, Gap, Record, Server, Tail
+from .types import NULL, Acknowledgement, Append, Cursor, DistlogError, Gap, PartitionOffset, Record, Server, Tail
 
 __all__ = ["NULL", "AccessDecision", "Acknowledgement", "Append", "Batch", "Checksum", "Client", "ClusterStatus", "Cursor",
-           "DistlogError", "Gap", "GroupInfo", "Identity", "LogInfo", "Member", "Producer", "Record", "Server", "Tail",
-           "Work", "aio"]
+           "DistlogError", "Gap", "GroupInfo", "Identity", "LogInfo", "Member", "PartitionOffset", "Producer", "Record",
+           "Server", "Tail", "Work", "aio"]

@@ -18,7 +18,9 @@ from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator, S
 from contextlib import AsyncExitStack, ExitStack, aclosing, asynccontextmanager
 from typing import TYPE_CHECKING, Any, Literal
 
-from . import forks, losses
+import grpc
+
+from . import forks, losses, topics
 from .administration import AdministrationCalls
 from .cluster import Cluster, is_temporary, trace_metadata
 from .groups.calls import GroupCalls, GroupOptions, config_of, start_of
@@ -27,7 +29,7 @@ from .groups.session import Session
 from .logs import LogCalls
 from .messages import method
 from .producing import Producer as Producer, Writer
-from .reading import Batch, Read, ReadOptions, follow, locate
+from .reading import Batch, Read, ReadOptions, follow, locate, locate_in_topic
 from .settings import Settings
 from .types import Acknowledgement, Append, Cursor, DistlogError, Gap, OnLost, Record, Server as Server, Start, Stop, message_of
 
@@ -84,11 +86,12 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
     # Records
 
     async def produce(self, *records: Record | str | bytes, log: str | None = None,
-                      expected_offset: int | None = None) -> Acknowledgement:
+                      expected_offset: int | None = None, partitioner: topics.Partitioner | None = None) -> Acknowledgement:
         """Appends records, all or none, and returns the offset of the first one. They are on disk on a majority then.
 
         They are written once, even if servers fail meanwhile. If an error has `is_outcome_unknown`, they may be in the log.
         With `expected_offset`, it fails with OFFSET_MISMATCH unless the first record gets that offset.
+        With a `partitioner`, each record goes to the partition of its key, which the result has in `places`.
         """
         log = self._cluster.log(log)
         with ExitStack() as traced:
@@ -97,7 +100,7 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
                 traced.callback(trace_metadata.reset, trace_metadata.set(self._tracing.headers()))
             messages = [self._message(record) for record in records]
             async with self._writer() as writer:
-                return await writer.write(log, messages, expected_offset)
+                return await writer.write(topics.destination(log, partitioner), messages, expected_offset)
 
     async def produce_all(self, *appends: Append) -> list[Acknowledgement]:
         """Like `produce`, for up to 100 logs: appends to all of them or to none. Returns the first offset in each."""
@@ -123,13 +126,15 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
         return message
 
     def producer(self, *, max_records: int = 1000, linger: float = 0.005, log: str | None = None, name: str = "",
-                 max_in_flight: int = 5) -> Producer:
+                 max_in_flight: int = 5, partitioner: topics.Partitioner | None = None) -> Producer:
         """Creates a producer for many records, each of which is in the log exactly once.
 
         With a `name`, it replaces the previous producer of that name, which then fails with PRODUCER_FENCED.
         `max_in_flight`: how many batches of up to `max_records` may be on their way at a time, 1 to 64.
+        With a `partitioner` that is at most 32. Each record then goes to the partition of its key, and its future has a
+        `PartitionOffset`.
         """
-        return Producer(self, max_records, linger, log, name, max_in_flight)
+        return Producer(self, max_records, linger, log, name, max_in_flight, partitioner)
 
     async def consume(self, start: Start = "earliest", *, cursor: str = "", stop: Stop = None,
                       key: bytes = b"", on_lost: OnLost = "fail", commit_every: float = 1.0,
@@ -144,7 +149,7 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
         """
         read = Read(self._cluster, start, stop, key, on_lost, cursor, **options)
         check_commit_every(commit_every, cursor)
-        keeper = await CursorKeeper.open(self, cursor, start, commit_every, read.name) if cursor else None
+        keeper = await CursorKeeper.open(self, read, commit_every) if cursor else None
         try:
             async with aclosing(self._read(read, keeper)) as responses:
                 async for response in responses:
@@ -164,13 +169,13 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
                     yield batch
 
     async def _read(self, read: Read, keeper: CursorKeeper | None = None) -> AsyncGenerator[Any, None]:
-        losses.warn_of_unused(read.on_lost, read.on_gap, reads_several=read.logs is not None)
-        if keeper:
+        losses.warn_of_unused(read.on_lost, read.on_gap, reads_several=read.is_of_several)
+        if keeper and not read.all_partitions:
             read.start, read.log_id = keeper.cursor.next_offset, read.log_id or keeper.cursor.log_id
         try:
             async with aclosing(follow(self._cluster, await read.request())) as responses:
                 async for response in responses:
-                    await losses.await_losses(response, read.name, read.on_lost, read.on_gap)
+                    await losses.await_losses(response, response.log or read.name, read.on_lost, read.on_gap)
                     yield response
         except DistlogError as error:
             if keeper and error.reason == "POSITION_MISMATCH":
@@ -195,14 +200,24 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
 
     # Cursors
 
-    async def cursor(self, name: str, *, log: str | None = None) -> Cursor | None:
-        """The newest committed state of a cursor; None if there is none."""
+    async def cursor(self, name: str, *, log: str | None = None, all_partitions: bool = False) -> Cursor | None:
+        """The newest committed state of a cursor; None if there is none.
+
+        With `all_partitions`, its `next_offset`, `lag` and `lost` are sums. A partition without the cursor counts as unread.
+        """
+        log = self._cluster.log(log)
         try:
-            return _cursor(await self._call("/log.v1.Cursors/GetCursor", log=self._cluster.log(log), name=name))
+            answer = await self._call("/log.v1.Cursors/GetCursor", log=topics.topic_of(log) if all_partitions else log,
+                                      name=name, whole_topic=all_partitions)
         except DistlogError as error:
             if error.reason == "CURSOR_NOT_FOUND":
                 return None
             raise
+        if not all_partitions:
+            topics.warn_of_plain_name(self._cluster, log, answer.partitions)
+        elif not answer.partitions:
+            raise topics.unsupported()
+        return _cursor(answer)
 
     async def commit(self, name: str, next_offset: int, *, log: str | None = None, expected_revision: int | None = None,
                      allow_rewind: bool = False, metadata: str = "", history: int | None = None) -> Cursor:
@@ -217,7 +232,20 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
         request.log = self._cluster.log(log)
         if expected_revision is not None:
             request.expected_revision = expected_revision
-        return _cursor(await self._call(path, request, repeats=not allow_rewind if expected_revision is None else metadata != ""))
+        answer = await self._call(path, request, repeats=not allow_rewind if expected_revision is None else metadata != "")
+        topics.warn_of_plain_name(self._cluster, request.log, answer.partitions)
+        return _cursor(answer)
+
+    async def move_cursor(self, name: str, start: Start, *, log: str | None = None, all_partitions: bool = False) -> Cursor:
+        """Moves a cursor to a start position, also back, or creates it. Stop its consumer first."""
+        log = self._cluster.log(log)
+        if not all_partitions:
+            return await self.commit(name, await self.offset(start, log=log), log=log, allow_rewind=True)
+        return await self._commit_position(name, log, await locate_in_topic(self._cluster, log, start), allow_rewind=True)
+
+    async def _commit_position(self, name: str, topic: str, position: bytes, owner: str = "", allow_rewind: bool = False) -> Cursor:
+        return _cursor(await self._call("/log.v1.Cursors/CommitCursor", log=topic, name=name, position=position,
+                                        metadata=owner, allow_rewind=allow_rewind, repeats=not allow_rewind))
 
     async def cursors(self, prefix: str = "", *, log: str | None = None) -> list[Cursor]:
         """The cursors whose names start with `prefix`. Here `log` may be a prefix, too, such as `orders-*` or `*`."""
@@ -226,18 +254,23 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
             page = await self._call("/log.v1.Cursors/ListCursors", log=self._cluster.log(log), prefix=prefix,
                                     after=found[-1].name if found else "", after_log=found[-1].log if found else "")
             found += map(_cursor, page.cursors)
+            if page.cursors and not self._cluster.log(log).endswith("*"):
+                topics.warn_of_plain_name(self._cluster, self._cluster.log(log), page.cursors[0].partitions)
             if not page.more:
                 return found
 
-    async def delete_cursor(self, name: str, *, log: str | None = None) -> None:
-        await self._call("/log.v1.Cursors/DeleteCursor", log=self._cluster.log(log), name=name, repeats=False)
+    async def delete_cursor(self, name: str, *, log: str | None = None, all_partitions: bool = False) -> None:
+        if all_partitions:  # fails with a server that would delete it only in partition 0
+            await self.cursor(name, log=log, all_partitions=True)
+        await self._call("/log.v1.Cursors/DeleteCursor", log=self._cluster.log(log), name=name, whole_topic=all_partitions,
+                         repeats=False)
 
 
 class CursorKeeper:
     """Commits the position of a consumer in the background, until another consumer takes over its cursor."""
 
-    def __init__(self, client: Client, cursor: Cursor, owner: str, interval: float) -> None:
-        self._client, self.cursor, self._owner = client, cursor, owner
+    def __init__(self, client: Client, cursor: Cursor, owner: str, interval: float, log: str) -> None:
+        self._client, self.cursor, self._owner, self._log = client, cursor, owner, log
         self.processed = cursor.next_offset
         # `processed` and its history: one value, because another thread sets it.
         self._reached: tuple[int, int | None] = (cursor.next_offset, None)
@@ -248,25 +281,34 @@ class CursorKeeper:
         client._open.add(self)
 
     @classmethod
-    async def open(cls, client: Client, name: str, start: Start, interval: float, log: str) -> CursorKeeper:
+    async def open(cls, client: Client, read: Read, interval: float) -> CursorKeeper:
+        name, start, log = read.cursor, read.start, read.name
         # A loop that was left with `break` closes its keeper only when Python finalizes the generator.
         for earlier in list(client._open):
-            if isinstance(earlier, CursorKeeper) and (earlier.cursor.log, earlier.cursor.name) == (log, name):
+            if isinstance(earlier, CursorKeeper) and (earlier.cursor.log, earlier.cursor.name) == (log.removesuffix("@0"), name):
                 await earlier._try_commit()
         # Says who has committed. The random part makes it an idempotency key.
         owner = f"{socket.gethostname()} process {os.getpid()} {secrets.token_hex(8)}"
         # Stored before the first record is read: a start such as "latest" would mean a later offset after a crash.
+        if read.all_partitions:
+            cursor = await client.cursor(name, log=log, all_partitions=True)
+            if cursor and start != "earliest":
+                _log.warning('`start` applies only to a new cursor: "%s" goes on where it was', name)
+            cursor = cursor or await client._commit_position(name, log, await locate_in_topic(client._cluster, log, start), owner)
+            return TopicKeeper(client, cursor, owner, interval, log)
         cursor = await client.cursor(name, log=log) or await client.commit(
             name, await client.offset(start, log=log), log=log, expected_revision=0, metadata=owner)
         if cursor.metadata != owner and start not in ("earliest", cursor.next_offset):
             _log.warning('`start` applies only to a new cursor: "%s" goes on at offset %d', name, cursor.next_offset)
-        return cls(client, cursor, owner, interval)
+        return cls(client, cursor, owner, interval, log)
 
-    def passed(self, offset: int, history: int | None = None) -> None:
-        """Notes that all records before `offset` are processed. Raises the error if the cursor cannot be moved any more."""
+    def passed(self, response: Any, offset: int | None = None) -> None:
+        """Notes that a response is processed: before `offset`, or all of it. Raises the error if the cursor cannot be moved."""
         if self._failure:
             raise self._failure
-        self.processed, self._reached = offset, (offset, history)
+        if offset is None:  # with a filter, this can be far beyond the last record
+            offset = response.next_offset
+        self.processed, self._reached = offset, (offset, response.history)
 
     async def close(self) -> None:
         """Commits what is processed, and stops."""
@@ -300,8 +342,51 @@ class CursorKeeper:
                 if offset > self.cursor.next_offset:
                     self._tried = (offset, history)
                     self.cursor = await self._client.commit(
-                        self.cursor.name, offset, log=self.cursor.log, expected_revision=self.cursor.revision,
+                        self.cursor.name, offset, log=self._log, expected_revision=self.cursor.revision,
                         metadata=self._owner, history=history)
+
+
+class TopicKeeper(CursorKeeper):
+    """Keeps a cursor in all partitions of a topic. `cursor` stays as it was found."""
+
+    # The position after the last whole response; and log, offset and history inside the next one.
+    _progress: tuple[bytes, tuple[str, int, int] | None] = (b"", None)
+    _committed: tuple[bytes, tuple[str, int, int] | None] = (b"", None)
+
+    def passed(self, response: Any, offset: int | None = None) -> None:
+        if self._failure:
+            raise self._failure
+        if offset is None:
+            self._progress = response.position, None
+        else:
+            self._progress = self._progress[0], (response.log, offset, response.history)
+
+    async def _commit(self) -> None:
+        async with self._lock:
+            if self._failure:
+                raise self._failure
+            position, inside = progress = self._progress
+            if progress == self._committed:
+                return
+            now: Cursor = await self._own_cursor()
+            # Every entry moves the position, also a commit. An idle consumer must not commit for ever.
+            if now.lag or now.lost or not all(each.revision for each in now.partitions):
+                if position:
+                    await self._client._commit_position(now.name, self._log, position, self._owner)
+                if inside:
+                    log, offset, history = inside
+                    await self._client.commit(now.name, offset, log=log if "@" in log else f"{log}@0", metadata=self._owner,
+                                              history=history)
+            self._committed = progress
+
+    async def _own_cursor(self) -> Cursor:
+        """A commit of a position has no expected revision. So another consumer is recognized beforehand, by its metadata."""
+        now: Cursor | None = await self._client.cursor(self.cursor.name, log=self._log, all_partitions=True)
+        found: dict[str, int] = {each.log: each.revision for each in self.cursor.partitions}
+        if now and all(each.revision == found.get(each.log, 0) or each.metadata == self._owner for each in now.partitions):
+            return now
+        raise DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "REVISION_MISMATCH",
+                           f'the cursor "{self.cursor.name}" of "{self._log}" was moved or deleted by somebody else')
 
 
 def check_commit_every(seconds: float, cursor: str) -> None:
@@ -313,12 +398,12 @@ def records_in(response: Any, read: Read, keeper: CursorKeeper | None = None) ->
     """The records of a response. Each counts as processed when the caller asks for the next one."""
     for record in read.batch(response) or ():
         if keeper:
-            keeper.passed(record.offset, response.history)
+            keeper.passed(response, record.offset)
         yield record
-    if keeper:  # with a filter, this can be far beyond the last record
-        keeper.passed(response.next_offset, response.history)
+    if keeper:
+        keeper.passed(response)
 
 
 def _cursor(answer: Any) -> Cursor:
     return Cursor(answer.name, answer.next_offset, answer.lag, answer.revision, answer.metadata, answer.lost, answer.log_id,
-                  answer.log or "default", answer.updated_unix_nano)
+                  answer.log or "default", answer.updated_unix_nano, tuple(map(_cursor, answer.partition_cursors)))

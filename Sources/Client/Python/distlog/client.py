@@ -24,6 +24,7 @@ from .futures import OffsetFuture
 from .groups.blocking_member import Member
 from .groups.calls import GroupOptions
 from .reading import Batch, Read, ReadOptions
+from .topics import Partitioner
 from .types import Cursor, Gap, OnLost, Record, Start, Stop
 
 if TYPE_CHECKING:
@@ -100,11 +101,11 @@ class Client:
                 steps.callback(producer.close)
 
     def producer(self, *, max_records: int = 1000, linger: float = 0.005, log: str | None = None, name: str = "",
-                 max_in_flight: int = 5) -> Producer:
+                 max_in_flight: int = 5, partitioner: Partitioner | None = None) -> Producer:
         """Creates a producer for many records, each of which is in the log exactly once; see `aio.Client.producer`."""
         async def create() -> aio.Producer:
             return await self._client.producer(max_records=max_records, linger=linger, log=log, name=name,
-                                               max_in_flight=max_in_flight).__aenter__()
+                                               max_in_flight=max_in_flight, partitioner=partitioner).__aenter__()
         producer = self._run(create())
         return Producer(self, producer, producer._max_waiting)
 
@@ -121,7 +122,7 @@ class Client:
         """
         read = Read(self._client._cluster, start, stop, key, on_lost, cursor, **options)
         aio.check_commit_every(commit_every, cursor)
-        keeper = self._run(aio.CursorKeeper.open(self._client, cursor, start, commit_every, read.name)) if cursor else None
+        keeper = self._run(aio.CursorKeeper.open(self._client, read, commit_every)) if cursor else None
         # The cycle collector may end this generator in any thread, and while that holds any lock. Then waiting for the commit
         # could deadlock. It first clears the weak references to what it frees, at least those with a callback.
         marker: set[None] = set()
@@ -166,6 +167,7 @@ class Client:
     offset = blocking.call(aio.Client.offset)
     cursor = blocking.call(aio.Client.cursor)
     cursors = blocking.call(aio.Client.cursors)
+    move_cursor = blocking.call(aio.Client.move_cursor)
     delete_cursor = blocking.call(aio.Client.delete_cursor)
 
     create_log = blocking.call(aio.Client.create_log)

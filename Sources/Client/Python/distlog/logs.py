@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, TypedDict
 import grpc
 
 from .cluster import Cluster, is_temporary
+from .topics import warn_of_plain_name
 from .types import DistlogError, nanoseconds
 
 if TYPE_CHECKING:
@@ -82,7 +83,9 @@ class LogCalls:
 
     async def truncate_log(self, name: str, *, before: int) -> LogInfo:
         """Deletes the records before an offset for good."""
-        return await self._change_log("TruncateLog", name, before_offset=before)
+        info: LogInfo = await self._change_log("TruncateLog", name, before_offset=before)
+        warn_of_plain_name(self._cluster, name, info.partitions)
+        return info
 
     async def close_log(self, name: str) -> LogInfo:
         """Closes a log for good: it takes no more records, and reads end at its last one."""

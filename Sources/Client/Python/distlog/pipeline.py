@@ -38,7 +38,7 @@ class Pipeline:
         self._unanswered: deque[Pending] = deque()
         self._due_since = 0.0
         self._has_refusal = False
-        self.offsets: deque[int] = deque()  # the first one of each acknowledged batch, for the producer to take
+        self.responses: deque[Any] = deque()  # to the acknowledged batches, for the producer to take
         self._call = cluster.open_stream("/log.v1.Log/ProduceStream")
         self._writing, self._reading = asyncio.create_task(self._write()), asyncio.create_task(self._read())
         for task in self._writing, self._reading:
@@ -92,7 +92,7 @@ class Pipeline:
                 if not leaves_doubt(DistlogError(_CODES[response.failure.code], response.failure.reason, "")):
                     batch.doubts -= 1
             elif not self._has_refusal:
-                self.offsets.append(response.offset)
+                self.responses.append(response)
                 self._changed.set()
             if self._has_refusal and not self._unanswered:
                 return

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import grpc
 
-from . import forks
+from . import forks, topics
 from .cluster import Cluster, in_doubt
 from .futures import AsyncOffsetFuture
 from .messages import message
@@ -27,6 +27,7 @@ _ProduceRequest = message("log.v1.ProduceRequest")
 _ProduceAllRequest = message("log.v1.ProduceAllRequest")
 _MAX_BATCH_BYTES, _MAX_BATCH_RECORDS = 1 << 20, 10_000
 _MAX_IN_FLIGHT = 64  # servers recognize only so many of a producer's latest requests
+_MAX_KEYED_IN_FLIGHT: int = 32  # the same with a partitioner
 
 
 class Writer:
@@ -37,20 +38,24 @@ class Writer:
         self._identity: Any = None
         self._sequence = 0
 
-    async def write(self, log: str, records: list[Any], expected_offset: int | None = None,
+    async def write(self, to: dict[str, Any], records: list[Any], expected_offset: int | None = None,
                     is_in_doubt: bool = False) -> Acknowledgement:
-        """`is_in_doubt`: a pipeline may have written these records."""
-        request = _ProduceRequest(log=log, records=records, expected_offset=expected_offset)
-        return acknowledgement_of(await self._send("/log.v1.Log/Produce", request, [request], is_in_doubt))
+        """`to`: from `topics.destination`. `is_in_doubt`: a pipeline may have written these records."""
+        request = _ProduceRequest(**to, records=records, expected_offset=expected_offset)
+        return self.acknowledgement(request.log, await self._send("/log.v1.Log/Produce", request, [request], is_in_doubt))
 
     async def write_all(self, appends: list[dict[str, Any]]) -> list[Acknowledgement]:
         request = _ProduceAllRequest(requests=appends)
         response = await self._send("/log.v1.Log/ProduceAll", request, request.requests)
-        return [acknowledgement_of(each) for each in response.responses]
+        return [self.acknowledgement(append["log"], each) for append, each in zip(appends, response.responses, strict=True)]
 
-    def request(self, log: str, records: list[Any], after: int) -> Any:
+    def acknowledgement(self, log: str, response: Any) -> Acknowledgement:
+        topics.warn_of_plain_name(self._cluster, log, response.partitions)
+        return acknowledgement_of(response)
+
+    def request(self, to: dict[str, Any], records: list[Any], after: int) -> Any:
         """For a pipeline: the request that follows so many unacknowledged records. The last write must have succeeded."""
-        return _ProduceRequest(log=log, records=records, producer_id=self._identity.producer_id,
+        return _ProduceRequest(**to, records=records, producer_id=self._identity.producer_id,
                                producer_epoch=self._identity.producer_epoch, sequence=self._sequence + after)
 
     def advance(self, acknowledged: int) -> None:
@@ -75,6 +80,8 @@ class Writer:
                 response = await self._cluster.call(path, request)
             except DistlogError as error:
                 error.is_outcome_unknown |= is_in_doubt
+                if first.partitioner and str(error).startswith("INVALID_ARGUMENT: log") and not error.is_outcome_unknown:
+                    raise topics.unsupported() from error
                 is_refused = _is_fault_of_a_record(error) or error.reason.startswith(("OFFSET_MISMATCH", "LOG_"))
                 if is_refused and not error.is_outcome_unknown:
                     self._identity = identity
@@ -100,13 +107,13 @@ class Producer:
     """
 
     def __init__(self, client: Client, max_records: int, linger: float, log: str | None = None, name: str = "",
-                 max_in_flight: int = 5) -> None:
-        if not 1 <= max_in_flight <= _MAX_IN_FLIGHT:
-            raise ValueError(f"`max_in_flight` is {max_in_flight}, not 1 to {_MAX_IN_FLIGHT}")
+                 max_in_flight: int = 5, partitioner: topics.Partitioner | None = None) -> None:
+        if not 1 <= max_in_flight <= (most := _MAX_KEYED_IN_FLIGHT if partitioner else _MAX_IN_FLIGHT):
+            raise ValueError(f"`max_in_flight` is {max_in_flight}, not 1 to {most}")
         if max_records < 1:
             raise ValueError("`max_records` must be 1 or more")
         self._client, self._max_records, self._linger = client, max_records, linger
-        self._log, self._name, self._awaits_name = client._cluster.log(log), name, bool(name)
+        self._to, self._name, self._awaits_name = topics.destination(client._cluster.log(log), partitioner), name, bool(name)
         self.on_end: Callable[[int], None] = lambda count: None  # called with the number of records that have an outcome
         self._waiting: list[tuple[Any, Any]] = []  # records without an outcome, each with the future for its offset
         self._settled = 0  # number of records with an outcome
@@ -231,9 +238,9 @@ class Producer:
         sent, next_partial = 0, 0.0
         while True:
             self._arrived.clear()
-            while pipeline.offsets:
+            while pipeline.responses:
                 writer.advance(len(self._batches[0].records))
-                self._acknowledge(pipeline.offsets.popleft())
+                self._acknowledge(writer.acknowledgement(self._to["log"], pipeline.responses.popleft()))
                 sent -= 1
             wait = math.inf
             while pipeline.is_healthy and sent < self._max_in_flight:
@@ -244,7 +251,7 @@ class Producer:
                     break
                 if not rest or not self._fits_stream(batch := self._batch(sent)):
                     break
-                pipeline.send(batch, writer.request(self._log, batch.records, ahead))
+                pipeline.send(batch, writer.request(self._to, batch.records, ahead))
                 sent += 1
                 if len(batch.records) == rest:
                     next_partial = time.monotonic() + self._linger
@@ -259,7 +266,7 @@ class Producer:
         batch = self._batch(0)
         batch.doubts += 1
         try:
-            first = await writer.write(self._log, batch.records, is_in_doubt=batch.doubts > 1)
+            first = await writer.write(self._to, batch.records, is_in_doubt=batch.doubts > 1)
         except Exception as error:
             if not (isinstance(error, DistlogError) and error.is_outcome_unknown):
                 batch.doubts -= 1
@@ -283,10 +290,10 @@ class Producer:
             self._refusal = self._refusal or refusal
             self._fail(1, refusal)
 
-    def _acknowledge(self, first: int) -> None:
+    def _acknowledge(self, first: Acknowledgement) -> None:
         batch = self._batches.pop(0)
         count, self._accepted_size = len(batch.records), max(self._accepted_size, batch.size or 0)
-        for offset, (_, future) in enumerate(self._waiting[:count], int(first)):
+        for offset, (_, future) in zip(first.places or itertools.count(int(first)), self._waiting[:count], strict=False):
             if not future.done():
                 future.set_result(offset)
         self._end(count)

@@ -4,20 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import datetime
-import logging
 import time
 from collections.abc import AsyncGenerator, Callable, Sequence
+from contextlib import aclosing
 from dataclasses import dataclass
 from typing import Any, TypedDict
 
 import grpc
 
+from . import topics
 from .cluster import SILENCE, Cluster, is_temporary
+from .losses import report_losses
 from .messages import message
 from .types import DistlogError, Gap, OnLost, Record, Start, Stop, Tail, bytes_of, names_of, nanoseconds, record_of
 
 _ConsumeRequest = message("log.v1.ConsumeRequest")
-_log = logging.getLogger("distlog")
 
 
 class ReadOptions(TypedDict, total=False):
@@ -29,10 +30,12 @@ class ReadOptions(TypedDict, total=False):
     """The `Batch.log_id` that belongs to a saved offset. The read fails if that log was deleted, also if its name is in use."""
     logs: str | Sequence[str] | None
     """Instead of `log`: names and prefixes such as `orders-*`. Their records come in the order of their commits."""
+    all_partitions: bool
+    """Reads all partitions of `log`, also later ones. Works like `logs`, and also takes `cursor`, `key` and a `Tail`."""
     position: bytes
-    """With `logs`: the `Batch.position` after which the read goes on."""
-    on_gap: Callable[[Gap], None] | None
-    """With `logs`: called when the read goes on without records of a log. By default, a warning is logged."""
+    """With `logs` or `all_partitions`: the `Batch.position` after which the read goes on."""
+    on_gap: Callable[[Gap], object] | None
+    """Called when the read goes on without records of a log. By default, a warning is logged."""
     linearizable: bool
     """Whether the server first asks the leader, so that it has all that was acknowledged before."""
     max_records: int
@@ -65,10 +68,16 @@ class Read:
     log_id: int = 0
     logs: str | Sequence[str] | None = None
     position: bytes = b""
-    on_gap: Callable[[Gap], None] | None = None
+    on_gap: Callable[[Gap], object] | None = None
     linearizable: bool = False
     max_records: int = 1000
     max_bytes: int = 0
+    all_partitions: bool = False
+
+    @property
+    def is_of_several(self) -> bool:
+        """Whether the read goes by positions, not by offsets."""
+        return self.all_partitions or self.logs is not None
 
     def __post_init__(self) -> None:
         if not (self.stop in (None, "end") or isinstance(self.stop, (int, datetime.datetime))):
@@ -77,7 +86,13 @@ class Read:
             raise ValueError('`on_lost` must be "fail", "skip" or a function')
         if self.max_records < 2:
             raise ValueError("`max_records` must be 2 or more")
-        if self.logs is None:
+        if self.all_partitions:
+            topics.topic_of(self.cluster.log(self.log))
+            if self.logs is not None or self.log_id or self.cursor and self.position:
+                raise ValueError("`all_partitions` cannot be combined with `logs` or `log_id`, nor `cursor` with `position`")
+            if isinstance(self.start, int) or self.stop not in (None, "end"):
+                raise ValueError('a read of `all_partitions` does not start at an offset, and stops at "end" or never')
+        elif self.logs is None:
             if self.position:
                 raise ValueError("`position` belongs to a read of `logs`")
         elif self.log is not None or self.log_id or self.cursor or self.key:
@@ -90,11 +105,13 @@ class Read:
         """The first request. For one log it has offsets, since "latest" would mean another record after an outage."""
         request = _ConsumeRequest(max_records=self.max_records, max_bytes=self.max_bytes, key_filter=bytes_of(self.key),
                                   heartbeat_ms=500, on_truncated=int(self.on_lost != "fail"), consistency=int(self.linearizable))
-        if self.logs is not None:
+        if self.is_of_several:
+            source: dict[str, Any] = {"log": self.name, "whole_topic": True} if self.logs is None else {"logs": names_of(self.logs)}
+            source |= {"start": "START_CURSOR", "cursor": self.cursor} if self.cursor else start_fields(self.start)
             # A server that lags has another end, and may have deleted logs under these names.
             request.MergeFrom(_ConsumeRequest(
-                logs=names_of(self.logs), position=self.position, stop="STOP_END" if self.stop else "STOP_NEVER",
-                consistency=int(bool(self.stop) or not self.position), **start_fields(self.start)))
+                position=self.position, stop="STOP_END" if self.stop else "STOP_NEVER",
+                consistency=int(bool(self.stop) or not self.position), **source))
             return request
         request.log, request.log_id = self.name, self.log_id
         if not isinstance(self.start, int):
@@ -116,26 +133,19 @@ class Read:
 
     def batch(self, response: Any) -> Batch | None:
         """Reports the losses in a response, and returns its records. None if it has neither records nor a new position."""
-        report_losses(response, self.on_lost, self.on_gap)
+        log = response.log if self.is_of_several else self.name.removesuffix("@0")
+        report_losses(response, log, self.on_lost, self.on_gap)
+        if not self.is_of_several:
+            topics.warn_of_plain_name(self.cluster, self.name, response.partitions)
+        elif self.logs is not None and response.partitions > 1 and topics.names_only(log, names_of(self.logs)):
+            topics.warn_of_plain_name(self.cluster, log, response.partitions)
         if not response.records and response.position == self.position:
             return None
-        log = self.name if self.logs is None else response.log
         batch = Batch(record_of(record, log) for record in response.records)
         batch.log, batch.log_id = log, response.log_id
         batch.next_offset, batch.end_offset = response.next_offset, response.end_offset
         batch.position = self.position = response.position
         return batch
-
-
-def report_losses(response: Any, on_lost: OnLost, on_gap: Callable[[Gap], None] | None) -> None:
-    if response.gap and on_gap:
-        on_gap(Gap(response.log, response.gap, response.lost_records > 0))
-    elif response.gap and response.lost_records:
-        _log.warning("the read goes on without records of %s: %s", response.log or "some logs", response.gap)
-    elif response.lost_records and callable(on_lost):
-        on_lost(response.lost_records)
-    elif response.lost_records:
-        _log.warning("skipped records that were already deleted: %d", response.lost_records)
 
 
 def start_fields(start: Start) -> dict[str, Any]:
@@ -153,31 +163,49 @@ def start_fields(start: Start) -> dict[str, Any]:
 async def locate(cluster: Cluster, log: str, start: Start, log_id: int = 0) -> Any:
     """The leader's response to a read from `start` that takes no records."""
     # A server that is cut off from the others knows an old end of the log.
-    return await cluster.call("/log.v1.Log/Consume", log=log, log_id=log_id, stop="STOP_OFFSET", max_records=2,
-                              consistency=int(start != "earliest"), **start_fields(start))
+    response = await cluster.call("/log.v1.Log/Consume", log=log, log_id=log_id, stop="STOP_OFFSET", max_records=2,
+                                  consistency=int(start != "earliest"), **start_fields(start))
+    topics.warn_of_plain_name(cluster, log, response.partitions)
+    return response
+
+
+async def locate_in_topic(cluster: Cluster, topic: str, start: Start) -> bytes:
+    """The position that a start means now. The first response of a read has it, and no records."""
+    read: Read = Read(cluster, start, "end", b"", "fail", "", topic, all_partitions=True)
+    async with aclosing(follow(cluster, await read.request())) as responses:
+        first: Any = await anext(responses)
+    if first.records:
+        raise DistlogError(grpc.StatusCode.INTERNAL, "MALFORMED_ANSWER", "the server sent no position for the start of the read")
+    return bytes(first.position)
 
 
 async def follow(cluster: Cluster, request: Any) -> AsyncGenerator[Any, None]:
     """The responses of one read, heartbeats included, from as many servers as it takes."""
     heard, server, silence = time.monotonic(), "", cluster.read_pace.limit
+    is_of_several: bool = bool(request.logs or request.whole_topic)
     while True:
         server = await cluster.reader(failed=server)
         call = cluster.start(server, "/log.v1.Log/ConsumeStream", request)
         try:
             asked = time.monotonic()
             while (response := await next_message(call, server, silence)) is not None:
+                if request.whole_topic and not response.partitions:
+                    raise topics.unsupported()
                 if response.records:
                     cluster.read_pace.took(min(time.monotonic() - asked, silence))
-                if response.records or response.next_offset >= response.end_offset and not request.logs:
+                if response.records or response.next_offset >= response.end_offset and not is_of_several:
                     silence = cluster.read_pace.limit
                 yield response
                 _resume(request, response)
-                if not (request.logs and request.stop):  # later there may be no leader to ask
+                # Later there may be no leader to ask. But a server that lags has another end, and other cursors.
+                if not (is_of_several and request.stop or request.cursor):
                     request.ClearField("consistency")
                 heard = asked = time.monotonic()
                 if response.stalled:
                     break
             else:
+                if request.whole_topic and not request.position:
+                    raise topics.unsupported()
                 return
             continue
         except DistlogError as error:
@@ -210,7 +238,7 @@ async def next_message(call: Any, server: str, silence: float) -> Any:
 
 def _resume(request: Any, response: Any) -> None:
     """Makes a read continue after a response, in the same log, and only if no restore has replaced what it has read."""
-    if request.logs:
+    if request.logs or request.whole_topic:
         request.position = response.position
         return
     request.log_id = response.log_id

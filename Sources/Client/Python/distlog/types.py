@@ -26,7 +26,7 @@ Start = Union[int, datetime.datetime, Tail, Literal["earliest", "latest"]]
 Stop = Union[int, datetime.datetime, Literal["end"], None]
 """Where a read stops: before an offset or a time, at the end that the log has now, or never."""
 
-OnLost = Union[Literal["fail", "skip"], Callable[[int], None]]
+OnLost = Union[Literal["fail", "skip"], Callable[[int], object]]
 """What a read does if the next records are already deleted. A function gets their number, and the read skips them."""
 
 _Record = message("log.v1.Record")
@@ -60,6 +60,11 @@ class Record:
     has_empty_key: bool = field(default=False, repr=False)
     has_null_value: bool = field(default=False, repr=False)
 
+    @property
+    def partition(self) -> int:
+        """The number of the partition that the record was read from."""
+        return int(self.log.partition("@")[2] or 0)
+
     def span(self, group: str = "") -> AbstractContextManager[object]:
         """For `with`: the OpenTelemetry span `process`, which continues the trace of the record's producer."""
         from . import tracing
@@ -79,10 +84,17 @@ class Append:
             raise TypeError("`records` is a list of records, not one record")
 
 
+class PartitionOffset(int):
+    """The offset of a record that was written with a partitioner."""
+
+    partition: int
+
+
 class Acknowledgement(int):
     """The offset of the first record of a write, with what else the server has confirmed."""
 
     offsets: range
+    places: list[PartitionOffset]  # with a partitioner: one for each record, and `offsets` is empty
     timestamp: int  # of the first record, in nanoseconds since 1970; 0 for a duplicate
     term: int  # of the leader
     is_quorum_synced: bool  # a majority of the voters had the records on disk
@@ -116,6 +128,8 @@ class Cursor:
     log_id: int
     log: str = field(default="", compare=False)
     updated: int = field(default=0, compare=False)  # nanoseconds since 1970
+    # With `all_partitions`: the cursor of each partition, with revision 0 where there is none yet.
+    partitions: tuple[Cursor, ...] = field(default=(), compare=False, repr=False)
 
 
 @dataclass(frozen=True)
@@ -175,6 +189,11 @@ def acknowledgement_of(response: Any) -> Acknowledgement:
     result.offsets, result.timestamp = range(response.offset, response.last_offset + 1), response.timestamp_unix_nano
     result.term, result.is_duplicate = response.term, response.duplicate
     result.is_quorum_synced = response.durability == _QUORUM_SYNCED
+    result.places = [PartitionOffset(offset) for offset in response.record_offsets]
+    for place, partition in zip(result.places, response.record_partitions, strict=True):
+        place.partition = partition
+    if result.places:
+        result.offsets = range(0)
     return result
 
 
