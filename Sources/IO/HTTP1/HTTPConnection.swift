@@ -74,6 +74,13 @@ final class HTTPConnection: ChannelInboundHandler {
   }
   var isIdle: Bool { if case .waiting = phase { early.isEmpty } else { false } }
 
+  var isTransferring: Bool {
+    switch phase {
+    case .receiving, .handling, .sending: true
+    case .waiting, .closing: false
+    }
+  }
+
   /// How many bytes the decoder may get now: none while a request is open, and never many of the next ones.
   var inputAllowance: Int {
     switch phase {
@@ -263,6 +270,7 @@ final class HTTPConnection: ChannelInboundHandler {
 
   private func refuse(_ status: Int, _ reason: String) {
     guard case .receiving(let head, let request, _) = phase else { return }
+    loop.logRefusal(address, reason)
     send(.text(status, reason + "\n"), head, id: request.id, closes: true)
   }
 

@@ -41,7 +41,10 @@ final class HTTPLoop {
   func add(_ connection: HTTPConnection) -> Bool {
     guard !isDraining else { return false }
     if connections.count >= configuration.connectionsPerLoop {
-      guard let other = replaceable() else { return false }
+      guard let other = replaceable() else {
+        logRefusal(connection.address, "there are too many connections")
+        return false
+      }
       other.close("there are too many connections, and its client has the most")
       remove(other)
     }
@@ -79,7 +82,7 @@ final class HTTPLoop {
       let now = NIODeadline.now()
       for connection in Array(self.connections.values) {
         if connection.deadline < now {
-          connection.close(nil)
+          connection.close(connection.isTransferring ? "its client sends or reads too slowly" : nil)
         } else if connection.isLive {
           connection.recheck()
         }

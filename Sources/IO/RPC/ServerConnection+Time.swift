@@ -48,7 +48,7 @@ extension ServerConnection {
       return
     }
     if !hasSettings, now - openedAt > limits.handshakeTimeout {
-      return close("no HTTP/2 SETTINGS frame within \(limits.handshakeTimeout)")
+      return cutOff("no HTTP/2 SETTINGS frame within \(limits.handshakeTimeout)")
     }
     if let pingedAt, now - pingedAt > limits.keepaliveTimeout {
       logClosing("no answer to a PING")
@@ -60,7 +60,7 @@ extension ServerConnection {
       return closeUnauthorized("the certificate expired while the client was connected")
     }
     if hasStalledHeaderBlock(session, now) {
-      return close("a header block was incomplete for \(limits.handshakeTimeout)")
+      return cutOff("a header block was incomplete for \(limits.handshakeTimeout)")
     }
     if pingedAt == nil, now - readAt > limits.keepaliveInterval {
       pingedAt = now

@@ -250,7 +250,7 @@ final class ServerConnection: ChannelDuplexHandler {
       }
       if !wasEstablished, tls.state == .established, session == nil { admit() }
     } catch {
-      if wasEstablished { close("\(error)") } else { refuse("\(error)") }
+      if wasEstablished { cutOff("\(error)") } else { refuse("\(error)") }
     }
     if tls.state == .closedByPeer { close(nil) }
   }
@@ -272,7 +272,7 @@ final class ServerConnection: ChannelDuplexHandler {
       waitingBytes += plain.count - position
       waitToReceive()
     } catch {
-      close("\(error)")
+      cutOff("\(error)")
     }
   }
 
@@ -301,6 +301,12 @@ final class ServerConnection: ChannelDuplexHandler {
 
   /// Discards further input. `tick` closes the connection if the client does not read the remaining output.
   func startClosing() { if !isClosing { closingSince = .now() } }
+
+  /// Closes the connection of a client that has exceeded a limit or broken the protocol, and logs that for operators.
+  func cutOff(_ reason: String) {
+    if !isClosing { loop.logRefusal(self, reason) }
+    close(nil)
+  }
 
   /// Closes the connection after pending output was sent, such as a GOAWAY or a TLS alert.
   func close(_ reason: String?) {

@@ -12,7 +12,7 @@ extension ServerLoop {
     let isSlow =
       configuration.slowCall.map { took > $0 } ?? false
       && call.shape == .unary && !call.waitsOnPurpose
-    guard isSlow || logsCalls || status.code != .ok && Self.notable.contains(status.code) else {
+    guard isSlow || logsCalls || status.code != .ok && Self.isNotable(status) else {
       return
     }
     log(call, status, took, isSlow: isSlow)
@@ -23,10 +23,19 @@ extension ServerLoop {
     .unknown, .internal, .dataLoss, .permissionDenied, .unauthenticated,
   ]
 
+  private static func isNotable(_ status: Status) -> Bool {
+    notable.contains(status.code) || isLimit(status)
+  }
+
+  private static func isLimit(_ status: Status) -> Bool {
+    status.code == .resourceExhausted
+      || status.code == .aborted && status.errorInfo()?.reason.hasSuffix("_STALLED") == true
+  }
+
   private func log(_ call: ServerCall, _ status: Status, _ took: TimeAmount, isSlow: Bool) {
     guard let logger = configuration.logger else { return }
     let level: Logger.Level =
-      isSlow ? .warning : Self.notable.contains(status.code) ? .info : .debug
+      isSlow ? .warning : Self.isNotable(status) ? .info : .debug
     var metadata: Logger.Metadata = [
       "request_id": "\(call.connection.remoteAddress)/\(call.streamID)", "method": "\(call.path)",
       "subject": "\(call.subject)", "peer": "\(call.connection.remoteAddress)",
@@ -38,6 +47,9 @@ extension ServerLoop {
       metadata["trace_id"] = "\(context.traceIDText)"
       metadata["span_id"] = "\(context.spanIDText)"
     }
-    logger.log(level: level, isSlow ? "a call was slow" : "a call ended", metadata: metadata)
+    // A message of its own, so that a flood of these does not displace denials.
+    let ending: Logger.Message =
+      Self.isLimit(status) ? "a call has reached a limit" : "a call ended"
+    logger.log(level: level, isSlow ? "a call was slow" : ending, metadata: metadata)
   }
 }

@@ -22,7 +22,8 @@ package struct RequestLog: Sendable {
     let isSlow = slow.map { took > $0 } ?? false
     // What an operator should see: callers without the necessary rights, and defects of the server.
     let isNotable = [401, 403, 500].contains(status)
-    let level: Logger.Level = isSlow ? .warning : isNotable ? .info : .debug
+    let isLimit: Bool = [413, 429, 507].contains(status) || failure?.reason == "RATE_LIMITED"
+    let level: Logger.Level = isSlow ? .warning : isNotable || isLimit ? .info : .debug
     guard logger.logLevel <= level else { return }
     var metadata: Logger.Metadata = [
       "request_id": "\(exchange.request.id)",
@@ -38,6 +39,7 @@ package struct RequestLog: Sendable {
       metadata["trace_id"] = "\(trace.traceIDText)"
       metadata["span_id"] = "\(trace.spanIDText)"
     }
-    logger.log(level: level, isSlow ? "a call was slow" : "a call ended", metadata: metadata)
+    let ending: Logger.Message = isLimit ? "a call has reached a limit" : "a call ended"
+    logger.log(level: level, isSlow ? "a call was slow" : ending, metadata: metadata)
   }
 }
