@@ -152,6 +152,7 @@ static const ProtobufCMessageDescriptor *const messages[] = {
     &raft__v1__appended_request__descriptor,
     &raft__v1__producer__descriptor,
     &raft__v1__group_change__descriptor,
+    &raft__v1__letter_change__descriptor,
     &raft__v1__group_origin__descriptor,
     &raft__v1__group_settings__descriptor,
     &raft__v1__group_member_state__descriptor,

@@ -2134,6 +2134,51 @@ void   raft__v1__group_change__free_unpacked
   assert(message->base.descriptor == &raft__v1__group_change__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raft__v1__letter_change__init
+                     (Raft__V1__LetterChange         *message)
+{
+  static const Raft__V1__LetterChange init_value = RAFT__V1__LETTER_CHANGE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__letter_change__get_packed_size
+                     (const Raft__V1__LetterChange *message)
+{
+  assert(message->base.descriptor == &raft__v1__letter_change__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__letter_change__pack
+                     (const Raft__V1__LetterChange *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__letter_change__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__letter_change__pack_to_buffer
+                     (const Raft__V1__LetterChange *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__letter_change__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__LetterChange *
+       raft__v1__letter_change__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__LetterChange *)
+     protobuf_c_message_unpack (&raft__v1__letter_change__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__letter_change__free_unpacked
+                     (Raft__V1__LetterChange *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__letter_change__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raft__v1__group_origin__init
                      (Raft__V1__GroupOrigin         *message)
 {
@@ -7248,7 +7293,7 @@ const ProtobufCMessageDescriptor raft__v1__producer__descriptor =
   (ProtobufCMessageInit) raft__v1__producer__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__group_change__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raft__v1__group_change__field_descriptors[15] =
 {
   {
     "name",
@@ -7418,6 +7463,18 @@ static const ProtobufCFieldDescriptor raft__v1__group_change__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "letters",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupChange, letters),
+    &raft__v1__letter_change__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__group_change__field_indices_by_name[] = {
   6,   /* field[6] = dead_letters */
@@ -7425,6 +7482,7 @@ static const unsigned raft__v1__group_change__field_indices_by_name[] = {
   4,   /* field[4] = generation */
   9,   /* field[9] = joined */
   10,   /* field[10] = left */
+  14,   /* field[14] = letters */
   0,   /* field[0] = name */
   2,   /* field[2] = origin */
   12,   /* field[12] = positions */
@@ -7438,7 +7496,7 @@ static const unsigned raft__v1__group_change__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__group_change__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor raft__v1__group_change__descriptor =
 {
@@ -7448,11 +7506,101 @@ const ProtobufCMessageDescriptor raft__v1__group_change__descriptor =
   "Raft__V1__GroupChange",
   "raft.v1",
   sizeof(Raft__V1__GroupChange),
-  14,
+  15,
   raft__v1__group_change__field_descriptors,
   raft__v1__group_change__field_indices_by_name,
   1,  raft__v1__group_change__number_ranges,
   (ProtobufCMessageInit) raft__v1__group_change__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__letter_change__field_descriptors[5] =
+{
+  {
+    "added",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__LetterChange, n_added),
+    offsetof(Raft__V1__LetterChange, added),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "removed",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__LetterChange, n_removed),
+    offsetof(Raft__V1__LetterChange, removed),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "queued",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__LetterChange, n_queued),
+    offsetof(Raft__V1__LetterChange, queued),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "queue_start",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LetterChange, queue_start),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "forgotten",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LetterChange, forgotten),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__letter_change__field_indices_by_name[] = {
+  0,   /* field[0] = added */
+  4,   /* field[4] = forgotten */
+  3,   /* field[3] = queue_start */
+  2,   /* field[2] = queued */
+  1,   /* field[1] = removed */
+};
+static const ProtobufCIntRange raft__v1__letter_change__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor raft__v1__letter_change__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.LetterChange",
+  "LetterChange",
+  "Raft__V1__LetterChange",
+  "raft.v1",
+  sizeof(Raft__V1__LetterChange),
+  5,
+  raft__v1__letter_change__field_descriptors,
+  raft__v1__letter_change__field_indices_by_name,
+  1,  raft__v1__letter_change__number_ranges,
+  (ProtobufCMessageInit) raft__v1__letter_change__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raft__v1__group_origin__field_descriptors[7] =
@@ -7571,7 +7719,7 @@ const ProtobufCMessageDescriptor raft__v1__group_origin__descriptor =
   (ProtobufCMessageInit) raft__v1__group_origin__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__group_settings__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raft__v1__group_settings__field_descriptors[7] =
 {
   {
     "session_ms",
@@ -7633,9 +7781,35 @@ static const ProtobufCFieldDescriptor raft__v1__group_settings__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "dead_letter_subject",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSettings, dead_letter_subject),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_paused",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSettings, is_paused),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__group_settings__field_indices_by_name[] = {
   2,   /* field[2] = dead_letter_log */
+  5,   /* field[5] = dead_letter_subject */
+  6,   /* field[6] = is_paused */
   3,   /* field[3] = max_attempts */
   1,   /* field[1] = processing_limit_ms */
   4,   /* field[4] = retry_ms */
@@ -7644,7 +7818,7 @@ static const unsigned raft__v1__group_settings__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__group_settings__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raft__v1__group_settings__descriptor =
 {
@@ -7654,14 +7828,14 @@ const ProtobufCMessageDescriptor raft__v1__group_settings__descriptor =
   "Raft__V1__GroupSettings",
   "raft.v1",
   sizeof(Raft__V1__GroupSettings),
-  5,
+  7,
   raft__v1__group_settings__field_descriptors,
   raft__v1__group_settings__field_indices_by_name,
   1,  raft__v1__group_settings__number_ranges,
   (ProtobufCMessageInit) raft__v1__group_settings__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__group_member_state__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raft__v1__group_member_state__field_descriptors[7] =
 {
   {
     "id",
@@ -7723,18 +7897,44 @@ static const ProtobufCFieldDescriptor raft__v1__group_member_state__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "takes_redrives",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupMemberState, takes_redrives),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_leaving",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupMemberState, is_leaving),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__group_member_state__field_indices_by_name[] = {
   0,   /* field[0] = id */
+  6,   /* field[6] = is_leaving */
   4,   /* field[4] = max_uncommitted */
   1,   /* field[1] = name */
   3,   /* field[3] = session_ms */
   2,   /* field[2] = subject */
+  5,   /* field[5] = takes_redrives */
 };
 static const ProtobufCIntRange raft__v1__group_member_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raft__v1__group_member_state__descriptor =
 {
@@ -7744,14 +7944,14 @@ const ProtobufCMessageDescriptor raft__v1__group_member_state__descriptor =
   "Raft__V1__GroupMemberState",
   "raft.v1",
   sizeof(Raft__V1__GroupMemberState),
-  5,
+  7,
   raft__v1__group_member_state__field_descriptors,
   raft__v1__group_member_state__field_indices_by_name,
   1,  raft__v1__group_member_state__number_ranges,
   (ProtobufCMessageInit) raft__v1__group_member_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__group_slot_state__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raft__v1__group_slot_state__field_descriptors[18] =
 {
   {
     "owner",
@@ -7873,23 +8073,127 @@ static const ProtobufCFieldDescriptor raft__v1__group_slot_state__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_rejected",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, is_rejected),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "follows_success",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, follows_success),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "strikes",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, strikes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failing_ms",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, failing_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failed_at",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, failed_at),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retry_at",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, retry_at),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "redriven",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, redriven),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "redrive_end",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, redrive_end),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__group_slot_state__field_indices_by_name[] = {
   5,   /* field[5] = attempts */
   1,   /* field[1] = epoch */
+  14,   /* field[14] = failed_at */
+  13,   /* field[13] = failing_ms */
+  11,   /* field[11] = follows_success */
   6,   /* field[6] = held */
   9,   /* field[9] = is_attempting */
   8,   /* field[8] = is_paused */
+  10,   /* field[10] = is_rejected */
   3,   /* field[3] = isolated_until */
   7,   /* field[7] = must_release */
   0,   /* field[0] = owner */
   2,   /* field[2] = position */
+  17,   /* field[17] = redrive_end */
+  16,   /* field[16] = redriven */
+  15,   /* field[15] = retry_at */
   4,   /* field[4] = slot */
+  12,   /* field[12] = strikes */
 };
 static const ProtobufCIntRange raft__v1__group_slot_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor raft__v1__group_slot_state__descriptor =
 {
@@ -7899,7 +8203,7 @@ const ProtobufCMessageDescriptor raft__v1__group_slot_state__descriptor =
   "Raft__V1__GroupSlotState",
   "raft.v1",
   sizeof(Raft__V1__GroupSlotState),
-  10,
+  18,
   raft__v1__group_slot_state__field_descriptors,
   raft__v1__group_slot_state__field_indices_by_name,
   1,  raft__v1__group_slot_state__number_ranges,

@@ -48,7 +48,7 @@ let codecMessages: [any ProtobufMessage.Type] = [
   Deletions.self, DeletedLog.self, ProducerBatches.self,
   GroupChange.self, GroupOrigin.self, GroupSettings.self, GroupMemberState.self,
   KafkaGroupChange.self, KafkaMemberState.self, KafkaMemberProtocol.self,
-  GroupSlotState.self, SuspectRecord.self,
+  GroupSlotState.self, SuspectRecord.self, LetterChange.self,
   StreamWrite.self, StreamProducer.self, StreamState.self,
   Kinds.self,
 ]

@@ -64,6 +64,7 @@ typedef struct Raft__V1__ProducerBatches Raft__V1__ProducerBatches;
 typedef struct Raft__V1__AppendedRequest Raft__V1__AppendedRequest;
 typedef struct Raft__V1__Producer Raft__V1__Producer;
 typedef struct Raft__V1__GroupChange Raft__V1__GroupChange;
+typedef struct Raft__V1__LetterChange Raft__V1__LetterChange;
 typedef struct Raft__V1__GroupOrigin Raft__V1__GroupOrigin;
 typedef struct Raft__V1__GroupSettings Raft__V1__GroupSettings;
 typedef struct Raft__V1__GroupMemberState Raft__V1__GroupMemberState;
@@ -1501,6 +1502,9 @@ struct  Raft__V1__GroupChange
   uint64_t dead_letters;
   uint64_t skipped;
   uint64_t updated;
+  /*
+   * each replaces a member with its id
+   */
   size_t n_joined;
   Raft__V1__GroupMemberState **joined;
   /*
@@ -1523,10 +1527,49 @@ struct  Raft__V1__GroupChange
    */
   size_t n_suspects;
   Raft__V1__SuspectRecord **suspects;
+  /*
+   * from feature level 7
+   */
+  Raft__V1__LetterChange *letters;
 };
 #define RAFT__V1__GROUP_CHANGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__group_change__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, NULL, NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL }
+    , (char *)protobuf_c_empty_string, 0, NULL, NULL, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0,NULL, NULL }
+
+
+/*
+ * A change of the dead letters that a group knows. Each list has runs of records: id of the log, first offset, count.
+ */
+struct  Raft__V1__LetterChange
+{
+  ProtobufCMessage base;
+  /*
+   * begin to wait
+   */
+  size_t n_added;
+  uint64_t *added;
+  /*
+   * stop waiting; sorted
+   */
+  size_t n_removed;
+  uint64_t *removed;
+  /*
+   * are redriven
+   */
+  size_t n_queued;
+  uint64_t *queued;
+  /*
+   * all slots have passed the letters before this place; 0: as it is
+   */
+  uint64_t queue_start;
+  /*
+   * how many more were removed for lack of room
+   */
+  uint64_t forgotten;
+};
+#define RAFT__V1__LETTER_CHANGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__letter_change__descriptor) \
+    , 0,NULL, 0,NULL, 0,NULL, 0, 0 }
 
 
 /*
@@ -1572,10 +1615,18 @@ struct  Raft__V1__GroupSettings
   char *dead_letter_log;
   uint32_t max_attempts;
   uint32_t retry_ms;
+  /*
+   * who has named the dead-letter log; empty before feature level 7
+   */
+  char *dead_letter_subject;
+  /*
+   * no member gets slots
+   */
+  protobuf_c_boolean is_paused;
 };
 #define RAFT__V1__GROUP_SETTINGS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__group_settings__descriptor) \
-    , 0, 0, (char *)protobuf_c_empty_string, 0, 0 }
+    , 0, 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 /*
@@ -1592,10 +1643,18 @@ struct  Raft__V1__GroupMemberState
    * the most records of one slot that it handles ahead of its commits
    */
   uint32_t max_uncommitted;
+  /*
+   * its slots may go to the queue of redriven letters
+   */
+  protobuf_c_boolean takes_redrives;
+  /*
+   * it gets no more slots
+   */
+  protobuf_c_boolean is_leaving;
 };
 #define RAFT__V1__GROUP_MEMBER_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__group_member_state__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0 }
+    , 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
 
 
 /*
@@ -1629,10 +1688,42 @@ struct  Raft__V1__GroupSlotState
    * whether the owner handles the record at `position`, and no other
    */
   protobuf_c_boolean is_attempting;
+  /*
+   * a handler has said that the record must not be retried
+   */
+  protobuf_c_boolean is_rejected;
+  /*
+   * another record has succeeded since the last failure
+   */
+  protobuf_c_boolean follows_success;
+  /*
+   * the first failure, and those that followed a success; 0 with a fixed number of attempts
+   */
+  uint32_t strikes;
+  /*
+   * for how long the record has been failing
+   */
+  uint32_t failing_ms;
+  /*
+   * log time up to which that is counted; 0 for none
+   */
+  uint64_t failed_at;
+  /*
+   * log time until which a handler has put the record off; 0 for none
+   */
+  uint64_t retry_at;
+  /*
+   * the slot's place in the queue of redriven letters
+   */
+  uint64_t redriven;
+  /*
+   * not 0: the slot works on that queue up to here, and attempts and isolation refer to it
+   */
+  uint64_t redrive_end;
 };
 #define RAFT__V1__GROUP_SLOT_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__group_slot_state__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
 
 
 /*
@@ -2553,6 +2644,25 @@ Raft__V1__GroupChange *
 void   raft__v1__group_change__free_unpacked
                      (Raft__V1__GroupChange *message,
                       ProtobufCAllocator *allocator);
+/* Raft__V1__LetterChange methods */
+void   raft__v1__letter_change__init
+                     (Raft__V1__LetterChange         *message);
+size_t raft__v1__letter_change__get_packed_size
+                     (const Raft__V1__LetterChange   *message);
+size_t raft__v1__letter_change__pack
+                     (const Raft__V1__LetterChange   *message,
+                      uint8_t             *out);
+size_t raft__v1__letter_change__pack_to_buffer
+                     (const Raft__V1__LetterChange   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__LetterChange *
+       raft__v1__letter_change__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__letter_change__free_unpacked
+                     (Raft__V1__LetterChange *message,
+                      ProtobufCAllocator *allocator);
 /* Raft__V1__GroupOrigin methods */
 void   raft__v1__group_origin__init
                      (Raft__V1__GroupOrigin         *message);
@@ -2797,6 +2907,9 @@ typedef void (*Raft__V1__Producer_Closure)
 typedef void (*Raft__V1__GroupChange_Closure)
                  (const Raft__V1__GroupChange *message,
                   void *closure_data);
+typedef void (*Raft__V1__LetterChange_Closure)
+                 (const Raft__V1__LetterChange *message,
+                  void *closure_data);
 typedef void (*Raft__V1__GroupOrigin_Closure)
                  (const Raft__V1__GroupOrigin *message,
                   void *closure_data);
@@ -2953,6 +3066,7 @@ extern const ProtobufCMessageDescriptor raft__v1__producer_batches__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__appended_request__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__producer__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__group_change__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__letter_change__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__group_origin__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__group_settings__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__group_member_state__descriptor;

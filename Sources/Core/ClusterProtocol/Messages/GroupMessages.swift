@@ -23,6 +23,7 @@ package struct GroupChange: ProtobufMessage, Equatable {
   package var positions: [UInt64] = []
   /// Each replaces that of its slot.
   package var suspects: [SuspectRecord] = []
+  package var letters: LetterChange?
 
   package init() {}
 
@@ -42,6 +43,7 @@ package struct GroupChange: ProtobufMessage, Equatable {
     FieldDescription(12, "slots", .message, of: "raft.v1.GroupSlotState", repeated: true),
     FieldDescription(13, "positions", .uint64, repeated: true),
     FieldDescription(14, "suspects", .message, of: "raft.v1.SuspectRecord", repeated: true),
+    FieldDescription(15, "letters", .message, of: "raft.v1.LetterChange"),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -65,6 +67,7 @@ package struct GroupChange: ProtobufMessage, Equatable {
       case .length(13):
         try reader.packed { number throws(ProtobufError) in positions.append(try number.varint()) }
       case .length(14): try reader.message(appendingTo: &suspects)
+      case .length(15): try reader.message(into: &letters)
       default: try reader.skip(tag)
       }
     }
@@ -85,6 +88,7 @@ package struct GroupChange: ProtobufMessage, Equatable {
     writer.messages(12, slots)
     writer.packed(13, positions) { $0.rawVarint($1) }
     writer.messages(14, suspects)
+    writer.message(15, letters)
   }
 }
 
@@ -148,6 +152,10 @@ package struct GroupSettings: ProtobufMessage, Equatable {
   package var deadLetterLog = ""
   package var maxAttempts: UInt32 = 0
   package var retryMs: UInt32 = 0
+  /// Who has named the dead-letter log; empty before feature level 7.
+  package var deadLetterSubject: String = ""
+  /// No member gets slots.
+  package var isPaused: Bool = false
 
   package init() {}
 
@@ -158,6 +166,8 @@ package struct GroupSettings: ProtobufMessage, Equatable {
     FieldDescription(3, "dead_letter_log", .string),
     FieldDescription(4, "max_attempts", .uint32),
     FieldDescription(5, "retry_ms", .uint32),
+    FieldDescription(6, "dead_letter_subject", .string),
+    FieldDescription(7, "is_paused", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -168,6 +178,8 @@ package struct GroupSettings: ProtobufMessage, Equatable {
       case .length(3): deadLetterLog = try reader.string(field: 3)
       case .varint(4): maxAttempts = try reader.uint32()
       case .varint(5): retryMs = try reader.uint32()
+      case .length(6): deadLetterSubject = try reader.string(field: 6)
+      case .varint(7): isPaused = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -179,6 +191,8 @@ package struct GroupSettings: ProtobufMessage, Equatable {
     writer.string(3, deadLetterLog)
     writer.varint(4, maxAttempts)
     writer.varint(5, retryMs)
+    writer.string(6, deadLetterSubject)
+    writer.bool(7, isPaused)
   }
 }
 
@@ -190,6 +204,10 @@ package struct GroupMemberState: ProtobufMessage, Equatable {
   package var sessionMs: UInt32 = 0
   /// The most records of one slot that it handles ahead of its commits.
   package var maxUncommitted: UInt32 = 0
+  /// Its slots may go to the queue of redriven letters.
+  package var takesRedrives: Bool = false
+  /// It gets no more slots.
+  package var isLeaving: Bool = false
 
   package init() {}
 
@@ -200,6 +218,8 @@ package struct GroupMemberState: ProtobufMessage, Equatable {
     FieldDescription(3, "subject", .string),
     FieldDescription(4, "session_ms", .uint32),
     FieldDescription(5, "max_uncommitted", .uint32),
+    FieldDescription(6, "takes_redrives", .bool),
+    FieldDescription(7, "is_leaving", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -210,6 +230,8 @@ package struct GroupMemberState: ProtobufMessage, Equatable {
       case .length(3): subject = try reader.string(field: 3)
       case .varint(4): sessionMs = try reader.uint32()
       case .varint(5): maxUncommitted = try reader.uint32()
+      case .varint(6): takesRedrives = try reader.bool()
+      case .varint(7): isLeaving = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -221,6 +243,8 @@ package struct GroupMemberState: ProtobufMessage, Equatable {
     writer.string(3, subject)
     writer.varint(4, sessionMs)
     writer.varint(5, maxUncommitted)
+    writer.bool(6, takesRedrives)
+    writer.bool(7, isLeaving)
   }
 }
 
@@ -241,6 +265,22 @@ package struct GroupSlotState: ProtobufMessage, Equatable {
   package var isPaused = false
   /// Whether the owner handles the record at `position`, and no other.
   package var isAttempting = false
+  /// A handler has said that the record must not be retried.
+  package var isRejected: Bool = false
+  /// Another record has succeeded since the last failure.
+  package var followsSuccess: Bool = false
+  /// The first failure, and those that followed a success; 0 with a fixed number of attempts.
+  package var strikes: UInt32 = 0
+  /// For how long the record has been failing.
+  package var failingMs: UInt32 = 0
+  /// Log time up to which that is counted; 0 for none.
+  package var failedAt: UInt64 = 0
+  /// Log time until which a handler has put the record off; 0 for none.
+  package var retryAt: UInt64 = 0
+  /// The slot's place in the queue of redriven letters.
+  package var redriven: UInt64 = 0
+  /// Not 0: the slot works on that queue up to here, and attempts and isolation refer to it.
+  package var redriveEnd: UInt64 = 0
 
   package init() {}
 
@@ -256,6 +296,14 @@ package struct GroupSlotState: ProtobufMessage, Equatable {
     FieldDescription(8, "must_release", .bool),
     FieldDescription(9, "is_paused", .bool),
     FieldDescription(10, "is_attempting", .bool),
+    FieldDescription(11, "is_rejected", .bool),
+    FieldDescription(12, "follows_success", .bool),
+    FieldDescription(13, "strikes", .uint32),
+    FieldDescription(14, "failing_ms", .uint32),
+    FieldDescription(15, "failed_at", .fixed64),
+    FieldDescription(16, "retry_at", .fixed64),
+    FieldDescription(17, "redriven", .uint64),
+    FieldDescription(18, "redrive_end", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -271,6 +319,14 @@ package struct GroupSlotState: ProtobufMessage, Equatable {
       case .varint(8): mustRelease = try reader.bool()
       case .varint(9): isPaused = try reader.bool()
       case .varint(10): isAttempting = try reader.bool()
+      case .varint(11): isRejected = try reader.bool()
+      case .varint(12): followsSuccess = try reader.bool()
+      case .varint(13): strikes = try reader.uint32()
+      case .varint(14): failingMs = try reader.uint32()
+      case .fixed64(15): failedAt = try reader.fixed64()
+      case .fixed64(16): retryAt = try reader.fixed64()
+      case .varint(17): redriven = try reader.varint()
+      case .varint(18): redriveEnd = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -287,6 +343,14 @@ package struct GroupSlotState: ProtobufMessage, Equatable {
     writer.bool(8, mustRelease)
     writer.bool(9, isPaused)
     writer.bool(10, isAttempting)
+    writer.bool(11, isRejected)
+    writer.bool(12, followsSuccess)
+    writer.varint(13, strikes)
+    writer.varint(14, failingMs)
+    writer.fixed64(15, failedAt)
+    writer.fixed64(16, retryAt)
+    writer.varint(17, redriven)
+    writer.varint(18, redriveEnd)
   }
 }
 
