@@ -46,7 +46,10 @@ struct GroupOperationsTests {
     try await server.create(log)
     let permits: @Sendable (String, String?) -> Bool = { $0 != "cursor" || $1 != log }
     let callers = [log, "\(log.prefix(3))*"].map { denied in
-      Requester("ann", permits: permits, cursorDenials: { [denied] })
+      Requester(
+        "ann", permits: permits,
+        rules: SubjectRules(
+          permits: { permits($1, $2) }, denials: { _, _ in [denied] }, subjects: { ["ann"] }))
     }
     for caller in callers + [Requester("ann", permits: permits)] {
       #expect(

@@ -49,6 +49,9 @@ package struct Authorizer: Sendable {
     decide(subject: subject, action: action, object: object).allowed
   }
 
+  /// All subjects and groups that the policy names, in no particular order.
+  package var subjects: [String] { numbers.keys.map(\.text) }
+
   /// For how many logs the action is allowed.
   package enum Reach: Sendable {
     case none

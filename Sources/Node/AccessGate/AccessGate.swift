@@ -206,10 +206,12 @@ package final class AccessGate: Sendable {
     return object.map { permits(subject, action, on: $0) } ?? (reach(subject, action) != .none)
   }
 
-  /// The names, and prefixes with their stars, for which a rule denies a client the action `cursor`.
-  @Sendable package func cursorDenials(of subject: String) -> [String] {
-    currentRules.deniedObjects(of: subject, .cursor)
+  /// The names, and prefixes with their stars, for which a rule denies a client an action.
+  @Sendable package func denials(of subject: String, action: String) -> [String] {
+    Action(exactly: action).map { currentRules.deniedObjects(of: subject, $0) } ?? []
   }
+
+  @Sendable package func subjects() -> [String] { currentRules.subjects }
 
   /// Whether a client may create a log by appending to it.
   @Sendable package func mayCreate(_ subject: String, _ log: String) -> Bool {

@@ -48,8 +48,9 @@ package final class Agent: Sendable {
   private let running = Mutex(Running())
   private var groupService: GroupService {
     GroupService(
-      refusal: gate.groupRefusal, permits: gate.permits(_:action:on:),
-      cursorDenials: gate.cursorDenials)
+      refusal: gate.groupRefusal,
+      rules: SubjectRules(
+        permits: gate.permits(_:action:on:), denials: gate.denials, subjects: gate.subjects))
   }
   /// The pages of the HTTP ports.
   private var frontend: HTTPFrontend {
@@ -181,9 +182,11 @@ package final class Agent: Sendable {
     let (runner, service) = running.withLock { ($0.runner, $0.service) }
     let groups = await service?.core.groups.summaries(limit: GroupHealth.maxSeries) ?? []
     let rest = await service?.core.groups.total(after: GroupHealth.maxSeries).map { [$0] } ?? []
+    let missed: [String: UInt64] =
+      service?.core.groups.missedRecords(ofFirst: GroupHealth.maxSeries) ?? [:]
     return await metrics.text(ports.rpc, runner, version: configuration.version)
       + ports.kafkaMetrics
-      + GroupHealth.metrics(groups + rest, at: wallClock())
+      + GroupHealth.metrics(groups + rest, missed: missed, at: wallClock())
   }
 
   private func serve(_ runner: GroupRunner) async {

@@ -7,21 +7,13 @@ package import RPC
 
 /// The handlers of the gRPC service `log.v1.Groups`.
 package struct GroupService: Sendable {
-  package typealias Rules =
-    @Sendable (_ subject: String, _ action: String, _ object: String?) -> Bool
-
   /// See `RPCMethod.refusal`.
   let refusal: @Sendable (ServerCall) -> Status?
-  private let permits: Rules
-  private let cursorDenials: @Sendable (_ subject: String) -> [String]
+  private let rules: SubjectRules
 
-  package init(
-    refusal: @escaping @Sendable (ServerCall) -> Status?, permits: @escaping Rules,
-    cursorDenials: @escaping @Sendable (_ subject: String) -> [String]
-  ) {
+  package init(refusal: @escaping @Sendable (ServerCall) -> Status?, rules: SubjectRules) {
     self.refusal = refusal
-    self.permits = permits
-    self.cursorDenials = cursorDenials
+    self.rules = rules
   }
 
   /// Runs a call that another server has forwarded for its client. Returns nil if it is for another service.
@@ -38,16 +30,15 @@ package struct GroupService: Sendable {
   private func requester(
     _ subject: String, mayForward: Bool, isValid: (@Sendable (String?) -> Bool)? = nil
   ) -> Requester {
-    Requester(subject, mayForward: mayForward) {
-      isValid?(nil) != false && permits(subject, $0, $1)
-    } cursorDenials: {
-      cursorDenials(subject)
-    }
+    Requester(
+      subject, mayForward: mayForward,
+      permits: { [permits = rules.permits] in isValid?(nil) != false && permits(subject, $0, $1) },
+      rules: rules)
   }
 
   func start(_ method: GroupMethod, _ loop: GRPCLoop, _ call: ServerCall) -> any ServerCallHandler {
     if method == .read { return ConsumeCall<ReadGroupRequest>(loop, call) }
-    let changes = ![.heartbeat, .describe, .list].contains(method)
+    let changes = ![.heartbeat, .describe, .list, .readRedriven].contains(method)
     // Other calls end with their token. A change goes on, as it may be stored already. WhoAmI needs only the token.
     let isValid = changes ? call.authorization?.laterCheck(of: LogMethod.whoAmI.path) : nil
     let groups = loop.core.groups

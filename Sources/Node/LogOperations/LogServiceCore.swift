@@ -27,6 +27,7 @@ package final class LogServiceCore: Sendable {
   let cursorRate = CursorRateLimit()
   /// For changes of groups without records.
   let groupRate = CursorRateLimit()
+  let missedRecords: MissedRecords = MissedRecords()
   let assignments: AssignmentWatch
   /// Called with the times that a batch of write requests took, when its outcome is known. Runs on the event loop that
   /// received the batch.

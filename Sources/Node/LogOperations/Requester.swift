@@ -9,23 +9,23 @@ package struct Requester: Sendable {
   let subject: String
   let mayForward: Bool
   let permits: @Sendable (_ action: String, _ object: String?) -> Bool
-  let cursorDenials: (@Sendable () -> [String])?
+  let rules: SubjectRules?
 
-  /// Both functions ask the current access rules, on any thread.
+  /// `permits` asks the current access rules, on any thread.
   /// - Parameters:
   ///   - mayForward: false for clients that find the leader themselves.
   ///   - permits: whether the client may perform an action on a log or group; nil: on any one.
-  ///   - cursorDenials: the names, and prefixes with their stars, for which a rule denies the action `cursor`. Without it,
-  ///     `permits` is asked about each log of a group's source.
+  ///   - rules: without them, `permits` is asked about each log of a group's source, and dead letters go only to a log
+  ///     that this client has named.
   package init(
     _ subject: String, mayForward: Bool = true,
     permits: @escaping @Sendable (_ action: String, _ object: String?) -> Bool,
-    cursorDenials: (@Sendable () -> [String])? = nil
+    rules: SubjectRules? = nil
   ) {
     self.subject = subject
     self.mayForward = mayForward
     self.permits = permits
-    self.cursorDenials = cursorDenials
+    self.rules = rules
   }
 
   func mayCall(_ method: LogMethod, on log: String?) -> Bool {

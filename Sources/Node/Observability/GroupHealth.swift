@@ -3,13 +3,15 @@ package import LogAPI
 import LogState
 import Metrics
 
-/// The metrics and the alarm of consumer groups.
+/// The metrics and the alarms of consumer groups.
 package enum GroupHealth {
   /// Maximum number of groups with metrics: each is several time series in the monitoring system.
   package static let maxSeries = 1_000
 
   /// - Parameter now: in nanoseconds since 1970.
-  package static func metrics(_ groups: [GroupInfo], at now: UInt64) -> String {
+  package static func metrics(_ groups: [GroupInfo], missed: [String: UInt64], at now: UInt64)
+    -> String
+  {
     guard !groups.isEmpty else { return "" }
     var text = MetricsText()
     func write(_ name: String, _ help: String, _ value: (GroupInfo) -> UInt64) {
@@ -30,6 +32,19 @@ package enum GroupHealth {
     write(
       "distlog_group_dead_letters_total", "Records moved to a group's dead-letter log.",
       \.deadLetters)
+    write(
+      "distlog_group_dead_letters_waiting", "Dead letters that can be redriven.",
+      \.deadLettersWaiting)
+    write(
+      "distlog_group_missed_records_total",
+      "Deleted records that this server has reported to members."
+    ) {
+      missed[$0.name] ?? 0
+    }
+    write("distlog_group_paused", "1 while a group is paused.") { $0.paused ? 1 : 0 }
+    write("distlog_group_isolated_slots", "Slots whose records may have killed workers.") {
+      UInt64($0.isolatedSlots)
+    }
     return text.text
   }
 

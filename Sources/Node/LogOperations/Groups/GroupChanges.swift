@@ -32,7 +32,7 @@ package struct GroupChanges {
     }
     var objects = source.patterns
     guard objects.count > source.names.count else { return objects.map { ("cursor", $0) } }
-    for denied in caller.cursorDenials?() ?? names("", limit: .max) where source.contains(denied) {
+    for denied in caller.rules?.denials(caller.subject, "cursor") ?? names("", limit: .max) where source.contains(denied) {
       if denied.hasSuffix("*") {
         objects += names(String(denied.dropLast()), limit: 1)
       } else if core.runner.logs.named.id(of: denied) != nil {

@@ -4,6 +4,20 @@ package import LogAPI
 import LogState
 
 extension GroupOperations {
+  /// No group can have this name.
+  private static let otherName: String = "(other)"
+
+  /// How many deleted records this server has reported to members: by name for the first `count` groups, and their sum
+  /// for the others.
+  package func missedRecords(ofFirst count: Int) -> [String: UInt64] {
+    var totals: [String: UInt64] = [:]
+    for (place, group) in core.runner.logs.groups.all.enumerated() {
+      totals[place < count ? group.name : Self.otherName, default: 0] &+= core.missedRecords.total(
+        of: group.id)
+    }
+    return totals
+  }
+
   /// The sums of the groups after the first `count`, so that alerts cover them; nil if there are none. Reads no disk, and so
   /// lacks ages, and the lag of groups with several logs.
   package func total(after count: Int) async -> GroupInfo? {
@@ -11,12 +25,12 @@ extension GroupOperations {
     guard let kafka = try? await core.kafkaGroups.known(), groups.count + kafka.groups.count > count
     else { return nil }
     var total = GroupInfo()
-    // No group can have this name.
-    total.name = "(other)"
+    total.name = Self.otherName
     for group in groups.all.dropFirst(count) {
       total.memberCount += UInt32(group.members.count)
       total.blockedSlots += UInt32(group.slots.count { $0.attempts > 0 })
       total.deadLetters += group.deadLetters
+      total.isolatedSlots += UInt32(group.slots.count(where: \.isIsolated))
       guard let id = group.source.log, let offsets = core.log(id: id)?.offsets else { continue }
       let lowest = group.lowestPosition
       let first = max(lowest, offsets.lowerBound)

@@ -208,6 +208,11 @@ package final class SlotSource: ReadSource {
       }
       if picker.page.isEmpty { return .atEnd }
     }
+    if !picker.page.losses.isEmpty {
+      core.missedRecords.note(
+        picker.page, from: request.positions.min() ?? 0, of: groupID, among: core.runner.logs.groups
+      )
+    }
     deliver(page)
     if core.tracer != nil { trace(picker.page) }
     return .finished

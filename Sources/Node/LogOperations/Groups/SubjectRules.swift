@@ -1,0 +1,35 @@
+import ClusterProtocol
+import LogState
+
+/// Answers questions about the current access rules of any subject. Any thread.
+package struct SubjectRules: Sendable {
+  package let permits: @Sendable (_ subject: String, _ action: String, _ object: String?) -> Bool
+  /// The names, and prefixes with their stars, for which a rule denies an action.
+  let denials: @Sendable (_ subject: String, _ action: String) -> [String]
+  private let subjects: @Sendable () -> [String]
+
+  package init(
+    permits: @escaping @Sendable (_ subject: String, _ action: String, _ object: String?) -> Bool,
+    denials: @escaping @Sendable (_ subject: String, _ action: String) -> [String],
+    subjects: @escaping @Sendable () -> [String]
+  ) {
+    self.permits = permits
+    self.denials = denials
+    self.subjects = subjects
+  }
+
+  /// Whether records of `log` may be copied to a group's dead-letter log. Whoever has named that log must be allowed to
+  /// read them: otherwise the failure of another subject's handler would hand them over.
+  func permitsLetters(from log: String, in group: ConsumerGroup) -> Bool {
+    let settings: GroupSettings = group.settings
+    guard settings.deadLetterSubject.isEmpty else {
+      return permits(settings.deadLetterSubject, "consume", log)
+    }
+    // It was named before feature level 7, so it may have been anyone with the rights for that.
+    return !subjects().contains { subject in
+      !permits(subject, "consume", log) && permits(subject, "group", group.name)
+        && ["produce", "consume"].allSatisfy { permits(subject, $0, settings.deadLetterLog) }
+        && group.source.patterns.allSatisfy { permits(subject, "cursor", $0) }
+    }
+  }
+}
