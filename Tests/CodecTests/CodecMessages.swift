@@ -47,7 +47,7 @@ let codecMessages: [any ProtobufMessage.Type] = [
   LogChanges.self, LogChange.self, NamedLogStart.self, NamedLogState.self,
   Deletions.self, DeletedLog.self, ProducerBatches.self,
   GroupChange.self, GroupOrigin.self, GroupSettings.self, GroupMemberState.self,
-  KafkaGroupChange.self, KafkaMemberState.self, KafkaMemberProtocol.self,
+  KafkaGroupChange.self, KafkaMemberState.self, KafkaMemberProtocol.self, KafkaSubscription.self,
   GroupSlotState.self, SuspectRecord.self, LetterChange.self,
   StreamWrite.self, StreamProducer.self, StreamState.self,
   Kinds.self,

@@ -24,7 +24,7 @@ final class HTTPConnection: ChannelInboundHandler {
 
   let loop: HTTPLoop
   private let tls: TLSSession?
-  private let address: String
+  let address: String
   private(set) var phase = Phase.waiting
   private var context: ChannelHandlerContext?
   /// Where the pieces of a response are written. The handlers for HTTP have nothing to do with them.

@@ -202,7 +202,11 @@ package final class Agent: Sendable {
       dataFolder: configuration.dataFolder)
     let core = LogServiceCore(
       runner, limits: limits, about: about, cluster: administrator,
-      coldReads: coldReads, scans: scans, clock: wallClock, onWrite: noteWrite)
+      coldReads: coldReads, scans: scans, clock: wallClock, onWrite: noteWrite,
+      onLimit: { [logger] limit, subject in
+        logger.info(
+          "a client has reached a limit", metadata: ["limit": "\(limit)", "subject": "\(subject)"])
+      })
     let service = LogService(core, on: eventLoops)
     endpoint.introduce(by: runner.answer)
     endpoint.offer(

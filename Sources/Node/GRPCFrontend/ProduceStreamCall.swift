@@ -141,6 +141,7 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
     guard let call else { return }
     returnWindow(request.bytes, to: call)
     if request.wantsInlineFailure, !isBroken {
+      loop.core.limitReports.note(failure, of: call.subject)
       loop.failureAnswers.answer(failure).withUnsafeBytes { call.send($0) }
     } else if !isBroken {
       isBroken = true

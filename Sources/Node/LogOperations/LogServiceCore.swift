@@ -24,9 +24,10 @@ package final class LogServiceCore: Sendable {
   package let clock: @Sendable () -> UInt64
   /// Nil if tracing is off.
   package let tracer: Tracer?
-  let cursorRate = CursorRateLimit()
+  package let limitReports: LimitReports
+  let cursorRate: CursorRateLimit
   /// For changes of groups without records.
-  let groupRate = CursorRateLimit()
+  let groupRate: CursorRateLimit
   let missedRecords: MissedRecords = MissedRecords()
   let assignments: AssignmentWatch
   /// Called with the times that a batch of write requests took, when its outcome is known. Runs on the event loop that
@@ -41,8 +42,12 @@ package final class LogServiceCore: Sendable {
     _ runner: any GroupAccess, limits: ServiceLimits, about: ServerDescription,
     cluster: any ClusterOperations, coldReads: DiskThread, scans: DiskThread,
     clock: @escaping @Sendable () -> UInt64,
-    onWrite: @escaping @Sendable (WriteTimes) -> Void = { _ in }
+    onWrite: @escaping @Sendable (WriteTimes) -> Void = { _ in },
+    onLimit: @escaping LimitReports.Report = { _, _ in }
   ) {
+    limitReports = LimitReports(onLimit)
+    cursorRate = CursorRateLimit(of: "cursor commits", limitReports)
+    groupRate = CursorRateLimit(of: "changes of groups", limitReports)
     self.onWrite = onWrite
     self.runner = runner
     assignments = AssignmentWatch(runner)

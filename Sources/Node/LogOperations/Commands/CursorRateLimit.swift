@@ -19,11 +19,19 @@ final class CursorRateLimit: Sendable {
 
   /// By subject. Full buckets are removed when another one is added.
   private let buckets = Mutex<[String: Bucket]>([:])
+  private let limit: String
+  private let reports: LimitReports
+
+  /// - Parameter changes: what is limited, for operators.
+  init(of changes: String, _ reports: LimitReports) {
+    (limit, self.reports) = ("250 kB a second of \(changes)", reports)
+  }
 
   /// Returns when the client may make its next change, or the task is cancelled.
   func wait(_ subject: String) async {
     guard let fullAt = buckets.withLock({ $0[subject]?.fullAt }), fullAt - Self.burst > .now
     else { return }
+    reports.note(limit, reachedBy: subject)
     try? await Task.sleep(until: fullAt - Self.burst)
   }
 
