@@ -103,7 +103,7 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
                 return await writer.write(topics.destination(log, partitioner), messages, expected_offset)
 
     async def produce_all(self, *appends: Append) -> list[Acknowledgement]:
-        """Like `produce`, for up to 100 logs: appends to all of them or to none. Returns the first offset in each."""
+        """Like `produce`, for up to 1,000 logs: appends to all of them or to none. Returns the first offset in each."""
         if not appends or not all(isinstance(append, Append) for append in appends):
             raise TypeError("`produce_all` takes one distlog.Append for each log")
         requests = [{"log": self._cluster.log(append.log), "records": [self._message(record) for record in append.records],
