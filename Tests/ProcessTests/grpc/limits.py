@@ -80,13 +80,13 @@ def valid_request(path, end, member):
     elif method in ("CreateGroup", "JoinGroup"):
         found.group = f"limits-{next(NUMBER)}"
         found.config.logs.append("default")
-    elif "Group" in method and method != "ListGroups":
+    elif "Groups/" in path and method != "ListGroups":
         found.group, joined = member
         if hasattr(found, "member_id"):
             found.member_id = joined.member_id
         if method == "CommitGroup":
             found.progress.add(epoch=joined.slots[0].epoch, to_position=1)
-        elif method == "ReadGroup":
+        elif method in ("ReadGroup", "ReadRedriven"):
             found.slots.append(0)
             found.positions.append(0)
     elif method == "ConsumeStream":
