@@ -1,16 +1,22 @@
-"""Checks what the Helm chart renders, without starting anything. The variable HELM names the program."""
+"""Checks what the Helm chart renders, and what a server makes of it. The variable HELM names the program."""
 
 import os
 import pathlib
+import re
+import shutil
 import subprocess
 import sys
+import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
 import yaml
 
+import clusters
 import manifests
-from checks import Checks, equal, true
+import servers
+import web
+from checks import HANG, Checks, equal, true, within
 
 CHART = manifests.REPOSITORY / "deploy" / "helm"
 CERT_MANAGER = {"tls": {"certManager": {"issuerRef": {"name": "distlog-ca"}}}}
@@ -21,31 +27,37 @@ EVERYTHING = {
     "podServices": {"enabled": True, "annotations": {"host": "$(POD).example.com"}}, "podAnnotations": {"a": "b"},
     "serviceMonitor": {"enabled": True, "labels": {"release": "prometheus"}}, "tolerations": [{"operator": "Exists"}],
     "settings": {"limits.memoryBytes": 268435456}, "policy": " p, zoë, *, consume", "files": {"keys.json": '{"keys": []}\n'}}
+PLATFORM = {
+    "podLabels": {"team": "shop"}, "priorityClassName": "1000", "tls": {"caBundle": {"configMapName": "trust", "key": "all.pem"}},
+    "podSecurityContext": {"runAsUser": 1000680000, "runAsGroup": None, "fsGroup": 0},
+    "securityContext": {"readOnlyRootFilesystem": False},
+    "extraVolumes": [{"name": "rules", "secret": {"secretName": "rules"}}],
+    "extraVolumeMounts": [{"name": "rules", "mountPath": "/etc/rules"}]}
 check = Checks()
 
 
-def helm(*words, values):
-    return subprocess.run([os.environ.get("HELM", "helm"), *words, CHART, "--namespace", "distlog", "--values", "-"],
+def helm(*words, values, chart=CHART):
+    return subprocess.run([os.environ.get("HELM", "helm"), *words, chart, "--namespace", "distlog", "--values", "-"],
                           input=yaml.safe_dump(values), capture_output=True, text=True, timeout=120)
 
 
-def render(values, release="distlog"):
+def render(values, release="distlog", *words, chart=CHART):
     """The objects, by kind and name."""
-    result = helm("template", release, values=values)
+    result = helm("template", release, *words, values=values, chart=chart)
     equal(result.returncode, 0, f"exit code of helm: {result.stderr}")
     return {(found["kind"], found["metadata"]["name"]): found for found in yaml.safe_load_all(result.stdout) if found}
 
 
-def pod(values):
-    return render(values)["StatefulSet", "distlog"]["spec"]["template"]
+def pod(values, *words):
+    return render(values, "distlog", *words)["StatefulSet", "distlog"]["spec"]["template"]
 
 
 @check
 def the_chart_passes_lint_and_its_objects_fit_their_schemas():
-    for values in ({}, EVERYTHING):
+    for values in ({}, EVERYTHING, PLATFORM):
         result = helm("lint", "--strict", values=values)
         equal(result.returncode, 0, f"exit code of helm lint: {result.stdout}")
-    manifests.validate([*render({}).values(), *render(EVERYTHING, "shop").values()])
+    manifests.validate([*render({}).values(), *render(EVERYTHING, "shop").values(), *render(PLATFORM).values()])
 
 
 @check
@@ -104,9 +116,145 @@ def nested_settings_replace_the_defaults():
 @check
 def wrong_values_are_refused_by_name():
     for values, cause in (({"replicas": 2}, "replicas"), ({"replicas": 5}, "bootstrap=false"), ({"kafak": {}}, "kafak"),
-                          ({"kafka": {"advertise": "example.com:9092"}}, "advertise")):
+                          ({"kafka": {"advertise": "example.com:9092"}}, "advertise"),
+                          ({"settings": {"advertise.kafka": "example.com:9092"}}, "settings.advertise.kafka must differ"),
+                          ({"settings": {"node": {"id": "a"}}}, "settings.node.id must differ"),
+                          ({"settings": {"listen.http": 9000}}, "settings.listen.http must be host:port"),
+                          ({"settings": {"listen.http": "[::]:9000"}, "http": {"port": 9001}}, "http.port is 9001"),
+                          ({"settings": {"listen.health": False}}, "settings.listen.health must be reachable"),
+                          ({"settings": {"listen.rpc": "127.0.0.1:8400"}}, "settings.listen.rpc must be reachable"),
+                          ({"settings": {"auth.jwt.audience": 10**17 + 1}}, "auth.jwt.audience: put the value in quotes"),
+                          ({"podLabels": {"version": 1.10}}, "podLabels.version: put the value in quotes"),
+                          ({"podLabels": {"app.kubernetes.io/name": "a"}}, "own value of app.kubernetes.io/name"),
+                          ({"extraVolumes": [{"name": "data"}]}, "extraVolumes: the name data"),
+                          ({"tls": {"caBundle": {"key": "a"}}}, "either configMapName or secretName"),
+                          ({**PLATFORM, "settings": {"tls.ca": "/ca"}}, "only one of tls.caBundle")):
         result = helm("template", values=values)
         true(result.returncode != 0 and cause in result.stderr, f"{values}: {result.stderr}")
+
+
+@check
+def a_setting_has_the_effect_of_the_value_for_the_same_thing():
+    for name in "rpc", "http", "kafka", "health":
+        equal(render({"settings": {"listen": {name: "[::]:7000"}}}), render({name: {"port": 7000}}), f"listen.{name}")
+    for name in "rpc", "kafka":
+        equal(render({**CERT_MANAGER, "settings": {f"advertise.{name}": "$(POD).example.com:7000"}}),
+              render({**CERT_MANAGER, name: {"advertise": "$(POD).example.com:7000"}}), f"advertise.{name}")
+    for address in False, "off", "", "127.0.0.1:8080":
+        ports = render({"settings": {"listen.http": address}})["Service", "distlog"]["spec"]["ports"]
+        equal([port["name"] for port in ports], ["rpc", "kafka"], f"ports with {address!r}")
+
+
+@check
+def a_value_without_effect_gets_a_warning():
+    for values, expected in (
+            (EVERYTHING, []), ({"settings": {"node": {"eventLoops": 2}, "shutdown": {"drain": "30000ms"}}}, []),
+            ({"settings": {"log.level": "debug", "log": {"level": "error"}}}, ["settings.log.level"]),
+            ({"settings": {"shutdown.drain": "0.5min 11s"}}, ["settings.shutdown.drain"]),
+            ({"settings": {"join.bootstrapExpect": 3}, "bootstrap": False}, ["bootstrap"]),
+            ({"settings": {"listen.http": "[::]:8080"}, "http": {"enabled": False}}, ["settings.listen.http"]),
+            ({"settings": {"advertise.rpc": "$(POD).a:1"}, "rpc": {"advertise": "$(POD).b:1"}}, ["settings.advertise.rpc"]),
+            ({"files": {"policy.csv": "p, a, *, consume"}}, ["policy"])):
+        result = helm("template", values=values)
+        equal((result.returncode, re.findall(r"# Warning: (\S+):", result.stdout)), (0, expected), f"warnings for {values}")
+
+
+@check
+def what_kubernetes_takes_as_a_string_is_one():
+    given = {"flag": False, "large": 10000000, "quoted": "1.10", "word": "on", "empty": "", "removed": None, "z": "a: b\n"}
+    expected = {"flag": "false", "large": "10000000", "quoted": "1.10", "word": "on", "empty": "", "z": "a: b\n"}
+    objects = render({
+        "podAnnotations": given, "podLabels": given, "nodeSelector": given, "files": {**given, "keys.json": {"keys": []}},
+        "service": {"annotations": given}, "podServices": {"enabled": True, "annotations": given},
+        "serviceMonitor": {"enabled": True, "labels": given}, "image": {"pullSecrets": [10000000, {"name": "a"}]},
+        "tolerations": [{"key": "spot", "value": True, "tolerationSeconds": 0}]})
+    template, files = objects["StatefulSet", "distlog"]["spec"]["template"], objects["ConfigMap", "distlog"]["data"]
+    for found in (*template["metadata"].values(), template["spec"]["nodeSelector"], files,
+                  objects["ServiceMonitor", "distlog"]["metadata"]["labels"],
+                  *(objects["Service", name]["metadata"]["annotations"] for name in ("distlog", "distlog-2"))):
+        equal({key: value for key, value in found.items() if key in given}, expected)
+    equal(files["keys.json"], '{"keys":[]}')
+    equal(template["spec"]["tolerations"], [{"key": "spot", "value": "true", "tolerationSeconds": 0}])
+    equal(template["spec"]["imagePullSecrets"], [{"name": "10000000"}, {"name": "a"}])
+    annotations = pod({}, "--set", "podAnnotations.scrape=true,podAnnotations.port=8081")["metadata"]["annotations"]
+    equal((annotations["scrape"], annotations["port"]), ("true", "8081"))
+
+
+@check
+def pods_take_labels_a_priority_and_security_contexts():
+    usual, ours = pod({}), render(PLATFORM)["StatefulSet", "distlog"]["spec"]
+    equal(ours["selector"]["matchLabels"], usual["metadata"]["labels"], "the selector, which cannot change")
+    equal(ours["template"]["metadata"]["labels"], {**usual["metadata"]["labels"], "team": "shop"})
+    usual, ours = usual["spec"], ours["template"]["spec"]
+    equal(ours["priorityClassName"], "1000")
+    del usual["securityContext"]["runAsGroup"]
+    equal(ours["securityContext"], {**usual["securityContext"], "runAsUser": 1000680000, "fsGroup": 0})
+    equal(ours["containers"][0]["securityContext"], {**usual["containers"][0]["securityContext"], "readOnlyRootFilesystem": False})
+    equal(pod({"podSecurityContext": None})["spec"]["securityContext"], {})
+    equal(pod({"tls": {"caBundle": {"secretName": "trust"}}})["spec"]["volumes"][2]["secret"],
+          {"secretName": "trust", "items": [{"key": "ca.crt", "path": "ca.crt"}]})
+
+
+@check
+def an_upgrade_that_reuses_the_values_of_1_1_loses_no_default():
+    values = yaml.safe_load((CHART / "values.yaml").read_text())
+    del values["tls"]["caBundle"]
+    with tempfile.TemporaryDirectory() as folder:
+        chart = shutil.copytree(CHART, pathlib.Path(folder) / "distlog")
+        (chart / "values.yaml").write_text(yaml.safe_dump({key: values[key] for key in values.keys() - PLATFORM.keys() | {"tls"}}))
+        equal(render({}, chart=chart), render({}))
+
+
+class FirstPod(servers.Server):
+    """A server with the command, variables and volumes of distlog-0, alone and on loopback. `sources` has the files of the
+    Secrets and ConfigMaps that the chart does not make."""
+
+    def __init__(self, workspace, values, sources, *flags):
+        super().__init__(workspace, workspace.path / "data", flags)
+        workspace.servers.append(self)
+        objects = render(values)
+        spec = objects["StatefulSet", "distlog"]["spec"]["template"]["spec"]
+        [self.container] = spec["containers"]
+        sources = {**sources, "distlog": objects["ConfigMap", "distlog"]["data"]}
+        mounts = {mount["name"]: pathlib.Path(self.moved(mount["mountPath"])) for mount in self.container["volumeMounts"]}
+        for volume in spec["volumes"]:
+            source, folder = volume.get("secret") or volume["configMap"], mounts[volume["name"]]
+            files = sources[source.get("secretName") or source["name"]]
+            folder.mkdir(parents=True)
+            for item in source.get("items", [{"key": key, "path": key} for key in files]):
+                (folder / item["path"]).write_text(self.moved(files[item["key"]]))
+                (folder / item["path"]).chmod(source.get("defaultMode", 0o644))
+
+    def moved(self, text):
+        return re.sub(r"(^| )(?=/etc/)", rf"\g<1>{self.workspace.path}", text)
+
+    def command(self):
+        variables = [f"{each['name']}={each['value'].replace('$(POD)', 'distlog-0')}" for each in self.container["env"][1:]]
+        return ["env", *variables, servers.program("distlogd"), *map(self.moved, self.container["command"][1:]),
+                "--data", str(self.data), "--listen-health", "off", *self.flags]
+
+
+@check
+def a_server_uses_the_settings_the_ca_bundle_and_an_extra_volume():
+    rpc, http, kafka = clusters.free_ports(3)
+    settings = {
+        "node.id": "eu-$(POD)", "join": {"seeds": [], "bootstrapExpect": 1}, "acl.policy": "/etc/rules/all.csv", "kafka.tls": False,
+        "listen": {"http": f"127.0.0.1:{http}", "kafka": f"127.0.0.1:{kafka}"},
+        "advertise": {"rpc": f"$(POD).localhost:{rpc}", "kafka": f"$(POD).localhost:{kafka}"}}
+    with servers.Workspace() as workspace, servers.Workspace() as other:
+        def text(name, owner=workspace):
+            return (owner.certificates / f"{name}.pem").read_text()
+        FirstPod(workspace, {**PLATFORM, "settings": settings}, {
+            "distlog-tls": {"tls.crt": text("node1"), "tls.key": text("node1-key")},
+            "trust": {"all.pem": text("ca") + text("ca", other)}, "rules": {"all.csv": "p, nobody, *, cluster.read\n"},
+        }, "--listen", f"127.0.0.1:{rpc}").start()
+        visitor = other.certificate("nobody")
+        visitor.ca = workspace.certificate("root").ca
+        [server] = web.ask(http, path="/v1/cluster", tls=web.context(visitor)).json()["servers"]
+        equal((server["id"], server["rpcAddr"]), ("eu-distlog-0", f"distlog-0.localhost:{rpc}"))
+        kcat = ["kcat", "-L", "-b", f"127.0.0.1:{kafka}"]
+        within(10, lambda: f" at distlog-0.localhost:{kafka}" in subprocess.check_output(kcat, text=True, timeout=HANG),
+               "Kafka's clients get the advertised address")
 
 
 if __name__ == "__main__":

@@ -16,9 +16,12 @@ bootstrap: true
 tls:
   # The Secret with tls.crt, tls.key and ca.crt. Default: <name>-tls. It must exist, unless cert-manager fills it.
   secretName: ""
+  # CAs to trust instead of that ca.crt: {configMapName: NAME} or {secretName: NAME}, and `key` unless it is ca.crt. They must
+  # include the CA of the servers' certificate. Changes take effect without a restart.
+  caBundle: {}
   certManager:
-    # Such as {name: distlog-ca, kind: Issuer}. The issuer must supply ca.crt, and serve distlog only: whoever gets
-    # a certificate from it can choose a subject.
+    # Such as {name: distlog-ca, kind: Issuer}. The issuer must supply ca.crt, unless there is a caBundle. It must serve
+    # distlog only: whoever gets a certificate from it can choose a subject.
     issuerRef: {}
     # Besides the names of the Services, the pods and the advertised hosts.
     extraDnsNames: []
@@ -50,7 +53,8 @@ podServices:
   type: LoadBalancer
   annotations: {}
 
-# Keys of distlogd.yaml, dotted or nested. A change restarts the pods, one at a time.
+# Keys of distlogd.yaml, dotted or nested. A change restarts the pods, one at a time. Services and probes follow listen.*, and the
+# certificate follows advertise.*. Those addresses and node.id must contain $(POD).
 settings:
   node.eventLoops: 1
   shutdown.drain: 20s
@@ -74,6 +78,9 @@ policy: |
   p, root, *, metrics
 # More files for /etc/distlog/config, by name: a JWK set, or revocation lists.
 files: {}
+# More volumes of the pods, and where the server sees them, as in a pod's `volumes` and `volumeMounts`.
+extraVolumes: []
+extraVolumeMounts: []
 
 storage:
   size: 20Gi
@@ -88,7 +95,14 @@ resources:
 oneServerPerNode: true
 nodeSelector: {}
 tolerations: []
+priorityClassName: ""
+podLabels: {}
 podAnnotations: {}
+
+# The server runs as user and group 65532, without privileges, on a read-only root. Each field that you give replaces the
+# chart's, and null removes it. The server needs an fsGroup, from here or from the platform, to read its key.
+# podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}
+# securityContext: {readOnlyRootFilesystem: false}
 
 networkPolicy:
   enabled: true

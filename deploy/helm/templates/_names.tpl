@@ -28,11 +28,12 @@ labels:
 
 {{/* The open ports for clients, as a Service lists them. The HTTP port is named https, because proxies go by the name. */}}
 {{- define "distlog.clientPorts" -}}
-- {name: rpc, port: {{ .Values.rpc.port }}, targetPort: rpc}
-{{- if .Values.http.enabled }}
-- {name: https, port: {{ .Values.http.port }}, targetPort: http}
+{{- $ports := (include "distlog.server" . | fromJson).ports -}}
+- {name: rpc, port: {{ $ports.rpc }}, targetPort: rpc}
+{{- with $ports.http }}
+- {name: https, port: {{ . }}, targetPort: http}
 {{- end }}
-{{- if .Values.kafka.enabled }}
-- {name: kafka, port: {{ .Values.kafka.port }}, targetPort: kafka}
+{{- with $ports.kafka }}
+- {name: kafka, port: {{ . }}, targetPort: kafka}
 {{- end }}
 {{- end }}

@@ -1,36 +1,126 @@
+{{/*
+What the values mean for a server, as JSON. All objects take ports and addresses from here, so that they agree with `settings`.
+  file      the text of distlogd.yaml
+  ofPod     the settings that differ between the pods, with $(POD); they become environment variables
+  ports     the ports that Services lead to, by name
+  warnings  values that have no effect, because another one wins
+*/}}
+{{- define "distlog.server" -}}
+{{- if and .Values.bootstrap (gt (int .Values.replicas) 3) }}
+  {{- fail "more than 3 replicas need bootstrap=false: install 3, and add the others once they run" }}
+{{- end }}
+{{- $server := dict "chart" . "settings" dict "ofPod" dict "ports" dict "warnings" dict }}
+{{- include "distlog.flatten" (dict "from" .Values.settings "to" $server "prefix" "") }}
+{{- include "distlog.resolvePorts" $server }}
+{{- include "distlog.resolveNames" $server }}
+{{- include "distlog.findConflicts" $server }}
+{{- $file := include "distlog.defaultSettings" $server | fromYaml }}
+{{- range $key, $value := $server.settings }}{{ $_ := set $file $key $value }}{{ end }}
+{{- set (pick $server "ofPod" "ports" "warnings") "file" (toYaml $file) | toJson }}
+{{- end }}
+
 {{/* What the chart sets in distlogd.yaml, unless `settings` has the same key. */}}
 {{- define "distlog.defaultSettings" -}}
 node.dataDir: /var/lib/distlog/data
-{{- range include "distlog.clientPorts" . | fromYamlArray }}
-listen.{{ .targetPort }}: "[::]:{{ .port }}"
+{{- range $name, $port := .ports }}
+listen.{{ $name }}: "[::]:{{ $port }}"
 {{- end }}
-listen.health: "[::]:{{ .Values.health.port }}"
-join.bootstrapExpect: {{ ternary 3 0 .Values.bootstrap }}
+join.bootstrapExpect: {{ ternary 3 0 .chart.Values.bootstrap }}
 join.seeds:
 {{- range until 3 }}
-  - {{ include "distlog.name" $ }}-{{ . }}.{{ include "distlog.peers" $ }}:{{ $.Values.rpc.port }}
+  - {{ include "distlog.name" $.chart }}-{{ . }}.{{ include "distlog.peers" $.chart }}:{{ $.ports.rpc }}
 {{- end }}
 tls.cert: /etc/distlog/tls/tls.crt
 tls.key: /etc/distlog/tls/tls.key
-tls.ca: /etc/distlog/tls/ca.crt
+tls.ca: /etc/distlog/{{ if .chart.Values.tls.caBundle }}ca-bundle{{ else }}tls{{ end }}/ca.crt
 acl.policy: /etc/distlog/config/policy.csv
 {{- end }}
 
-{{/* Copies `from` into `to`, with dotted keys. Nested keys win: --set makes those, and values.yaml has dotted ones. */}}
+{{/* Copies `from` into the settings of `to`, with dotted keys. Nested keys win: --set makes those, and values.yaml has dotted ones. */}}
 {{- define "distlog.flatten" -}}
-{{- range $key, $value := .from }}
-{{- if not (kindIs "map" $value) }}{{ $_ := set $.to (print $.prefix $key) $value }}{{ end }}
+{{- range $name, $value := .from }}
+  {{- if not (kindIs "map" $value) }}
+    {{- $key := print $.prefix $name }}
+    {{- $earlier := dig $key $value $.to.settings | toJson }}
+    {{- $isDefault := has (print $key "=" $earlier) (list "node.eventLoops=1" `shutdown.drain="20s"`) }}
+    {{- if and (ne $earlier (toJson $value)) (not $isDefault) }}
+      {{- $_ := set $.to.warnings (print "settings." $key) (printf "%s has no effect: the nested key sets %s" $earlier (toJson $value)) }}
+    {{- end }}
+    {{- /* A number where the server takes text, such as an audience, must have kept its digits. */}}
+    {{- if hasPrefix "auth." $key }}{{ $_ := include "distlog.text" (list (print "settings." $key) $value) }}{{ end }}
+    {{- $_ := set $.to.settings $key $value }}
+  {{- end }}
 {{- end }}
-{{- range $key, $value := .from }}
-{{- if kindIs "map" $value }}{{ include "distlog.flatten" (dict "from" $value "to" $.to "prefix" (print $.prefix $key ".")) }}{{ end }}
+{{- range $name, $value := .from }}
+  {{- if kindIs "map" $value }}{{ include "distlog.flatten" (dict "from" $value "to" $.to "prefix" (print $.prefix $name ".")) }}{{ end }}
 {{- end }}
 {{- end }}
 
-{{- define "distlog.settings" -}}
-{{- if and .Values.bootstrap (gt (int .Values.replicas) 3) }}
-{{- fail "more than 3 replicas need bootstrap=false: install 3, and add the others once they run" }}
+{{/* Fills `ports`. One that is off, or on a loopback address, is left out. */}}
+{{- define "distlog.resolvePorts" -}}
+{{- range $name, $default := dict "rpc" 8400 "http" 8080 "kafka" 9092 "health" 8081 }}
+  {{- $key := print "listen." $name }}
+  {{- $values := index $.chart.Values $name }}
+  {{- $port := int $values.port }}
+  {{- $isNeeded := has $name (list "rpc" "health") }}
+  {{- $isOpen := or $isNeeded $values.enabled }}
+  {{- if hasKey $.settings $key }}
+    {{- $address := get $.settings $key | default "" | toString | trim | lower }}
+    {{- $given := regexFind ":[0-9]+$" $address | trimPrefix ":" | atoi }}
+    {{- if regexMatch `^(|off|false|no|(localhost|127\.[0-9.]+|\[::1\]):[0-9]+)$` $address }}
+      {{- if $isNeeded }}{{ fail (printf "settings.%s must be reachable from outside the pod, as [::]:%d is" $key $port) }}{{ end }}
+      {{- $isOpen = false }}
+    {{- else if or (lt $given 1) (gt $given 65535) }}
+      {{- fail (printf "settings.%s must be host:port, as in [::]:%d, not %q" $key $port $address) }}
+    {{- else if not $isOpen }}
+      {{- $_ := set $.warnings (print "settings." $key) (printf "no Service leads to it: %s.enabled is false" $name) }}
+    {{- else if not (has $port (list $default $given)) }}
+      {{- fail (printf "settings.%s has the port %d, but %s.port is %d: set only one" $key $given $name $port) }}
+    {{- end }}
+    {{- $port = $given }}
+  {{- end }}
+  {{- if $isOpen }}{{ $_ := set $.ports $name $port }}{{ end }}
 {{- end }}
-{{- $all := include "distlog.defaultSettings" . | fromYaml }}
-{{- include "distlog.flatten" (dict "from" .Values.settings "to" $all "prefix" "") }}
-{{- toYaml $all }}
+{{- end }}
+
+{{/* Fills `ofPod`, and takes its keys out of `settings`. */}}
+{{- define "distlog.resolveNames" -}}
+{{- $own := dict "advertise.rpc" .chart.Values.rpc.advertise "advertise.kafka" .chart.Values.kafka.advertise }}
+{{- $_ := set .ofPod "node.id" "$(POD)" }}
+{{- range $name, $port := pick .ports "rpc" "kafka" }}
+  {{- $_ := set $.ofPod (print "advertise." $name) (printf "$(POD).%s:%d" (include "distlog.peers" $.chart) $port) }}
+{{- end }}
+{{- range $key := list "node.id" "advertise.rpc" "advertise.kafka" }}
+  {{- $given := get $.settings $key | default "" | toString }}
+  {{- $value := get $own $key | default $given }}
+  {{- if and $given (ne $given $value) }}
+    {{- $_ := set $.warnings (print "settings." $key) (printf "has no effect: %s.advertise is set" (trimPrefix "advertise." $key)) }}
+  {{- end }}
+  {{- if $value }}
+    {{- if not (contains "$(POD)" $value) }}
+      {{- fail (printf "settings.%s must differ between the servers: put $(POD), the pod's name, into %q" $key $value) }}
+    {{- end }}
+    {{- $_ := set $.ofPod $key $value }}
+  {{- end }}
+  {{- $_ := unset $.settings $key }}
+{{- end }}
+{{- end }}
+
+{{- define "distlog.findConflicts" -}}
+{{- $values := .chart.Values }}
+{{- if and $values.tls.caBundle (hasKey .settings "tls.ca") }}{{ fail "set only one of tls.caBundle and settings.tls.ca" }}{{ end }}
+{{- if and (not $values.bootstrap) (get .settings "join.bootstrapExpect" | int) }}
+  {{- $_ := set .warnings "bootstrap" "false has no effect: settings.join.bootstrapExpect lets empty servers form a cluster" }}
+{{- end }}
+{{- range $file, $name := dict "distlogd.yaml" "settings" "policy.csv" "policy" }}
+  {{- if get (default dict $values.files) $file }}{{ $_ := set $.warnings $name (print "has no effect: files has " $file) }}{{ end }}
+{{- end }}
+{{- $drain := 0.0 }}
+{{- range regexFindAll "[0-9.]+[a-z]+" (get .settings "shutdown.drain" | default "20s" | toString | lower | nospace) -1 }}
+  {{- $seconds := regexFind "ms|mic|mil|[a-z]" . | get (dict "ms" 0.001 "mil" 0.001 "s" 1 "m" 60 "h" 3600 "d" 86400 "w" 604800) }}
+  {{- $drain = regexFind "[0-9.]+" . | mulf (default 0 $seconds) | addf $drain }}
+{{- end }}
+{{- if gt $drain (float64 $values.terminationGracePeriodSeconds) }}
+  {{- $_ := set .warnings "settings.shutdown.drain" "Kubernetes kills the server earlier: raise terminationGracePeriodSeconds" }}
+{{- end }}
 {{- end }}

@@ -7,7 +7,7 @@ metadata:
   {{- include "distlog.metadata" . | nindent 2 }}
 spec:
   secretName: {{ include "distlog.secret" . }}
-  issuerRef: {{ toJson .Values.tls.certManager.issuerRef }}
+  issuerRef: {{ include "distlog.strings" (list "tls.certManager.issuerRef" .Values.tls.certManager.issuerRef) }}
   # Whoever has a certificate with this name counts as a server.
   commonName: {{ $name }}-server
   usages: [digital signature, server auth, client auth]
@@ -20,9 +20,11 @@ spec:
     - "*.{{ include "distlog.peers" . }}"
     - "*.{{ include "distlog.peers" . }}.{{ .Values.clusterDomain }}"
     {{- $hosts := .Values.tls.certManager.extraDnsNames }}
-    {{- range $address := compact (list .Values.rpc.advertise .Values.kafka.advertise) }}
+    {{- range $address := omit (include "distlog.server" . | fromJson).ofPod "node.id" }}
+    {{- if not (hasPrefix (printf "$(POD).%s:" (include "distlog.peers" $)) $address) }}
     {{- range until (int $.Values.replicas) }}
     {{- $hosts = splitList ":" $address | first | replace "$(POD)" (printf "%s-%d" $name .) | append $hosts }}
+    {{- end }}
     {{- end }}
     {{- end }}
     {{- range uniq $hosts }}

@@ -3,10 +3,8 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ include "distlog.name" . }}
-  {{- include "distlog.metadata" . | nindent 2 }}
-    {{- with .Values.serviceMonitor.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- $labels := include "distlog.strings" (list "serviceMonitor.labels" .Values.serviceMonitor.labels) | fromJson }}
+  {{- mergeOverwrite (include "distlog.metadata" . | fromYaml) (dict "labels" $labels) | toYaml | nindent 2 }}
 spec:
   selector:
     matchLabels:

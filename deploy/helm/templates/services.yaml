@@ -3,7 +3,7 @@ kind: Service
 metadata:
   name: {{ include "distlog.name" . }}
   {{- include "distlog.metadata" . | nindent 2 }}
-  annotations: {{ toJson .Values.service.annotations }}
+  annotations: {{ include "distlog.strings" (list "service.annotations" .Values.service.annotations) }}
 spec:
   type: {{ .Values.service.type }}
   selector:
@@ -25,7 +25,7 @@ spec:
     {{- include "distlog.selector" . | nindent 4 }}
   ports:
     {{- include "distlog.clientPorts" . | nindent 4 }}
-    - {name: health, port: {{ .Values.health.port }}, targetPort: health}
+    - {name: health, port: {{ (include "distlog.server" . | fromJson).ports.health }}, targetPort: health}
 {{- if .Values.podServices.enabled }}
 {{- range until (int .Values.replicas) }}
 {{- $pod := printf "%s-%d" (include "distlog.name" $) . }}
@@ -35,7 +35,7 @@ kind: Service
 metadata:
   name: {{ $pod }}
   {{- include "distlog.metadata" $ | nindent 2 }}
-  annotations: {{ toJson $.Values.podServices.annotations | replace "$(POD)" $pod }}
+  annotations: {{ include "distlog.strings" (list "podServices.annotations" $.Values.podServices.annotations) | replace "$(POD)" $pod }}
 spec:
   type: {{ $.Values.podServices.type }}
   publishNotReadyAddresses: true

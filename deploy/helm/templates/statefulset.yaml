@@ -1,3 +1,4 @@
+{{- $server := include "distlog.server" . | fromJson -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -13,14 +14,10 @@ spec:
       {{- include "distlog.selector" . | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "distlog.selector" . | nindent 8 }}
-      annotations:
-        # Most settings are read only at the start.
-        checksum/settings: {{ include "distlog.settings" . | sha256sum | quote }}
-        {{- with .Values.podAnnotations }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+      labels: {{ include "distlog.stringsBeside" (list "podLabels" .Values.podLabels (include "distlog.selector" . | fromYaml)) }}
+      # Most settings are read only at the start.
+      {{- $checksum := dict "checksum/settings" (sha256sum $server.file) }}
+      annotations: {{ include "distlog.stringsBeside" (list "podAnnotations" .Values.podAnnotations $checksum) }}
     spec:
       automountServiceAccountToken: false
       # The Service would add variables such as DISTLOG_PORT, which look like settings.
@@ -29,18 +26,21 @@ spec:
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets:
         {{- range . }}
-        - name: {{ quote . }}
+        - {{ include "distlog.strings" (list "image.pullSecrets" (kindIs "map" . | ternary . (dict "name" .))) }}
         {{- end }}
       {{- end }}
-      nodeSelector: {{ toJson .Values.nodeSelector }}
-      tolerations: {{ toJson .Values.tolerations }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
+      nodeSelector: {{ include "distlog.strings" (list "nodeSelector" .Values.nodeSelector) }}
+      {{- with .Values.tolerations }}
+      tolerations:
+        {{- range . }}
+        {{- $strings := include "distlog.strings" (list "tolerations" (omit . "tolerationSeconds")) | fromJson }}
+        - {{ merge (pick . "tolerationSeconds") $strings | toJson }}
+        {{- end }}
+      {{- end }}
+      securityContext: {{ include "distlog.securityContext" (list .Values "podSecurityContext") }}
       {{- if .Values.oneServerPerNode }}
       affinity:
         podAntiAffinity:
@@ -65,20 +65,15 @@ spec:
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: DISTLOG_NODE_ID
-              value: $(POD)
-            {{- $host := printf "$(POD).%s" (include "distlog.peers" .) }}
-            - name: DISTLOG_ADVERTISE_RPC
-              value: {{ .Values.rpc.advertise | default (printf "%s:%v" $host .Values.rpc.port) | quote }}
-            {{- if .Values.kafka.enabled }}
-            - name: DISTLOG_ADVERTISE_KAFKA
-              value: {{ .Values.kafka.advertise | default (printf "%s:%v" $host .Values.kafka.port) | quote }}
+            {{- range $key, $value := $server.ofPod }}
+            - name: DISTLOG_{{ upper $key | replace "." "_" }}
+              value: {{ quote $value }}
             {{- end }}
           ports:
             {{- range include "distlog.clientPorts" . | fromYamlArray }}
             - {name: {{ .targetPort }}, containerPort: {{ .port -}} }
             {{- end }}
-            - {name: health, containerPort: {{ .Values.health.port -}} }
+            - {name: health, containerPort: {{ $server.ports.health -}} }
           # /livez answers also while a server waits for the others, repairs its log or catches up.
           startupProbe:
             httpGet: {path: /livez, port: health}
@@ -95,14 +90,17 @@ spec:
             timeoutSeconds: 2
             failureThreshold: 2
           resources: {{ toJson .Values.resources }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+          securityContext: {{ include "distlog.securityContext" (list .Values "securityContext") }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/distlog}
             - {name: config, mountPath: /etc/distlog/config, readOnly: true}
             - {name: tls, mountPath: /etc/distlog/tls, readOnly: true}
+            {{- if .Values.tls.caBundle }}
+            - {name: ca-bundle, mountPath: /etc/distlog/ca-bundle, readOnly: true}
+            {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         - name: config
           configMap:
@@ -110,6 +108,15 @@ spec:
         # The server refuses a key that everybody may read.
         - name: tls
           secret: {secretName: {{ include "distlog.secret" . }}, defaultMode: 0440}
+        {{- with include "distlog.caVolume" . }}
+        - {{ . }}
+        {{- end }}
+        {{- range .Values.extraVolumes }}
+        {{- if has .name (list "data" "config" "tls" "ca-bundle") }}
+        {{- fail (printf "extraVolumes: the name %s is that of a volume of the chart" .name) }}
+        {{- end }}
+        - {{ toJson . }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -117,7 +124,7 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests:
-            storage: {{ .Values.storage.size }}
+            storage: {{ quote .Values.storage.size }}
         {{- with .Values.storage.className }}
         storageClassName: {{ quote . }}
         {{- end }}
