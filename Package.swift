@@ -111,7 +111,8 @@ let node: [Target] = [
     "LogOperations", "AccessGate", "Observability",
     products: nio + logging,
     embedding: "Page/page.html", "Page/page.css", "Page/page.js", "Page/records.js",
-    "Page/record.js", "Page/lists.js", "Page/consumers.js", "Page/server.js", "Page/view.js"),
+    "Page/record.js", "Page/lists.js", "Page/consumers.js", "Page/server.js", "Page/view.js",
+    "Page/sources.js"),
   layer(
     "Node", "KafkaFrontend",
     uses: "Protobuf", "GRPCWire", "Metrics", "KafkaWire", "Raft", "ClusterProtocol", "LogAPI",
