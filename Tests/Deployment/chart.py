@@ -189,7 +189,8 @@ def pods_take_labels_a_priority_and_security_contexts():
     equal(ours["priorityClassName"], "1000")
     del usual["securityContext"]["runAsGroup"]
     equal(ours["securityContext"], {**usual["securityContext"], "runAsUser": 1000680000, "fsGroup": 0})
-    equal(ours["containers"][0]["securityContext"], {**usual["containers"][0]["securityContext"], "readOnlyRootFilesystem": False})
+    equal(ours["containers"][0]["securityContext"],
+          {**usual["containers"][0]["securityContext"], "readOnlyRootFilesystem": False})
     equal(pod({"podSecurityContext": None})["spec"]["securityContext"], {})
     equal(pod({"tls": {"caBundle": {"secretName": "trust"}}})["spec"]["volumes"][2]["secret"],
           {"secretName": "trust", "items": [{"key": "ca.crt", "path": "ca.crt"}]})
@@ -198,10 +199,11 @@ def pods_take_labels_a_priority_and_security_contexts():
 @check
 def an_upgrade_that_reuses_the_values_of_1_1_loses_no_default():
     values = yaml.safe_load((CHART / "values.yaml").read_text())
+    values = {key: value for key, value in values.items() if key == "tls" or key not in PLATFORM}
     del values["tls"]["caBundle"]
     with tempfile.TemporaryDirectory() as folder:
         chart = shutil.copytree(CHART, pathlib.Path(folder) / "distlog")
-        (chart / "values.yaml").write_text(yaml.safe_dump({key: values[key] for key in values.keys() - PLATFORM.keys() | {"tls"}}))
+        (chart / "values.yaml").write_text(yaml.safe_dump(values))
         equal(render({}, chart=chart), render({}))
 
 
@@ -238,8 +240,8 @@ class FirstPod(servers.Server):
 def a_server_uses_the_settings_the_ca_bundle_and_an_extra_volume():
     rpc, http, kafka = clusters.free_ports(3)
     settings = {
-        "node.id": "eu-$(POD)", "join": {"seeds": [], "bootstrapExpect": 1}, "acl.policy": "/etc/rules/all.csv", "kafka.tls": False,
-        "listen": {"http": f"127.0.0.1:{http}", "kafka": f"127.0.0.1:{kafka}"},
+        "node.id": "eu-$(POD)", "join": {"seeds": [], "bootstrapExpect": 1}, "acl.policy": "/etc/rules/all.csv",
+        "kafka.tls": False, "listen": {"http": f"127.0.0.1:{http}", "kafka": f"127.0.0.1:{kafka}"},
         "advertise": {"rpc": f"$(POD).localhost:{rpc}", "kafka": f"$(POD).localhost:{kafka}"}}
     with servers.Workspace() as workspace, servers.Workspace() as other:
         def text(name, owner=workspace):
