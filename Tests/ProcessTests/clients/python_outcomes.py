@@ -118,9 +118,12 @@ def after_a_fork_a_record_is_written_or_refused(server):
             producer.send("parent")
             client.cursor("none"), list(client.consume(stop="end"))
         in_child(write)
+        for _ in range(5):  # gRPC is still shutting down at each of these forks
+            write()
+            in_child(write)
         """)
-    equal(done.stdout.split(), ["refused", "done"] + ["refused"] * 5 + ["done"], "what the children report")
-    equal(Client(server).read("forked"), [b"child", b"parent", b"parent", b"child"], "the log")
+    equal(done.stdout.split(), ["refused", "done"] + ["refused"] * 5 + ["done"] * 6, "what the children report")
+    equal(Client(server).read("forked"), [b"child", b"parent", b"parent"] + [b"child"] * 11, "the log")
 
 
 @check

@@ -12,7 +12,8 @@ from typing import Any
 
 import grpc
 
-from . import forks, typed_text
+from . import typed_text
+from .channels import Channels
 from .messages import method
 from .pace import Pace
 from .settings import Settings
@@ -31,9 +32,6 @@ _NOTHING_CHANGED = ("NOT_LEADER", "NO_LEADER", "NOT_READY", "NOT_MEMBER", "DRAIN
 _FIRST_ATTEMPT = 0.7
 _FIRST_QUESTION = 0.5  # the same for the question who leads
 _FIRST_CONTACT = 5  # seconds until the first answer of any server
-# gRPC takes min_reconnect_backoff_ms as its timeout for connecting, TLS included.
-_CHANNEL_OPTIONS = (("grpc.initial_reconnect_backoff_ms", 100), ("grpc.min_reconnect_backoff_ms", 10_000),
-                    ("grpc.max_reconnect_backoff_ms", 500), ("grpc.max_receive_message_length", 16 << 20))
 _CONNECTING = (grpc.ChannelConnectivity.IDLE, grpc.ChannelConnectivity.CONNECTING)
 
 
@@ -67,7 +65,8 @@ class Cluster:
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
         self._servers = list(settings.servers)
-        self._channels: dict[str, grpc.aio.Channel] = {}
+        self._channels = Channels(settings)
+        self._token = ""  # the last one in the token file
         self._id = ""
         self._instance = ""  # tells apart copies that were restored with the same cluster id
         self._leader = ""  # empty: asked for before the next call
@@ -76,13 +75,9 @@ class Cluster:
         self.call_pace, self._question_pace = Pace(_FIRST_ATTEMPT), Pace(_FIRST_QUESTION)
         self.read_pace = Pace(SILENCE)
         self._next_read = random.randrange(1024)
-        self._is_closed = False
 
     async def close(self) -> None:
-        self._is_closed = True
-        forks.note_closed()
-        while self._channels:
-            await self._channels.popitem()[1].close()
+        await self._channels.close()
 
     def log(self, name: str | None) -> str:
         """The log of a call: the one that it names, or else the client's."""
@@ -90,22 +85,10 @@ class Cluster:
             raise ValueError("the name of the log is empty")
         return name or self.settings.log or "default"
 
-    def _channel(self, server: str) -> grpc.aio.Channel:
-        forks.check_grpc()
-        if self._is_closed:
-            raise ValueError("the client is closed")
-        if server not in self._channels:
-            host = server.rpartition(":")[0]
-            # Certificates do not have the final dot of an absolute name.
-            name = self.settings.server_name or (host[:-1] if host.endswith(".") else "")
-            options = _CHANNEL_OPTIONS + ((("grpc.ssl_target_name_override", name),) if name else ())
-            self._channels[server] = grpc.aio.secure_channel(server, self.settings.credentials, options)
-        return self._channels[server]
-
     async def _attempt(self, server: str, path: str, request: Any, connect: float, timeout: float, pace: Pace | None) -> Any:
         """One unary call. It starts when there is a connection, so that a timeout before that leaves no doubt."""
         limit = time.monotonic() + connect
-        while self._channel(server).get_state(try_to_connect=True) in _CONNECTING:
+        while self._channels.get(server).get_state(try_to_connect=True) in _CONNECTING:
             if time.monotonic() > limit:
                 raise DistlogError(grpc.StatusCode.UNAVAILABLE, "UNREACHABLE", f"no connection to {server} within {connect:.1f} s")
             await asyncio.sleep(0.005)
@@ -120,20 +103,21 @@ class Cluster:
 
     def start(self, server: str, path: str, request: Any, timeout: float | None = None) -> Any:
         """Starts one call: with a timeout a unary one, otherwise a stream of responses."""
-        channel = self._channel(server)
+        channel = self._channels.get(server)
         make = channel.unary_unary if timeout else channel.unary_stream
         call = make(path, request_serializer=type(request).SerializeToString, response_deserializer=method(path)[1].FromString)
-        return call(request, timeout=timeout, metadata=self._metadata())
+        return self._channels.track(channel, call(request, timeout=timeout, metadata=self._metadata()))
 
     @property
     def is_leader_connected(self) -> bool:
-        return bool(self._leader) and self._channel(self._leader).get_state() == grpc.ChannelConnectivity.READY
+        return bool(self._leader) and self._channels.get(self._leader).get_state() == grpc.ChannelConnectivity.READY
 
     def open_stream(self, path: str) -> Any:
         """Starts a stream of requests and responses. Only if `is_leader_connected`."""
         request, response = method(path)
-        call = self._channel(self._leader).stream_stream(path, request.SerializeToString, response.FromString)
-        return call(metadata=self._metadata())
+        channel = self._channels.get(self._leader)
+        call = channel.stream_stream(path, request.SerializeToString, response.FromString)
+        return self._channels.track(channel, call(metadata=self._metadata()))
 
     def _metadata(self) -> tuple[tuple[str, str], ...]:
         metadata = [("distlog-cluster", self._id)] if self._id else []
@@ -141,7 +125,9 @@ class Cluster:
         if self.settings.token:
             metadata.append(("authorization", f"Bearer {self.settings.token}"))
         elif self.settings.token_file:  # read for each call: the token may have been renewed
-            metadata.append(("authorization", f"Bearer {typed_text.read(pathlib.Path(self.settings.token_file)).strip()}"))
+            # `issue-token > file` leaves the file empty until the new token is there.
+            self._token = typed_text.read(pathlib.Path(self.settings.token_file)).strip() or self._token
+            metadata.append(("authorization", f"Bearer {self._token}"))
         return tuple(metadata)
 
     async def call(self, path: str, request: Any = None, *, repeats: bool = True, wait: float = 0,

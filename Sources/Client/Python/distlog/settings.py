@@ -5,11 +5,9 @@ from __future__ import annotations
 import os
 import pathlib
 import re
-import ssl
-
-import grpc
 
 from . import typed_text
+from .credentials import Certificates
 
 
 class Settings:
@@ -31,7 +29,7 @@ class Settings:
         # A context's token is only for the CA of the same context.
         if os.path.abspath(context.get("CA", ca)) != os.path.abspath(ca):
             context.pop("TOKEN_FILE", None)
-        self.credentials = _credentials(ca, setting("CERT"), setting("KEY"))
+        self.certificates = Certificates(ca, setting("CERT"), setting("KEY"))
         self.servers = [_address(text) for text in typed_text.addresses(setting("SERVERS") or "localhost:8400")]
         self.token_file, self.server_name, self.log = setting("TOKEN_FILE"), setting("SERVER_NAME"), setting("LOG")
         self.token = arguments.get("TOKEN", "").strip()
@@ -53,19 +51,6 @@ def _context(name: str) -> dict[str, str]:
     if not path.exists():
         raise ValueError(f'there is no context "{name}": `distlog-client context list` shows them')
     return typed_text.context(path)
-
-
-def _credentials(ca: str, cert: str, key: str) -> grpc.ChannelCredentials:
-    # grpcio would end the process for a missing key, and report a wrong one as a server that is down.
-    if bool(cert) != bool(key):
-        raise ValueError("a certificate needs its key: give both `cert` and `key`, or DISTLOG_CERT and DISTLOG_KEY")
-    contents = [pathlib.Path(path).read_bytes() if path else None for path in (ca, key, cert)]
-    if cert:
-        try:
-            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(cert, key, password="")
-        except ssl.SSLError as error:
-            raise ValueError(f"{key} is not the unencrypted key of the certificate {cert}: {error}") from None
-    return grpc.ssl_channel_credentials(*contents)
 
 
 def _address(text: str) -> str:
