@@ -24,6 +24,7 @@ class World:
 
     def __init__(self, seed):
         self.random, self.ledger = random.Random(seed), Ledger(message_of)
+        self.batch = (1, 1, 5, 40)[seed % 4]
         self.slot_of = [self.random.randrange(SLOTS) for _ in range(END)]
         self.refused = set(self.random.sample(range(END), 3))
         self.slots = [GroupSlot(slot=number, epoch=1) for number in range(SLOTS)]
@@ -52,21 +53,31 @@ class World:
             self.reading = slots, Response(batches=[batch], positions=ends, should_commit=True)
 
     def start(self):
-        if work := self.ledger.take(0):
-            true(all(other.slot != work.slot for other in self.running), "a slot has one handler")
-            if self.ledger.slots[work.slot].state.isolated:
-                equal((self.running, self.attempt), ([], work.offset), "others beside an isolated record, and its attempt")
-            work.produce("out", str(work.offset))
-            self.running.append(work)
+        if turn := self.ledger.take(0, self.batch):
+            true(len(turn.works) <= self.batch, "a batch keeps its limit")
+            for work in turn.works:
+                true(work.slot not in self.busy(), "a slot has one handler")
+                if self.ledger.slots[work.slot].state.isolated:
+                    equal((self.running, len(turn.works), self.attempt), ([], 1, work.offset),
+                          "others beside an isolated record, and its attempt")
+                work.produce("out", str(work.offset))
+            self.running.append(turn)
+
+    def busy(self):
+        return {work.slot for turn in self.running for work in turn.works}
 
     def finish(self):
         if self.running:
-            work = self.running.pop(self.random.randrange(len(self.running)))
-            if self.random.random() < 0.05:
-                work.fail("by chance")
-                self.failed.add(work.offset)
-            work.done()
-            self.ledger.finish(work)
+            turn = self.running.pop(self.random.randrange(len(self.running)))
+            for work in turn.works:
+                if self.random.random() < 0.05:
+                    work.fail("by chance")
+                    self.failed.add(work.offset)
+            if turn.works[1:] and self.random.random() < 0.3:
+                turn.fail(ValueError())
+            else:
+                turn.done()
+            self.ledger.finish(turn)
 
     def commit(self):
         commit, self.committing = self.committing, None
@@ -94,7 +105,7 @@ class World:
             if "attempt" in step:
                 self.attempt = slot.position
             if "error" in step or "release" in step:
-                true(all(work.slot != slot.slot for work in self.running), "a slot is given up after its handler")
+                true(slot.slot not in self.busy(), "a slot is given up after its handler")
                 slot.epoch, slot.release = slot.epoch + 1, False
             if "error" in step and self.random.random() < 0.5:
                 true(slot.position in self.failed, "only a record that has failed is blamed")
@@ -116,6 +127,22 @@ def each_record_is_passed_once_and_in_its_slots_order():
             equal(sorted(world.passed, key=world.slot_of.__getitem__), sorted(range(END), key=world.slot_of.__getitem__))
         except Exception as error:
             raise AssertionError(f"seed {seed}: {error!r}") from error
+
+
+@check
+def the_oldest_suspect_is_tried_first():
+    ledger = Ledger(message_of)
+    ledger.assign([GroupSlot(slot=number, epoch=1, isolated=True) for number in range(3)])
+    batch = {"slots": [2, 1, 2, 0], "positions": range(4), "records": [{"offset": at} for at in range(4)]}
+    ledger.add(ledger.to_read(True), Response(batches=[batch], positions=[4] * 3))
+    tried = []
+    for _ in range(20):
+        if turn := ledger.take(0):
+            tried.append(turn.works[0].offset)
+            turn.done()
+            ledger.finish(turn)
+        ledger.committed(ledger.next_commit())
+    equal(tried, [0, 1, 2, 3])
 
 
 if __name__ == "__main__":

@@ -267,16 +267,26 @@ def outputs_beyond_one_commit_are_split(_, client):
 
 
 @check
-@testclock.idle_time()
-def a_member_past_its_processing_limit_commits_nothing_and_joins_again(_, client):
-    prepare(client, "late", "a", session=1, processing_limit=0.1)
-    epochs = []
+def a_loop_past_its_processing_limit_has_failed_and_goes_on(_, client):
+    prepare(client, "late", "a", processing_limit=0.1)
     for work in client.group("late", "late", stop="end"):
-        epochs.append(work.epoch)
-        work.produce("out-late", "in time" if epochs[1:] else "late")
-        if not epochs[1:]:
-            within(30, lambda: not client.describe_group("late").members, "the session ends")
-    equal((values(client, "out-late"), epochs[0] < epochs[1]), (["in time"], True))
+        if work.attempt == 1:
+            within(30, lambda: "processing limit" in client.describe_group("late").slots[0].error, "the attempt fails")
+        work.produce("out-late", "late" if work.attempt == 1 else "in time")
+    equal(state(client, "late"), ("in time", 1, 0))
+
+
+@check
+@testclock.idle_time()
+def a_member_whose_loop_is_left_loses_its_slots_and_joins_again(_, client):
+    prepare(client, "left", "ab", session=1, processing_limit=0.1)
+    with client.group("left", "left", stop="end") as member:
+        for work in member:
+            work.produce("out-left", "dropped")
+            break
+        within(30, lambda: not client.describe_group("left").members, "the session ends")
+        member.run(copy)
+    equal(state(client, "left"), ("ab", 2, 0))
 
 
 @check

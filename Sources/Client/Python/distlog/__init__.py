@@ -4,12 +4,13 @@ from . import aio
 from .client import Client, Producer
 from .groups.blocking_member import Member
 from .groups.calls import GroupInfo
-from .groups.work import Work
+from .groups.interrupts import HandlerTimeout
+from .groups.work import NeverRetry, RetryAfter, Work
 from .logs import LogInfo
 from .reading import Batch
 from .status import AccessDecision, Checksum, ClusterStatus, Identity
 from .types import NULL, Acknowledgement, Append, Cursor, DistlogError, Gap, PartitionOffset, Record, Server, Tail
 
 __all__ = ["NULL", "AccessDecision", "Acknowledgement", "Append", "Batch", "Checksum", "Client", "ClusterStatus", "Cursor",
-           "DistlogError", "Gap", "GroupInfo", "Identity", "LogInfo", "Member", "PartitionOffset", "Producer", "Record",
-           "Server", "Tail", "Work", "aio"]
+           "DistlogError", "Gap", "GroupInfo", "HandlerTimeout", "Identity", "LogInfo", "Member", "NeverRetry",
+           "PartitionOffset", "Producer", "Record", "RetryAfter", "Server", "Tail", "Work", "aio"]

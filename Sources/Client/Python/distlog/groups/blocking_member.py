@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-import inspect
-import queue
 import threading
 import weakref
 from collections.abc import Callable, Generator
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from .member import check_run, report_failure, settle_loop
+from . import interrupts
+from .member import prepare_run, prepare_stop
 from .session import Session
+from .threads import ThreadPool, ThreadTaker
 from .work import Work
 
 if TYPE_CHECKING:
@@ -30,87 +30,67 @@ class Member:
         return self
 
     def __exit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
-        settle_loop(self._session, error)
+        self._session.settle_loop(error)
         self.close()
 
     def __iter__(self) -> Generator[Work, None, None]:
         self._client._run(self._session.open())
-        work = self._session.take_back()
+        taker, turn = ThreadTaker(self._client, self._session, interrupts.prepare()), self._session.take_back()
         # As in `Client.consume`: the cycle collector must not wait.
         marker: set[None] = set()
         reachable = weakref.ref(marker, id)
         try:
-            while work := self._next(work):
-                self._session.lent = work
-                yield work
-                work.done()
+            while turn := taker.next(turn):
+                self._session.lent = turn
+                yield turn.works[0]
+                turn.done()
         finally:
-            if work is None or not self._is_entered:
+            if turn:
+                turn.has_returned = turn.is_left = True
+            if turn is None or not (self._is_entered or self._session.has_left):
                 if reachable() is None or threading.current_thread() is self._client._thread:
                     self._client._start(self._session.close)
                 else:
                     self.close()
 
-    def run(self, handler: Callable[[Work], object], *, concurrency: int = 1) -> None:
+    def run(self, handler: Callable[[Work], object], *, concurrency: int = 1, max_abandoned: int | None = None) -> None:
         """Calls `handler` for each record, for up to `concurrency` slots at a time. An exception is a failed attempt.
 
-        One handler runs in the calling thread, the others in threads of their own.
+        So is a handler that exceeds the group's processing limit. The main thread is interrupted then, and any other is
+        abandoned. If more than `max_abandoned` (16) go on running, the member ends with HANDLER_STUCK.
+        With a `concurrency` of 1 and no `max_abandoned`, the handler runs in the calling thread.
         """
-        check_run(handler, concurrency)
+        self._run(handler, None, concurrency, max_abandoned)
+
+    def run_batches(self, handler: Callable[[list[Work]], object], *, max_records: int = 100, concurrency: int = 1,
+                    max_abandoned: int | None = None) -> None:
+        """Like `run`, with lists of up to `max_records`; see `aio.Member.run_batches`."""
+        self._run(handler, max_records, concurrency, max_abandoned)
+
+    def _run(self, handler: Callable[[Any], object], max_records: int | None, concurrency: int,
+             max_abandoned: int | None) -> None:
+        prepare_run(self._session, handler, max_records, concurrency, max_abandoned)
         self._client._run(self._session.open())
-        threads: list[threading.Thread] = []
-        errors: list[BaseException] = []
-
-        def serve() -> None:
-            try:
-                self._serve(handler, None)
-            except BaseException as error:
-                errors.append(error)
-                self.stop()
+        self._client._loop.call_soon_threadsafe(self._session.finish, self._session.take_back())
+        pool = ThreadPool(self._client, self._session, handler, max_records)
         try:
-            for _ in range(concurrency - 1):
-                thread = threading.Thread(target=serve, name=f"distlog {self._session.group}", daemon=True)
-                thread.start()
-                threads.append(thread)
-            self._serve(handler, self._session.take_back())
+            if concurrency == 1 and max_abandoned is None:
+                pool.serve_here()
+            else:
+                for _ in range(concurrency):
+                    pool.add()
+                pool.wait()
         finally:
-            self.stop()
-            for thread in threads:
-                thread.join()
+            self._client._loop.call_soon_threadsafe(self._session.stop)
+            pool.wait()
             self.close()
-        if errors:
-            raise errors[0]
+        if pool.errors:
+            raise pool.errors[0]
 
-    def _serve(self, handler: Callable[[Work], object], work: Work | None) -> None:
-        while work := self._next(work):
-            try:
-                result = handler(work)
-            except BaseException as error:
-                report_failure(self._session, work, error)
-                continue
-            if inspect.iscoroutine(result):  # it has not run
-                result.close()
-                raise TypeError("an async handler needs distlog.aio.Client")
-            work.done()
-
-    def _next(self, ended: Work | None) -> Work | None:
-        # Not `Client._run`: a task and two futures for each record would cost more than all the rest.
-        answers: queue.SimpleQueue[Work | None] = queue.SimpleQueue()
-        self._client._check_may_wait()
-        try:
-            self._client._loop.call_soon_threadsafe(self._session.exchange, ended, answers.put)
-            while True:
-                try:
-                    return answers.get(timeout=1)
-                except queue.Empty:
-                    self._client._check_may_wait()
-        except BaseException:
-            self.stop()  # a work may be taken that nobody gets
-            raise
-
-    def stop(self) -> None:
-        """Ends the loop or `run` after the records that are being handled. For any thread, and for signal handlers."""
-        self._client._loop.call_soon_threadsafe(self._session.stop)
+    def stop(self, *, timeout: float | None = None) -> None:
+        """See `aio.Member.stop`. For any thread, and for signal handlers."""
+        prepare_stop(self._session, timeout)
+        self._client._loop.call_soon_threadsafe(self._session.stop, timeout)
 
     def close(self) -> None:
         """Commits what is handled, and hands the slots over."""

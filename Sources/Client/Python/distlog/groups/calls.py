@@ -1,16 +1,19 @@
-"""Creates, describes, moves and deletes groups."""
+"""Creates, describes, changes, moves and deletes groups, and redrives their dead letters."""
 
 from __future__ import annotations
 
+import logging
 import math
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
+
+import grpc
 
 from ..cluster import Cluster
 from ..reading import start_fields
 from ..status import copy_of
-from ..types import Record, Start, Tail, names_of, record_of
+from ..types import DistlogError, Record, Start, Tail, names_of, record_of
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -28,13 +31,23 @@ class GroupOptions(TypedDict, total=False):
     session: float
     """A silent member loses its slots after this time; by default 10."""
     processing_limit: float
-    """So does one that is busy with one record; by default 300."""
+    """A handler that takes longer has failed; by default 300."""
     dead_letter_log: str
-    """Where a record goes after `max_attempts`. Without one it is retried for ever."""
+    """Where a record goes after its last attempt. Without one it is retried for ever."""
     max_attempts: int
-    """By default 5."""
+    """Without it, a record is given up after five failures with others succeeding between them, or after ten minutes."""
     retry: float
     """The pause after the first failure, by default 0.2. It doubles up to 30."""
+
+
+class GroupChanges(TypedDict, total=False):
+    """The settings of `GroupOptions` that can change. None removes one."""
+
+    session: float
+    processing_limit: float
+    dead_letter_log: str | None
+    max_attempts: int | None
+    retry: float
 
 
 @dataclass(frozen=True)
@@ -62,6 +75,10 @@ class SlotInfo:
     offset: int
     error: str
     record: Record | None
+    redrive_position: int = 0
+    suspect: bool = False  # `log` and `offset` name the oldest record that may have killed workers
+    retry_at_unix_nano: int = 0  # a handler has put the record off until then
+    rejected: bool = False
 
 
 @dataclass(frozen=True)
@@ -82,6 +99,12 @@ class GroupInfo:
     lost: int
     members: list[MemberInfo]
     slots: list[SlotInfo]
+    paused: bool = False
+    dead_letters_waiting: int = 0
+    redriving: int = 0
+    isolated_slots: int = 0
+    failing: bool = False  # records fail and none succeeds, so the group backs off
+    notes: list[str] = field(default_factory=list)  # sentences on what holds the group up
 
 
 class GroupCalls:
@@ -108,6 +131,46 @@ class GroupCalls:
             if not page.more:
                 return found
 
+    async def update_group(self, name: str, **changes: Unpack[GroupChanges]) -> GroupInfo:
+        """Changes the given settings, also while members run."""
+        given: dict[str, Any] = dict(changes)
+        if not given or given.keys() - GroupChanges.__annotations__.keys():
+            raise TypeError(f"`update_group` takes one or more of {', '.join(GroupChanges.__annotations__)}")
+        removed = [each for each in ("dead_letter_log", "max_attempts") if each in given and given[each] in (None, "")]
+        config = _settings({each: value for each, value in given.items() if each not in removed})
+        return await self._update(name, config=config, **{f"clear_{each}": True for each in removed})
+
+    async def pause_group(self, name: str) -> GroupInfo:
+        """Members finish the records that they are handling, and then wait."""
+        return await self._update(name, pause=True)
+
+    async def resume_group(self, name: str) -> GroupInfo:
+        """Ends a pause, and each slot's wait after a failure."""
+        return await self._update(name, resume=True)
+
+    async def _update(self, name: str, **fields: Any) -> GroupInfo:
+        return _info(await self._call_new("UpdateGroup", group=name, **fields))
+
+    async def redrive_group(self, name: str, offsets: Iterable[int] | None = None, *, discard: bool = False) -> int:
+        """Gives dead letters back to their group, each once: all, or those at `offsets` of the dead-letter log.
+
+        They follow later records of their key. With `discard` they only stop waiting. Returns their number.
+        """
+        chosen = None if offsets is None else list(offsets)
+        if chosen == []:
+            return 0
+        response = await self._call_new(
+            "RedriveGroup", group=name, all=chosen is None, offsets=chosen, discard=discard, repeats=False)
+        return int(response.count)
+
+    async def _call_new(self, method: str, **fields: Any) -> Any:
+        try:
+            return await self._cluster.call(f"/log.v1.Groups/{method}", **fields)
+        except DistlogError as error:
+            if error.code != grpc.StatusCode.UNIMPLEMENTED:
+                raise
+            raise DistlogError(error.code, error.reason, f"{method} needs servers of version 1.2", error.metadata) from error
+
     async def reset_group(self, name: str, start: Start) -> GroupInfo:
         """Moves all slots, also while members run."""
         return _info(await self._cluster.call("/log.v1.Groups/ResetGroup", group=name, start=start_of(start), repeats=False))
@@ -117,7 +180,8 @@ class GroupCalls:
         if not isinstance(slot, SlotInfo):
             raise TypeError(f"`slot` is one of `describe_group(name).slots`, not {type(slot).__name__}")
         return _info(await self._cluster.call(
-            "/log.v1.Groups/SkipGroupRecord", group=name, slot=slot.slot, position=slot.position, repeats=False))
+            "/log.v1.Groups/SkipGroupRecord", group=name, slot=slot.slot, position=slot.position,
+            redrive_position=slot.redrive_position, repeats=False))
 
     async def delete_group(self, name: str) -> None:
         """Deletes a group with its positions. Its members end with GROUP_NOT_FOUND."""
@@ -125,7 +189,11 @@ class GroupCalls:
 
 
 def config_of(logs: str | Sequence[str], options: Mapping[str, Any]) -> dict[str, Any]:
-    config: dict[str, Any] = {"logs": names_of(logs)}
+    return {"logs": names_of(logs), **_settings(options)}
+
+
+def _settings(options: Mapping[str, Any]) -> dict[str, Any]:
+    config: dict[str, Any] = {}
     for name, value in options.items():
         if name not in GroupOptions.__annotations__:
             raise TypeError(f"`{name}` is no setting of a group; there are {', '.join(GroupOptions.__annotations__)}")
@@ -133,7 +201,9 @@ def config_of(logs: str | Sequence[str], options: Mapping[str, Any]) -> dict[str
             if value not in ("key", "log"):
                 raise ValueError(f'`by` is {value!r}, not "key" or "log"')
             config["by_log"] = value == "log"
-        elif name != "dead_letter_log" and value <= 0:  # to the servers, 0 means "unchanged"
+        elif name == "max_attempts" and value == 0:  # as in `GroupInfo.options` of a group without it
+            logging.getLogger("distlog").warning("`max_attempts` is 0, so it stays as the group has it")
+        elif name != "dead_letter_log" and (value is None or value <= 0):  # to the servers, 0 means "unchanged"
             raise ValueError(f"`{name}` is {value}: it must be more than 0")
         else:
             config[_DURATIONS.get(name, name)] = math.ceil(value * 1000) if name in _DURATIONS else value
@@ -152,6 +222,8 @@ def _info(info: Any) -> GroupInfo:
                            processing_limit=config.processing_limit_ms / 1000, dead_letter_log=config.dead_letter_log,
                            max_attempts=config.max_attempts, retry=config.retry_ms / 1000)
     slots = [copy_of(SlotInfo, slot.state, member_id=slot.member_id, log=slot.log, offset=slot.offset, error=slot.error,
+                     redrive_position=slot.redrive_position, suspect=slot.suspect, rejected=slot.rejected,
+                     retry_at_unix_nano=slot.retry_at_unix_nano,
                      record=record_of(slot.record, slot.log) if slot.HasField("record") else None) for slot in info.slots]
-    return copy_of(GroupInfo, info, logs=list(config.logs), options=options, slots=slots,
+    return copy_of(GroupInfo, info, logs=list(config.logs), options=options, slots=slots, notes=list(info.notes),
                    members=[copy_of(MemberInfo, member) for member in info.members])

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import collections
 import heapq
+import itertools
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from ..topics import destination
 from ..types import Record
-from .work import Work
+from .turn import Turn
+from .work import Outputs, Work
 
 # Of one commit. Its request may have 4 MiB, with the progress of 1,024 slots.
 MAX_LOGS, MAX_RECORDS, MAX_BYTES = 100, 10_000, 7 << 19
@@ -36,16 +39,16 @@ class Slot:
     queue: collections.deque[_Queued] = field(default_factory=collections.deque)
     queued_bytes: int = 0
     uncommitted: int = 0
-    error: str = ""
-    failed_at: int = 0
+    failed: Step | None = None
+    batch_limits: dict[int, int] = field(default_factory=dict)  # by position, for the records of a batch that has failed
 
     @property
     def handled(self) -> int:
-        return self.failed_at if self.error else self.queue[0].position if self.queue else self.read
+        return self.failed.position if self.failed else self.queue[0].position if self.queue else self.read
 
     @property
     def is_active(self) -> bool:
-        return not (self.error or self.state.paused or self.state.release)
+        return not (self.failed or self.state.paused or self.state.release)
 
 
 class Step(NamedTuple):
@@ -54,7 +57,6 @@ class Step(NamedTuple):
     slot: Slot
     position: int
     work: Work
-    began: float
 
 
 class Commit(NamedTuple):
@@ -76,8 +78,10 @@ class Ledger:
     def __init__(self, encode: Callable[[Record | str | bytes], Any]) -> None:
         self._encode = encode
         self.slots: dict[int, Slot] = {}
-        self.running: dict[int, Step] = {}  # by slot, also of former epochs: a slot never has two handlers
+        self.running: dict[Turn, list[Step]] = {}
+        self._busy: set[int] = set()  # the slots of `running`, also of former epochs: a slot never has two handlers
         self.active: list[Slot] = []
+        self._readable: list[Slot] = []
         self.is_commit_due = False
         self._steps: list[Step] = []  # handled and not committed, in that order
         self._step_limit = _MAX_STEPS  # of one commit; lower during the search for refused outputs
@@ -104,7 +108,9 @@ class Ledger:
     def _refresh(self) -> None:
         self.active = [slot for slot in self.slots.values() if slot.is_active]
         self._ready = sorted((slot.handled, slot.state.slot) for slot in self.active if self._may_start(slot))
-        self._suspect = next((slot for slot in self.active if slot.queue and slot.state.isolated), None)
+        self._readable = [slot for slot in self.active if not 0 < slot.state.redrive_end <= slot.read]
+        self._suspect = min((slot for slot in self.active if slot.queue and slot.state.isolated),
+                            key=lambda slot: slot.handled, default=None)
         self._queued = sum(len(slot.queue) for slot in self.active)
         self._queued_bytes = sum(slot.queued_bytes for slot in self.active)
         self._output_bytes = sum(step.work._bytes for step in self._steps)
@@ -112,7 +118,7 @@ class Ledger:
             self._trial, self.is_commit_due = None, True
 
     def _may_start(self, slot: Slot) -> bool:
-        return bool(slot.queue) and slot.uncommitted < MAX_UNCOMMITTED and slot.state.slot not in self.running
+        return bool(slot.queue) and slot.uncommitted < MAX_UNCOMMITTED and slot.state.slot not in self._busy
 
     # Reading
 
@@ -122,11 +128,11 @@ class Ledger:
 
     def to_read(self, has_idle_handler: bool) -> list[Slot]:
         if self._queued < _LOW_RECORDS and self._queued_bytes < _LOW_BYTES:
-            return self.active
+            return self._readable
         # The records that wait behind a slow handler must not hold up the other slots.
         if has_idle_handler and self.running and not self._ready:
             if self._queued < _MAX_QUEUED_RECORDS and self._queued_bytes < _MAX_QUEUED_BYTES:
-                return [slot for slot in self.active if not slot.queue]
+                return [slot for slot in self._readable if not slot.queue]
         return []
 
     def add(self, slots: list[Slot], response: Any) -> None:
@@ -146,46 +152,83 @@ class Ledger:
 
     # Handling
 
-    def take(self, now: float) -> Work | None:
-        """Starts the oldest record that may start."""
+    def take(self, now: float, limit: int = 1) -> Turn | None:
+        """Starts the oldest record that may start, and more up to `limit`."""
         if trial := self._trial:
             may_start = trial.is_announced and not self.running and trial.slot.is_active and trial.slot.handled == trial.position
-            return self._start(trial.slot, now) if may_start else None
+            return self._start([self._step(trial.slot, trial.slot.queue[0])], now) if may_start else None
         if self._suspect:
             if not self.running and not self._steps:
                 self._trial, self.is_commit_due = _Trial(self._suspect, self._suspect.handled), True
             return None
         if self._ready and len(self._steps) < _MAX_STEPS and self._output_bytes < 2 * MAX_BYTES:
-            return self._start(self.slots[heapq.heappop(self._ready)[1]], now)
+            return self._start(self._gather(limit), now)
         return None
 
-    def _start(self, slot: Slot, now: float) -> Work:
-        first, state = slot.queue[0], slot.state
-        attempt = state.attempts + 1 if first.position == state.position else 1
-        work = Work(first.message, first.log, state.slot, state.epoch, attempt, self._encode)
-        self.running[state.slot] = Step(slot, first.position, work, now)
-        return work
+    def _gather(self, limit: int) -> list[Step]:
+        """Takes one slot after the other, which leaves as many as possible for other handlers."""
+        steps: list[Step] = []
+        while self._ready and len(steps) < limit:
+            slot, count = self.slots[self._ready[0][1]], len(steps)
+            for queued in itertools.islice(slot.queue, min(limit, MAX_UNCOMMITTED - slot.uncommitted)):
+                has_failed = slot.state.attempts and queued.position == slot.state.position
+                limit = min(limit, 1 if has_failed else slot.batch_limits.get(queued.position, limit))
+                if len(steps) >= limit:
+                    break
+                steps.append(self._step(slot, queued))
+            if len(steps) > count:
+                heapq.heappop(self._ready)
+        return sorted(steps, key=lambda step: step.position) if len(steps) > 1 else steps
 
-    def finish(self, work: Work) -> None:
-        """Takes the outcome of a work, if it has one."""
-        step = self.running.get(work.slot)
-        if step is None or step.work is not work or not work._has_ended:
-            return
-        del self.running[work.slot]
-        slot, self.is_commit_due = step.slot, True
-        if work._error and not slot.error:
-            slot.error, slot.failed_at = work._error, step.position
-        if slot.error or not self._owns(slot):
+    def _step(self, slot: Slot, queued: _Queued) -> Step:
+        state = slot.state
+        attempt = state.attempts + 1 if queued.position == state.position else 1
+        return Step(slot, queued.position, Work(queued.message, queued.log, state.slot, state.epoch, attempt, self._encode))
+
+    def _start(self, steps: list[Step], now: float) -> Turn:
+        turn = Turn([step.work for step in steps], now)
+        self.running[turn] = steps
+        for step in steps:
+            self._busy.add(step.slot.state.slot)
+        return turn
+
+    def finish(self, turn: Turn) -> None:
+        """Takes the outcomes of a turn. In each slot, the records from the first that is not handled come again."""
+        steps = self.running.pop(turn, [])
+        halted: set[Slot] = set()
+        for step in steps:
+            slot, self.is_commit_due = step.slot, True
+            self._busy.discard(slot.state.slot)
+            if slot in halted or slot.failed or not self._owns(slot) or not step.work._has_ended:
+                halted.add(slot)
+                if turn.narrowed_to:
+                    slot.batch_limits[step.position] = turn.narrowed_to
+            elif step.work._failure:
+                halted.add(slot)
+                slot.failed = step
+            else:
+                self._pass(step)
+        if halted:
             return self._refresh()
+        for slot in {step.slot for step in steps}:
+            if slot.is_active and self._may_start(slot):
+                heapq.heappush(self._ready, (slot.handled, slot.state.slot))
+
+    def _pass(self, step: Step) -> None:
+        slot = step.slot
         size = slot.queue.popleft().size
         slot.queued_bytes -= size
         slot.uncommitted += 1
+        slot.batch_limits.pop(step.position, None)
         self._steps.append(step)
-        self._output_bytes += work._bytes
+        self._output_bytes += step.work._bytes
         if slot.is_active:
             self._queued, self._queued_bytes = self._queued - 1, self._queued_bytes - size
-            if self._may_start(slot):
-                heapq.heappush(self._ready, (slot.handled, work.slot))
+
+    @property
+    def is_narrowing(self) -> bool:
+        """Whether a batch has failed, and the record at fault is not known yet."""
+        return any(slot.batch_limits and not slot.failed for slot in self.slots.values())
 
     # Committing
 
@@ -204,16 +247,16 @@ class Ledger:
                 flag, self.is_commit_due = {}, True  # each may add a dead letter to the entry
             if flag or to > slot.committed:
                 progress[slot] = dict(slot=number, epoch=slot.state.epoch, from_position=slot.committed, to_position=to, **flag)
-        return Commit(steps, progress, [{"log": log, "records": records} for log, records in outputs.items()])
+        return Commit(steps, progress, [{**destination(*log), "records": records} for log, records in outputs.items()])
 
     def _is_on_trial(self) -> bool:
         if not (self._trial and self._trial.is_announced):
             return False
         return bool(self.running) or self._trial.slot.is_active and self._trial.slot.handled == self._trial.position
 
-    def _fitting(self) -> tuple[list[Step], dict[str, list[Any]]]:
+    def _fitting(self) -> tuple[list[Step], Outputs]:
         steps: list[Step] = []
-        outputs: dict[str, list[Any]] = {}
+        outputs: Outputs = {}
         count = size = 0
         for step in self._steps[:self._step_limit]:
             count, size = count + step.work._count, size + step.work._bytes
@@ -225,10 +268,10 @@ class Ledger:
         return steps, outputs
 
     def _flag(self, slot: Slot) -> dict[str, Any]:
-        if slot.state.slot in self.running:
+        if slot.state.slot in self._busy:
             return {}
-        if slot.error:
-            return {"error": slot.error}
+        if slot.failed:
+            return slot.failed.work._failure
         if slot.state.release:
             return {"release": True}
         return {"attempt": True} if self._trial and self._trial.slot is slot and not self._trial.is_announced else {}
@@ -249,6 +292,7 @@ class Ledger:
         self.is_commit_due, self._step_limit = True, len(commit.steps) // 2 or _MAX_STEPS
         if len(commit.steps) == 1:
             slot = commit.steps[0].slot
-            slot.error, slot.failed_at = error, commit.steps[0].position
+            slot.failed = commit.steps[0]
+            slot.failed.work._failure = {"error": error}
             self._steps = [step for step in self._steps if step.slot is not slot]
             self._refresh()

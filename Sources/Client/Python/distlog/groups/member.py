@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-import asyncio
 import inspect
-import logging
-import signal
-import sys
 from collections.abc import AsyncGenerator, Awaitable, Callable
+from typing import Any
 
+from .. import forks
 from .session import Session
+from .tasks import TaskPool, TaskTaker, guard_event_loop
+from .watchdog import MAX_ABANDONED
 from .work import Work
+
+_MAX_BATCH = 1000
 
 
 class Member:
@@ -23,7 +25,7 @@ class Member:
 
     def __init__(self, session: Session) -> None:
         self._session = session
-        self._is_entered = False
+        self._is_entered = self._is_guarded = False
 
     async def __aenter__(self) -> Member:
         await self._session.open()
@@ -31,97 +33,82 @@ class Member:
         return self
 
     async def __aexit__(self, _kind: object, error: BaseException | None, _traceback: object) -> None:
-        settle_loop(self._session, error)
+        self._session.settle_loop(error)
         await self.close()
 
     async def __aiter__(self) -> AsyncGenerator[Work, None]:
-        await self._session.open()
-        work = self._session.take_back()
+        await self._open()
+        taker, turn = TaskTaker(self._session), self._session.take_back()
         try:
-            while work := await self._next(work):
-                self._session.lent = work
-                yield work
-                work.done()
+            while turn := await taker.next(turn):
+                self._session.lent = turn
+                yield turn.works[0]
+                turn.done()
         finally:
-            if work is None or not self._is_entered:
+            if turn:
+                turn.has_returned = turn.is_left = True
+            if turn is None or not (self._is_entered or self._session.has_left):
                 await self.close()
 
-    async def run(self, handler: Callable[[Work], Awaitable[object]], *, concurrency: int = 1) -> None:
-        """Calls `handler` for each record, for up to `concurrency` slots at a time. An exception is a failed attempt."""
-        check_run(handler, concurrency)
-        await self._session.open()
-        tasks = [asyncio.create_task(self._serve(handler)) for _ in range(concurrency)]
+    async def run(self, handler: Callable[[Work], Awaitable[object]], *, concurrency: int = 1,
+                  max_abandoned: int | None = None) -> None:
+        """Calls `handler` for each record, for up to `concurrency` slots at a time. An exception is a failed attempt.
+
+        So is a handler that exceeds the group's processing limit. It is cancelled, and another takes its place. If more than
+        `max_abandoned` (16) such handlers go on running, the member ends with HANDLER_STUCK.
+        """
+        await self._run(handler, None, concurrency, max_abandoned)
+
+    async def run_batches(self, handler: Callable[[list[Work]], Awaitable[object]], *, max_records: int = 100,
+                          concurrency: int = 1, max_abandoned: int | None = None) -> None:
+        """Like `run`, with lists of up to `max_records` that are ready. They are handled when `handler` returns.
+
+        After an exception they come again in halves, and only a record that fails alone has used an attempt.
+        """
+        await self._run(handler, max_records, concurrency, max_abandoned)
+
+    async def _run(self, handler: Callable[[Any], object], max_records: int | None, concurrency: int,
+                   max_abandoned: int | None) -> None:
+        prepare_run(self._session, handler, max_records, concurrency, max_abandoned)
+        await self._open()
+        self._session.finish(self._session.take_back())
         try:
-            await asyncio.gather(*tasks)
+            await TaskPool(self._session, handler, max_records).run(concurrency)
         finally:
-            self.stop()
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
             await self.close()
 
-    async def _serve(self, handler: Callable[[Work], Awaitable[object]]) -> None:
-        work = self._session.take_back()
-        while work := await self._next(work):
-            try:
-                if inspect.isawaitable(result := handler(work)):
-                    await result
-            except BaseException as error:
-                report_failure(self._session, work, error)
-            work.done()
+    async def _open(self) -> None:
+        await self._session.open()
+        if not self._is_guarded:
+            self._is_guarded = True
+            guard_event_loop(self._session)
 
-    async def _next(self, ended: Work | None) -> Work | None:
-        answer: asyncio.Future[Work | None] = asyncio.get_running_loop().create_future()
-        try:
-            await asyncio.sleep(0)  # heartbeats and commits need a turn, also if the handler never waits
-            self._session.exchange(ended, lambda work: None if answer.done() else answer.set_result(work))
-            return await answer
-        except asyncio.CancelledError:
-            self.stop()  # a work may be taken that nobody gets
-            raise
+    def stop(self, *, timeout: float | None = None) -> None:
+        """Ends the loop or `run` after the records that are being handled. The other slots move at once.
 
-    def stop(self) -> None:
-        """Ends the loop or `run` after the records that are being handled."""
-        self._session.stop()
+        Handlers that still run after `timeout` seconds are abandoned, and their records have used no attempt.
+        """
+        prepare_stop(self._session, timeout)
+        self._session.stop(timeout)
 
     async def close(self) -> None:
         """Commits what is handled, and hands the slots over."""
         await self._session.close()
 
 
-def check_run(handler: object, concurrency: int) -> None:
+def prepare_run(session: Session, handler: object, max_records: int | None, concurrency: int, max_abandoned: int | None) -> None:
     if not callable(handler) or inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
         raise TypeError("the handler must be a function that takes a distlog.Work, and does not yield")
     if not 1 <= concurrency <= 1024:
         raise ValueError(f"`concurrency` is {concurrency}, not 1 to 1024")
+    if max_records is not None and not (isinstance(max_records, int) and 1 <= max_records <= _MAX_BATCH):
+        raise ValueError(f"`max_records` is {max_records!r}, not 1 to {_MAX_BATCH}")
+    if max_abandoned is not None and max_abandoned < 0:
+        raise ValueError(f"`max_abandoned` is {max_abandoned}, not 0 or more")
+    session.watchdog.max_abandoned = MAX_ABANDONED if max_abandoned is None else max_abandoned
 
 
-def _is_interruption(error: BaseException) -> bool:
-    """Whether the worker was told to end. All else counts against the record, which could otherwise end every run."""
-    if isinstance(error, SystemExit):
-        return error.code in (None, 0, 128 + signal.SIGINT, 128 + signal.SIGTERM)
-    if not isinstance(error, asyncio.CancelledError):
-        return isinstance(error, (KeyboardInterrupt, GeneratorExit))
-    # A handler also gets this error from something that it awaits.
-    try:
-        task = asyncio.current_task()
-    except RuntimeError:  # no event loop
-        return False
-    return task is not None and (sys.version_info < (3, 11) or task.cancelling() > 0)
-
-
-def settle_loop(session: Session, error: BaseException | None) -> None:
-    work, session.lent = session.lent, None
-    if work and error is not None and not _is_interruption(error):
-        work.fail(error)
-
-
-def report_failure(session: Session, work: Work, error: BaseException) -> None:
-    """Takes what a handler has raised. Raises it again if it is no `Exception`, and so is meant to end the worker."""
-    if not isinstance(error, Exception):
-        if not _is_interruption(error):
-            work.fail(error)
-        raise error
-    logging.getLogger("distlog").warning('group "%s": attempt %d at offset %d of "%s" has failed',
-                                         session.group, work.attempt, work.offset, work.log, exc_info=error)
-    work.fail(error)
+def prepare_stop(session: Session, timeout: float | None) -> None:
+    forks.end_child(session.process)
+    if timeout is not None and not timeout >= 0:
+        raise ValueError(f"`timeout` is {timeout}, not 0 or more")

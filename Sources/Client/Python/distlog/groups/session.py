@@ -3,49 +3,60 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 import logging
 import os
 import re
 import secrets
 import socket
 import time
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Collection, Coroutine
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+import grpc
+
 from .. import forks
 from ..cluster import is_temporary
-from ..types import DistlogError, Gap
+from ..losses import check_has_run
+from ..types import DistlogError, Gap, record_of
 from .ledger import MAX_UNCOMMITTED, Commit, Ledger, Slot
-from .work import Work, text_of
+from .turn import Taker, Turn, is_interruption
+from .watchdog import Watchdog
+from .work import name_of, naming, text_of
 
 if TYPE_CHECKING:
     from ..aio import Client
 
 _READ_WAIT, _POLL = 2.0, 0.1  # seconds
 _REFUSED_OUTPUT = ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "INVALID_ARGUMENT")
+_LEVEL = 7  # below this feature level, servers would count `retry_after`, `reject` and a `partitioner` as plain failures
 _log = logging.getLogger("distlog")
 
 
 class Session:
-    """A membership in a group, which is renewed when the servers end it. All but `lent` belongs to the client's event loop."""
+    """A membership in a group, which is renewed when the servers end it. It belongs to the client's event loop."""
 
     def __init__(self, client: Client, group: str, join: dict[str, Any], stops_at_end: bool,
-                 on_gap: Callable[[Gap], None] | None) -> None:
+                 on_gap: Callable[[Gap], object] | None) -> None:
         self._client, self.group, self._stops_at_end, self._on_gap = client, group, stops_at_end, on_gap
         host = re.sub(r"[^A-Za-z0-9._-]", "-", socket.gethostname())[:64]
         self._join_fields: dict[str, Any] = dict(join, member_name=f"{host}-{os.getpid()}-{secrets.token_hex(4)}")
         self._ledger = Ledger(client._message)
-        self.lent: Work | None = None  # what the body of a loop has
+        self.watchdog = Watchdog(self)
+        self.process = os.getpid()
+        self.lent: Turn | None = None  # what the body of a loop has
+        self.has_crashed = False  # a handler ends the member
+        self._level, self._is_paused = 0, False
         self._group_id = self._member = self._generation = 0  # `_member` is 0 between two memberships
         self._duration = self._expiry = 0.0
         self._end: int | None = None  # the member stops when all slots of the group are there
         self._known: set[Slot] = set()  # the active slots at the last read
-        self._takers: list[Callable[[Work | None], object]] = []
+        self._takers: list[Taker] = []
         self._waiters: dict[asyncio.Future[None], Callable[[], object]] = {}
         self._tasks: list[asyncio.Task[None]] = []
         self._closing: asyncio.Task[None] | None = None
-        self._is_stopping = False
+        self.is_stopping = False
         self._sent: tuple[Commit, int] | None = None  # the commit without a response, and its member
         self._failure: BaseException | None = None
 
@@ -54,46 +65,115 @@ class Session:
             raise ValueError("the member has left its group: call `group` again")
         if not self._tasks:
             self._client._open.add(self)
-            self._tasks = [self._spawn(work) for work in (self._commit(), self._beat(), self._read(), self._await_end())]
+            self._tasks = [self._spawn(work) for work in (
+                self._commit(), self._beat(), self._read(), self._await_end(), self._hand_over())]
         try:
-            await self._until(lambda: self._group_id or self._is_stopping)
+            await self._until(lambda: self._group_id or self.is_stopping)
         finally:
             if not self._group_id:
                 await self.close()
 
-    def exchange(self, ended: Work | None, taker: Callable[[Work | None], object]) -> None:
-        """Takes the outcome of one work. `taker` gets the next, or None when the member stops; `close` has the error."""
-        if ended:
-            self._ledger.finish(ended)
+    @property
+    def turns(self) -> Collection[Turn]:
+        return self._ledger.running
+
+    @property
+    def has_left(self) -> bool:
+        return self._closing is not None and self._closing.done()
+
+    def exchange(self, ended: Turn | None, taker: Taker) -> None:
+        """Takes the outcome of one turn. `taker` gets the next, or None when the member stops; `close` has the error."""
         self._takers.append(taker)
+        self.finish(ended)
+
+    def finish(self, turn: Turn | None) -> None:
+        if turn and turn in self._ledger.running:
+            if self._level < _LEVEL:
+                self._refuse_unsupported(turn)
+            self._ledger.finish(turn)
         self._changed()
 
-    def stop(self) -> None:
-        self._is_stopping = True
+    def _refuse_unsupported(self, turn: Turn) -> None:
+        for work in turn.works:
+            if work._failure.keys() - {"error"} or any(partitioner for _, partitioner in work._outputs):
+                work._has_ended = False
+                text = f"`retry_after`, `reject` and `partitioner` need servers of version 1.2 at feature level {_LEVEL}"
+                self.fail(naming(DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "FEATURE_LEVEL", text), self.group, work))
+
+    def dismiss(self, taker: Taker) -> None:
+        """Ends the wait of a taker, if it waits."""
+        if taker in self._takers:
+            self._takers.remove(taker)
+            taker.give(None)
+
+    def desert(self, taker: Taker) -> None:
+        """A taker was interrupted in its wait, and may have been given a turn that nobody will handle."""
+        self.stop()
+        for turn in self.turns:
+            turn.has_returned |= turn.taker is taker
+
+    def stop(self, timeout: float | None = None) -> None:
+        self.is_stopping = True
+        if timeout is not None:
+            self.watchdog.stop_deadline = min(self.watchdog.stop_deadline, time.monotonic() + timeout)
         self._changed()
 
-    def take_back(self) -> Work | None:
-        """Ends the work of a loop that was left. An iterator cannot tell `break` from an exception, which has to count."""
-        work, self.lent = self.lent, None
-        if work:
-            work.fail("the loop was left while it had this record, by an exception or by `break` without `work.done()`")
-        return work
+    def fail(self, error: BaseException) -> None:
+        self._failure = self._failure or error
+        self.stop()
+
+    # For the threads of handlers, too
+
+    def hang_text(self, turn: Turn) -> str:
+        return f'group "{self.group}": the handler has taken too long at {turn}'
+
+    def raised(self, turn: Turn, error: BaseException) -> bool:
+        """Takes what a handler has raised. Returns whether that ends the worker."""
+        is_fatal = turn.raised(error, self.group)
+        if is_fatal and not is_interruption(error):
+            self.has_crashed = True
+        return is_fatal
+
+    def settle_loop(self, error: BaseException | None) -> None:
+        """Ends the turn of a loop whose `with` ends."""
+        turn, self.lent = self.lent, None
+        if turn:
+            turn.has_returned = True
+            if error is not None:
+                turn.raised(error, self.group, is_loop=True)
+
+    def take_back(self) -> Turn | None:
+        """Ends the turn of a loop that was left. An iterator cannot tell `break` from an exception, which has to count."""
+        turn, self.lent = self.lent, None
+        if turn and not turn.is_abandoned:
+            turn.has_returned = True
+            if not turn.works[0]._has_ended:
+                _log.warning('group "%s": the loop was left at %s, which counts as a failed attempt', self.group, turn)
+                turn.works[0].fail("the loop was left while it had this record, "
+                                   "by an exception or by `break` without `work.done()`")
+        return turn
+
+    # Leaving
+
+    def begin_close(self) -> asyncio.Task[None]:
+        self._closing = self._closing or asyncio.create_task(self._leave())
+        return self._closing
 
     async def close(self) -> None:
         """Commits what is handled, and leaves. Raises the error that has stopped the member, once."""
         if forks.is_grpc_broken():
             return
-        self._closing = self._closing or asyncio.create_task(self._leave())
-        await asyncio.shield(self._closing)
+        await asyncio.shield(self.begin_close())
         failure, self._failure = self._failure, None
         if failure:
             raise failure
 
     async def _leave(self) -> None:
         self.take_back()
-        for step in list(self._ledger.running.values()):
-            self._ledger.finish(step.work)
         self.stop()
+        for turn in list(self.turns):
+            if turn.has_returned or all(work._has_ended for work in turn.works):
+                self.finish(turn)
         try:
             if self._tasks:
                 await self._await_commits()
@@ -103,7 +183,8 @@ class Session:
             for task in self._tasks:
                 task.cancel()
             await asyncio.gather(*self._tasks, return_exceptions=True)
-            if self._member:
+            # A batch that ends each worker counts against no record. As a death, it makes the servers isolate its slots.
+            if self._member and not (self.has_crashed and self._ledger.is_narrowing):
                 with suppress(DistlogError, asyncio.TimeoutError):  # then the session expires
                     await asyncio.wait_for(self._call("LeaveGroup", member_id=self._member), self._duration)
         finally:
@@ -111,6 +192,12 @@ class Session:
 
     async def _await_commits(self) -> None:
         await self._until(lambda: self._tasks[0].done() or not (self._ledger.is_commit_due or self._sent))
+
+    async def _hand_over(self) -> None:
+        """Tells the servers at once that the member stops, so that its idle slots do not wait for the busy ones."""
+        await self._until(lambda: self.is_stopping)
+        if self._member and self.turns:
+            await self._heartbeat(wait=0)
 
     # Tasks
 
@@ -126,10 +213,12 @@ class Session:
     def _changed(self) -> None:
         now = time.monotonic()
         while self._takers:
-            if self._is_stopping:
-                self._takers.pop(0)(None)
-            elif now < self._expiry and (work := self._ledger.take(now)):
-                self._takers.pop(0)(work)
+            if self.is_stopping:
+                self._takers.pop(0).give(None)
+            elif now < self._expiry and (turn := self._ledger.take(now, self._takers[0].max_records or 1)):
+                turn.taker = self._takers.pop(0)
+                self.watchdog.watch(now)
+                turn.taker.give(turn)
             else:
                 break
         for waiter, holds in self._waiters.items():
@@ -145,9 +234,9 @@ class Session:
             finally:
                 del self._waiters[waiter]
 
-    async def _call(self, method: str, wait: float = 0, **fields: Any) -> Any:
+    async def _call(self, method: str, wait: float = 0, at_leader: bool = False, **fields: Any) -> Any:
         cluster = self._client._cluster
-        call: Callable[..., Any] = cluster.call_reader if method == "ReadGroup" else cluster.call
+        call: Callable[..., Any] = cluster.call_reader if method.startswith("Read") and not at_leader else cluster.call
         if wait:
             fields["wait_ms"] = int(wait * 1000)
         has_warned = False
@@ -157,7 +246,7 @@ class Session:
                 return await call(f"/log.v1.Groups/{method}", wait=wait, group=self.group, **fields)
             except DistlogError as error:
                 was_suspended = time.monotonic() - began > cluster.settings.timeout + wait + 5
-                follows = not (self._stops_at_end or self._is_stopping)
+                follows = not (self._stops_at_end or self.is_stopping)
                 if not ((follows or was_suspended) and is_temporary(error) and self._group_id):
                     raise
                 if not has_warned:
@@ -168,9 +257,15 @@ class Session:
     # Membership
 
     async def _beat(self) -> None:
+        await self._warn_of_unused_start()
         while True:
             sent = time.monotonic()
-            joined = await self._call("JoinGroup", group_id=self._group_id, max_uncommitted=MAX_UNCOMMITTED, **self._join_fields)
+            joined = await self._call("JoinGroup", group_id=self._group_id, max_uncommitted=MAX_UNCOMMITTED,
+                                      takes_redrives=True, **self._join_fields)
+            # A later join must not undo what an operator has set meanwhile.
+            self._join_fields["config"] = {"logs": self._join_fields["config"]["logs"]}
+            if not joined.processing_limit_ms:  # servers of version 1.1
+                joined.processing_limit_ms = (await self._call("DescribeGroup")).config.processing_limit_ms
             self._group_id, self._member, self._generation = joined.group_id, joined.member_id, 0
             self._adopt(joined, sent)
             while self._member:
@@ -178,12 +273,23 @@ class Session:
                 await self._heartbeat(wait=self._duration / 3 if self._expiry - time.monotonic() > self._duration / 2 else 0)
             await self._until(lambda: self._takers and not self._ledger.running)
 
+    async def _warn_of_unused_start(self) -> None:
+        if self._join_fields["start"] != {"start": "START_EARLIEST"}:
+            try:
+                await self._call("DescribeGroup")
+                _log.warning('`start` applies only to a new group: "%s" goes on where it is. `reset_group` moves it', self.group)
+            except DistlogError as error:
+                if is_temporary(error):  # the join reports all else
+                    raise
+
     async def _heartbeat(self, wait: float) -> None:
         member, sent = self._member, time.monotonic()
-        busy = max((sent - step.began for step in self._ledger.running.values()), default=0)
+        # The watchdog holds handlers to the processing limit, and the servers a member whose loop was left.
+        busy = max((sent - turn.began for turn in self.turns if turn.is_left), default=0)
+        is_leaving = self.is_stopping and not self.has_crashed
         try:
             self._adopt(await self._call("HeartbeatGroup", wait, member_id=member, generation=self._generation,
-                                         busy_ms=int(busy * 1000)), sent)
+                                         busy_ms=int(busy * 1000), takes_redrives=True, leaving=is_leaving), sent)
         except DistlogError as error:
             if error.reason != "FENCED":
                 raise
@@ -197,6 +303,10 @@ class Session:
         if assignment.member_id == self._member and assignment.generation >= self._generation:
             self._generation, self._duration = assignment.generation, assignment.session_ms / 1000
             self._expiry = max(min(self._expiry, time.monotonic() + self._duration), sent + self._duration)
+            self.watchdog.limit = assignment.processing_limit_ms / 1000 or self.watchdog.limit
+            if assignment.group_paused and not self._is_paused:
+                _log.warning('group "%s" is paused: its members wait for `resume_group`', self.group)
+            self._level, self._is_paused = assignment.feature_level, assignment.group_paused
             self._ledger.assign(assignment.slots)
         self._changed()
 
@@ -214,33 +324,67 @@ class Session:
                 assignment = await self._call(
                     "CommitGroup", member_id=member, progress=list(commit.progress.values()), appends=commit.appends)
             except DistlogError as error:
-                if commit.appends and error.reason in _REFUSED_OUTPUT:
-                    self._ledger.refused(commit, text_of(f"an output was refused: {error}"))
-                elif error.reason != "FENCED":
-                    raise
+                if error.reason != "FENCED":
+                    self._refused(commit, error)
                 elif member == self._member:
                     # An earlier attempt may have been stored, so only the servers know the positions.
                     self._ledger.assign([])
                     await self._heartbeat(wait=0)
             else:
+                self._report_dead_letters(commit, assignment)
                 self._ledger.committed(commit)
                 self._adopt(assignment, sent)
             self._sent = None
 
+    def _refused(self, commit: Commit, error: DistlogError) -> None:
+        """Searches for the record whose outputs are refused. Raises the error unless it is that record's own fault."""
+        if is_temporary(error) or error.reason == "GROUP_NOT_FOUND":
+            raise error
+        if commit.appends and (error.reason in _REFUSED_OUTPUT or len(commit.steps) > 1):
+            if len(commit.steps) == 1:
+                _log.warning('group "%s": an output of %s was refused: %s', self.group, name_of(commit.steps[0].work), error)
+            return self._ledger.refused(commit, text_of(f"an output was refused: {error}"))
+        causes = [slot.failed for slot, progress in commit.progress.items() if slot.failed and "error" in progress]
+        if commit.appends and (not causes or any(log in error.metadata.values() for log, _ in commit.steps[0].work._outputs)):
+            causes = commit.steps
+        raise naming(error, self.group, causes[0].work) if causes else error
+
+    def _report_dead_letters(self, commit: Commit, assignment: Any) -> None:
+        numbers = assignment.dead_letter_slots
+        if not assignment.feature_level:  # servers of version 1.1 only move the slot past the record
+            sent = {each["slot"]: each["to_position"] for each in commit.progress.values()}
+            numbers = [state.slot for state in assignment.slots if state.position > sent.get(state.slot, state.position)]
+        for slot in commit.progress if numbers else ():
+            if slot.state.slot in numbers and (slot.failed or slot.queue):
+                record = slot.failed.work if slot.failed else record_of(slot.queue[0].message, slot.queue[0].log)
+                _log.warning('group "%s": %s has become a dead letter', self.group, name_of(record))
+
     async def _read(self) -> None:
         while True:
-            await self._until(lambda: not self._is_stopping and self._ledger.to_read(bool(self._takers)))
+            await self._until(lambda: not self.is_stopping and self._ledger.to_read(bool(self._takers)))
             try:
-                await self._read_once(self._ledger.to_read(bool(self._takers)))
+                slots = self._ledger.to_read(bool(self._takers))
+                if redriven := [slot for slot in slots if slot.state.redrive_end]:
+                    await self._read_redriven(redriven)
+                if others := [slot for slot in slots if not slot.state.redrive_end]:
+                    await self._read_once(others, may_wait=not redriven)
             except Exception as error:
                 if not (isinstance(error, DistlogError) and is_temporary(error)):
                     await self._until(lambda: self._ledger.is_drained)  # the member ends at the obstacle, not before
                 raise
 
-    async def _read_once(self, slots: list[Slot]) -> None:
+    async def _read_redriven(self, slots: list[Slot]) -> None:
+        positions = [slot.read for slot in slots]
+        response = await self._call(
+            "ReadRedriven", group_id=self._group_id, slots=[slot.state.slot for slot in slots], positions=positions)
+        await self._add(slots, response)
+        if list(response.positions) == positions:  # the server lags, or the epoch is over
+            await asyncio.sleep(_POLL)
+
+    async def _read_once(self, slots: list[Slot], may_wait: bool) -> None:
         # A gained slot cancels a read that may wait. The next one does not wait, so frequent changes cannot starve all reads.
         known = set(self._ledger.active)
-        wait = 0 if known - self._known else _READ_WAIT if len(slots) == len(known) else _POLL
+        wait = 0 if known - self._known or not may_wait else _READ_WAIT if len(slots) == len(known) else _POLL
         self._known = known
         call = asyncio.create_task(self._call(
             "ReadGroup", wait, group_id=self._group_id,
@@ -254,18 +398,23 @@ class Session:
         finally:
             call.cancel()
         response = call.result()
-        for loss in response.losses:
-            if self._on_gap:
-                self._on_gap(Gap(loss.log, loss.cause, True, loss.records))
-            else:
-                _log.warning('group "%s" passes %s deleted records of %s: %s',
-                             self.group, loss.records or "some", loss.log or "its source", loss.cause)
-        self._ledger.add(slots, response)
         if response.closed and self._end is None:
             self._end = response.end_position
-        self._changed()
+        await self._add(slots, response)
         if response.closed:  # such a read does not wait
             await asyncio.sleep(_POLL)
+
+    async def _add(self, slots: list[Slot], response: Any) -> None:
+        for loss in response.losses:
+            if not self._on_gap:
+                _log.warning('group "%s" passes %s deleted records of %s: %s',
+                             self.group, loss.records or "some", loss.log or "its source", loss.cause)
+            elif inspect.isawaitable(result := self._on_gap(Gap(loss.log, loss.cause, True, loss.records))):
+                await result
+            else:
+                check_has_run(result, "`on_gap` must not yield")
+        self._ledger.add(slots, response)
+        self._changed()
 
     async def _await_end(self) -> None:
         """Returns when the whole group is at the end. Slots of another member come here if that one dies."""
@@ -273,10 +422,24 @@ class Session:
         while True:
             group = await self._call("DescribeGroup")
             end = self._end = group.end_position if self._end is None else self._end
-            if not (group.lag or group.lost) or all(slot.state.position >= end for slot in group.slots):
+            is_past = all(slot.state.position >= end for slot in group.slots)
+            if not group.redriving and (is_past or not (group.lag or group.lost or await self._has_losses(group, end))):
                 return
             await asyncio.sleep(_POLL)
             await self._until(self._has_reached_end)
 
+    async def _has_losses(self, group: Any, end: int) -> bool:
+        """Whether a group without lag has yet to pass deleted records. For several logs, only a read finds them."""
+        positions = [slot.state.position for slot in group.slots]
+        while min(positions) < end:
+            # At the leader: another server may not know of the deletion yet.
+            response = await self._call("ReadGroup", at_leader=True, group_id=self._group_id,
+                                        slots=[slot.state.slot for slot in group.slots], positions=positions)
+            if response.losses or list(response.positions) == positions:
+                return bool(response.losses)
+            positions = list(response.positions)
+        return False
+
     def _has_reached_end(self) -> bool:
-        return self._ledger.is_drained or all(slot.handled >= (self._end or 0) for slot in self._ledger.active)
+        return self._ledger.is_drained or all(
+            not slot.state.redrive_end and slot.handled >= (self._end or 0) for slot in self._ledger.active)

@@ -2,14 +2,38 @@
 
 from __future__ import annotations
 
+import logging
+import math
 from collections.abc import Callable
 from typing import Any
 
-from ..types import Record, headers_of
+from ..topics import Partitioner, destination
+from ..types import DistlogError, Record, headers_of
 
 # Of the outputs of one record, as in the Swift library.
 _MAX_LOGS, _MAX_RECORDS, _MAX_BYTES = 50, 5000, 3 << 20
 _MAX_ERROR_BYTES = 1024
+_MAX_DELAY = 7 * 86_400  # seconds
+
+Outputs = dict[tuple[str, Partitioner | None], list[Any]]
+
+
+class RetryAfter(Exception):
+    """Raised by a handler, it acts like `Work.retry_after`."""
+
+    def __init__(self, seconds: float, reason: str = "") -> None:
+        if not 0 <= seconds <= _MAX_DELAY:
+            raise ValueError(f"a record can be put off for 0 to {_MAX_DELAY} seconds, not for {seconds}")
+        super().__init__(seconds, reason)
+        self.seconds: float = seconds
+        self.reason: str = reason
+
+    def __str__(self) -> str:
+        return self.reason or f"the handler has asked for a retry after {self.seconds:g} s"
+
+
+class NeverRetry(Exception):
+    """Raised by a handler, it acts like `Work.reject`."""
 
 
 class Work(Record):
@@ -24,23 +48,30 @@ class Work(Record):
                          message.has_empty_key, message.has_null_value)
         self.slot, self.epoch, self.attempt = slot, epoch, attempt
         self._encode = encode
-        self._outputs: dict[str, list[Any]] = {}
+        self._outputs: Outputs = {}
         self._count = self._bytes = 0
-        self._has_ended = False
-        self._error = ""
+        self._has_ended = self._is_abandoned = False
+        self._failure: dict[str, Any] = {}  # fields of GroupProgress
 
-    def produce(self, log: str, *records: Record | str | bytes) -> None:
-        """Adds outputs. They are stored in the commit that passes this record, or not at all. Does not wait."""
+    def produce(self, log: str, *records: Record | str | bytes, partitioner: Partitioner | None = None) -> None:
+        """Adds outputs. They are stored in the commit that passes this record, or not at all. Does not wait.
+
+        With a `partitioner`, `log` is a topic, and each record goes to the partition of its key; without, to partition 0.
+        """
         if self._has_ended:
+            if self._is_abandoned:  # a warning has said so, and an error would end a loop that can go on
+                return
             raise ValueError("the work has ended, so it takes no more outputs")
         if not (log and isinstance(log, str) and log.isascii() and records):
             raise ValueError("`produce` takes the name of a log, and then at least one record")
+        if partitioner is not None:
+            destination(log, partitioner)  # validates both
         messages = [self._encode(record) for record in records]
         count, size = self._count + len(messages), self._bytes + sum(map(_framed_size, messages))
-        if count > _MAX_RECORDS or size > _MAX_BYTES or len({log, *self._outputs}) > _MAX_LOGS:
+        if count > _MAX_RECORDS or size > _MAX_BYTES or len({(log, partitioner), *self._outputs}) > _MAX_LOGS:
             raise ValueError(f"the outputs of one record are limited to {_MAX_RECORDS} records, {_MAX_BYTES} bytes "
                              f"and {_MAX_LOGS} logs")
-        self._outputs.setdefault(log, []).extend(messages)
+        self._outputs.setdefault((log, partitioner), []).extend(messages)
         self._count, self._bytes = count, size
 
     def done(self) -> None:
@@ -49,9 +80,39 @@ class Work(Record):
 
     def fail(self, error: BaseException | str) -> None:
         """Drops the outputs, unless the work has ended. The record comes again after a pause, or becomes a dead letter."""
-        if not self._has_ended:
-            self._error = text_of(error)
-            self._has_ended = True
+        if self._has_ended and not self._is_abandoned:
+            logging.getLogger("distlog").warning("%s has its outcome already, so this is ignored: %r", name_of(self), error)
+        self._fail(error)
+
+    def retry_after(self, seconds: float, reason: str = "") -> None:
+        """Like `fail`, but uses no attempt. The record comes again after this time, and its slot waits with it."""
+        self.fail(RetryAfter(seconds, reason))
+
+    def reject(self, error: BaseException | str) -> None:
+        """Like `fail`, but the record is never retried: it becomes a dead letter, or blocks its slot if there is no such log."""
+        self.fail(NeverRetry(text_of(error)))
+
+    def _fail(self, error: BaseException | str) -> None:
+        if self._has_ended:
+            return
+        if isinstance(error, RetryAfter):
+            self._failure = {"error": text_of(str(error)), "retry_after_ms": max(math.ceil(error.seconds * 1000), 1)}
+        elif isinstance(error, NeverRetry):
+            self._failure = {"error": text_of(str(error) or error.__cause__ or error), "never_retry": True}
+        else:
+            self._failure = {"error": text_of(error)}
+        self._has_ended = True
+
+
+def name_of(record: Record) -> str:
+    return f'offset {record.offset} of "{record.log}"'
+
+
+def naming(error: DistlogError, group: str, record: Record) -> DistlogError:
+    """Adds to an error that ends a member which record has caused it."""
+    error.args = (f'{error} (group "{group}", {name_of(record)})',)
+    error.metadata.update(record_log=record.log, record_offset=str(record.offset))
+    return error
 
 
 def _framed_size(message: Any) -> int:

@@ -1,0 +1,169 @@
+"""The threads that handle the records of a blocking member."""
+
+from __future__ import annotations
+
+import queue
+import threading
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from ..losses import check_has_run
+from . import interrupts
+from .session import Session
+from .turn import Turn
+
+if TYPE_CHECKING:
+    from ..client import Client
+
+_LAST_CHANCE: float = 2.0  # seconds for the main thread, after its member has left
+
+
+class ThreadTaker:
+    """The thread of a `for` loop. An interruption would end the loop, so it comes only when the member has left."""
+
+    def __init__(self, client: Client, session: Session, is_main: bool) -> None:
+        self._client: Client = client
+        self._session: Session = session
+        self._is_main: bool = is_main
+        self._answers: queue.SimpleQueue[Turn | None] = queue.SimpleQueue()
+        self.is_replaceable: bool = False
+        self.max_records: int | None = None
+
+    def next(self, ended: Turn | None) -> Turn | None:
+        # Not `Client._run`: a task and two futures for each record would cost more than all the rest.
+        self._client._check_may_wait()
+        try:
+            self._client._loop.call_soon_threadsafe(self._exchange, ended)
+            while True:
+                try:
+                    return self._answers.get(timeout=1)
+                except queue.Empty:
+                    self._client._check_may_wait()
+        except BaseException:
+            self._client._loop.call_soon_threadsafe(self._session.desert, self)
+            raise
+
+    def _exchange(self, ended: Turn | None) -> None:
+        self._session.exchange(ended, self)
+
+    def give(self, turn: Turn | None) -> None:
+        self._answers.put(turn)
+
+    def abandon(self, turn: Turn) -> None:
+        pass
+
+    def evict(self, turn: Turn) -> None:
+        if self._is_main:
+            self._interruption(turn).start(_LAST_CHANCE, exits=True)
+
+    def _interruption(self, turn: Turn) -> interrupts.Interruption:
+        return interrupts.Interruption(self._session.hang_text(turn), lambda: not turn.has_returned, once=True)
+
+
+class _HandlerThread(ThreadTaker):
+    """A thread of `run`. If its handler hangs, the main thread is interrupted, and any other is replaced."""
+
+    def __init__(self, pool: ThreadPool, is_main: bool) -> None:
+        super().__init__(pool.client, pool.session, is_main)
+        self._pool: ThreadPool = pool
+        self._inside: Turn | None = None  # whose handler runs; an interruption must not hit the library
+        self.max_records = pool.max_records
+        self.is_replaceable = not is_main
+        self.is_retired: bool = False
+
+    def serve(self) -> None:
+        turn: Turn | None = None
+        while turn := self.next(turn):
+            try:
+                self._inside = turn
+                try:
+                    result: object = self._pool.handler(list(turn.works) if self.max_records else turn.works[0])
+                finally:
+                    self._inside = None
+            except BaseException as error:
+                self._inside = None
+                if self._session.raised(turn, error):
+                    raise
+                continue
+            turn.has_returned = True
+            if result is not None:
+                check_has_run(result, "an async handler needs distlog.aio.Client, and no handler may yield")
+            turn.done()
+
+    def _exchange(self, ended: Turn | None) -> None:
+        if not self.is_retired:
+            return super()._exchange(ended)
+        self._session.finish(ended)
+        self.give(None)
+
+    def retire(self) -> None:
+        self.is_retired = True
+        self._session.dismiss(self)
+
+    def abandon(self, turn: Turn) -> None:
+        if self._is_main:
+            return self._interruption(turn).start(interrupts.GRACE, exits=False)
+        was_retired, self.is_retired = self.is_retired, True
+        if not (was_retired or self._session.is_stopping):
+            self._pool.add()
+        self._pool.remove(self)
+
+    def _interruption(self, turn: Turn) -> interrupts.Interruption:
+        return interrupts.Interruption(self._session.hang_text(turn), lambda: self._inside is turn)
+
+
+class ThreadPool:
+    """The threads of one call of `run`. It does not wait for abandoned ones."""
+
+    def __init__(self, client: Client, session: Session, handler: Callable[[Any], object], max_records: int | None) -> None:
+        self.client: Client = client
+        self.session: Session = session
+        self.handler: Callable[[Any], object] = handler
+        self.max_records: int | None = max_records
+        self.errors: list[BaseException] = []
+        self._live: set[_HandlerThread] = set()
+        self._changed: threading.Condition = threading.Condition()
+
+    def serve_here(self) -> None:
+        """Handles records in the calling thread. If that was replaced and comes back, it takes over again."""
+        while not self.session.is_stopping:
+            _HandlerThread(self, interrupts.prepare()).serve()
+            self.client._loop.call_soon_threadsafe(self._retire_all)
+            self.wait()
+
+    def add(self) -> None:
+        taker: _HandlerThread = _HandlerThread(self, is_main=False)
+        with self._changed:
+            try:
+                threading.Thread(target=self._serve, args=[taker], name=f"distlog {self.session.group}", daemon=True).start()
+                self._live.add(taker)
+            except RuntimeError as error:  # the system has no more threads
+                self._fail(error)
+
+    def remove(self, taker: _HandlerThread) -> None:
+        with self._changed:
+            self._live.discard(taker)
+            self._changed.notify_all()
+
+    def wait(self) -> None:
+        with self._changed:
+            while self._live:
+                self.client._check_may_wait()
+                self._changed.wait(1)
+
+    def _retire_all(self) -> None:
+        with self._changed:
+            for taker in self._live:
+                taker.retire()
+
+    def _serve(self, taker: _HandlerThread) -> None:
+        try:
+            taker.serve()
+        except BaseException as error:
+            self._fail(error)
+        finally:
+            self.remove(taker)
+
+    def _fail(self, error: BaseException) -> None:
+        self.errors.append(error)
+        self.client._loop.call_soon_threadsafe(self.session.stop)

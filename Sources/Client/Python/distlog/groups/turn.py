@@ -1,0 +1,96 @@
+"""One call of a handler, and what its end means for its records."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import signal
+import sys
+from dataclasses import dataclass
+from typing import Protocol
+
+from .interrupts import HandlerTimeout
+from .work import NeverRetry, RetryAfter, Work, name_of
+
+_log: logging.Logger = logging.getLogger("distlog")
+
+
+class Taker(Protocol):
+    """A thread or task that handles one turn at a time. Its methods are called in the client's event loop."""
+
+    is_replaceable: bool  # whether the member can go on without it
+    max_records: int | None  # of a batch; None for single records
+
+    def give(self, turn: Turn | None) -> None:
+        """None: there are no more turns."""
+
+    def abandon(self, turn: Turn) -> None:
+        """The member no longer waits for this turn."""
+
+    def evict(self, turn: Turn) -> None:
+        """The member has left its group, because this abandoned turn has not ended."""
+
+
+@dataclass(eq=False, slots=True)
+class Turn:
+    """The records of one call of a handler, or of one pass through a loop's body."""
+
+    works: list[Work]
+    began: float
+    taker: Taker | None = None
+    narrowed_to: int = 0  # after a batch has failed: the size of the batches in which its records come again
+    has_returned: bool = False
+    is_left: bool = False  # its loop has ended, and its member goes on
+    is_abandoned: bool = False
+
+    def __str__(self) -> str:
+        first: str = name_of(self.works[0])
+        return first if len(self.works) == 1 else f"a batch of {len(self.works)} records from {first}"
+
+    def done(self) -> None:
+        for work in self.works:
+            work._has_ended = True
+        self.has_returned = True
+
+    def fail(self, error: BaseException) -> None:
+        if len(self.works) == 1 or isinstance(error, RetryAfter):
+            for work in self.works:
+                work._fail(error)
+        else:
+            # Halving would wait for the processing limit again at each step.
+            self.narrowed_to = 1 if isinstance(error, HandlerTimeout) else (len(self.works) + 1) // 2
+
+    def raised(self, error: BaseException, group: str, *, is_loop: bool = False) -> bool:
+        """Takes what the handler has raised. Returns whether that ends the worker."""
+        if self.is_abandoned:
+            self.has_returned = True
+            return isinstance(error, (KeyboardInterrupt, SystemExit))
+        is_fatal: bool = is_loop or not isinstance(error, (Exception, HandlerTimeout))
+        if not is_interruption(error):
+            self.fail(error)
+            if is_fatal and sys.version_info >= (3, 11):
+                error.add_note(f'group "{group}" was handling {self}')
+            if is_fatal:
+                _log.error('group "%s": the worker ends with %r at %s', group, error, self)
+            elif self.narrowed_to:
+                _log.warning('group "%s": %s has failed, and is divided: %r', group, self, error)
+            elif isinstance(error, NeverRetry):
+                _log.warning('group "%s": %s is rejected: %s', group, self, error)
+            elif not isinstance(error, RetryAfter):
+                _log.warning('group "%s": attempt %d at %s has failed', group, self.works[0].attempt, self, exc_info=error)
+        self.has_returned = True
+        return is_fatal
+
+
+def is_interruption(error: BaseException) -> bool:
+    """Whether the worker was told to end. All else counts against the record, which could otherwise end every run."""
+    if isinstance(error, SystemExit):
+        return error.code in (None, 0, 128 + signal.SIGINT, 128 + signal.SIGTERM)
+    if not isinstance(error, asyncio.CancelledError):
+        return isinstance(error, (KeyboardInterrupt, GeneratorExit))
+    # A handler also gets this error from something that it awaits.
+    try:
+        task: asyncio.Task[object] | None = asyncio.current_task()
+    except RuntimeError:  # no event loop
+        return False
+    return task is not None and (sys.version_info < (3, 11) or task.cancelling() > 0)

@@ -1,0 +1,92 @@
+"""Holds a member's handlers to the processing limit, and bounds the number of those that are abandoned."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import math
+import time
+from typing import TYPE_CHECKING
+
+import grpc
+
+from ..types import DistlogError
+from . import interrupts
+from .turn import Taker, Turn
+from .work import naming
+
+if TYPE_CHECKING:
+    from .session import Session
+
+MAX_ABANDONED: int = 16
+_TICK: float = 0.1  # seconds, as are the next two
+_STALL: float = 1.0
+_TIME_TO_END: float = 1.0  # a cancelled handler counts towards the bound after this
+_log: logging.Logger = logging.getLogger("distlog")
+
+
+class Watchdog:
+    """A timer in the client's event loop, which runs while handlers do. It outlasts the session's tasks."""
+
+    def __init__(self, session: Session) -> None:
+        self._session: Session = session
+        self.limit: float = math.inf
+        self.max_abandoned: int = MAX_ABANDONED
+        self.stop_deadline: float = math.inf
+        self.ticked: float = math.inf  # when the timer was set; infinite without one
+        self._abandoned: dict[Turn, float] = {}  # since when
+
+    def watch(self, now: float) -> None:
+        if self.ticked == math.inf:
+            self.ticked = now
+            asyncio.get_running_loop().call_later(_TICK, self._tick)
+
+    def _tick(self) -> None:
+        now: float = time.monotonic()
+        # A frozen process or a blocked event loop is not the fault of the records that have waited meanwhile.
+        stall: float = now - self.ticked if now - self.ticked > _STALL else 0
+        self.ticked = math.inf
+        self._abandoned = {turn: since + stall for turn, since in self._abandoned.items() if not turn.has_returned}
+        turns: list[Turn] = [turn for turn in self._session.turns if not turn.has_returned]
+        if turns or self._abandoned:
+            self.watch(now)
+        for turn in turns:
+            turn.began = min(turn.began + stall, now)
+            if now - turn.began > self.limit or now > self.stop_deadline:
+                self._abandon(turn, now)
+        self._check_bound(now)
+        if self._abandoned and self._session.is_stopping and not self._session.turns:
+            self._session.begin_close()  # the thread that would close may be the one that hangs
+
+    def _abandon(self, turn: Turn, now: float) -> None:
+        turn.is_abandoned, self._abandoned[turn] = True, now
+        for work in turn.works:
+            work._is_abandoned = True
+        text: str = "the member has stopped before its handler"
+        if now - turn.began > self.limit:
+            text = f"the handler has exceeded the processing limit of {self.limit:g} s"
+            turn.fail(interrupts.HandlerTimeout(text))
+        self._session.finish(turn)
+        _log.warning('group "%s": %s at %s', self._session.group, text, turn)
+        if turn.taker:
+            turn.taker.abandon(turn)
+
+    def _check_bound(self, now: float) -> None:
+        stuck: list[Turn] = [turn for turn, since in self._abandoned.items() if now - since > _TIME_TO_END]
+        for turn in stuck:
+            if turn.taker and not turn.taker.is_replaceable:
+                if now - self._abandoned[turn] > interrupts.GRACE or now > self.stop_deadline:
+                    del self._abandoned[turn]
+                    self._end(turn, "the handler has not returned, and the member cannot go on without it")
+                    return self._evict(turn, turn.taker)
+        if len(stuck) > self.max_abandoned and not self._session.is_stopping:
+            self._end(stuck[-1], f"{len(stuck)} abandoned handlers still run, and `max_abandoned` is {self.max_abandoned}")
+
+    def _evict(self, turn: Turn, taker: Taker) -> None:
+        self._session.begin_close().add_done_callback(lambda _: taker.evict(turn))
+
+    def _end(self, turn: Turn, text: str) -> None:
+        error: DistlogError = DistlogError(grpc.StatusCode.ABORTED, "HANDLER_STUCK", text)
+        _log.error("%s", naming(error, self._session.group, turn.works[0]))
+        self._session.has_crashed = True
+        self._session.fail(error)
