@@ -3,7 +3,8 @@ internal import GRPCWire
 internal import Glibc
 package import JSON
 
-/// Converts records from and to JSON, with bytes in base64. Also reads the protobuf JSON form of log.v1.Record.
+/// Converts records from and to JSON, with bytes in base64. Also reads the protobuf JSON form of log.v1.Record,
+/// and the records view of the HTTP port.
 package enum RecordJSON {
   /// The reason why a line is not a valid record.
   package struct Unreadable: Error, Equatable, Sendable {
@@ -37,6 +38,17 @@ package enum RecordJSON {
   package static func read(_ bytes: UnsafeRawBufferPointer, warn: (String) -> Void = { _ in })
     throws(Unreadable) -> Record
   {
+    do {
+      return try readBase64(bytes, warn: warn)
+    } catch {
+      guard let view = RecordsViewJSON(bytes) else { throw error }
+      return try view.record()
+    }
+  }
+
+  private static func readBase64(_ bytes: UnsafeRawBufferPointer, warn: (String) -> Void)
+    throws(Unreadable) -> Record
+  {
     guard bytes.first != UInt8(ascii: "[") else {
       throw Unreadable(
         reason: "the line is not a JSON object, but begins an array",
@@ -56,7 +68,7 @@ package enum RecordJSON {
     guard case .object(let members) = json else {
       throw Unreadable(reason: "the line is not a JSON object")
     }
-    try check(members, recordNames, in: "a record")
+    try check(members.lazy.map(\.name), recordNames, in: "a record")
     try checkType(json["type"])
     var record = Record(value: try base64(json["value"], "value"))
     record.key = try base64(json["key"], "key")
@@ -86,28 +98,32 @@ package enum RecordJSON {
     guard values.count < 2 else {
       throw Unreadable(reason: "\"\(names[0])\" appears more than once", isUsage: true)
     }
-    switch values.first {
+    return try flag(values.first, names[0])
+  }
+
+  static func flag(_ value: JSONValue?, _ name: String) throws(Unreadable) -> Bool {
+    switch value {
     case nil, .null: return false
     case .bool(let isSet): return isSet
-    default: throw Unreadable(reason: "\"\(names[0])\" must be true or false")
+    default: throw Unreadable(reason: "\"\(name)\" must be true or false")
     }
   }
 
-  private static func check(
-    _ members: [JSONValue.Member], _ names: [String], in what: String
+  static func check(
+    _ members: some Sequence<String>, _ names: [String], in what: String
   ) throws(Unreadable) {
     var seen: [String] = []
     for member in members {
-      let name = JSONText.quoted(member.name)
-      guard names.contains(member.name) else {
+      let name = JSONText.quoted(member)
+      guard names.contains(member) else {
         throw Unreadable(
           reason: "\(name) is not a member of \(what)", isUsage: true,
           hint: "valid members are \(names.joined(separator: ", "))")
       }
-      guard !seen.contains(member.name) else {
+      guard !seen.contains(member) else {
         throw Unreadable(reason: "\(name) appears more than once", isUsage: true)
       }
-      seen.append(member.name)
+      seen.append(member)
     }
   }
 
@@ -119,7 +135,7 @@ package enum RecordJSON {
     }
   }
 
-  private static func base64(_ value: JSONValue?, _ name: String) throws(Unreadable) -> [UInt8] {
+  static func base64(_ value: JSONValue?, _ name: String) throws(Unreadable) -> [UInt8] {
     switch value {
     case nil, .null: return []
     case .string(let text):
@@ -135,7 +151,7 @@ package enum RecordJSON {
     }
   }
 
-  private static func time(_ value: JSONValue?) throws(Unreadable) -> UInt64 {
+  static func time(_ value: JSONValue?) throws(Unreadable) -> UInt64 {
     switch value {
     case nil, .null: return 0
     case .number(let text):
@@ -164,7 +180,7 @@ package enum RecordJSON {
         guard case .object(let members) = value, case .string(let name)? = value["name"] else {
           throw Unreadable(reason: "a header has no \"name\"")
         }
-        try check(members, ["name", "value"] + nullValueNames, in: "a header")
+        try check(members.lazy.map(\.name), ["name", "value"] + nullValueNames, in: "a header")
         headers.append(.init(name: name, value: try base64(value["value"], "headers.value")))
         headers[headers.count - 1].hasNullValue = try flag(nullValueNames, of: value)
       }
