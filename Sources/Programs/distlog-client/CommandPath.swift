@@ -7,6 +7,9 @@ struct CommandPath {
   private(set) var command: any ParsableCommand.Type = DistlogClientCommand.self
   /// The error for a word that should be a command but is none; nil if all commands exist.
   private(set) var unknown: ProgramFailure?
+  /// The options before the command's last word, and the arguments after it.
+  private var before: [String] = []
+  private var after: [String] = []
 
   init(_ arguments: [String]) {
     var rest = arguments[...]
@@ -30,7 +33,19 @@ struct CommandPath {
       }
       text += " " + word
       command = next
+      before += rest[..<place]
       rest = rest[(place + 1)...]
+      after = Array(rest)
     }
+  }
+
+  /// Parses a verb by itself. Without optimization, the parser validates the connection options again for each level
+  /// of nesting. Nil for help, mistakes and default subcommands, which the root command handles.
+  static func verb(_ arguments: [String]) -> (any Verb)? {
+    let path: CommandPath = CommandPath(arguments)
+    guard path.command is any Verb.Type, !arguments.contains("help"),
+      path.before.isEmpty || (try? ConnectionOptions.parse(path.before)) != nil
+    else { return nil }
+    return (try? path.command.parseAsRoot(path.before + path.after)) as? any Verb
   }
 }

@@ -14,8 +14,8 @@ struct Main {
       try Interrupt.shared.install()
       let arguments = try ArgumentText.read(rawArguments)
       if let failure = CommandPath(arguments).unknown { throw failure }
-      command = try DistlogClientCommand.parseAsRoot(
-        try ArgumentRewriting.rewritten(arguments))
+      let words: [String] = try ArgumentRewriting.rewritten(arguments)
+      command = try CommandPath.verb(words) ?? DistlogClientCommand.parseAsRoot(words)
     } catch let failure as ProgramFailure {
       UsageReport.exit(with: failure, environment)
     } catch {
