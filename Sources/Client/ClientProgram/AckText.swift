@@ -9,12 +9,18 @@ enum AckText {
   ) {
     switch form {
     case .none: break
+    case .offsets where !acknowledgement.places.isEmpty:
+      for place in acknowledgement.places { output.append("\(place.partition)\t\(place.offset)\n") }
     case .offsets:
       for offset in acknowledgement.offsets { output.append("\(offset)\n") }
     case .json:
       var object = JSONObject()
-      object.set("offset", acknowledgement.offsets.lowerBound)
-      object.set("lastOffset", acknowledgement.offsets.upperBound)
+      if acknowledgement.places.isEmpty {
+        object.set("offset", acknowledgement.offsets.lowerBound)
+        object.set("lastOffset", acknowledgement.offsets.upperBound)
+      } else {
+        object.set("records", acknowledgement.places.map(json))
+      }
       object.set("timestamp", timeAndUnixNano: acknowledgement.timestamp)
       object.set("term", acknowledgement.term)
       object.set(
@@ -25,19 +31,28 @@ enum AckText {
       output.append(0x0A)
     }
   }
+
+  private static func json(_ place: PartitionOffset) -> JSONObject {
+    var object: JSONObject = JSONObject()
+    object.set("partition", place.partition)
+    object.set("offset", place.offset)
+    return object
+  }
 }
 
 extension AckText {
   /// Says which records are in the log after a failure, such as `lines 1-27 are in the log (last offset 205829)`.
   static func outcome(_ counts: ProduceTally.Counts, unit: String) -> String {
     let isUnknown = counts.failed?.error.isOutcomeUnknown == true
-    guard let last = counts.lastOffset else {
+    guard counts.records > 0 else {
       return isUnknown ? "the records may or may not be in the log" : "no record was written"
     }
+    let last: String =
+      counts.lastOffset.map { " (\(counts.records == 1 ? "" : "last ")offset \($0))" } ?? ""
     let written =
       counts.records == 1
-      ? "\(unit) 1 is in the log (offset \(last))"
-      : "\(unit)s 1-\(counts.records) are in the log (last offset \(last))"
+      ? "\(unit) 1 is in the log\(last)"
+      : "\(unit)s 1-\(counts.records) are in the log\(last)"
     return written + (isUnknown ? "; later \(unit)s may be there, too" : "")
   }
 }

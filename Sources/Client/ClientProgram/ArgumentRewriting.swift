@@ -102,7 +102,7 @@ package enum ArgumentRewriting {
   /// Rewrites `tail -5` to `tail -n 5`.
   private static func countingLines(_ arguments: ArraySlice<String>) -> [String] {
     var result: [String] = []
-    let flags: Set = ["-f", "--follow", "--linearizable"]
+    let flags: Set = ["-f", "--follow", "--linearizable", "--all-partitions"]
     for argument in arguments {
       let digits = argument.dropFirst()
       let isValue = result.last.map {

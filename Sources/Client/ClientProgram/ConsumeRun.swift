@@ -33,6 +33,10 @@ package final class ConsumeRun {
   private var summary = Summary()
   /// The name of the log that is read, unless there are several.
   private var log = LogName.default
+  /// Of the last record that was printed.
+  private var lastOffset: UInt64 = 0
+  /// Whether the server has skipped deleted records in a gap, which it does whatever `--on-lost` says.
+  private var hasTruncationGap: Bool = false
   private var buffer = OutputBuffer(capacity: 512 << 10)
 
   package init(
@@ -50,7 +54,7 @@ package final class ConsumeRun {
 
   package func run(_ options: ConsumeOptions) async throws {
     var failure: (any Error)?
-    log = LogName.meant(by: options.log)
+    log = LogName.canonical(LogName.meant(by: options.log))
     do {
       let check = Task { await warnBeyondEnd(options) }
       let watch = Task { if options.stop == .never { await watchForLeader() } }
@@ -63,6 +67,12 @@ package final class ConsumeRun {
     } catch {
       failure = error
     }
+    if output.isReaderGone { failure = ProgramFailure.output(.readerGone) }
+    if failure == nil, hasTruncationGap, options.lost == .fail {
+      failure = ProgramFailure(
+        .offsetOutOfRange, code: "OFFSET_TRUNCATED", "records were deleted before they were read",
+        hint: "--on-lost skip accepts that")
+    }
     do {
       // In a task of its own, because an interrupt has cancelled this one.
       try await Task { [keeper] in try await keeper?.flush() }.value
@@ -70,13 +80,11 @@ package final class ConsumeRun {
       // If the cursor was lost, that has ended the read.
       failure = error
     }
-    if output.isReaderGone {
-      failure = ProgramFailure.output(.readerGone)
-      if keeper != nil, summary.records > 0, case .offset(let start) = options.start {
-        notes.warn(
-          "the output was closed, and the cursor has passed what was left in the pipe; this run began at offset \(start)"
-        )
-      }
+    if output.isReaderGone, keeper != nil, summary.records > 0 {
+      var text: String =
+        "the output was closed, and the cursor has passed what was left in the pipe"
+      if case .offset(let start) = options.start { text += "; this run began at offset \(start)" }
+      notes.warn(text)
     }
     summary.elapsed = .now - began
     if failure == nil || summary.records > 0 { notes.summary(summary) }
@@ -141,6 +149,7 @@ package final class ConsumeRun {
 
   private func take(_ batch: RecordBatch) throws {
     summary.lostRecords += batch.lostRecords
+    if batch.gap == .truncated { hasTruncationGap = true }
     if let warning = LossText.warning(for: batch) { notes.warn(warning) }
     let whole = try render(batch, limit: .max)
     var written = 0
@@ -151,10 +160,10 @@ package final class ConsumeRun {
       summary = try render(batch, limit: written)
       throw error
     }
+    let printed: Int = Int(whole.records - summary.records)
     summary = whole
     // If the limit was reached inside this batch, the rest of it was not printed.
-    try keeper?.passed(
-      isFull ? (summary.lastOffset ?? 0) + 1 : batch.nextOffset, history: batch.history)
+    try keeper?.passed(printed, of: batch, next: isFull ? lastOffset + 1 : nil)
     notes.progress(records: summary.records, bytes: summary.bytes)
   }
 
@@ -169,6 +178,7 @@ package final class ConsumeRun {
       guard buffer.count <= limit else { return false }
       counted.records += 1
       counted.bytes += UInt64(record.value.count)
+      lastOffset = record.offset
       if batch.log.isEmpty { counted.lastOffset = record.offset }
       return !limits.isReached(by: counted)
     }

@@ -67,11 +67,18 @@ package final class Notes {
     say("\r\u{1B}[K" + text(now - began))
   }
 
-  package func warn(_ text: String) {
-    guard asJSON else { return line("warning: \(text)") }
+  package func warn(_ text: String) { line(warning(text)) }
+
+  /// Warns from any thread. A task for the main actor might not run before the program ends.
+  package nonisolated func warnNow(_ text: String) {
+    try? sink.write((showsProgress ? "\r\u{1B}[K" : "") + warning(text) + "\n")
+  }
+
+  private nonisolated func warning(_ text: String) -> String {
+    guard asJSON else { return "warning: \(text)" }
     var object = JSONObject()
     object.set("warning", text)
-    line(object.text)
+    return object.text
   }
 
   /// Prints a line for a person who types the input, or watches. Prints nothing with `-o json`.

@@ -21,6 +21,7 @@ package final class ProduceRun {
   private var batchBegan = ContinuousClock.now
   private var nextNumber: UInt64 = 1
   private var hasWarnedOfLine = false
+  private var keyCheck: KeyedInputCheck = KeyedInputCheck()
   private var isOutputClosed = false
   private let began = ContinuousClock.now
 
@@ -37,7 +38,7 @@ package final class ProduceRun {
     tally = ProduceTally(keepsAcknowledgements: settings.ackOutput != .none)
     headers = ProduceBatch.encode(settings.headers)
     pacer = settings.rate.map { Pacer(perSecond: $0) }
-    batch = ProduceBatch(log: settings.log)
+    batch = ProduceBatch(log: settings.log, partitioner: settings.partitioner)
   }
 
   /// Sends each value as a record. Without values, sends the records of the files, where "-" is standard input.
@@ -51,7 +52,7 @@ package final class ProduceRun {
       if values.isEmpty {
         try await send(files: files, to: stream)
       } else {
-        for value in values { try await send(value: value, to: stream) }
+        for value in values where !interrupt.isRaised { try await send(value: value, to: stream) }
       }
       try await submit(to: stream)
     } catch {
@@ -84,6 +85,7 @@ package final class ProduceRun {
   // MARK: - Input
 
   private func send(value: String, to stream: ProduceStream) async throws {
+    if pacer != nil { try await pace(stream) }
     try Array(value.utf8).withUnsafeBytes { try append($0) }
     if isFull { try await submit(to: stream) }
   }
@@ -160,6 +162,12 @@ package final class ProduceRun {
       try appendJSON(record, of: name, line)
     } else {
       let (key, value) = KeySplit.split(record, at: settings.keySeparator)
+      if !settings.keySeparator.isEmpty,
+        let warning = keyCheck.warning(for: key, hasDefault: !settings.key.isEmpty)
+      {
+        let place: String = name.isEmpty ? "value \(nextNumber)" : "\(unit) \(line) of \(name)"
+        notes.warn("\(place): \(warning)")
+      }
       if let key {
         batch.append(value: value, key: key, timestamp: settings.timestamp, headers: headers)
       } else {
@@ -188,7 +196,8 @@ package final class ProduceRun {
         error.isUsage ? .usage : .localIO, code: "BAD_INPUT",
         "line \(line) of \(name): \(error.reason)",
         hint: error.hint
-          ?? "each line is an object like {\"key\":\"aw==\",\"value\":\"dg==\"}, bytes in base64")
+          ?? "each line is an object like {\"key\":\"aw==\",\"value\":\"dg==\"}, bytes in base64, or one of HTTP's ?view=ndjson"
+      )
     }
   }
 
@@ -197,7 +206,7 @@ package final class ProduceRun {
     let full = batch
     if let first = settings.expectedOffset { full.expectedOffset = first + full.firstNumber - 1 }
     let size = min(full.bytes + 4096, ProduceSettings.batchBytes + (16 << 10))
-    batch = ProduceBatch(log: settings.log, capacity: size)
+    batch = ProduceBatch(log: settings.log, partitioner: settings.partitioner, capacity: size)
     let handedOver = ContinuousClock.now
     let ringsBell = settings.ackOutput != .none
     try await stream.submit(full) { [tally, bell] result in
@@ -212,6 +221,7 @@ package final class ProduceRun {
     while let wait = pacer?.wait(at: .now) {
       // Send the batch if waiting for the next record would delay it longer than `--linger` allows.
       if !batch.isEmpty, wait > lingerLeft { try await submit(to: stream) }
+      try printAcknowledgements()
       guard (try? await Task.sleep(for: min(wait, .milliseconds(100)))) != nil,
         !interrupt.isRaised
       else { return }

@@ -3,13 +3,14 @@ package import DistlogClient
 package struct ProduceSettings: Sendable {
   package enum AckOutput: String, CaseIterable, Sendable {
     case none
-    /// The offset of each record, one per line.
+    /// The offset of each record, one per line. With a partitioner, after its partition and a tab.
     case offsets
     /// One JSON object per request.
     case json
   }
 
   package var log = ""
+  package var partitioner: Partitioner?
   package var framing = Framing.lines
   package var key: [UInt8] = []
   /// The text between key and value in each input record; empty if the whole input record is the value.

@@ -46,10 +46,10 @@ package final class ProduceTally: Sendable {
       case .success(let acknowledgement):
         state.counts.records += UInt64(batch.count)
         state.counts.bytes += batch.valueBytes
-        if state.counts.firstOffset == nil {
-          state.counts.firstOffset = acknowledgement.offsets.lowerBound
+        if acknowledgement.places.isEmpty {
+          state.counts.firstOffset = state.counts.firstOffset ?? acknowledgement.offsets.lowerBound
+          state.counts.lastOffset = acknowledgement.offsets.upperBound
         }
-        state.counts.lastOffset = acknowledgement.offsets.upperBound
         state.counts.latency.record(UInt64(clamping: after.inNanoseconds))
         if keepsAcknowledgements { state.acknowledgements.append(acknowledgement) }
       case .failure(let error):

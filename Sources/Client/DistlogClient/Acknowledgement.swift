@@ -14,14 +14,24 @@ public struct Acknowledgement: Sendable, Equatable {
   /// Whether the batch was already in the log from an earlier attempt, and was not written again.
   public let isDuplicate: Bool
 
+  /// For each record of a batch with a partitioner; otherwise empty. `offsets` then has only that of the first record.
+  package let places: [PartitionOffset]
+
   /// Throws if the response is invalid. The records may then be in the log.
   ///
   /// - Parameter last: the last offset acknowledged before on this stream. The new offsets must be higher.
   init(
-    _ response: ProduceResponse, toRecords count: Int, after last: UInt64? = nil
+    _ response: ProduceResponse, to batch: ProduceBatch, after last: UInt64? = nil,
+    warnings: Warnings
   ) throws(DistlogError) {
-    let (first, end) = (response.offset, response.lastOffset)
-    guard response.failure == nil, count > 0, end >= first, end - first == UInt64(count) - 1,
+    let (first, end) = (response.offset, batch.isKeyed ? response.offset : response.lastOffset)
+    let count: Int = batch.count
+    places = zip(response.recordPartitions, response.recordOffsets).map {
+      PartitionOffset(partition: $0, offset: $1)
+    }
+    guard response.failure == nil, count > 0, end >= first,
+      places.count == (batch.isKeyed ? count : 0),
+      batch.isKeyed || end - first == UInt64(count) - 1,
       last.map({ first > $0 }) ?? true
     else {
       let before = last.map { " after offset \($0)" } ?? ""
@@ -35,5 +45,6 @@ public struct Acknowledgement: Sendable, Equatable {
     term = response.term
     isDuplicate = response.duplicate
     isQuorumSynced = response.durability == .quorumSynced
+    if !batch.isKeyed { warnings.ofPlainName(batch.log, partitions: response.partitions) }
   }
 }

@@ -1,6 +1,6 @@
 /// Configuration of a `DistlogClient`: servers, TLS files, access token and timeout.
 public struct ClientConfiguration: Sendable {
-  /// PEM files for TLS.
+  /// PEM files for TLS. They may be renewed at any time: each new connection uses what they hold then.
   public struct TLSFiles: Sendable {
     /// The CA certificate that signed the servers' certificates.
     public var ca: String
@@ -40,6 +40,11 @@ public struct ClientConfiguration: Sendable {
   /// Whether records get the trace context of the task that writes them as the headers `traceparent` and `tracestate`, so that the
   /// trace includes their consumers. Has no effect unless the application has a tracer (swift-distributed-tracing).
   public var addsTraceHeaders = true
+  /// Called, on any thread, when a call succeeds but may not do what was meant: an option has no effect, records are
+  /// skipped, or a name means only one partition. By default, the text goes to standard error.
+  public var onWarning: @Sendable (String) -> Void = { Warnings.toStandardError($0) }
+  /// What warnings call the options for whole topics.
+  package var topicOptions: (read: String, write: String) = ("readsAllPartitions", "partitioner")
   /// Whether the client also uses servers that it learns from those in `servers`.
   package var asksOthers = true
   /// Called when a request has waited 2 s, and when a read has lost its connection because the access token has expired

@@ -1,16 +1,39 @@
 internal import LogAPI
 
 extension ConsumeOptions {
+  /// Whether the read goes by positions, not by offsets.
+  package var readsSeveral: Bool { readsAllPartitions || !logs.isEmpty }
+
+  func checkForTopic() throws(DistlogError) {
+    guard readsAllPartitions else { return }
+    try DistlogClient.requireTopic(log)
+    guard logs.isEmpty else { throw .badOptions("readsAllPartitions excludes logs") }
+    if case .cursor = start, !ownsCursor {
+      throw .badOptions("only a Consumer can read all partitions from a cursor")
+    }
+  }
+
+  /// The name that has selected the batch's log, unless the read names other partitions of that topic, too.
+  func soleName(of batch: RecordBatch) -> String? {
+    guard readsSeveral else { return log }
+    let others: String = batch.log + "@"
+    let hasOthers: Bool = logs.contains {
+      $0.hasPrefix(others) || $0.hasSuffix("*") && others.hasPrefix($0.dropLast())
+    }
+    return logs.contains(batch.log) && !hasOthers ? batch.log : nil
+  }
+
   func request(heartbeat: Duration) -> ConsumeRequest {
     var request = ConsumeRequest()
     request.log = log
     request.logID = logID
     request.history = history
     request.logs = logs
+    request.wholeTopic = readsAllPartitions
     request.position = position
     request.maxRecords = max(2, maxRecords)
     request.maxBytes = maxBytes
-    request.consistency = isLinearizable ? .linearizable : .local
+    request.consistency = isLinearizable || ownsCursor ? .linearizable : .local
     request.onTruncated = lost == .skip ? .earliest : .fail
     request.keyFilter = key
     let (seconds, attoseconds) = heartbeat.components
@@ -33,14 +56,14 @@ extension ConsumeOptions {
   var startMoves: Bool {
     switch start {
     // The first message of a read of several logs tells the position.
-    case .latest, .next, .tail, .time, .cursor: logs.isEmpty
+    case .latest, .next, .tail, .time, .cursor: !readsSeveral
     case .earliest, .offset: false
     }
   }
 
   /// Whether the read knows its logs only by name. A server that lags may have a deleted log under such a name.
   var hasOnlyNames: Bool {
-    logs.isEmpty ? logID == 0 && !LogName.isDefault(log) : position.isEmpty
+    readsSeveral ? position.isEmpty : logID == 0 && !LogName.isDefault(log)
   }
 
   private func setStart(of request: inout ConsumeRequest) {
@@ -79,7 +102,7 @@ extension ConsumeOptions {
   /// Makes the next request continue after `batch`. If the stop position is `end`, replaces it by the log's end offset
   /// at the time of the first batch.
   mutating func resume(after batch: RecordBatch) {
-    guard logs.isEmpty else { return position = batch.position }
+    guard !readsSeveral else { return position = batch.position }
     logID = batch.logID
     history = batch.history
     start = .offset(batch.nextOffset)
@@ -89,7 +112,7 @@ extension ConsumeOptions {
   /// Moves the start forward to `position`, up to which the server has read. With a key filter, that can be far beyond
   /// the last record returned. `earliest` becomes an offset, too: later it could lie beyond records that were not read.
   mutating func resume(at position: (offset: UInt64, history: UInt64)?) {
-    guard logs.isEmpty, let position else { return }
+    guard !readsSeveral, let position else { return }
     if case .offset(let offset) = start, position.offset < offset { return }
     start = .offset(position.offset)
     history = position.history

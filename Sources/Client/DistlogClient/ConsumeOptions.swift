@@ -48,7 +48,10 @@ public struct ConsumeOptions: Sendable, Equatable {
   /// record's log. `start` can be `earliest`, `next` or `time`, which goes by the time of the append; `stop` can be `never` or
   /// `end`.
   public var logs: [String] = []
-  /// With `logs`: the `RecordBatch.position` after which the read goes on; empty to begin at `start`.
+  /// Whether to read all partitions of `log`, also later ones. This works like `logs`, and also takes `key`, the starts
+  /// `latest` and `tail`, and the cursor of a `Consumer`. `Record.partition` tells a record's partition.
+  public var readsAllPartitions: Bool = false
+  /// With `logs` or `readsAllPartitions`: the `RecordBatch.position` after which the read goes on; empty to begin at `start`.
   public var position: [UInt8] = []
   /// Where the read starts.
   public var start = Start.earliest
@@ -68,6 +71,8 @@ public struct ConsumeOptions: Sendable, Equatable {
   public var reconnects = true
   /// The `ConsumeResponse.history` of `start`, if a server has sent that offset.
   var history: UInt64?
+  /// Whether `start` is a cursor that only this read moves. Servers apply a topic's cursor again when the read resumes.
+  var ownsCursor: Bool = false
 
   /// Creates options for a read of the whole default log that then waits for new records.
   public init() {}

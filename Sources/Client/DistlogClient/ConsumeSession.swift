@@ -18,6 +18,7 @@ package final class ConsumeSession {
   }
 
   private let seeds: Seeds
+  var warnings: Warnings { seeds.warnings }
   private let timeout: Duration
   private var options: ConsumeOptions
   private var stream: ConsumeStream?
@@ -67,14 +68,20 @@ package final class ConsumeSession {
     guard !hasEnded else { return nil }
     var outage = Outage()
     while true {
-      do {
+      do throws(DistlogError) {
         let limit = ContinuousClock.now + timeLeft(in: outage)
         guard let batch = try await open(before: limit, isolation: actor).next() else {
           hasEnded = true
+          if options.readsAllPartitions, options.position.isEmpty {
+            throw DistlogError.withoutTopics
+          }
           return nil
         }
+        if batch.partitions > 1, let name = options.soleName(of: batch) {
+          warnings.ofPlainName(name, partitions: batch.partitions)
+        }
         options.resume(after: batch)
-        if awaitsPosition { stream.take()?.cancel() }
+        if awaitsPosition, !batch.position.isEmpty { stream.take()?.cancel() }
         if batch.isStalled { await leaveStalledServer(isolation: actor) }
         return batch
       } catch {
@@ -148,10 +155,11 @@ package final class ConsumeSession {
     before limit: ContinuousClock.Instant, isolation actor: isolated (any Actor)?
   ) async throws(DistlogError) -> ConsumeStream {
     if let stream { return stream }
+    try options.checkForTopic()
     // Another server may not know the latest records yet, and would end the read before them.
     let staysAtLeader = options.stop == .end
     let resolvesNames = options.hasOnlyNames && !staysAtLeader
-    awaitsPosition = resolvesNames && !options.logs.isEmpty
+    awaitsPosition = resolvesNames && options.readsSeveral
     var channel: RPCChannel
     if options.hasOnlyNames {
       channel = try await seeds.leaderAmongMembers(before: limit)

@@ -30,6 +30,7 @@ final class ConsumeStream: @unchecked Sendable {
   private let shared = Mutex(Shared())
   /// How long the server may send nothing, not even a heartbeat, before the call fails.
   private let maxSilence: Duration
+  private let isForTopic: Bool
 
   // The properties below are used only on the event loop.
   private var call: ClientCall?
@@ -43,7 +44,8 @@ final class ConsumeStream: @unchecked Sendable {
   init(_ request: ConsumeRequest, on channel: RPCChannel, maxSilence: Duration) {
     self.channel = channel
     self.maxSilence = maxSilence
-    orderPosition = request.logs.isEmpty ? nil : []
+    orderPosition = request.logs.isEmpty && !request.wholeTopic ? nil : []
+    isForTopic = request.wholeTopic
     let message = request.serialized()
     channel.eventLoop.execute { self.open(message) }
   }
@@ -149,10 +151,11 @@ extension ConsumeStream: ClientCallHandler {
     do {
       checkedBytes = call.receivedBytes
       let batch = try RecordBatch(copying: message)
+      guard !isForTopic || batch.partitions > 0 else { return giveUp(.withoutTopics) }
       var isForReader = batch.count > 0 || batch.lostRecords > 0 || batch.isStalled
       if let before = orderPosition {
         // An earlier version ignores `logs`, and sends the records of the default log.
-        guard !batch.position.isEmpty else {
+        guard isForTopic || !batch.position.isEmpty else {
           return giveUp(
             .unexpectedResponse("the records of one log: this server's version cannot read several")
           )
@@ -162,6 +165,8 @@ extension ConsumeStream: ClientCallHandler {
       }
       let waiter = shared.withLock { shared in
         if batch.nextOffset > shared.position { isForReader = true }
+        // The warning about a plain name is also due if partition 0 is empty.
+        if batch.partitions > 1, shared.lastServed == nil { isForReader = true }
         shared.lastHeard = .now()
         shared.lastServed = shared.lastHeard
         shared.position = max(shared.position, batch.nextOffset)

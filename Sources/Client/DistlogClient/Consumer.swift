@@ -31,23 +31,24 @@ public struct Consumer: AsyncSequence, Sendable {
     let session: ConsumeSession
     /// The records of the current batch that were not returned yet, last one first.
     var records: [Record] = []
-    /// The offset after the current batch. With a filter, it can be far beyond the last record.
-    var batchEnd: UInt64 = 0
-    var history: UInt64?
+    var current: RecordBatch?
 
     public mutating func next(
       isolation actor: isolated (any Actor)?
     ) async throws(DistlogError) -> Record? {
       while true {
-        try consumer.keeper.passed(records.last?.offset ?? batchEnd, history: history)
+        if let current {
+          let count: Int = records.count < current.count ? 1 : 0
+          try consumer.keeper.passed(count, of: current, next: records.last?.offset)
+        }
         if let record = records.popLast() { return record }
         guard let batch = try await session.next(isolation: actor) else {
           try await consumer.commit()
           return nil
         }
         records = try batch.records().reversed()
-        batchEnd = batch.nextOffset
-        history = batch.history
+        current = batch
+        session.warnings.ofLoss(in: batch)
         consumer.lost.change { $0 += batch.lostRecords }
       }
     }
@@ -81,13 +82,20 @@ extension DistlogClient {
   package func resume(
     _ name: String, _ options: ConsumeOptions, every interval: CursorKeeper.Interval
   ) async throws(DistlogError) -> (ConsumeOptions, CursorKeeper) {
+    guard options.logs.isEmpty, options.position.isEmpty || !options.readsAllPartitions else {
+      throw .badOptions("a cursor excludes logs and position; a group can read several logs")
+    }
     let limit = ContinuousClock.now + configuration.timeout
     while true {
       do {
         let cursor = try await existingOrNewCursor(name, options)
         var options = options
-        options.start = .offset(cursor.nextOffset)
-        if options.logID == 0 { options.logID = cursor.logID }
+        if options.readsAllPartitions {
+          (options.start, options.ownsCursor) = (.cursor(name), true)
+        } else {
+          options.start = .offset(cursor.nextOffset)
+          if options.logID == 0 { options.logID = cursor.logID }
+        }
         return (options, CursorKeeper(self, name, in: options.log, at: cursor, every: interval))
       } catch {
         // If the cursor was created although the response was lost, the next attempt finds it.
@@ -100,8 +108,20 @@ extension DistlogClient {
   private func existingOrNewCursor(
     _ name: String, _ options: ConsumeOptions
   ) async throws(DistlogError) -> Cursor {
-    if let cursor = try await cursor(name, in: options.log) { return cursor }
+    let isTopic: Bool = options.readsAllPartitions
+    if let cursor = try await isTopic
+      ? cursor(name, inTopic: options.log) : cursor(name, in: options.log)
+    {
+      if ![.earliest, .offset(cursor.nextOffset), .cursor(name)].contains(options.start) {
+        warnings.once("the start applies only to a new cursor: \"\(name)\" goes on where it was")
+      }
+      return cursor
+    }
     // Stored before the first record is read: a start such as "latest" would mean a later offset after a crash.
+    if isTopic {
+      return try await placeCursor(
+        name, inTopic: options.log, at: options.start, allowsRewind: false)
+    }
     let offset = try await offset(of: options.start, in: options.log)
     return try await commit(offset, to: name, in: options.log, expectedRevision: 0)
   }

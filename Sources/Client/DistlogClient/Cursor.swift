@@ -21,6 +21,10 @@ public struct Cursor: Sendable, Equatable {
   public var lost: UInt64
   /// Text that was committed with the position. `Consumer` stores a random id there.
   public var metadata: String
+  /// For a cursor over a whole topic: that of each partition, in order. The revision is 0 where there is none yet.
+  public var partitions: [Cursor]
+  /// The number of partitions of the log's topic; may be 0 if it has only one.
+  let partitionCount: UInt32
 
   init(_ cursor: CursorInfo) {
     name = cursor.name
@@ -32,6 +36,8 @@ public struct Cursor: Sendable, Equatable {
     lag = cursor.lag
     lost = cursor.lost
     metadata = cursor.metadata
+    partitions = cursor.partitionCursors.map { Cursor($0) }
+    partitionCount = cursor.partitions
   }
 }
 
@@ -44,6 +50,7 @@ extension DistlogClient {
     do {
       let cursor: CursorInfo = try await call(
         .getCursor, GetCursorRequest(log: log, name: name).serialized())
+      warnings.ofPlainName(log, partitions: cursor.partitions)
       return Cursor(cursor)
     } catch {
       guard error.reason == "CURSOR_NOT_FOUND" else { throw error }
@@ -60,7 +67,11 @@ extension DistlogClient {
   ) async throws(DistlogError) -> [Cursor] {
     let request = ListCursorsRequest(log: log, prefix: prefix, after: "")
     do {
-      return try await cursors(request)
+      let found: [Cursor] = try await cursors(request)
+      if request.logPrefix == nil {
+        warnings.ofPlainName(log, partitions: found.first?.partitionCount ?? 0)
+      }
+      return found
     } catch {
       // A server of version 1.0 takes the pattern for the name of one log.
       guard let logs = request.logPrefix,
@@ -85,7 +96,7 @@ extension DistlogClient {
     return found
   }
 
-  private func cursors(_ first: ListCursorsRequest) async throws(DistlogError) -> [Cursor] {
+  func cursors(_ first: ListCursorsRequest) async throws(DistlogError) -> [Cursor] {
     var (request, found) = (first, [Cursor]())
     while true {
       if let last = found.last { (request.afterLog, request.after) = (last.log, last.name) }
@@ -131,6 +142,7 @@ extension DistlogClient {
     request.metadata = metadata
     let cursor: CursorInfo = try await callLeader(
       .commitCursor, request.serialized(), isRepeatable: request.isIdempotent)
+    warnings.ofPlainName(log, partitions: cursor.partitions)
     return Cursor(cursor)
   }
 

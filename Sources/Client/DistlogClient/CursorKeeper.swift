@@ -10,12 +10,13 @@ package final class CursorKeeper: Sendable {
   }
 
   private struct State: Sendable {
-    /// The offset after the last processed record.
+    /// The offset after the last processed record. For a whole topic, a count of records and batches without any.
     var processed: UInt64
     var committed: UInt64
     var revision: UInt64
     /// The history of the batch that led to `processed`.
     var history: UInt64?
+    var topic: TopicProgress?
     /// Whether a task commits, or waits until it may.
     var isRunning = false
     /// Whether that task must not wait.
@@ -40,6 +41,7 @@ package final class CursorKeeper: Sendable {
   private let name: String
   private let log: String
   private let interval: Interval
+  private let isForTopic: Bool
   /// Says who has committed. The random part makes it unique.
   private let owner =
     "\(hostName) process \(getpid()) \(String(UInt64.random(in: .min ... .max), radix: 16))"
@@ -53,9 +55,11 @@ package final class CursorKeeper: Sendable {
     self.name = name
     self.log = log
     self.interval = interval
+    isForTopic = !cursor.partitions.isEmpty
     state = Monitor(
       State(
-        processed: cursor.nextOffset, committed: cursor.nextOffset, revision: cursor.revision))
+        processed: cursor.nextOffset, committed: cursor.nextOffset, revision: cursor.revision,
+        topic: cursor.partitions.isEmpty ? nil : TopicProgress(opened: cursor)))
   }
 
   /// Notes that all records before `offset` are processed. Throws if the cursor cannot be moved any more.
@@ -67,6 +71,19 @@ package final class CursorKeeper: Sendable {
     }
     if let failure { throw failure }
     if begins { Task { await run() } }
+  }
+
+  /// Notes that `count` more records of a batch are processed.
+  ///
+  /// - Parameter next: the offset at which to go on inside the batch; nil if all of it is processed.
+  package func passed(_ count: Int, of batch: RecordBatch, next: UInt64?) throws(DistlogError) {
+    guard isForTopic else { return try passed(next ?? batch.nextOffset, history: batch.history) }
+    let processed: UInt64 = state.read { state in
+      state.topic?.inBatch = next.map { (batch.log, $0, batch.history) }
+      if next == nil { state.topic?.position = batch.position }
+      return state.processed + UInt64(next == nil ? max(count, 1) : count)
+    }
+    try passed(processed)
   }
 
   /// Commits what is processed, and waits for that. Throws if it fails for the client's timeout.
@@ -100,16 +117,20 @@ package final class CursorKeeper: Sendable {
       _ = await state.wait { $0.isDue ? true : nil }
       timer.cancel()
     }
-    let (offset, history, revision) = state.read { state in
+    let (offset, history, revision, topic) = state.read { state in
       state.isDue = false
-      return (state.processed, state.history, state.revision)
+      return (state.processed, state.history, state.revision, state.topic)
     }
     while true {
       do throws(DistlogError) {
+        if let topic {
+          try await topic.commit(with: client, as: owner)
+          return committed(offset, revision: revision)
+        }
         // If the response is lost, the same commit is repeated. The server recognizes it by `metadata`.
         let cursor = try await client.commit(
           offset, history: history, to: name, in: log, expectedRevision: revision, metadata: owner)
-        return committed(cursor)
+        return committed(cursor.nextOffset, revision: cursor.revision)
       } catch {
         guard error.mayRepeatCommit else { return end(error) }
         state.change { state in
@@ -122,10 +143,10 @@ package final class CursorKeeper: Sendable {
     }
   }
 
-  private func committed(_ cursor: Cursor) {
+  private func committed(_ offset: UInt64, revision: UInt64) {
     let begins = state.change { [interval] state in
-      state.committed = cursor.nextOffset
-      state.revision = cursor.revision
+      state.committed = offset
+      state.revision = revision
       state.isRunning = false
       state.outage = nil
       // Records may have been processed meanwhile, and `flush` may wait for them.

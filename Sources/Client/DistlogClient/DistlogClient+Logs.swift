@@ -71,11 +71,12 @@ extension DistlogClient {
   /// After an error with `isOutcomeUnknown`, they may be in the logs. With an expected offset the call can be repeated
   /// safely: it then fails with the reason OFFSET_MISMATCH if they are.
   ///
-  /// - Parameter appends: each for another log; at most 100 logs, 10,000 records and 1 MiB.
+  /// - Parameter appends: each for another log; at most 1,000 logs, 10,000 records and 1 MiB.
   /// - Returns: an acknowledgement for each append, in their order.
   @discardableResult
   public func produceAll(_ appends: [Append]) async throws(DistlogError) -> [Acknowledgement] {
     var writer = WireWriter()
+    var batches: [ProduceBatch] = []
     for append in appends {
       let batch = ProduceBatch(log: append.log)
       for record in append.records {
@@ -83,6 +84,7 @@ extension DistlogClient {
       }
       batch.expectedOffset = append.expectedOffset
       batch.complete(as: nil, sequence: 0)
+      batches.append(batch)
       batch.withUnsafeBytes { writer.bytes(1, $0, always: true) }
     }
     let answer: ProduceAllResponse = try await callLeader(.produceAll, writer.bytes())
@@ -93,8 +95,8 @@ extension DistlogClient {
       throw error
     }
     var acknowledgements: [Acknowledgement] = []
-    for (response, append) in zip(answer.responses, appends) {
-      acknowledgements.append(try Acknowledgement(response, toRecords: append.records.count))
+    for (response, batch) in zip(answer.responses, batches) {
+      acknowledgements.append(try Acknowledgement(response, to: batch, warnings: warnings))
     }
     return acknowledgements
   }
@@ -116,9 +118,16 @@ extension DistlogClient {
     request.config = options.config
     request.config?.contentType = contentType
     request.ifNotExists = ifNotExists
-    return try options.check(
+    options.ignored.forEach(warnings.once)
+    let log: LogDescription = try options.check(
       await callLeader(.createLog, request.serialized(), isRepeatable: ifNotExists),
       mayDiffer: ifNotExists)
+    let kept: [String] = ifNotExists ? options.differences(from: log, contentType: contentType) : []
+    if !kept.isEmpty {
+      warnings.once(
+        "the log \"\(name)\" exists, and keeps its own settings: \(kept.joined(separator: ", "))")
+    }
+    return log
   }
 
   /// Changes the settings of a log on every server; an empty name means the default log.
@@ -126,6 +135,7 @@ extension DistlogClient {
   public func updateLog(_ name: String, _ options: LogOptions) async throws(DistlogError)
     -> LogDescription
   {
+    options.ignored.forEach(warnings.once)
     let request = UpdateLogRequest(name: name, config: options.config)
     return try options.check(await changeLog(name, .updateLog, request))
   }

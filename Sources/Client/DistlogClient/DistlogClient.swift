@@ -19,6 +19,9 @@ public final class DistlogClient: Sendable {
   /// The servers, certificates and timeout that this client was created with.
   public let configuration: ClientConfiguration
   let seeds: Seeds
+  var warnings: Warnings { seeds.warnings }
+  /// The time limit of the last wait that was reported. The calls of one operation share their limit.
+  private let reportedLimit: Monitor<ContinuousClock.Instant?> = Monitor(nil)
 
   /// Creates a client. Reads the certificate files, but does not connect yet.
   public init(_ configuration: ClientConfiguration) throws(DistlogError) {
@@ -58,29 +61,43 @@ public final class DistlogClient: Sendable {
   public func produce(
     _ records: [Record], to log: String = ""
   ) async throws(DistlogError) -> Acknowledgement {
-    try await withSendSpan(log: log, count: records.count) { () throws(DistlogError) in
-      let batch = ProduceBatch(log: log)
+    try await produce(records, in: ProduceBatch(log: log))
+  }
+
+  func produce(_ records: [Record], in batch: ProduceBatch) async throws(DistlogError)
+    -> Acknowledgement
+  {
+    try await withSendSpan(log: batch.log, count: records.count) { () throws(DistlogError) in
       for record in records {
         batch.append(configuration.addsTraceHeaders ? record.withTraceContext() : record)
       }
       let request = batch.withUnsafeBytes { [UInt8]($0) }
-      return try Acknowledgement(try await callLeader(.produce, request), toRecords: records.count)
+      do throws(DistlogError) {
+        return try Acknowledgement(
+          await callLeader(.produce, request), to: batch, warnings: warnings)
+      } catch {
+        throw error.concerning(batch)
+      }
     }
   }
 
   /// Creates a producer for many records. It collects records into batches and sends several batches at a time.
   public func producer(_ options: ProducerOptions = .init()) async throws(DistlogError) -> Producer
   {
-    Producer(
-      options, addsTraceHeaders: configuration.addsTraceHeaders,
+    if options.partitioner != nil { try Self.requireTopic(options.log) }
+    options.ignored.forEach(warnings.once)
+    return Producer(
+      options, addsTraceHeaders: configuration.addsTraceHeaders, warnings: warnings,
       on: try await produceStream(
-        maxInFlight: options.maxInFlight, isIdempotent: options.isIdempotent, name: options.name))
+        maxInFlight: options.usableInFlight, isIdempotent: options.isIdempotent, name: options.name)
+    )
   }
 
   /// Reads records in order. Each iteration over the result starts a new read.
   /// If the client was created with several servers, reads are spread over the cluster. With one, that one is asked.
   public func consume(_ options: ConsumeOptions = .init()) -> RecordSequence {
-    RecordSequence(batches: RecordBatchSequence(client: self, options: options))
+    options.ignored.forEach(warnings.once)
+    return RecordSequence(batches: RecordBatchSequence(client: self, options: options))
   }
 
   /// Number of reads that were begun at each server, by address.
@@ -128,7 +145,9 @@ public final class DistlogClient: Sendable {
     _ name: String = "", before offset: UInt64
   ) async throws(DistlogError) -> LogDescription {
     let request = TruncateLogRequest(name: name, beforeOffset: offset)
-    return LogDescription(try await changeLog(name, .truncateLog, request))
+    let log: LogDescription = LogDescription(try await changeLog(name, .truncateLog, request))
+    warnings.ofPlainName(name, partitions: log.partitions)
+    return log
   }
 
   /// Finds the first record whose timestamp is `timestamp` (nanoseconds since 1970) or later.
@@ -312,8 +331,9 @@ public final class DistlogClient: Sendable {
 
   private func noticeOfWaiting(until limit: ContinuousClock.Instant) -> Task<Void, any Error>? {
     guard configuration.onWaiting != nil else { return nil }
-    return Task { [seeds] in
+    return Task { [seeds, reportedLimit] in
       try await Task.sleep(for: ProduceStream.waitNoticeDelay)
+      guard reportedLimit.read({ exchange(&$0, with: limit) }) != limit else { return }
       await seeds.reportWait(upTo: limit - .now)
     }
   }

@@ -6,7 +6,10 @@ internal import Protobuf
 /// `@unchecked Sendable`: only one thread at a time uses a batch. The caller fills it, then the event loop sends it.
 package final class ProduceBatch: @unchecked Sendable {
   private var writer: WireWriter
+  let log: String
   let isForDefaultLog: Bool
+  /// Whether each record goes to the partition of its key.
+  let isKeyed: Bool
   package private(set) var count = 0
   /// Total size of the values, without keys and headers.
   package private(set) var valueBytes: UInt64 = 0
@@ -20,10 +23,13 @@ package final class ProduceBatch: @unchecked Sendable {
   private static let recordsField: UInt32 = 9
 
   /// - Parameter log: empty for the default log.
-  package init(log: String, capacity: Int = 4096) {
+  package init(log: String, partitioner: Partitioner? = nil, capacity: Int = 4096) {
+    self.log = log
+    isKeyed = partitioner != nil
     isForDefaultLog = LogName.isDefault(log)
     writer = WireWriter(capacity: capacity)
-    writer.string(Self.logField, log)
+    writer.string(Self.logField, isKeyed ? LogName.meant(by: log) + KeyPartitioner.nameSuffix : log)
+    if let partitioner { writer.varint(16, UInt64(partitioner.message.rawValue)) }
   }
 
   package var isEmpty: Bool { count == 0 }

@@ -61,7 +61,9 @@ package final class ProduceStream: @unchecked Sendable {
   static let waitNoticeDelay = Duration.seconds(2)
 
   /// Maximum number of unacknowledged batches with a producer id: servers detect duplicates only among the latest 64.
-  private static let maxRepeatable = 64
+  static let maxRepeatable = 64
+  /// The same for batches with a partitioner, of which servers remember fewer.
+  static let maxRepeatableKeyed: Int = 32
 
   private let seeds: Seeds
   private let eventLoop: any EventLoop
@@ -313,7 +315,8 @@ extension ProduceStream: ClientCallHandler {
     }
     do {
       let acknowledgement = try Acknowledgement(
-        ProduceResponse(reading: message), toRecords: next.batch.count, after: lastOffset)
+        ProduceResponse(reading: message), to: next.batch, after: lastOffset,
+        warnings: seeds.warnings)
       lastOffset = next.batch.isForDefaultLog ? acknowledgement.offsets.upperBound : nil
       dueSince = .now()
       hasReported = false
@@ -342,7 +345,7 @@ extension ProduceStream: ClientCallHandler {
     isIdentityUnknown = failure.reason == "PRODUCER_UNKNOWN" && newIdentity != nil && !isInDoubt
     let mayRepeat = failure.isTransient || failure.isTokenExpired
     guard isIdentityUnknown || mayRepeat && (identity != nil || !isInDoubt) else {
-      return end(failure)
+      return end(pending.first.map { failure.concerning($0.batch) } ?? failure)
     }
     if pending.isEmpty, let channel {
       Task { [seeds] in await seeds.recordFailure(failure, from: channel) }

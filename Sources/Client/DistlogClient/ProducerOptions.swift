@@ -2,6 +2,8 @@
 public struct ProducerOptions: Sendable, Equatable {
   /// The log's name; empty for the default log.
   public var log = ""
+  /// Writes each record to the partition of its key; nil to write all to `log` itself.
+  public var partitioner: Partitioner?
   /// Maximum number of records per batch, up to 10,000.
   public var maxRecords = 10_000
   /// The size in bytes at which a batch is sent.
@@ -9,7 +11,7 @@ public struct ProducerOptions: Sendable, Equatable {
   /// How long a batch waits for more records before it is sent.
   public var linger: Duration = .milliseconds(5)
   /// Maximum number of unacknowledged batches, after which `send` waits. An idempotent producer uses at most 64,
-  /// because servers detect duplicates only among a producer's latest 64 batches.
+  /// because servers detect duplicates only among a producer's latest 64 batches; with a partitioner, 32.
   public var maxInFlight = 16
   /// Whether to send unacknowledged batches again after a lost connection. Servers drop duplicates, so each record is
   /// written once. If false, the producer fails when it loses the connection while batches are unacknowledged.

@@ -1,3 +1,4 @@
+internal import LogAPI
 package import Protobuf
 
 /// The records of one response message, and the log's offsets when the server sent it.
@@ -23,6 +24,8 @@ public struct RecordBatch: Sendable {
   /// In a read of several logs: why it goes on without records of `log`, or of any logs if that is empty, whatever
   /// `ConsumeOptions.lost` says. `lostRecords` is then 1 for an unknown number, or 0 if a deleted log was read to its end.
   public private(set) var gap: Gap?
+  /// The number of partitions of the log's topic; may be 0 if it has only one.
+  private(set) var partitions: UInt32 = 0
   /// Whether the server gets no new records at the moment.
   private(set) var isStalled = false
   /// Belongs to `nextOffset`: a restore or a recovery may use that offset again.
@@ -49,6 +52,7 @@ public struct RecordBatch: Sendable {
       case .varint(16): isStalled = try reader.bool()
       case .varint(17): logID = try reader.varint()
       case .length(18): gap = Gap(rawValue: try reader.string(field: 18))
+      case .varint(19): partitions = UInt32(truncatingIfNeeded: try reader.varint())
       case .varint(30): history = try reader.varint()
       default: try reader.skip(tag)
       }
@@ -74,6 +78,10 @@ public struct RecordBatch: Sendable {
     try forEach { view throws(DistlogError) in
       records.append(try view.copy())
       return true
+    }
+    if partitions > 0, !log.isEmpty {
+      let partition: UInt32 = UInt32(LogName.split(log).partition)
+      for index in records.indices { records[index].partition = partition }
     }
     return records
   }

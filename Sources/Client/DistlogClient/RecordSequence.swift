@@ -52,6 +52,7 @@ public struct RecordSequence: AsyncSequence, Sendable {
       while records.isEmpty {
         guard let batch = try await batches.next(isolation: actor) else { return nil }
         records = try batch.records().reversed()
+        batches.session.warnings.ofLoss(in: batch)
         lost.change { $0 += batch.lostRecords }
       }
       return records.removeLast()

@@ -15,7 +15,8 @@ actor Seeds {
   }
 
   private let configuration: ClientConfiguration
-  private let tls: TLSContext
+  private let tls: CurrentTLS
+  nonisolated let warnings: Warnings
   private var token: CurrentToken?
   nonisolated let eventLoop: any EventLoop
   private var addresses: [ServerAddress]
@@ -52,9 +53,9 @@ actor Seeds {
         .configuration, code: "INVALID_ARGUMENT", reason: "NO_SERVERS", "no server is given",
         hint: "give at least one address as host:port")
     }
+    warnings = Warnings(configuration)
     do {
-      let files = configuration.tls
-      tls = try .client(ca: files.ca, certificate: files.certificate, key: files.key)
+      tls = try CurrentTLS(configuration.tls, warnings: warnings)
     } catch {
       throw DistlogError(
         .configuration, code: "INVALID_ARGUMENT", reason: "BAD_CERTIFICATE_FILE", "\(error)")
@@ -68,7 +69,9 @@ actor Seeds {
   private func channel(to address: ServerAddress) -> RPCChannel {
     if let channel = channels[address] { return channel }
     var settings = RPCChannelConfiguration(
-      host: address.host, port: address.port, serverName: configuration.serverName, tls: tls)
+      host: address.host, port: address.port, serverName: configuration.serverName)
+    settings.tls = tls.context()
+    settings.currentTLS = { [tls] in tls.context() }
     settings.token = token?.shared
     // This client finds the leader itself, which is faster.
     settings.metadata = [("distlog-forward", "never")]

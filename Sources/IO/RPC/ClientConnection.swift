@@ -42,7 +42,7 @@ final class ClientConnection: ChannelInboundHandler {
     settings.streamWindow = configuration.streamWindow
     settings.connectionWindow = configuration.connectionWindow
     session = try HTTP2Session(role: .client, settings: settings, pool: memory.pool)
-    if let context = configuration.tls {
+    if let context = configuration.currentTLS?() ?? configuration.tls {
       tls = try TLSSession(
         context, role: .client(serverName: configuration.serverName ?? configuration.host),
         peer: configuration.authority)

@@ -10,6 +10,8 @@ package struct RPCChannelConfiguration: Sendable {
   package var serverName: String?
   /// TLS configuration. nil: connect without TLS.
   package var tls: TLSContext?
+  /// Replaces `tls` for each new connection, if certificates can be renewed.
+  package var currentTLS: (@Sendable () -> TLSContext)?
   /// Access token to send with every call. nil: none. Without TLS, anybody on the way could read it.
   package var token: BearerToken?
   /// Metadata to send with every call, with lower-case names.

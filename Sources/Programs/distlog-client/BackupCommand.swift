@@ -103,8 +103,13 @@ struct BackupWriteCommand: Verb {
         .usage, code: "USAGE", "a backup is binary data and is not printed to a terminal",
         hint: "name a file, or pipe the output to another program")
     }
-    try await receive(context) { piece in
-      try piece.withUnsafeBytes { try context.output.write($0) }
+    do {
+      try await receive(context) { piece in
+        try piece.withUnsafeBytes { try context.output.write($0) }
+      }
+    } catch OutputSink.Failure.readerGone {
+      throw ProgramFailure(
+        .localIO, code: "LOCAL_IO", "the output was closed, so the backup is incomplete")
     }
   }
 

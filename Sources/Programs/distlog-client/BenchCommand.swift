@@ -109,10 +109,11 @@ extension DistlogClient {
 }
 
 extension VerbContext {
-  /// Clients with a connection each. Only the first one warns when it has to wait.
+  /// Clients with a connection each. Only the first one warns.
   func clients(_ count: Int) throws -> [DistlogClient] {
     OpenFiles.raiseLimit()
-    let configuration = try connection.configuration(settings)
+    var configuration = try connection.configuration(settings)
+    configuration.onWarning = { _ in }
     return [try client()] + (try (1..<count).map { _ in try DistlogClient(configuration) })
   }
 

@@ -37,7 +37,8 @@ struct ClusterVerifyCommand: Verb {
     if clients.isEmpty, let alarm = incomplete.first {
       throw failure(incomplete: alarm.server, alarm.message)
     }
-    let only = try context.log(log)
+    let only = LogName.canonical(try context.log(log))
+    try await context.client().warnIfPartitioned(context.log(log))
     var named = try await describeLogs(clients, only: only)
     // A server's own report says more than the start of its default log.
     let isReported = replicas.contains(where: \.mayBeIncomplete)

@@ -36,7 +36,10 @@ struct CursorListCommand: Verb {
   func run(_ context: VerbContext) async throws {
     let (client, name) = (try context.client(), try log.name(context))
     let isSeveral = name.hasSuffix("*")
-    let cursors = try await client.cursors(in: name, prefix: prefix)
+    let cursors =
+      try await log.allPartitions
+      ? client.cursors(inTopic: name, prefix: prefix) : client.cursors(in: name, prefix: prefix)
+    if cursors.isEmpty, !isSeveral, !log.allPartitions { await client.warnIfPartitioned(name) }
     var object = JSONObject()
     object.set("cursors", cursors.map(\.json))
     var table = Table(
@@ -68,7 +71,8 @@ struct CursorShowCommand: Verb {
 
   @MainActor
   func run(_ context: VerbContext) async throws {
-    let cursor = try await context.client().existingCursor(name, in: log.name(context))
+    let cursor = try await context.client().existingCursor(
+      name, in: log.name(context), isTopic: log.allPartitions)
     try context.show(json: cursor.json.text, table: cursor.table)
   }
 }
@@ -93,7 +97,8 @@ struct CursorLagCommand: Verb {
 
   @MainActor
   func run(_ context: VerbContext) async throws {
-    let cursor = try await context.client().existingCursor(name, in: log.name(context))
+    let cursor = try await context.client().existingCursor(
+      name, in: log.name(context), isTopic: log.allPartitions)
     var object = JSONObject()
     object.set("lag", cursor.lag)
     object.set("lost", cursor.lost)
@@ -149,6 +154,9 @@ struct CursorSetCommand: Verb {
   func run(_ context: VerbContext) async throws {
     let client = try context.client()
     let log = try log.name(context)
+    if self.log.allPartitions, let to {
+      return try await move(to: to, inTopic: log, client, context)
+    }
     let (offset, revision) = try await target(client, in: log)
     let goesOn = try await confirmation.permits(context) {
       var effect = Confirmation.Effect()
@@ -182,6 +190,31 @@ struct CursorSetCommand: Verb {
 
   func validate() throws {
     guard (to == nil) != (by == nil) else { throw ValidationError("Give either --to or --by.") }
+    guard by == nil || !log.allPartitions else {
+      throw ValidationError("--by moves the cursor of one partition: leave out --all-partitions.")
+    }
+  }
+
+  @MainActor
+  private func move(
+    to position: StartPosition, inTopic topic: String, _ client: DistlogClient,
+    _ context: VerbContext
+  ) async throws {
+    try position.checkForTopic()
+    let goesOn: Bool = try await confirmation.permits(context) {
+      var effect: Confirmation.Effect = Confirmation.Effect()
+      effect.state = "this would create the cursor \(name) in all partitions"
+      if let cursor = try await client.cursor(name, inTopic: topic) {
+        effect.state = "\(name) has a lag of \(DecimalText.grouped(cursor.lag))"
+        effect.text = "move \(name) in all partitions, so that it skips or repeats records"
+        effect.json.set("previousLag", cursor.lag)
+      }
+      return effect
+    }
+    guard goesOn else { return }
+    let cursor: Cursor = try await client.moveCursor(
+      name, inTopic: topic, to: position.resolved(by: client, in: topic))
+    try context.show(json: cursor.json.text, table: cursor.table)
   }
 
   /// The new position. With --by also the revision that it is based on, so that no commit in between is undone.
@@ -223,14 +256,22 @@ struct CursorDeleteCommand: Verb {
     let client = try context.client()
     let log = try log.name(context)
     let goesOn = try await confirmation.permits(context) {
-      let cursor = try await client.existingCursor(name, in: log)
+      let cursor = try await client.existingCursor(name, in: log, isTopic: self.log.allPartitions)
       var effect = Confirmation.Effect()
-      effect.text = "delete the cursor \(name), which is at offset \(cursor.nextOffset)"
+      effect.text =
+        "delete the cursor \(name)"
+        + (self.log.allPartitions
+          ? " in all partitions" : ", which is at offset \(cursor.nextOffset)")
       effect.json.set("nextOffset", cursor.nextOffset)
       return effect
     }
     guard goesOn else { return }
-    try await client.deleteCursor(name, in: log)
+    if self.log.allPartitions {
+      try await client.deleteCursor(name, inTopic: log)
+    } else {
+      try await client.deleteCursor(name, in: log)
+      await client.warnIfPartitioned(log)
+    }
     var object = JSONObject()
     object.set("deleted", name)
     try context.show(json: object.text, table: "the cursor \(name) is deleted\n")
@@ -241,13 +282,21 @@ struct LogOption: ParsableArguments {
   @Option(name: .customLong("log"), help: ArgumentHelp("The log. (DISTLOG_LOG)", valueName: "name"))
   var flag: String?
 
+  @Flag(help: "Take all partitions of the log together; offsets and lag are sums.")
+  var allPartitions: Bool = false
+
   @MainActor
-  func name(_ context: VerbContext) throws -> String { try context.log(flag) }
+  func name(_ context: VerbContext) throws -> String {
+    try allPartitions ? context.topic(flag, for: "--all-partitions") : context.log(flag)
+  }
 }
 
 extension DistlogClient {
-  func existingCursor(_ name: String, in log: String) async throws -> Cursor {
-    if let cursor = try await cursor(name, in: log) { return cursor }
+  func existingCursor(_ name: String, in log: String, isTopic: Bool = false) async throws -> Cursor
+  {
+    if let cursor = try await isTopic ? cursor(name, inTopic: log) : cursor(name, in: log) {
+      return cursor
+    }
     throw ProgramFailure(
       .failure, code: "CURSOR_NOT_FOUND",
       "the log \"\(LogName.meant(by: log))\" has no cursor \"\(name)\"",
@@ -268,6 +317,7 @@ extension Cursor {
     object.set("revision", revision)
     object.set("updated", time: updated)
     object.set("metadata", metadata)
+    if !partitions.isEmpty { object.set("partitions", partitions.map(\.json)) }
     return object
   }
 
@@ -279,6 +329,12 @@ extension Cursor {
     if lost > 0 { table.add(["lost", DecimalText.grouped(lost)]) }
     table.add(["committed", CalendarTime.format(updated)])
     if !metadata.isEmpty { table.add(["committed by", metadata]) }
+    for (index, part) in partitions.enumerated() {
+      table.add([
+        "partition \(index)",
+        "next offset \(part.nextOffset), lag \(DecimalText.grouped(part.lag))",
+      ])
+    }
     return table.text
   }
 }

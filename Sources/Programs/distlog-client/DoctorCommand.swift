@@ -23,14 +23,15 @@ struct DoctorCommand: Verb {
   @Argument(help: ArgumentHelp("The server, instead of --servers.", valueName: "host:port"))
   var address: String?
 
-  @OptionGroup var log: LogOption
+  @Option(help: ArgumentHelp("The log. (DISTLOG_LOG)", valueName: "name"))
+  var log: String?
 
   @MainActor
   func run(_ context: VerbContext) async throws {
     var options = connection
     if let address { options.servers = [address] }
     var report = DoctorReport()
-    await examine(options, try context.settings, log: try log.name(context), &report)
+    await examine(options, try context.settings, log: try context.log(log), &report)
     try context.show(json: report.json.text, table: report.table)
     if let failure = report.failure { throw failure }
   }

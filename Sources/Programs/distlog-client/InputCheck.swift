@@ -26,6 +26,7 @@ extension VerbContext {
     warnings += InputWarnings.of(variables: Array(variables.keys))
     // A context that cannot be read is reported by the commands that need it.
     warnings += (try? settings)?.warnings ?? []
+    warnings += (verb as? any IgnoresArguments)?.ignoredArguments ?? []
     if let verb = verb as? any DestructiveVerb {
       guard verb.givenLog != "" else {
         throw ProgramFailure(

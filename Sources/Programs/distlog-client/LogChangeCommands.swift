@@ -127,6 +127,7 @@ struct LogTruncateCommand: Verb {
     if !removed.isEmpty {
       effect.text =
         "permanently remove records from log \"\(there.name)\" on every server: \(RecordsText.format(removed))"
+        + (there.otherPartitions.isEmpty ? "" : ", only in partition 0 of \(there.partitions)")
     }
     effect.json.set("removedRecords", removed.count)
     effect.json.set("startOffset", removed.upperBound)

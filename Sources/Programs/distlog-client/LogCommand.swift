@@ -106,7 +106,9 @@ struct LogOffsetCommand: Verb {
   @MainActor
   func run(_ context: VerbContext) async throws {
     let time = at.resolved(now: WallClock.now)
-    let found = try await context.client().findOffset(in: target.name(context), at: time)
+    let (client, log) = (try context.client(), try target.name(context))
+    let found = try await client.findOffset(in: log, at: time)
+    await client.warnIfPartitioned(log)
     var object = JSONObject()
     object.set("offset", found.offset)
     object.set("timestamp", timeAndUnixNano: found.timestamp)

@@ -11,10 +11,12 @@ struct ProduceCommand: Verb {
         distlog-client produce hello world
         seq 1 1000 | distlog-client produce
         distlog-client produce --file orders.txt --key-sep :
+        distlog-client produce --log payments --partitioner murmur2 --key-sep : alice:12 bob:7
 
       --frame sets the input format. lines: one record per line, including empty lines. nul: records end with a zero \
       byte. length: a 4-byte big-endian length before each record, for binary data. json: one object per line, as \
-      `consume --frame json` prints it (key, value and header values in base64). whole: one record per file.
+      `consume --frame json` prints it (key, value and header values in base64), or as HTTP's ?view=ndjson does. \
+      whole: one record per file.
 
       Records are written in order; after a failure, no later record is written. -o json prints the result on standard \
       output, with `offset` and `lastOffset`.
@@ -27,6 +29,12 @@ struct ProduceCommand: Verb {
 
   @Option(help: ArgumentHelp("The log to write to. (DISTLOG_LOG)", valueName: "name"))
   var log: String?
+
+  @Option(
+    help:
+      "Write each record to the partition of its key: murmur2 as Kafka's Java client does, crc32 as librdkafka and kcat do."
+  )
+  var partitioner: Partitioner?
 
   @Option(help: ArgumentHelp("A file to read; - is standard input. Repeatable.", valueName: "path"))
   var file: [String] = []
@@ -88,6 +96,13 @@ struct ProduceCommand: Verb {
   @Option(help: ArgumentHelp("Maximum records per second.", valueName: "n"))
   var rate: Double?
 
+  var usableInFlight: Int {
+    var options: ProducerOptions = ProducerOptions()
+    (options.maxInFlight, options.isIdempotent) = (maxInFlight, !noIdempotent)
+    options.partitioner = partitioner
+    return options.usableInFlight
+  }
+
   func validate() throws {
     guard (1...10_000).contains(batch) else {
       throw ValidationError("--batch must be 1 to 10000, the maximum of a request.")
@@ -102,6 +117,10 @@ struct ProduceCommand: Verb {
       // A timestamp of 0 in a request means "now".
       throw ValidationError("--timestamp must be after 1970-01-01T00:00:00Z.")
     }
+    guard partitioner == nil || expectOffset == nil else {
+      throw ValidationError(
+        "--partitioner excludes --expect-offset: each partition has its own offsets.")
+    }
     if let rate, rate <= 0 { throw ValidationError("--rate must be above 0.") }
     if let keySep, keySep.isEmpty { throw ValidationError("--key-sep must not be empty.") }
   }
@@ -109,7 +128,9 @@ struct ProduceCommand: Verb {
   @MainActor
   func run(_ context: VerbContext) async throws {
     var settings = ProduceSettings()
-    settings.log = try context.log(log)
+    settings.log =
+      try partitioner == nil ? context.log(log) : context.topic(log, for: "--partitioner")
+    settings.partitioner = partitioner
     settings.framing = frame
     settings.key = Array((recordKey ?? "").utf8)
     settings.keySeparator = Array((keySep ?? "").utf8)
@@ -117,7 +138,7 @@ struct ProduceCommand: Verb {
     settings.timestamp = timestamp?.resolved(now: WallClock.now) ?? 0
     settings.maxRecords = batch
     if let linger { settings.linger = linger.duration }
-    settings.maxInFlight = maxInFlight
+    settings.maxInFlight = usableInFlight
     settings.isIdempotent = !noIdempotent
     settings.expectedOffset = expectOffset
     settings.ackOutput = ackOutput

@@ -16,6 +16,9 @@ struct ReadingOptions: ParsableArguments {
       "Instead of --log: names of logs, or prefixes that end in *.", valueName: "log"))
   var logs: [String] = []
 
+  @Flag(help: "Read all partitions of the log, in the order of their commits.")
+  var allPartitions: Bool = false
+
   var named: String? { logs.isEmpty ? log : logs.joined(separator: ",") }
 
   /// The names and prefixes if several logs are read; otherwise empty.
@@ -80,7 +83,14 @@ struct ReadingOptions: ParsableArguments {
   ) async throws {
     var options = ConsumeOptions()
     options.logs = try several(context)
-    if options.logs.isEmpty {
+    if allPartitions {
+      options.log = try context.topic(named, for: "--all-partitions")
+      options.readsAllPartitions = true
+      try start.checkForTopic()
+      guard stop == nil || stop == .end else {
+        throw ProgramFailure(.usage, code: "USAGE", "with --all-partitions, --to can only be end")
+      }
+    } else if options.logs.isEmpty {
       options.log = try context.log(named)
     } else {
       try checkForSeveral(start, stop, hasCursor: cursor != nil)
@@ -152,6 +162,17 @@ struct ReadingOptions: ParsableArguments {
 }
 
 extension StartPosition {
+  func checkForTopic() throws(ProgramFailure) {
+    switch self {
+    case .earliest, .next, .tail, .time: return
+    case .offset, .cursor:
+      throw ProgramFailure(
+        .usage, code: "USAGE",
+        "with --all-partitions, a position is earliest, latest, tail:N or a time",
+        hint: "each partition has offsets of its own; name one, as in NAME@2")
+    }
+  }
+
   /// Throws if a cursor does not exist. The server would take its mistyped name for the start of the log.
   func resolved(by client: DistlogClient, in log: String) async throws -> ConsumeOptions.Start {
     switch self {

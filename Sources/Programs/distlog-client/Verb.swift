@@ -36,6 +36,8 @@ final class VerbContext {
 
   func client() throws -> DistlogClient {
     var configuration = try connection.configuration(settings)
+    configuration.topicOptions = ("--all-partitions", "--partitioner")
+    configuration.onWarning = { [notes] in notes.warnNow($0) }
     configuration.onWaiting = { [notes] what, longest in
       Task { @MainActor in notes.warn(WaitText.format(what, upTo: longest)) }
     }
@@ -67,6 +69,15 @@ final class VerbContext {
   func log(_ flag: String?) throws -> String {
     let name = try flag ?? settings["LOG"] ?? ""
     namedLog = name.isEmpty ? nil : name
+    return name
+  }
+
+  /// Like `log`, for `option`, which needs a whole topic.
+  func topic(_ flag: String?, for option: String) throws -> String {
+    let name: String = try log(flag)
+    do { try DistlogClient.requireTopic(name) } catch {
+      throw ProgramFailure(.usage, code: "USAGE", "\(option): \(error.message)")
+    }
     return name
   }
 

@@ -1,10 +1,9 @@
-internal import DistlogClient
-import LogAPI
+internal import LogAPI
 
-/// The warnings of `consume` about records that it does not print.
-enum LossText {
+/// The warnings about records that a read goes on without.
+package enum LossText {
   /// Nil if the batch reports neither a loss nor a gap.
-  static func warning(for batch: RecordBatch) -> String? {
+  package static func warning(for batch: RecordBatch) -> String? {
     let log = batch.log.isEmpty ? "some logs" : batch.log
     guard let gap = batch.gap else {
       guard batch.lostRecords > 0 else { return nil }

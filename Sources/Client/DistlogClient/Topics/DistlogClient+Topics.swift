@@ -1,0 +1,121 @@
+internal import LogAPI
+internal import Protobuf
+
+extension DistlogClient {
+  /// Appends each record to the partition of its key: all records or none. Errors mean the same as for one log.
+  ///
+  /// - Returns: the partition and offset of each record.
+  @discardableResult
+  public func produce(_ records: [Record], to topic: String, partitioner: Partitioner)
+    async throws(DistlogError) -> [PartitionOffset]
+  {
+    try Self.requireTopic(topic)
+    return try await produce(records, in: ProduceBatch(log: topic, partitioner: partitioner)).places
+  }
+
+  /// Returns a cursor over all partitions of a topic; nil if none has it. `nextOffset`, `lag` and `lost` are sums, in which
+  /// a partition without the cursor counts as unread.
+  public func cursor(_ name: String, inTopic topic: String) async throws(DistlogError) -> Cursor? {
+    try Self.requireTopic(topic)
+    var request: GetCursorRequest = GetCursorRequest(log: topic, name: name)
+    request.wholeTopic = true
+    let cursor: CursorInfo
+    do {
+      cursor = try await call(.getCursor, request.serialized())
+    } catch {
+      guard error.reason == "CURSOR_NOT_FOUND" else { throw error }
+      return nil
+    }
+    guard cursor.partitions > 0 else { throw .withoutTopics }
+    return Cursor(cursor)
+  }
+
+  /// Returns the cursors of a topic whose names start with `prefix`, each over all partitions, by name.
+  public func cursors(inTopic topic: String, prefix: String = "") async throws(DistlogError)
+    -> [Cursor]
+  {
+    try Self.requireTopic(topic)
+    var names: Set<String> = []
+    for log in [topic, LogName.meant(by: topic) + "@*"] {
+      let request: ListCursorsRequest = ListCursorsRequest(log: log, prefix: prefix, after: "")
+      names.formUnion(try await cursors(request).map(\.name))
+    }
+    var found: [Cursor] = []
+    for name in names.sorted() {
+      if let cursor = try await cursor(name, inTopic: topic) { found.append(cursor) }
+    }
+    return found
+  }
+
+  /// Moves a cursor in all partitions of a topic, also back, or creates it. Stop its consumer first.
+  @discardableResult
+  public func moveCursor(_ name: String, inTopic topic: String, to start: ConsumeOptions.Start)
+    async throws(DistlogError) -> Cursor
+  {
+    try await placeCursor(name, inTopic: topic, at: start, allowsRewind: true)
+  }
+
+  /// Deletes a cursor in all partitions of a topic.
+  public func deleteCursor(_ name: String, inTopic topic: String) async throws(DistlogError) {
+    // Fails with a server that would delete it only in partition 0.
+    _ = try await cursor(name, inTopic: topic)
+    var request: DeleteCursorRequest = DeleteCursorRequest(log: topic, name: name)
+    request.wholeTopic = true
+    let _: DeleteCursorResponse = try await callLeader(.deleteCursor, request.serialized())
+  }
+
+  func placeCursor(
+    _ name: String, inTopic topic: String, at start: ConsumeOptions.Start, allowsRewind: Bool
+  ) async throws(DistlogError) -> Cursor {
+    var options: ConsumeOptions = ConsumeOptions()
+    (options.log, options.start, options.stop) = (topic, start, .end)
+    (options.readsAllPartitions, options.isLinearizable) = (true, true)
+    guard let first = try await session(options).next(), first.count == 0 else {
+      throw .unexpectedResponse("no position for the start of the read")
+    }
+    return try await commit(first.position, to: name, inTopic: topic, allowsRewind: allowsRewind)
+  }
+
+  func commit(
+    _ position: [UInt8], to name: String, inTopic topic: String, allowsRewind: Bool = false,
+    metadata: String = ""
+  ) async throws(DistlogError) -> Cursor {
+    var request: CommitCursorRequest = CommitCursorRequest()
+    (request.log, request.name, request.position) = (topic, name, position)
+    (request.allowRewind, request.metadata) = (allowsRewind, metadata)
+    let cursor: CursorInfo = try await callLeader(
+      .commitCursor, request.serialized(), isRepeatable: !allowsRewind)
+    return Cursor(cursor)
+  }
+
+  /// For calls whose responses have no partition count. Says nothing if the client may not describe the log.
+  package func warnIfPartitioned(_ log: String) async {
+    guard !LogName.isDefault(log), let there = try? await describeLog(log) else { return }
+    warnings.ofPlainName(log, partitions: there.partitions)
+  }
+
+  package static func requireTopic(_ name: String) throws(DistlogError) {
+    guard !LogName.isValid(LogName.meant(by: name)) else { return }
+    throw .badOptions(
+      "\"\(name)\" is not the name of one whole topic, which has \(LogName.rule)")
+  }
+}
+
+extension DistlogError {
+  static var withoutTopics: DistlogError {
+    DistlogError(
+      .server, code: "UNIMPLEMENTED",
+      "reading a whole topic and writing by key need servers of version 1.2",
+      hint: "upgrade the servers, or name each partition")
+  }
+
+  static func badOptions(_ message: String) -> DistlogError {
+    DistlogError(.configuration, code: "INVALID_ARGUMENT", message)
+  }
+
+  /// What the failure of a batch means. Servers before 1.2 refuse the name in a request with a partitioner.
+  func concerning(_ batch: ProduceBatch) -> DistlogError {
+    let isName: Bool = reason == "INVALID_ARGUMENT" && message.hasPrefix("log")
+    return batch.isKeyed && isName && !isOutcomeUnknown ? .withoutTopics : self
+  }
+}

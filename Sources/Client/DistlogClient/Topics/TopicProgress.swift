@@ -1,0 +1,41 @@
+internal import LogAPI
+
+/// How far a consumer has processed all partitions of a topic.
+struct TopicProgress: Sendable {
+  /// The cursor as the consumer has found it.
+  let opened: Cursor
+  /// The position after the last batch that is processed completely; empty before the first.
+  var position: [UInt8] = []
+  /// The next record, if a part of the following batch is processed.
+  var inBatch: (log: String, offset: UInt64, history: UInt64)?
+
+  /// Moves the cursor forward in each partition. May be repeated.
+  ///
+  /// A commit of a position has no expected revision. So another consumer is recognized beforehand, by its `owner`.
+  func commit(with client: DistlogClient, as owner: String) async throws(DistlogError) {
+    let (name, topic): (String, String) = (opened.name, LogName.meant(by: opened.log))
+    guard let now = try await client.cursor(name, inTopic: topic), isOwn(now, owner) else {
+      throw DistlogError(
+        .server, code: "FAILED_PRECONDITION", reason: "REVISION_MISMATCH",
+        "the cursor \"\(name)\" of \"\(topic)\" was moved or deleted by somebody else",
+        hint: "each consumer needs a cursor of its own")
+    }
+    // Every entry moves the position, also a commit. An idle consumer must not commit for ever.
+    guard now.lag > 0 || now.lost > 0 || now.partitions.contains(where: { $0.revision == 0 })
+    else { return }
+    if !position.isEmpty {
+      _ = try await client.commit(position, to: name, inTopic: topic, metadata: owner)
+    }
+    guard let (log, offset, history) = inBatch else { return }
+    _ = try await client.commit(
+      offset, history: history, to: name, in: TopicPartition(log)?.explicitName ?? log,
+      expectedRevision: nil, metadata: owner)
+  }
+
+  private func isOwn(_ now: Cursor, _ owner: String) -> Bool {
+    now.partitions.enumerated().allSatisfy { index, cursor in
+      let found: UInt64 = index < opened.partitions.count ? opened.partitions[index].revision : 0
+      return cursor.revision == found || cursor.metadata == owner
+    }
+  }
+}

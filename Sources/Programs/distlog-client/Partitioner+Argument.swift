@@ -1,0 +1,4 @@
+public import ArgumentParser
+public import DistlogClient
+
+extension Partitioner: ExpressibleByArgument {}
