@@ -18,13 +18,18 @@ package enum LogName {
   }
 
   /// The name of the log that a request's field means.
-  package static func meant(by name: String) -> String { name.isEmpty ? Self.default : name }
+  package static func meant(by name: String) -> String {
+    name.isEmpty ? Self.default : canonical(name)
+  }
 
   /// Whether the log always exists: it cannot be closed or deleted, and does not expire.
   package static func isPermanent(_ name: String) -> Bool { isDefault(name) }
 
   /// The name by which the storage knows a log. It has none for the default log.
-  package static func stored(_ name: String) -> String? { isDefault(name) ? nil : name }
+  package static func stored(_ name: String) -> String? {
+    let name = canonical(name)
+    return isDefault(name) ? nil : name
+  }
 
   /// Whether `name` is a valid name for a log, even if no log has this name.
   package static func isValid(_ name: String) -> Bool {

@@ -163,6 +163,12 @@ package final class PartReader<D: Disk> {
     return found.map { ($0.offset, $0.timestamp) }
   }
 
+  /// The links in a part; nil if it is not on this disk. May wait for the disk.
+  package func links(in part: PartLink, of log: UInt64) throws(CommitLogError) -> [PartLink]? {
+    guard let slot = try loadIfKept(part, of: log, engine.currentView) else { return nil }
+    return (0..<Int(slot.header.linkCount)).map { slot[link: $0] }
+  }
+
   // MARK: Parts in memory
 
   /// The slot with a part's header and links; nil if the part is not on this disk.

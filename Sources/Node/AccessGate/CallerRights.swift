@@ -120,7 +120,7 @@ final class CallerRights: CallAuthorization {
       guard gate.permits(subject, action, on: log) else {
         return .aclDenied(
           subject: subject, action: action.actions[0].rawValue,
-          object: String(decoding: log.utf8.prefix(128), as: UTF8.self))
+          object: String(decoding: log.utf8.prefix(TopicPartition.maxNameBytes), as: UTF8.self))
       }
       lastAllowed = (log, action.bits, generation)
     }

@@ -18,8 +18,8 @@ struct ConsumeReply: ReadReply {
   private let takesPositions: Bool
   let firstPosition: FirstPosition
 
-  /// Buffer size in bytes for the fields after the records: three offsets, the number of lost records, the log's id and its history.
-  private static let numbersBytes = 80
+  /// Buffer size in bytes for the fields after the records: three offsets, the number of lost records, the log's id, partitions and history.
+  private static let numbersBytes = 88
 
   /// The tag of the field `record`.
   static let recordTag: UInt8 = 2 << 3 | 2
@@ -35,7 +35,10 @@ struct ConsumeReply: ReadReply {
   /// A stream tells of the records that were skipped after the last one sent. For Consume, no record is an error, as in
   /// proglog, unless the request has a wait time, a stop position or a filter.
   func endsWithPosition(_ source: LogSource) throws(OperationError) -> Bool {
-    if isStream { return takesPositions && (source.isFiltered || source.lost > 0) }
+    if isStream {
+      // Partition 0 may have had no record to say that there are others.
+      return takesPositions && (source.isFiltered || source.lost > 0 || source.log.partitions > 1)
+    }
     guard takesPositions || source.isFiltered else {
       throw .offsetOutOfRange(offset: source.next, available: source.log.offsets)
     }
@@ -92,6 +95,7 @@ struct ConsumeReply: ReadReply {
     response.startOffset = position.offsets.lowerBound
     response.lostRecords = position.lost
     response.logID = position.logID
+    response.partitions = position.partitions
     guard isSingle else {
       response.records = records
       response.nextOffset = next
@@ -117,6 +121,7 @@ struct ConsumeReply: ReadReply {
     response.startOffset = position.offsets.lowerBound
     response.lostRecords = position.lost
     response.logID = position.logID
+    response.partitions = position.partitions
     response.history = position.history(before: next)
     response.heartbeat = isStream
     response.stalled = isStalled
@@ -131,6 +136,7 @@ struct ConsumeReply: ReadReply {
     writer.varint(field: 11, position.offsets.lowerBound)
     writer.varint(field: 13, position.lost)
     writer.varint(field: 17, position.logID)
+    writer.varint(field: 19, UInt64(position.partitions))
     writer.varint(field: 30, position.history(before: next))
   }
 }

@@ -10,7 +10,7 @@ extension ConsumeRequest: ReadMessage {
   {
     let isStream = call.shape == .serverStreaming
     var limits = messageLimits(loop.core.limits, isStream: isStream)
-    guard logs.isEmpty else {
+    guard logs.isEmpty, !wholeTopic else {
       let request = try severalLogs(isStream: isStream)
       if let refusal = call.refusal(on: request.selection.names.sorted()) {
         throw OperationError(refusal)
@@ -37,7 +37,7 @@ extension ConsumeRequest: ReadMessage {
 
   func oneLog(isStream: Bool) throws(OperationError) -> ReadRequest {
     guard position.isEmpty else {
-      throw .invalid("position", "only with `logs`: one log is read by offset")
+      throw .invalid("position", "only with `logs` or `whole_topic`: one log is read by offset")
     }
     var request = ReadRequest(log, from: .earliest)
     switch stop {
@@ -75,20 +75,24 @@ extension ConsumeRequest: ReadMessage {
   }
 
   private func severalLogs(isStream: Bool) throws(OperationError) -> OrderRequest {
-    guard isStream else { throw .invalid("logs", "only ConsumeStream reads several logs") }
-    for (field, isInvalid) in [
-      ("log", !log.isEmpty), ("log_id", logID != 0),
-      ("offset", offset != 0),
-      ("cursor", !cursor.isEmpty), ("key_filter", !keyFilter.isEmpty),
-      ("omit_values", omitValues),
-    ] where isInvalid {
-      throw .invalid(field, "cannot be combined with `logs`")
+    let option = wholeTopic ? "whole_topic" : "logs"
+    guard isStream else { throw .invalid(option, "only ConsumeStream reads several logs") }
+    let excluded: [(String, Bool)] =
+      wholeTopic
+      ? [
+        ("logs", !logs.isEmpty), ("log_id", logID != 0), ("history", history != nil),
+        ("offset", offset != 0 && start != .tail),
+      ]
+      : [
+        ("log", !log.isEmpty), ("log_id", logID != 0), ("offset", offset != 0),
+        ("cursor", !cursor.isEmpty), ("key_filter", !keyFilter.isEmpty),
+        ("omit_values", omitValues),
+      ]
+    for (field, isInvalid) in excluded where isInvalid {
+      throw .invalid(field, "cannot be combined with `\(option)`")
     }
+    let first = try orderStart()
     for (field, isValid, valid) in [
-      (
-        "start", [.offset, .earliest, .next, .timestamp].contains(start),
-        "START_EARLIEST, START_NEXT or START_TIMESTAMP"
-      ),
       ("stop", [.never, .end].contains(stop), "STOP_NEVER or STOP_END"),
       (
         "on_truncated", [.fail, .earliest].contains(onTruncated),
@@ -99,16 +103,34 @@ extension ConsumeRequest: ReadMessage {
         "READ_LOCAL or READ_LINEARIZABLE"
       ),
     ] where !isValid {
-      throw .invalid(field, "with `logs`, it must be \(valid)")
+      throw .invalid(field, "with `\(option)`, it must be \(valid)")
     }
-    var request = OrderRequest(try LogSelection(logs))
-    if start == .next { request.start = .end }
-    if start == .timestamp { request.start = .time(startTimestampUnixNano) }
+    var request = OrderRequest(
+      try wholeTopic ? LogSelection(topic: log) : LogSelection(reading: logs))
+    (request.start, request.key, request.omitsValues) = (first, keyFilter, omitValues)
     request.position = position
     request.stopsAtEnd = stop == .end
     request.isLinearizable = consistency == .linearizable
     request.skipsLoss = onTruncated != .fail
     request.reportsAllGaps = heartbeatMs > 0
     return request
+  }
+
+  private func orderStart() throws(OperationError) -> OrderRequest.Start {
+    guard cursor.isEmpty || start == .cursor else {
+      throw .invalid("cursor", "only with START_CURSOR")
+    }
+    switch start {
+    case .offset, .earliest: return .earliest
+    case .next: return .end
+    case .timestamp: return .time(startTimestampUnixNano)
+    case _ where !wholeTopic:
+      throw .invalid(
+        "start", "with `logs`, it must be START_EARLIEST, START_NEXT or START_TIMESTAMP")
+    case .latest: return .tail(1)
+    case .tail: return .tail(offset)
+    case .cursor: return .cursor(cursor)
+    default: throw .invalid("start", "\(start.rawValue) is not a StartFrom")
+    }
   }
 }

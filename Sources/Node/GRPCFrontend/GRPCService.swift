@@ -43,7 +43,7 @@ package final class GRPCService: Sendable {
       let refusal = refusal(method)
       return RPCMethod(
         path: method.path, shape: method.shape,
-        maxMessageBytes: [.produce, .produceStream, .produceAll].contains(method) ? nil : 64 << 10,
+        maxMessageBytes: method.maxRequestBytes,
         refusal: { refusal($0).map(method.refusing) }
       ) { call in
         guard let service = slot.service else {
@@ -234,6 +234,16 @@ extension ServerCall {
 }
 
 extension LogMethod {
+  /// Nil for the limit of the port.
+  fileprivate var maxRequestBytes: Int? {
+    switch self {
+    case .produce, .produceStream, .produceAll: nil
+    // The longest names of all partitions of a topic.
+    case .consumeStream: 160 << 10
+    default: 64 << 10
+    }
+  }
+
   /// The status that refuses a call. For ProduceStream it also says that none of the stream's records was written.
   func refusing(_ status: Status) -> Status {
     self == .produceStream ? status.markingUnansweredNotWritten : status

@@ -23,6 +23,8 @@ struct OrderReply: ReadReply {
     response.logID = batch.logID
     response.position = batch.position
     response.nextOffset = batch.nextOffset
+    response.history = batch.history
+    response.partitions = batch.partitions
     response.startOffset = batch.offsets.lowerBound
     response.endOffset = batch.offsets.upperBound
     response.lostRecords = batch.lost
@@ -42,6 +44,7 @@ struct OrderReply: ReadReply {
     var response = ConsumeResponse()
     response.heartbeat = true
     response.position = source.token
+    response.partitions = source.partitions
     response.stalled = isStalled
     call.send(response)
   }

@@ -104,13 +104,7 @@ final class ProduceAllCall: AppendCaller, ServerCallHandler {
   }
 
   func committed(_ requests: UnsafeBufferPointer<AppendBatch.Request>, term: UInt64) {
-    for request in requests {
-      var one = ProduceResponse(
-        offset: request.firstOffset, lastOffset: request.lastOffset,
-        timestampUnixNano: request.timestamp, term: term, durability: .quorumSynced)
-      one.duplicate = request.isDuplicate
-      response.responses.append(one)
-    }
+    response.responses += requests.map { ProduceResponse($0, term: term) }
     if response.responses.count == submitted { finish(.success(response)) }
   }
 

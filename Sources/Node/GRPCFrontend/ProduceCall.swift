@@ -98,18 +98,23 @@ final class ProduceCall: AppendCaller, ServerCallHandler {
 
 /// Writes the responses to produce requests directly into the output buffer, one per request.
 enum ProduceReply {
-  /// Buffer size for one response in bytes: `ResponseWriter` needs 12 for each of the six fields.
-  private static let maxBytes = 72
+  /// Buffer size for one response in bytes: `ResponseWriter` needs 12 for each of the seven fields.
+  private static let maxBytes = 84
   /// Maximum number of responses that are written together.
   private static let maxPerWrite = 64
 
   static func send(_ request: AppendBatch.Request, term: UInt64, on call: ServerCall) {
+    guard request.route == nil else { return call.send(ProduceResponse(request, term: term)) }
     call.send(capacity: maxBytes) { write(request, term, $0) }
   }
 
   static func send(
     _ requests: UnsafeBufferPointer<AppendBatch.Request>, term: UInt64, on call: ServerCall
   ) {
+    guard requests.allSatisfy({ $0.route == nil }) else {
+      for request in requests { send(request, term: term, on: call) }
+      return
+    }
     var next = 0
     while next < requests.count {
       let end = min(next + Self.maxPerWrite, requests.count)
@@ -131,7 +136,20 @@ enum ProduceReply {
     writer.varint(field: 10, request.isDuplicate ? 1 : 0)
     writer.varint(field: 11, term)
     writer.varint(field: 12, UInt64(Durability.quorumSynced.rawValue))
+    writer.varint(field: 13, UInt64(request.partitions))
     return writer.count
+  }
+}
+
+extension ProduceResponse {
+  init(_ request: AppendBatch.Request, term: UInt64) {
+    self.init(
+      offset: request.firstOffset, lastOffset: request.lastOffset,
+      timestampUnixNano: request.timestamp, term: term, durability: .quorumSynced)
+    (duplicate, partitions) = (request.isDuplicate, UInt32(request.partitions))
+    guard let route = request.route?.takeUnretainedValue() else { return }
+    (partitions, recordPartitions, recordOffsets) = (route.count, route.partitions, route.offsets)
+    lastOffset = route.offsets.last ?? offset
   }
 }
 

@@ -16,6 +16,8 @@ final class Reply {
   let exchange: HTTPExchange
   /// Headers that any response gets.
   var headers: Headers = []
+  /// The plain name by which the request means partition 0, if that log has several.
+  private var plainName: (name: String, core: LogServiceCore)?
   /// Nil unless the request is traced.
   private(set) var span: HTTPSpan?
   private let statistics: HTTPStatistics
@@ -38,6 +40,9 @@ final class Reply {
       headers: request.values, subject: subject, address: exchange.client.address,
       start: began.uptimeNanoseconds)
   }
+
+  /// Makes a successful response say so if `name` has meant only the first of several partitions.
+  func reportPartitions(of name: String, _ core: LogServiceCore) { plainName = (name, core) }
 
   /// The path without the name of a log.
   private var route: String {
@@ -62,6 +67,12 @@ final class Reply {
     log.ended(exchange, subject, response.status, failure, took: took, trace: trace)
     var response = response
     response.headers += headers
+    if response.status < 400, let (name, core) = plainName,
+      let count = core.partitionCount(of: name), count > 1
+    {
+      response.headers.removeAll { $0.name == "distlog-partitions" }
+      response.headers += [("distlog-partition", "0"), ("distlog-partitions", "\(count)")]
+    }
     return response
   }
 

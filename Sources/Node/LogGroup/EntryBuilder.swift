@@ -95,8 +95,7 @@ struct EntryBuilder {
       open == Open(isNamed: lastTarget.log != 0, stamp: nil, log: 0),
       batch.openBodyBytes + request.bytes <= Self.maxBytes
     {
-      let placed = append(records, to: lastTarget.log)
-      return .placed(firstOffset: placed.firstOffset, timestamp: placed.timestamp)
+      return placement(append(records, to: lastTarget.log), in: lastTarget.log)
     }
     return validateAndPlace(request, of: requests, condition, subject, records)
   }
@@ -106,6 +105,10 @@ struct EntryBuilder {
     _ request: AppendBatch.Request, of requests: AppendBatch, _ condition: AppendBatch.Condition?,
     _ subject: String, _ records: BatchRecords
   ) -> AppendBatch.Placement {
+    if condition?.route != nil {
+      let log = requests.log(of: request)
+      return place([.init(log: log, condition: condition, records: records)], subject)[0]
+    }
     var target: Target
     if let lastTarget, lastTarget.place == request.log {
       target = Target(log: lastTarget.log)
@@ -129,7 +132,7 @@ struct EntryBuilder {
       note(stamp, request.count, at: placed.firstOffset, log: target.log)
       open?.stamp?.sequence += UInt64(request.count)
     }
-    return .placed(firstOffset: placed.firstOffset, timestamp: placed.timestamp)
+    return placement(placed, in: target.log)
   }
 
   /// Appends a request of the Durable Streams protocol. If it changes more than the log's end, it gets an entry of its own,
@@ -179,12 +182,22 @@ struct EntryBuilder {
     let (stamp, count) = (
       requests[0].condition?.producer, requests.reduce(0) { $0 + $1.records.count }
     )
-    if let stamp, let known = validate(stamp, count, subject, log: ProducerTable.severalLogs) {
+    // Records that are routed by key may all have gone to one log. `repeated` checks the logs.
+    if let stamp,
+      case let earlier = producer(stamp.id)?.appended.last(where: { $0.sequence == stamp.sequence }),
+      let known = validate(stamp, count, subject, log: earlier?.log ?? ProducerTable.severalLogs)
+    {
       guard case .duplicate = known else { return requests.map { _ in known } }
       return repeated(requests, targets, stamp)
     }
     if let failure = prepare(&targets, for: requests, by: subject) {
       return requests.map { _ in .refused(failure) }
+    }
+    if requests.count == 1, stamp == nil {
+      let next = Open(isNamed: targets[0].log != 0, stamp: nil, log: 0)
+      if open != next || batch.openBodyBytes > Self.maxBytes { end() }
+      if open == nil { begin(next) }
+      return [append(requests[0], to: targets[0].log)]
     }
     end()
     begin(Open(isNamed: true, stamp: stamp, log: ProducerTable.severalLogs))
@@ -192,8 +205,7 @@ struct EntryBuilder {
       repeating: .duplicate(firstOffset: 0), count: requests.count)
     // The records of the default log begin the entry.
     for place in targets.indices.sorted(by: { targets[$0].log == 0 && targets[$1].log != 0 }) {
-      let placed = append(requests[place].records, to: targets[place].log)
-      placements[place] = .placed(firstOffset: placed.firstOffset, timestamp: placed.timestamp)
+      placements[place] = append(requests[place], to: targets[place].log)
       if mutant == .atomicAppendInPieces, stamp == nil {
         end()
         begin(Open(isNamed: true, stamp: nil, log: 0))
@@ -235,9 +247,8 @@ struct EntryBuilder {
       entries.last { $0.header.index == index } ?? earlierEntry(index)
     }
     let found = zip(requests, targets).compactMap { request, target -> AppendBatch.Placement? in
-      guard let offsets = entry?.offsets(of: target.log), offsets.count == request.records.count
-      else { return nil }
-      return .duplicate(firstOffset: offsets.lowerBound)
+      entry.flatMap { request.firstOffset(in: $0, of: target.log, logs) }
+        .map { .duplicate(firstOffset: $0) }
     }
     return found.count == requests.count
       ? found : requests.map { _ in .refused(.producer(.tooOld)) }
@@ -272,7 +283,7 @@ struct EntryBuilder {
     }
     var targets = requests.map { target($0.log, for: subject) }
     if let failure = prepare(&targets, for: requests, by: subject) { return failure }
-    append(zip(targets, requests).map { ($0.log, $1.records) }, with: changes)
+    append(zip(targets, requests).flatMap { runs(of: $1, in: $0.log) }, with: changes)
     return nil
   }
 
@@ -397,6 +408,38 @@ struct EntryBuilder {
     entries.append(PendingEntry(header: batch.last, body: body))
     for change in changes.changes { logs.apply(change, in: tail.nextIndex, at: logTime) }
     tail.nextIndex += 1
+  }
+
+  /// A request's records with their logs, as they go to the open entry or else the next one.
+  private func runs(of request: AppendBatch.AtomicRequest, in log: UInt64)
+    -> [(log: UInt64, records: BatchRecords)]
+  {
+    request.routed(in: log, logs, entry: tail.nextIndex)?.map { ($0.log, $0.records) }
+      ?? [(log, request.records)]
+  }
+
+  private mutating func append(_ request: AppendBatch.AtomicRequest, to log: UInt64)
+    -> AppendBatch.Placement
+  {
+    guard let routed = request.routed(in: log, logs, entry: tail.nextIndex) else {
+      return placement(append(request.records, to: log), in: log)
+    }
+    var first: (firstOffset: UInt64, timestamp: UInt64) = (0, 0)
+    for (log, records, number) in routed {
+      let placed = append(records, to: log)
+      request.route?.offsets[number] = placed.firstOffset
+      if number == 0 { first = placed }
+    }
+    return placement(first, in: log)
+  }
+
+  /// The outcome for records that have just been added to a log.
+  @inline(__always)
+  private func placement(_ first: (firstOffset: UInt64, timestamp: UInt64), in log: UInt64)
+    -> AppendBatch.Placement
+  {
+    let count = log == 0 ? 0 : changed.partitions
+    return .placed(firstOffset: first.firstOffset, timestamp: first.timestamp, partitions: count)
   }
 
   /// Adds records to the open entry. Returns the offset and timestamp of the first.

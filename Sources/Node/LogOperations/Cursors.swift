@@ -25,12 +25,15 @@ package struct Cursors: Sendable {
   /// Asks the leader first how far the log is committed: an older position would make the consumer repeat records.
   package func get(_ request: GetCursorRequest) async throws(OperationError) -> CursorInfo {
     if !Self.isOffset(request.name) { try Self.check(request.log, request.name) }
+    if request.wholeTopic {
+      return try await TopicCursor.newest(request.name, of: request.log, core).info()
+    }
     guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
     let log = try core.log(named: request.log)
     guard let cursor = await core.runner.cursor(named: request.name, of: log.id) else {
       throw .noSuchCursor(request.name)
     }
-    return CursorInfo(cursor, of: log.name, offsets: log.offsets)
+    return CursorInfo(cursor, of: log)
   }
 
   /// - Parameter permits: whether the caller may list the cursors of a log. Used only for a request about several.
@@ -89,13 +92,18 @@ package struct Cursors: Sendable {
 
   private func page(_ found: [(LogHandle, CursorState)], limit: Int) -> ListCursorsResponse {
     var response = ListCursorsResponse()
-    response.cursors = found.prefix(limit).map { CursorInfo($1, of: $0.name, offsets: $0.offsets) }
+    response.cursors = found.prefix(limit).map { CursorInfo($1, of: $0) }
     response.more = found.count > limit
     return response
   }
 }
 
 extension CursorInfo {
+  init(_ state: CursorState, of log: LogHandle) {
+    self.init(state, of: log.name, offsets: log.offsets)
+    partitions = log.reportedPartitions
+  }
+
   /// - Parameter offsets: those that may be read of the cursor's log.
   init(_ state: CursorState, of log: String, offsets: Range<UInt64>) {
     self.init()

@@ -46,6 +46,8 @@ package struct LogHandle: Sendable {
   package var isClosed: Bool { named?.isClosed ?? false }
   /// Number of partitions, of which this log is one; 0 for a plain log.
   package var partitions: UInt32 { named?.partitions ?? 0 }
+  /// The same as responses have it: 0 unless there are several.
+  package var reportedPartitions: UInt32 { partitions > 1 ? partitions : 0 }
   package var settings: LogSettings { named?.settings ?? group.status.settings }
   /// The media type of the log as a stream.
   package var contentType: String {
@@ -137,6 +139,7 @@ extension LogServiceCore {
   /// The log that a request names, according to this server's committed state.
   /// - Parameter field: the field of the request that contains the name.
   package func log(named name: String, field: String = "log") throws(OperationError) -> LogHandle {
+    let name = LogName.canonical(name)
     if LogName.isDefault(name) { return LogHandle(nil, in: runner) }
     guard LogName.isLog(name), let log = runner.logs.named[name] else {
       throw .noSuchLog(name, field: field)
@@ -152,7 +155,7 @@ extension LogServiceCore {
   /// Whether a log may exist although this server does not know it: it may have been created a moment ago.
   /// Only a leader can tell. If none is reached, the caller must not be told that the log does not exist.
   package func mayBeNew(_ name: String) -> Bool {
-    !LogName.isDefault(name) && LogName.isLog(name) && runner.logs.named[name] == nil
+    LogName.stored(name).map { LogName.isLog($0) && runner.logs.named[$0] == nil } ?? false
   }
 
   /// The first `limit` logs after the name `after` that start with `prefix` and that `permits` accepts, by name.

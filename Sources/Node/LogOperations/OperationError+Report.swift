@@ -99,12 +99,8 @@ extension ErrorReport {
 
   /// - Parameter field: the field of the request that contains the name.
   fileprivate static func noSuchLog(_ name: String, field: String = "log") -> ErrorReport {
-    guard LogName.isLog(name) else {
-      let isFirstPartition = name.utf8.suffix(2).elementsEqual("@0".utf8)
-      return .invalid(
-        field,
-        isFirstPartition
-          ? "partition 0 has the plain name: leave out \"@0\"" : "a log name has \(LogName.rule)")
+    guard let name = TopicPartition(name)?.logName else {
+      return .invalid(field, "a log name has \(LogName.rule)")
     }
     let topic = LogName.topic(of: name)
     let remedy = topic == name ? "create it" : "add partitions to \"\(topic)\""

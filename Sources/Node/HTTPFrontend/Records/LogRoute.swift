@@ -52,9 +52,9 @@ enum LogRoute {
   /// The names that the query can have. A condition with a misspelt one must not be ignored.
   var parameters: [String] {
     switch self {
-    case .records: ["expectedOffset"]
+    case .records: ["expectedOffset", "partitioner"]
     case .cursors: ["prefix", "after", "afterLog"]
-    case .cursor: []
+    case .cursor: ["partitions"]
     }
   }
 }

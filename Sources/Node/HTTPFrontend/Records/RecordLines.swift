@@ -3,7 +3,8 @@ import JSON
 import LogAPI
 import LogOperations
 
-/// Decodes NDJSON with one record on each line. What `?view=ndjson` returns is valid input.
+/// Decodes NDJSON with one record on each line. What `?view=ndjson` returns is valid input, and so is the output of
+/// `distlog-client consume --frame json`.
 enum RecordLines {
   private static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
 
@@ -42,17 +43,18 @@ enum RecordLines {
   }
 
   private static func record(_ line: JSONPart, maxHeaders: Int) throws(OperationError) -> Record {
-    let members = try line.members(
-      "value", "key", "headers", "time", "encoding", "offset", "hasEmptyKey", "hasNullValue")
+    let members = try members(of: line)
+    let isBase64: Bool = members["term"] != nil
     var record = Record()
-    record.value = try value(in: members, of: line)
+    record.value = try value(in: members, of: line, isBase64)
     record.hasEmptyKey = try isSet(members["hasEmptyKey"])
     record.hasNullValue = try isSet(members["hasNullValue"])
-    if let key = members["key"]?.unlessNull { record.key = try bytes(key) }
+    if let key = members["key"]?.unlessNull { record.key = try bytes(key, isBase64) }
     if let list = members["headers"]?.unlessNull {
-      record.headers = try headers(list, limit: maxHeaders)
+      record.headers = try headers(list, limit: maxHeaders, isBase64)
     }
-    if let time = members["time"]?.unlessNull {
+    if let time = members["timestampUnixNano"] { record.timestampUnixNano = try time.number() }
+    if let time = (members["time"] ?? members["timestamp"])?.unlessNull {
       guard let nanoseconds = (try? time.string()).flatMap(CalendarTime.parseAnyZone),
         nanoseconds > 0
       else {
@@ -64,7 +66,23 @@ enum RecordLines {
     return record
   }
 
-  private static func headers(_ list: JSONPart, limit: Int) throws(OperationError) -> [Header] {
+  /// Only `term` marks a line of `distlog-client`. A "timestamp" may be a mistake for "time", in a line whose value is text.
+  private static func members(of line: JSONPart) throws(OperationError) -> [String: JSONPart] {
+    do {
+      return try line.members(
+        "value", "key", "headers", "time", "encoding", "offset", "hasEmptyKey", "hasNullValue",
+        "log", "partition", "position")
+    } catch {
+      guard try line.members(limit: 10).contains(where: { $0.name == "term" }) else { throw error }
+      return try line.members(
+        "value", "key", "headers", "timestamp", "timestampUnixNano", "term", "offset",
+        "hasEmptyKey", "hasNullValue", "log")
+    }
+  }
+
+  private static func headers(_ list: JSONPart, limit: Int, _ isBase64: Bool)
+    throws(OperationError) -> [Header]
+  {
     func header(_ name: String, _ value: [UInt8]) -> Header {
       var header = Header()
       (header.name, header.value) = (name, value)
@@ -72,13 +90,13 @@ enum RecordLines {
     }
     guard list.isArray else {
       return try list.members(limit: limit).map { member throws(OperationError) in
-        header(member.name, try member.value.unlessNull.map(bytes) ?? [])
+        header(member.name, try member.value.unlessNull == nil ? [] : bytes(member.value, isBase64))
       }
     }
     return try list.elements(limit: limit).map { element throws(OperationError) in
       let members = try element.members("name", "value", "encoding", "hasNullValue")
       guard let name = members["name"] else { throw element.wrong("has no \"name\"") }
-      var found = try header(name.string(), value(in: members, of: element))
+      var found = try header(name.string(), value(in: members, of: element, isBase64))
       found.hasNullValue = try isSet(members["hasNullValue"])
       return found
     }
@@ -89,16 +107,18 @@ enum RecordLines {
   }
 
   /// A key or the value of a header: by itself, or in an object with its encoding.
-  private static func bytes(_ part: JSONPart) throws(OperationError) -> [UInt8] {
-    try value(in: part.isObject ? part.members("value", "encoding") : ["value": part], of: part)
+  private static func bytes(_ part: JSONPart, _ isBase64: Bool) throws(OperationError) -> [UInt8] {
+    try value(
+      in: part.isObject ? part.members("value", "encoding") : ["value": part], of: part, isBase64)
   }
 
-  private static func value(in members: [String: JSONPart], of object: JSONPart)
+  private static func value(in members: [String: JSONPart], of object: JSONPart, _ isBase64: Bool)
     throws(OperationError) -> [UInt8]
   {
     if members["value"]?.unlessNull == nil, try isSet(members["hasNullValue"]) { return [] }
     guard let value = members["value"] else { throw object.wrong("has no \"value\"") }
-    switch try members["encoding"]?.unlessNull?.string() ?? (value.isString ? "text" : "json") {
+    let implied: String = isBase64 ? "base64" : value.isString ? "text" : "json"
+    switch try members["encoding"]?.unlessNull?.string() ?? implied {
     case "json": return Array(value.bytes)
     case "text": return Array(try value.string().utf8)
     case "base64":

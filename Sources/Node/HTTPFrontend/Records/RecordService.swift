@@ -2,6 +2,7 @@ import AccessGate
 import HTTP1
 import JSON
 import LogAPI
+import LogGroup
 import LogOperations
 import NIOCore
 
@@ -24,18 +25,26 @@ extension HTTPFrontend {
       let core = service.core
       reply.beginSpan(service)
       if method.readsLog, let refusal = core.memberRefusal { throw refusal }
+      let isWhole = try reply.request.isForWholeTopic()
+      if let log = route.log, !isWhole, reply.request.parameter("partitioner") == nil {
+        reply.reportPartitions(of: log, core)
+      }
       switch (route, method) {
       case (.records(let log), _): try append(to: log, service, reply, caller)
       case (.cursors(let log), _): listCursors(of: log, core, reply, caller)
       case (.cursor(let log, let name), .commitCursor):
-        commit(name, of: log, service, reply, caller)
+        commit(name, of: log, isWhole: isWhole, service, reply, caller)
       case (.cursor(let log, let name), .deleteCursor):
-        change(DeleteCursorRequest(log: log, name: name), core, reply, caller) { _ in
+        var request = DeleteCursorRequest(log: log, name: name)
+        request.wholeTopic = isWhole
+        change(request, core, reply, caller) { _ in
           reply.send(HTTPResponse(204))
         }
       case (.cursor(let log, let name), _):
         reply.run { [gate] () throws(OperationError) in
-          let cursor = try await core.cursors.get(GetCursorRequest(log: log, name: name))
+          var request = GetCursorRequest(log: log, name: name)
+          request.wholeTopic = isWhole
+          let cursor = try await core.cursors.get(request)
           try gate.check(method, on: log, caller)
           return JSONObject(cursor: cursor).text
         } then: {
@@ -58,7 +67,7 @@ extension HTTPFrontend {
       throw OperationError(
         .unimplemented, "\(route.pattern) supports only \(allowed)", reason: "WRONG_METHOD")
     }
-    if let log = route.log, !LogName.isLog(log) { throw .noSuchLog(log) }
+    if let log = route.log, TopicPartition(log) == nil { throw .noSuchLog(log) }
     try gate.check(method, on: route.log, caller)
     if let unknown = request.query.first(where: { !route.parameters.contains($0.name) }) {
       let known = route.parameters.isEmpty ? "none" : route.parameters.joined(separator: ", ")
@@ -71,6 +80,12 @@ extension HTTPFrontend {
     throws(OperationError)
   {
     let expected = try reply.request.number("expectedOffset", 0...UInt64.max)
+    let partitioner = try reply.request.choice("partitioner", "murmur2 or crc32") {
+      KeyPartitioner(name: $0)
+    }
+    guard partitioner == nil || expected == nil else {
+      throw .badRequest("use partitioner or expectedOffset: each partition has its own offsets")
+    }
     // A client that relies on these would repeat records.
     if let header = reply.request.headers.first(where: {
       $0.name.hasPrefix("producer-") || $0.name.hasPrefix("stream-")
@@ -86,15 +101,22 @@ extension HTTPFrontend {
         let records = try parsed.get()
         let timer = reply.failLater(
           .outcomeUnknown(after: Self.longestWait), after: Self.longestWait)
-        service.loop(on: reply.eventLoop).appender.append(
-          records, to: log, expectedOffset: expected, by: caller.subject, span: reply.span?.span
-        ) { [count = UInt64(records.count)] result in
+        func finish(_ result: Result<String, OperationError>) {
           timer.cancel()
           switch result {
-          case .success(let first):
-            reply.json("{\"offset\":\(first),\"nextOffset\":\(first + count)}")
+          case .success(let text): reply.json(text)
           case .failure(let error): reply.fail(error)
           }
+        }
+        let (appender, span) = (service.loop(on: reply.eventLoop).appender, reply.span?.span)
+        if let partitioner {
+          return appender.append(
+            records, to: log, with: partitioner, by: caller.subject, span: span
+          ) { finish($0.map(\.text)) }
+        }
+        appender.append(records, to: log, expectedOffset: expected, by: caller.subject, span: span)
+        { [count = UInt64(records.count)] result in
+          finish(result.map { "{\"offset\":\($0),\"nextOffset\":\($0 + count)}" })
         }
       } catch {
         reply.fail(error)
@@ -125,7 +147,8 @@ extension HTTPFrontend {
   }
 
   private func commit(
-    _ name: String, of log: String, _ service: LogService, _ reply: Reply, _ caller: Caller
+    _ name: String, of log: String, isWhole: Bool, _ service: LogService, _ reply: Reply,
+    _ caller: Caller
   ) {
     func commit(_ request: CommitCursorRequest) {
       change(request, service.core, reply, caller) { reply.json(JSONObject(cursor: $0).text) }
@@ -139,18 +162,24 @@ extension HTTPFrontend {
         self.look(at: log, from: .issued(place), service, reply) { _ in commit(request) }
       }
     } _: { bytes, _ throws(OperationError) in
-      try Self.commit(JSONPart(bytes: bytes, name: "the body"), to: name, of: log)
+      try Self.commit(JSONPart(bytes: bytes, name: "the body"), to: name, of: log, isWhole: isWhole)
     }
   }
 
-  private static func commit(_ body: JSONPart, to name: String, of log: String)
+  private static func commit(_ body: JSONPart, to name: String, of log: String, isWhole: Bool)
     throws(OperationError) -> (CommitCursorRequest, HistoryOffset)
   {
     let members = try body.members("nextOffset", "expectedRevision", "allowRewind", "metadata")
     guard let next = members["nextOffset"] else { throw body.wrong("has no \"nextOffset\"") }
-    let issued = next.isString ? StreamOffset.place(try next.string()) : nil
-    let place = if let issued { issued } else { HistoryOffset(try next.number(), history: nil) }
     var request = CommitCursorRequest()
+    var place = HistoryOffset(0, history: nil)
+    if isWhole {
+      request.position = try PositionText.bytes(of: next.isString ? next.string() : "")
+    } else if next.isString, let issued = StreamOffset.place(try next.string()) {
+      place = issued
+    } else {
+      place = HistoryOffset(try next.number(), history: nil)
+    }
     (request.log, request.name, request.nextOffset) = (log, name, place.offset)
     request.expectedRevision = try members["expectedRevision"]?.unlessNull?.number()
     request.allowRewind = try members["allowRewind"]?.unlessNull?.bool() ?? false
@@ -181,6 +210,14 @@ extension AccessGate {
   }
 }
 
+extension KeyRoute {
+  /// The response to an append with a partitioner.
+  fileprivate var text: String {
+    let records = zip(partitions, offsets).map { "{\"partition\":\($0),\"offset\":\($1)}" }
+    return "{\"records\":[\(records.joined(separator: ","))]}"
+  }
+}
+
 extension JSONObject {
   /// The names are those of `distlog-client -o json`.
   fileprivate init(cursor: CursorInfo) {
@@ -193,5 +230,7 @@ extension JSONObject {
     set("lost", cursor.lost)
     set("updated", time: cursor.updatedUnixNano)
     set("metadata", cursor.metadata)
+    guard !cursor.partitionCursors.isEmpty else { return }
+    set("partitions", cursor.partitionCursors.map { JSONObject(cursor: $0) })
   }
 }

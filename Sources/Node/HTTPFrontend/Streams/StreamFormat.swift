@@ -33,8 +33,7 @@ struct StreamFormat {
       case .records: .array
       case .ndjson: .lines
       }
-    records = RecordText(
-      preferring: query.encoding ?? (isJSON || type.hasSuffix("+json") ? .json : .text))
+    records = RecordText(preferring: query.encoding, in: type)
     self.contentType = query.view?.contentType ?? (isJSON ? type : contentType)
     usesBase64 = kind == .bytes && !type.hasPrefix("text/")
   }
@@ -106,10 +105,16 @@ struct RecordText {
 
   let preferred: Encoding
 
-  init(preferring encoding: Encoding) { preferred = encoding }
+  /// - Parameter type: the log's media type, without parameters.
+  init(preferring encoding: Encoding?, in type: String) {
+    preferred = encoding ?? (type == "application/json" || type.hasSuffix("+json") ? .json : .text)
+  }
 
-  func write(_ record: RecordView, at offset: UInt64, to line: inout OutputBuffer) {
-    line.append("{\"offset\":\(offset),\"time\":\"")
+  /// - Parameter members: further ones, each with a comma after it.
+  func write(
+    _ record: RecordView, at offset: UInt64, members: String = "", to line: inout OutputBuffer
+  ) {
+    line.append("{\(members)\"offset\":\(offset),\"time\":\"")
     line.append(CalendarTime.format(record.timestamp))
     line.append("\",")
     let others = preferred == .base64 ? Encoding.base64 : .text

@@ -25,18 +25,34 @@ extension HTTPRequest {
     guard !headers.contains(where: { $0.name.hasPrefix("stream-fork") }) else {
       throw .notImplemented("distlog cannot fork a stream: create a new one, and copy the records")
     }
-    guard LogName.isLog(name) else {
+    guard let partition = TopicPartition(name) else {
       throw .badRequest("the name of a stream is that of its log, which has \(LogName.rule)")
     }
-    return name
+    if method == "PUT" || method == "DELETE" || method == "POST" && closesStream {
+      try LogName.refuseFirstPartition(name)
+    }
+    guard parameter("partitioner") == nil else {
+      throw .badRequest("a stream's body has no keys: use partitioner= on /v1/records")
+    }
+    guard method == "GET" || parameter("partitions") == nil else {
+      throw .badRequest("partitions=all works only with GET")
+    }
+    return partition.logName
+  }
+
+  /// Any other value counts as no header (4.1).
+  private var closesStream: Bool { values("stream-closed").first?.lowercased() == "true" }
+
+  /// Whether the request is about all partitions of a topic.
+  func isForWholeTopic() throws(OperationError) -> Bool {
+    try choice("partitions", "all") { $0 == "all" ? true : nil } ?? false
   }
 
   /// The write that a PUT or POST asks for, as far as its headers tell.
   func streamWrite(to name: String) throws(OperationError) -> StreamRequest {
     var write = StreamRequest(log: name)
     write.contentType = try header("content-type") == "" ? "" : self.name(in: "Content-Type") ?? ""
-    // Any other value counts as no header (4.1).
-    write.closes = values("stream-closed").first?.lowercased() == "true"
+    write.closes = closesStream
     if method == "PUT" {
       guard !LogName.isReserved(name) else {
         throw .badRequest("names that begin with __ are reserved")

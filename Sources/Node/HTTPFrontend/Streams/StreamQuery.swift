@@ -21,6 +21,32 @@ struct StreamQuery {
     }
   }
 
+  /// The parameters that a read of a whole topic has, too.
+  struct Options {
+    let mode: Mode
+    let view: View?
+    let encoding: RecordText.Encoding?
+    let limit: Int
+    let timeout: Int64
+
+    init(_ request: HTTPRequest) throws(OperationError) {
+      mode =
+        try request.choice("live", "long-poll or sse") {
+          $0 == "catch-up" ? nil : Mode(rawValue: $0)
+        }
+        ?? .catchUp
+      let accepted = request.values("accept").joined().lowercased()
+      view =
+        try request.choice("view", "records or ndjson", View.init)
+        ?? View.allCases.first { accepted.contains($0.contentType) }
+      encoding =
+        view == nil
+        ? nil : try request.choice("encoding", "text, json or base64", RecordText.Encoding.init)
+      limit = try request.number("limit", 1...10_000).map(Int.init) ?? 10_000
+      timeout = try request.number("timeout", 1...300).map(Int64.init) ?? 20
+    }
+  }
+
   /// The id of the event that reports the deletion of the log.
   static let deletedID = "deleted"
 
@@ -38,18 +64,9 @@ struct StreamQuery {
   let cursor: UInt64?
 
   init(_ request: HTTPRequest) throws(OperationError) {
-    mode =
-      try request.choice("live", "long-poll or sse") { $0 == "catch-up" ? nil : Mode(rawValue: $0) }
-      ?? .catchUp
-    let accepted = request.values("accept").joined().lowercased()
-    view =
-      try request.choice("view", "records or ndjson", View.init)
-      ?? View.allCases.first { accepted.contains($0.contentType) }
-    encoding =
-      view == nil
-      ? nil : try request.choice("encoding", "text, json or base64", RecordText.Encoding.init)
-    limit = try request.number("limit", 1...10_000).map(Int.init) ?? 10_000
-    timeout = try request.number("timeout", 1...300).map(Int64.init) ?? 20
+    let options = try Options(request)
+    (mode, view, encoding) = (options.mode, options.view, options.encoding)
+    (limit, timeout) = (options.limit, options.timeout)
     cursor = try request.number("cursor", 0...1 << 62)
     let offset = try request.choice("offset", "-1, now, or a Stream-Next-Offset") {
       text -> ReadRequest.Start? in

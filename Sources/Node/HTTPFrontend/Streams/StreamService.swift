@@ -55,18 +55,33 @@ extension HTTPFrontend {
     if let refusal = gate.denial(of: actions, on: log, to: caller) { throw refusal }
     let service = try slot.current.get()
     reply.beginSpan(service)
+    if reply.request.method != "PUT", reply.request.parameter("partitions") == nil {
+      reply.reportPartitions(of: reply.request.streamPath ?? "", service.core)
+    }
     return service
   }
 
   // MARK: Reading
 
   private func read(_ name: String, _ reply: Reply, _ caller: Caller) throws(OperationError) {
+    if try reply.request.isForWholeTopic() { return try readTopic(name, reply, caller) }
     let query = try StreamQuery(reply.request)
     var request = ReadRequest(name, from: query.start)
     request.consistency = query.mode == .catchUp ? .linearizableIfPossible : .linearizable
     let session = try session(request, service(reply, caller, for: ["consume"], on: name), reply)
     StreamRead(query, session, reply, refusal: gate.laterDenial(ofReading: name, to: caller))
       .begin()
+  }
+
+  private func readTopic(_ name: String, _ reply: Reply, _ caller: Caller) throws(OperationError) {
+    let query = try TopicQuery(reply.request)
+    let loop = try service(reply, caller, for: ["consume"], on: name).loop(on: reply.eventLoop)
+    guard !loop.isDraining else { throw .stopping }
+    var context = ReadContext(loop, subject: reply.subject, address: reply.exchange.client.address)
+    context.mayReadCursors = { [gate] in gate.permits(caller.subject, .getCursor, on: $0) }
+    // Each record has a position of its own.
+    let source = try OrderSource(query.request, BatchLimits(records: 1, bytes: 1), context)
+    TopicRead(query, source, reply, refusal: gate.laterDenial(ofReading: name, to: caller)).begin()
   }
 
   /// Every read of a stream asks the leader: even a closed log that this server knows may have been replaced by another.

@@ -1,6 +1,7 @@
 import ClusterProtocol
 package import CommitLog
 package import LogState
+import Synchronization
 
 /// Where the groups with several logs stand. Retention treats each like a cursor on all of its logs.
 struct GroupHolds: Sendable {
@@ -32,6 +33,7 @@ extension ReplicatedState {
   /// The offset of the first record that a cursor, or a group of one log, has not passed; by the id of the log.
   var firstNeeded: [UInt64: UInt64] {
     var needed = cursors.firstNeeded
+    for id in cursors.laterPartitions(ofLogs: needed.keys, in: logs) { needed[id] = 0 }
     for group in groups.all {
       if let log = group.source.log { needed[log] = min(group.lowestPosition, needed[log] ?? .max) }
     }
@@ -62,9 +64,31 @@ extension ReplicaDisk {
     let index = run.basis.groups.firstEntry(of: log?.name ?? GroupSource.defaultLog)
     guard index != .max else { return }
     let offsets = log?.offsets ?? min(run.start.offset, run.end)..<run.end
-    // What cannot be looked up is kept.
-    let offset = (try? engine.firstOffset(of: log, in: offsets, fromEntry: index)) ?? 0
+    let offset = firstHeld(of: log, in: offsets, fromEntry: index)
     run.firstNeeded[log?.id ?? 0] = min(offset, run.firstNeeded[log?.id ?? 0] ?? .max)
+  }
+
+  /// Committed records keep their entries, so a log is searched only when its groups have moved.
+  private func firstHeld(of log: NamedLog?, in offsets: Range<UInt64>, fromEntry index: UInt64)
+    -> UInt64
+  {
+    let id = log?.id ?? 0
+    if let known = groupHolds.withLock({ $0[id] }), known.index == index {
+      return max(offsets.lowerBound, known.offset)
+    }
+    // What cannot be looked up is kept.
+    guard let offset = try? engine.firstOffset(of: log, in: offsets, fromEntry: index) else {
+      return 0
+    }
+    // The search passes records that this server still lacks.
+    guard log?.start.index ?? .max >= engine.firstKeptIndex,
+      log != nil || engine.offsets.lowerBound <= offsets.lowerBound
+    else { return offset }
+    groupHolds.withLock {
+      if $0.count > 2 * LogTable.limit { $0 = [:] }
+      $0[id] = (index, offset)
+    }
+    return offset
   }
 }
 

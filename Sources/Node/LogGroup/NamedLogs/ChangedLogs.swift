@@ -8,6 +8,8 @@ struct ChangedLogs {
   private var places: [UInt64: Int] = [:]
   /// The place of the log whose part is open.
   private var open = 0
+  /// The number of partitions of that log's topic.
+  private(set) var partitions: UInt32 = 0
 
   subscript(id: UInt64) -> NamedLog? { places[id].map { logs[$0] } }
 
@@ -21,6 +23,7 @@ struct ChangedLogs {
       logs.append(log)
       places[id] = open
     }
+    partitions = logs[open].partitions
     batch.beginPart(
       after: logs[open].parts, bytesBefore: logs[open].totalBytes + extra,
       maxTimestampSoFar: logs[open].maxTimestamp)

@@ -82,6 +82,7 @@ extension OrderReader {
       let name = LogLabel(log).name
       guard isWanted(name), !position.starts.contains(where: { $0.log == id }) else { continue }
       let start = (log?.offsets ?? logs.offsets).lowerBound
+      if let cursor = position.cursors[id], start <= cursor { continue }
       let last = try index(before: start, of: log)
       guard last >= position.index else { continue }
       if last == position.index, try hasPassed(position, before: start, of: log) { continue }

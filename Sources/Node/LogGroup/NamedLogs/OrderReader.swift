@@ -24,6 +24,9 @@ package struct OrderPosition: Sendable, Equatable {
   package var reportedAsOf: UInt64 = 0
   /// Fingerprint of the access rules by which logs were left out up to here; nil if it is not known.
   package var rights: UInt64?
+  /// By the id of a log: the offset of a cursor. The records before it count as passed, also after the place. Clients do not
+  /// get these with a position.
+  package var cursors: [UInt64: UInt64] = [:]
 
   /// The entry that a server must have applied to read from here.
   package var neededIndex: UInt64 { max(index, deletedAsOf) }
@@ -64,6 +67,8 @@ package final class OrderReader<D: Disk> {
   /// Consecutive records of one log.
   package struct Found {
     package let log: LogLabel
+    /// Of its topic; 0 for a plain log.
+    package let partitions: UInt32
     /// The offsets that the log has.
     package let offsets: Range<UInt64>
     /// Number of records before `run` that were deleted before the consumer reached them.
@@ -84,9 +89,10 @@ package final class OrderReader<D: Disk> {
     }
   }
 
-  private let engine: LogEngine<D>
+  let engine: LogEngine<D>
   private let entries: EntryReader<D>
-  private lazy var parts = PartReader(engine)
+  private(set) lazy var parts = PartReader(engine)
+  private(set) lazy var finder = PartFinder(engine)
   /// For the id of a log: its start, and the part with the record before that.
   private var lastDeleted: [UInt64: (start: UInt64, link: PartLink?)] = [:]
   /// The position and the entry of the logs for which `skipRemoved` has last made sure that packs hide no lost records.
@@ -174,7 +180,9 @@ package final class OrderReader<D: Disk> {
     try forEachStart(logs, trimmedFrom: position.index, isWanted) {
       [position] (log, offsets, index) throws(CommitLogError) in
       let known = position.starts.first { $0.log == log?.id ?? 0 }
-      guard !mayHaveLost, offsets.lowerBound > known?.offset ?? 0 else {
+      guard !mayHaveLost, offsets.lowerBound > known?.offset ?? 0,
+        offsets.lowerBound > position.cursors[log?.id ?? 0] ?? 0
+      else {
         return
       }
       let last = isPacked ? min(index, try self.index(before: offsets.lowerBound, of: log)) : index
@@ -242,16 +250,21 @@ package final class OrderReader<D: Disk> {
   /// of entries, or when `take` does not take all. It returns how many records it has taken; nil: not even the lost ones.
   /// Throws `offsetTruncated` if `skipRemoved` is needed.
   /// - Parameter passDeleted: gets the parts of deleted logs in segments, with the numbers of their records in the entry.
+  /// - Parameter only: covers the wanted logs. Then most other entries are not read, and `passDeleted` is not called.
   package func read(
     _ position: inout OrderPosition, through last: UInt64, _ logs: Logs,
-    _ isWanted: (LogLabel) -> Bool, take: (Found) -> Int?,
+    _ isWanted: (LogLabel) -> Bool, only: TopicList? = nil, take: (Found) -> Int?,
     passDeleted: (_ log: UInt64, _ index: UInt64, _ records: Range<Int>) -> Void = { _, _, _ in }
   ) throws(CommitLogError) {
     guard position.neededIndex <= logs.index else { return }
     if let checked = checked.take(), checked == (position, logs.index),
       case let end = min(last, logs.index, engine.firstIndex - 1), position.index <= end
     {
-      return try readPacked(&position, through: end, logs, isWanted, take)
+      return try readPieces(&position, through: end, isPacked: true, logs, isWanted, only, take)
+    }
+    if let only {
+      let end = min(last, logs.index)
+      return try readPieces(&position, through: end, isPacked: false, logs, isWanted, only, take)
     }
     let wantsDefault = isWanted(.default)
     var bytes = 0
@@ -284,28 +297,6 @@ package final class OrderReader<D: Disk> {
       return bytes < 1 << 20
     }
   }
-
-  private func readPacked(
-    _ position: inout OrderPosition, through last: UInt64, _ logs: Logs,
-    _ isWanted: (LogLabel) -> Bool, _ take: (Found) -> Int?
-  ) throws(CommitLogError) {
-    let pieces = try PieceReader(engine).read(position.index...last, maxBytes: 128 << 10) { part in
-      part.log == 0
-        ? isWanted(.default) : logs.named[id: part.log].map { isWanted(LogLabel($0)) } ?? false
-    }
-    guard engine.lastPacked > 0 else {
-      throw .offsetTruncated(offset: position.index, start: engine.firstIndex)
-    }
-    // Otherwise the pack may lack records that `skipRemoved` has taken for live.
-    guard pieces.asOfIndex <= logs.index else { return position.deletedAsOf = pieces.asOfIndex }
-    let hasTakenAll = pieces.allSatisfy { piece, bytes in
-      if piece.index > position.index { (position.index, position.record) = (piece.index, 0) }
-      return position.offer(
-        piece.records(in: bytes), of: logs.named[id: piece.part.log], at: piece.part.position,
-        after: Int(piece.recordsBefore), isPacked: true, logs, take)
-    }
-    if hasTakenAll { (position.index, position.record) = (pieces.indexes.upperBound + 1, 0) }
-  }
 }
 
 extension OrderPosition {
@@ -314,13 +305,16 @@ extension OrderPosition {
   /// - Parameter part: position of their part in its frame.
   /// - Parameter before: number of the records that precede `whole` in the entry at this position.
   /// - Parameter isPacked: whether the entry is in a pack. There `skipRemoved` needs the starts of the logs at each step.
-  fileprivate mutating func offer<D>(
+  mutating func offer<D>(
     _ whole: RecordRun, of log: NamedLog?, at part: UInt32, after before: Int,
     isPacked: Bool = false,
     _ logs: OrderReader<D>.Logs,
     _ take: (OrderReader<D>.Found) -> Int?
   ) -> Bool {
-    let passed = max(0, Int(record) - before)
+    var passed = max(0, Int(record) - before)
+    if !cursors.isEmpty, let cursor = cursors[log?.id ?? 0], cursor > whole.firstOffset {
+      passed = max(passed, Int(clamping: cursor - whole.firstOffset))
+    }
     guard passed < whole.count else { return true }
     let offsets = log?.offsets ?? logs.offsets
     let deleted = Int(
@@ -337,7 +331,8 @@ extension OrderPosition {
     guard skipped < whole.count || lost > 0 else { return true }
     let run = whole.dropFirst(skipped)
     let found = OrderReader<D>.Found(
-      log: LogLabel(log), offsets: offsets, lost: lost, run: run, position: place, part: part)
+      log: LogLabel(log), partitions: log?.partitions ?? 0, offsets: offsets, lost: lost, run: run,
+      position: place, part: part)
     guard let taken = take(found) else { return false }
     self = found.position(after: taken)
     return taken == run.count

@@ -73,6 +73,9 @@ extension AppendBatch {
     forwarded.producerEpoch = condition.producer?.epoch ?? 0
     forwarded.sequence = condition.producer?.sequence ?? 0
     forwarded.expectedOffset = condition.expectedOffset
+    if let route = condition.route?.takeUnretainedValue() {
+      (forwarded.keyHashes, forwarded.partitions) = (route.hashes, route.count)
+    }
     return forwarded
   }
 
@@ -86,7 +89,12 @@ extension AppendBatch {
       outcomes.removeFirst(range.count)
       if own.first?.failure?.isFromNonLeader == true { continue }
       runs[number].outcome = .committed
-      for (index, outcome) in zip(range, own) { settle(index, of: number, Placement(outcome)) }
+      for (index, outcome) in zip(range, own) {
+        settle(index, of: number, Placement(outcome))
+        guard let route = requests[index].route?.takeUnretainedValue() else { continue }
+        (route.count, route.offsets) = (outcome.partitions, outcome.recordOffsets)
+        route.partitions = outcome.recordPartitions.map { UInt32(truncatingIfNeeded: $0) }
+      }
     }
   }
 
@@ -155,6 +163,14 @@ extension AppendBatch {
       return !stream.isRead || request.recordCount == 0 && stream.creates == nil
     }
     var condition = Condition(expectedOffset: request.expectedOffset)
+    let route =
+      request.keyHashes.isEmpty
+      ? nil : KeyRoute(hashes: request.keyHashes, among: request.partitions)
+    defer { withExtendedLifetime(route) {} }
+    if let route {
+      guard route.hashes.count == request.recordCount else { return false }
+      condition.route = .passUnretained(route)
+    }
     if request.producerID != 0 {
       condition.producer = ProducerStamp(
         id: request.producerID, epoch: request.producerEpoch, sequence: request.sequence)
@@ -203,6 +219,11 @@ private final class ForwardedCaller: AppendCaller {
       outcome.firstOffset = request.firstOffset
       outcome.timestamp = request.timestamp
       outcome.isDuplicate = request.isDuplicate
+      outcome.partitions = UInt32(request.partitions)
+      if let route = request.route?.takeUnretainedValue() {
+        (outcome.partitions, outcome.recordOffsets) = (route.count, route.offsets)
+        outcome.recordPartitions = route.partitions.map { UInt64($0) }
+      }
       answers.all.outcomes.append(outcome)
     }
   }
@@ -221,7 +242,9 @@ extension AppendBatch.Placement {
     } else if outcome.isDuplicate {
       self = .duplicate(firstOffset: outcome.firstOffset)
     } else {
-      self = .placed(firstOffset: outcome.firstOffset, timestamp: outcome.timestamp)
+      self = .placed(
+        firstOffset: outcome.firstOffset, timestamp: outcome.timestamp,
+        partitions: outcome.partitions)
     }
   }
 }

@@ -31,6 +31,10 @@ package final class AppendBatch: @unchecked Sendable {
     package let isIdempotent: Bool
     /// Whether the records were already in the log, at `firstOffset`.
     package fileprivate(set) var isDuplicate = false
+    /// The number of partitions of its log's topic, set when the request is appended; 0 unless there are several.
+    package fileprivate(set) var partitions: UInt16 = 0
+    /// As in `Condition`.
+    package let route: Unmanaged<KeyRoute>?
     /// Offset of the first record, set when the request is appended to the log.
     package fileprivate(set) var firstOffset: UInt64 = 0
     /// Timestamp of the first record, in nanoseconds since 1970.
@@ -44,13 +48,16 @@ package final class AppendBatch: @unchecked Sendable {
     /// Identifies an idempotent producer's request, which is appended only once even if it is sent repeatedly.
     package var producer: ProducerStamp?
     package var expectedOffset: UInt64?
+    /// Spreads the records over the partitions of the request's log. The batch keeps it alive from `keep` to `reset`, so
+    /// that other requests count no references.
+    package var route: Unmanaged<KeyRoute>?
 
     package init(producer: ProducerStamp? = nil, expectedOffset: UInt64? = nil) {
       self.producer = producer
       self.expectedOffset = expectedOffset
     }
 
-    package var isNone: Bool { producer == nil && expectedOffset == nil }
+    package var isNone: Bool { producer == nil && expectedOffset == nil && route == nil }
   }
 
   /// One of the requests of an atomic append.
@@ -63,7 +70,7 @@ package final class AppendBatch: @unchecked Sendable {
 
   /// The result of appending one request.
   package enum Placement {
-    case placed(firstOffset: UInt64, timestamp: UInt64)
+    case placed(firstOffset: UInt64, timestamp: UInt64, partitions: UInt32 = 0)
     case duplicate(firstOffset: UInt64)
     case refused(LogFailure)
   }
@@ -81,7 +88,7 @@ package final class AppendBatch: @unchecked Sendable {
       if case .open = outcome { true } else { false }
     }
 
-    /// Maximum number of requests in a run. Other calls are answered between two runs of the same call.
+    /// Maximum number of requests in a run that is not atomic. Other calls are answered between two runs of the same call.
     static let maxRequests = 256
   }
 
@@ -98,6 +105,9 @@ package final class AppendBatch: @unchecked Sendable {
   // No check for overlapping accesses where each request would pay for one: no code runs while these arrays are changed.
   @exclusivity(unchecked) package private(set) var requests: [Request] = []
   var conditions: [Condition] = []
+  private var routes: [KeyRoute] = []
+  /// The sum of their `parts`.
+  @exclusivity(unchecked) private var routedParts = 0
   /// The names of the requests' logs. Consecutive requests for the same log share one.
   @exclusivity(unchecked) private var logs: [String] = []
   @exclusivity(unchecked) private(set) var streams: [StreamWrite] = []
@@ -146,8 +156,10 @@ package final class AppendBatch: @unchecked Sendable {
   private static let usualBytes = 64 << 10
   private static let maxKeptBytes = 4 << 20
 
-  /// Maximum number of logs in an atomic append.
-  package static let maxAtomicRequests = 100
+  /// Maximum number of logs in an atomic append: all partitions of a topic.
+  package static let maxAtomicRequests = KeyRoute.maxPartitions
+  /// The same before `FeatureLevel.topics`.
+  package static let formerMaxAtomicRequests = 100
 
   /// The name of a request's log; nil for the default log.
   package func log(of request: Request) -> String? { request.log.map { logs[Int($0)] } }
@@ -157,9 +169,9 @@ package final class AppendBatch: @unchecked Sendable {
   package var count: Int { requests.count }
   package var isEmpty: Bool { requests.isEmpty }
   /// Approximate memory for the batch and its records until they are on disk, in bytes.
-  package var cost: Int { used + 32 * recordCount + 256 * (logs.count + 2 * streams.count) }
+  package var cost: Int { used + 32 * recordCount + 256 * (parts + streams.count) }
   /// How often a request has another named log than the one before it. Each takes as long as some kilobytes of records.
-  var parts: Int { logs.count + streams.count }
+  var parts: Int { logs.count + streams.count + routedParts }
   /// Whether further requests should go to another batch: a batch is written in one turn, and Raft has to wait meanwhile.
   package var isFull: Bool { parts >= 1_024 }
 
@@ -230,10 +242,14 @@ package final class AppendBatch: @unchecked Sendable {
         condition: condition.isNone ? nil : conditions.count,
         log: log == nil ? nil : Int32(logs.count - 1), wantsInlineFailure: wantsInlineFailure,
         isAtomic: isAtomic,
-        isIdempotent: condition.producer != nil))
+        isIdempotent: condition.producer != nil, route: condition.route))
     if !condition.isNone { conditions.append(condition) }
+    if let route = condition.route?.takeUnretainedValue() {
+      routes.append(route)
+      routedParts += route.parts
+    }
     let isSameCaller = lastCaller == ObjectIdentifier(caller)
-    if isSameCaller, runs[runs.count - 1].range.count < Run.maxRequests {
+    if isSameCaller, runs[runs.count - 1].range.count < Run.maxRequests || isAtomic {
       runs[runs.count - 1].range = runs[runs.count - 1].range.lowerBound..<requests.count
     } else {
       runs.append(Run(caller: caller, range: requests.count - 1..<requests.count))
@@ -273,6 +289,7 @@ package final class AppendBatch: @unchecked Sendable {
     conditions.removeAll(keepingCapacity: conditions.capacity <= 64 << 10)
     logs.removeAll(keepingCapacity: logs.capacity <= 64 << 10)
     streams.removeAll()
+    (routes, routedParts) = ([], 0)
     refusals.removeAll()
     lastCaller = nil
     used = 0
@@ -341,7 +358,8 @@ package final class AppendBatch: @unchecked Sendable {
   /// Sets the outcome of a request in the run `number`.
   func settle(_ index: Int, of number: Int, _ placement: Placement) {
     switch placement {
-    case .placed(let firstOffset, let timestamp):
+    case .placed(let firstOffset, let timestamp, let partitions):
+      if partitions > 1 { requests[index].partitions = UInt16(truncatingIfNeeded: partitions) }
       requests[index].firstOffset = firstOffset
       requests[index].timestamp = timestamp
     case .duplicate(let firstOffset):
@@ -370,14 +388,20 @@ package final class AppendBatch: @unchecked Sendable {
       case .open, .placed: break
       }
       runs[number].outcome = .refused(failure)
-      for index in runs[number].range
-      where
-        !(requests[index].isDuplicate && requests[index].lastOffset < end(log(of: requests[index])))
-      {
+      for index in runs[number].range where !isDuplicate(requests[index], below: end) {
         requests[index].isDuplicate = false
         if !requests[index].wantsInlineFailure { runs[number].caller.cut = failure }
       }
     }
+  }
+
+  private func isDuplicate(_ request: Request, below end: (_ log: String?) -> UInt64) -> Bool {
+    guard request.isDuplicate else { return false }
+    guard let topic = log(of: request),
+      let partition = request.route?.takeUnretainedValue().partitions.first
+    else { return request.lastOffset < end(log(of: request)) }
+    // All its records are in one entry.
+    return request.firstOffset < end(LogTable.name(ofPartition: partition, of: topic))
   }
 
   // MARK: - Answering

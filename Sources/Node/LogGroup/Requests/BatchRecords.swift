@@ -34,6 +34,15 @@ package struct BatchRecords {
       crc32c: header.load(fromByteOffset: 12, as: UInt32.self))
   }
 
+  /// Each remaining record by itself.
+  var singles: [BatchRecords] {
+    var rest = self
+    return (0..<count).map { _ in
+      defer { _ = rest.next() }
+      return BatchRecords(at: rest.place, count: 1)
+    }
+  }
+
   /// Reads a record from the start of `bytes`, and removes it there. Returns nil if there is no complete one. `bytes` must
   /// start at a multiple of 8, as the memory of an array does.
   static func read(from bytes: inout UnsafeRawBufferPointer) -> RecordFields? {

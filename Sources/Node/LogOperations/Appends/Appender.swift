@@ -1,7 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import GroupAccess
-import LogAPI
+package import LogAPI
 package import LogGroup
 package import NIOCore
 import Protobuf
@@ -23,7 +23,7 @@ package final class Appender: @unchecked Sendable {
   private let barrier: ReadBarrier
   /// The last valid name of a named log in a produce request.
   private var lastLog: String?
-  /// Until when `refusalOfNamedLogs` relies on the feature level that a leader has confirmed.
+  /// Until when `refusal(below:)` relies on the feature level that a leader has confirmed.
   private var levelLeaseEnd = ContinuousClock.now
   /// Produce requests received in this iteration of the event loop.
   private var batch: AppendBatch?
@@ -65,7 +65,12 @@ package final class Appender: @unchecked Sendable {
     do throws(OperationError) { log = try self.log(of: request, rights) } catch { return error }
     if let refusal = writeRefusal(mayForward) { return refusal }
     let batch = currentBatch(isStream: isStream)
-    if let refusal = validator.add(&request, log: log, to: batch, for: caller) { return refusal }
+    if let refusal = validator.add(
+      &request, log: log, to: batch, for: caller,
+      partitions: core.partitionCount(of: log ?? LogName.default))
+    {
+      return refusal
+    }
     tracer?.added(request, to: batch, by: caller.subject, call: span, mayBeginTrace: mayBeginTrace)
     endTurnSoon()
     return nil
@@ -78,6 +83,10 @@ package final class Appender: @unchecked Sendable {
     mayForward: Bool = true, span: Span? = nil
   ) throws(OperationError) -> Bool {
     var logs: [String?] = []
+    var distinct = DistinctLogs()
+    if case let former = AppendBatch.formerMaxAtomicRequests, requests.count > former {
+      try requireTopics(for: "atomic appends to more than \(former) logs")
+    }
     var (records, isIdempotent) = (0, false)
     for (place, request) in requests.enumerated() {
       let view = request.view
@@ -85,10 +94,7 @@ package final class Appender: @unchecked Sendable {
       if let refusal = request.prepared.map({ $0.refusal }) ?? validator.check(view) {
         throw refusal
       }
-      guard !logs.contains(log) else {
-        throw .invalid(
-          "requests[\(place)].log", "an earlier request has the same log: join their records")
-      }
+      try distinct.add(log ?? LogName.default, view.partitioner, field: "requests[\(place)].log")
       guard place == 0 || view.producerID == 0 else {
         throw .invalid(
           "requests[\(place)].producer_id", "only the first request can name the producer")
@@ -107,7 +113,8 @@ package final class Appender: @unchecked Sendable {
     let batch = currentBatch(isStream: false)
     for (var request, log) in zip(requests, logs) {
       if let refusal = validator.add(
-        &request, log: log, isAtomic: requests.count > 1, to: batch, for: caller)
+        &request, log: log, isAtomic: requests.count > 1, to: batch, for: caller,
+        partitions: core.partitionCount(of: log ?? LogName.default))
       {
         precondition(
           requests.count == 1, "a request of an atomic append was refused after its check")
@@ -125,22 +132,50 @@ package final class Appender: @unchecked Sendable {
     _ records: CheckedRecords, to name: String, expectedOffset: UInt64? = nil, by subject: String,
     span: Span? = nil, _ done: @escaping (Result<UInt64, OperationError>) -> Void
   ) {
-    let log: String?
     do throws(OperationError) {
-      log = try LogName.stored(name).map(usable)
-      guard records.count > 0 else { throw .invalid("records", "the request has no record") }
-      if let refusal = core.memberRefusal { throw refusal }
+      try add(records, to: name, for: SingleAppend(subject, done), span) { _ in
+        AppendBatch.Condition(expectedOffset: expectedOffset)
+      }
     } catch {
-      return done(.failure(error))
+      done(.failure(error))
     }
+  }
+
+  /// The same for a topic: each record goes to the partition of its key.
+  package func append(
+    _ records: CheckedRecords, to topic: String, with partitioner: KeyPartitioner,
+    by subject: String, span: Span? = nil,
+    _ done: @escaping (Result<KeyRoute, OperationError>) -> Void
+  ) {
+    var route = KeyRoute(hashes: [], among: 1)
+    let caller = SingleAppend(subject) { done($0.map { _ in route }) }
+    do throws(OperationError) {
+      try requireTopics(for: "writes by key")
+      try add(records, to: LogName.wholeTopic(topic), for: caller, span) { views in
+        route = validator.route(of: views, by: partitioner, among: core.partitionCount(of: topic))
+        var condition = AppendBatch.Condition()
+        condition.route = .passUnretained(route)
+        return condition
+      }
+    } catch {
+      done(.failure(error))
+    }
+  }
+
+  private func add(
+    _ records: CheckedRecords, to name: String, for caller: SingleAppend, _ span: Span?,
+    condition: ([RecordView]) -> AppendBatch.Condition
+  ) throws(OperationError) {
+    guard LogName.isLog(LogName.meant(by: name)) else { throw .noSuchLog(name) }
+    let log = try LogName.stored(name).map(usable)
+    guard records.count > 0 else { throw .invalid("records", "the request has no record") }
+    if let refusal = core.memberRefusal { throw refusal }
     let batch = currentBatch(isStream: false)
     records.withViews { views in
       batch.begin()
       for record in views { batch.add(view: record) }
-      batch.keep(
-        bytes: 0, log: log, condition: AppendBatch.Condition(expectedOffset: expectedOffset),
-        for: SingleAppend(subject, done))
-      tracer?.added(views, to: batch, by: subject, call: span)
+      batch.keep(bytes: 0, log: log, condition: condition(views), for: caller)
+      tracer?.added(views, to: batch, by: caller.subject, call: span)
     }
     endTurnSoon()
   }
@@ -227,40 +262,57 @@ package final class Appender: @unchecked Sendable {
     -> String?
   {
     if let error = request.error { throw .undecodable("ProduceRequest", error) }
-    let name = LogName.isDefault(request.view.log) ? nil : try namedLog(request.view.log)
+    let (bytes, partitioner) = (request.view.log, request.view.partitioner)
+    let name =
+      partitioner == .unspecified && LogName.isDefault(bytes) ? nil : try log(bytes, partitioner)
     if let refusal = rights?.refusal(ofAppendingTo: name ?? LogName.default) { throw refusal }
     return name
   }
 
-  private func namedLog(_ bytes: UnsafeRawBufferPointer) throws(OperationError) -> String {
-    if let lastLog, lastLog.isExactly(bytes) { return lastLog }
-    return try usable(String(decoding: bytes.prefix(129), as: UTF8.self))
+  private func log(_ bytes: UnsafeRawBufferPointer, _ partitioner: KeyPartitioner)
+    throws(OperationError) -> String?
+  {
+    if partitioner != .unspecified {
+      try requireTopics(for: "writes by key")
+    } else if let lastLog, lastLog.isExactly(bytes) {
+      return lastLog
+    }
+    let name = try LogName.produced(to: bytes, with: partitioner)
+    return LogName.isDefault(name) ? nil : try usable(name)
   }
 
+  /// A leader of an earlier version would ignore the hashes of a forwarded request, or drop a larger one.
+  private func requireTopics(for what: String) throws(OperationError) {
+    guard runner.logs.featureLevel < FeatureLevel.topics else { return }
+    throw refusal(below: FeatureLevel.topics, core.needsLevel(FeatureLevel.topics, for: what))
+  }
+
+  /// - Parameter name: one that `LogName.isLog` accepts.
   private func usable(_ name: String) throws(OperationError) -> String {
-    guard LogName.isLog(name) else { throw .noSuchLog(name) }
     // A leader of an earlier version would append the records of a forwarded request to the default log.
-    guard lastLog != nil || runner.logs.hasNamedLogs else { throw refusalOfNamedLogs() }
+    guard lastLog != nil || runner.logs.hasNamedLogs else {
+      throw refusal(below: FeatureLevel.namedLogs, core.needsLevel(.logs))
+    }
     lastLog = name
     return name
   }
 
   /// Clients do not retry after `FEATURE_LEVEL`. So a follower answers it only if it has just caught up with a leader:
   /// otherwise the entry that raises the level may be on its way.
-  private func refusalOfNamedLogs() -> OperationError {
+  private func refusal(below level: UInt32, _ final: OperationError) -> OperationError {
     let status = runner.status
     guard status.leader != nil else { return OperationError(.noLeader) }
     let now = ContinuousClock.now
     // The data folder gets the new level before its entry is committed.
-    let isRising = runner.log.engine.featureLevel >= FeatureLevel.namedLogs
-    if status.isReady || now < levelLeaseEnd && !isRising, !runner.logs.hasNamedLogs {
-      return core.needsLevel(.logs)
+    let isRising = runner.log.engine.featureLevel >= level
+    if status.isReady || now < levelLeaseEnd && !isRising, runner.logs.featureLevel < level {
+      return final
     }
     barrier.catchUp { [weak loop] refusal in
       if refusal == nil { loop?.appender.levelLeaseEnd = now + CommittedLogs.levelLease }
     }
     return OperationError(
-      .unavailable, "this server is asking the leader whether the feature level allows named logs",
+      .unavailable, "this server is asking the leader whether the feature level allows the request",
       reason: "NOT_READY", retryAfter: .milliseconds(200))
   }
 

@@ -11,7 +11,7 @@ package final class RequestValidator: Sendable {
   let limits: ServiceLimits
   /// Returns the current time in nanoseconds since 1970. Called only for records with a timestamp of their own.
   let clock: @Sendable () -> UInt64
-  /// Returns a level that all members support. Called only for records that tell null from empty.
+  /// Returns a level that all members support. Called only for partitioners, and records that tell null from empty.
   private let featureLevel: @Sendable () -> UInt32
 
   init(
@@ -31,9 +31,10 @@ package final class RequestValidator: Sendable {
   /// - Parameters:
   ///   - log: the request's log, which the caller has checked; nil for the default log.
   ///   - isAtomic: whether the request is one of an atomic append. It must have passed `check`.
+  ///   - partitions: of the log, as far as this server knows. Used only with a partitioner.
   func add(
     _ parsed: inout ParsedRequest, log: String?, isAtomic: Bool = false, to batch: AppendBatch,
-    for caller: any AppendCaller
+    for caller: any AppendCaller, partitions: @autoclosure () -> Int32? = nil
   ) -> OperationError? {
     if let refusal = parsed.prepared?.refusal { return refusal }
     if let refusal = refusal(of: parsed.view) { return refusal }
@@ -57,11 +58,45 @@ package final class RequestValidator: Sendable {
         id: parsed.view.producerID, epoch: parsed.view.producerEpoch, sequence: parsed.view.sequence
       )
     }
+    if parsed.view.partitioner != .unspecified {
+      condition.route = .passRetained(route(of: parsed, among: partitions()))
+    }
+    defer { condition.route?.release() }
     batch.keep(
       bytes: parsed.bytes, log: log, isAtomic: isAtomic,
       wantsInlineFailure: parsed.view.inlineFailures,
       condition: condition, for: caller)
     return nil
+  }
+
+  @inline(never)
+  private func route(of parsed: ParsedRequest, among count: Int32?) -> KeyRoute {
+    let view = parsed.view
+    let records = parsed.prepared?.records ?? (view.hasRecord ? [view.record] : Array(view.records))
+    return route(of: records, by: view.partitioner, among: count)
+  }
+
+  func route(of records: [RecordView], by partitioner: KeyPartitioner, among count: Int32?)
+    -> KeyRoute
+  {
+    let hashes: [UInt64] = records.map { record in
+      partitioner.hash(of: record.key, hasEmptyKey: record.hasEmptyKey).map { UInt64($0) + 1 } ?? 0
+    }
+    return KeyRoute(hashes: hashes, among: UInt32(count ?? LogName.maxPartitions))
+  }
+
+  @inline(never)
+  private func refusalOfPartitioner(in request: ProduceRequestView) -> OperationError? {
+    guard request.partitioner.isKnown else {
+      return .invalid("partitioner", "\(request.partitioner.rawValue) is not a Partitioner")
+    }
+    guard request.expectedOffset == nil else {
+      return .invalid(
+        "expected_offset", "cannot be combined with `partitioner`: each partition has its offsets")
+    }
+    let level = featureLevel()
+    return level >= FeatureLevel.topics
+      ? nil : .featureLevel(need: FeatureLevel.topics, have: level, for: "writes by key")
   }
 
   /// Why `add` would refuse a request; nil if it is valid.
@@ -120,6 +155,9 @@ package final class RequestValidator: Sendable {
     }
     guard request.hasRecord || request.recordCount > 0 else {
       return .invalid("record", "the request has no record: set `record` or `records`")
+    }
+    if request.partitioner != .unspecified, let refusal = refusalOfPartitioner(in: request) {
+      return refusal
     }
     return stampRefusal(of: request)
   }

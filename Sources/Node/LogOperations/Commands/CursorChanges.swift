@@ -21,6 +21,7 @@ extension CommitCursorRequest: LogCommand {
     guard bytes <= Self.maxMetadataBytes else {
       throw .invalid("metadata", "\(bytes) bytes, the limit is \(Self.maxMetadataBytes)")
     }
+    guard position.isEmpty else { return try await commitPosition(on: core, by: rights) }
     var change = CursorChange(name: name, nextOffset: nextOffset)
     change.log = LogName.stored(log)
     change.expectedRevision = expectedRevision
@@ -33,8 +34,8 @@ extension CommitCursorRequest: LogCommand {
       throw core.failure(of: outcome, name, mayRepeat: isIdempotent)
     }
     // The log may just have been deleted.
-    let offsets = core.log(id: cursor.log)?.offsets ?? 0..<0
-    return CursorInfo(cursor, of: LogName.meant(by: log), offsets: offsets)
+    return core.log(id: cursor.log).map { CursorInfo(cursor, of: $0) }
+      ?? CursorInfo(cursor, of: LogName.meant(by: log), offsets: 0..<0)
   }
 }
 
@@ -46,6 +47,10 @@ extension DeleteCursorRequest: LogCommand {
     -> DeleteCursorResponse
   {
     try Cursors.check(log, name)
+    if wholeTopic {
+      try await deleteInAllPartitions(on: core, by: rights)
+      return DeleteCursorResponse()
+    }
     var change = CursorChange(name: name)
     change.log = LogName.stored(log)
     let outcome = await core.change(change, by: rights)
@@ -57,7 +62,7 @@ extension DeleteCursorRequest: LogCommand {
 extension LogServiceCore {
   /// Changes a cursor. A refusal depends on this server's state, which is old if another server leads by now: so it is
   /// returned only if this server still leads afterwards.
-  fileprivate func change(_ change: CursorChange, by rights: CallRights) async -> CommandOutcome {
+  func change(_ change: CursorChange, by rights: CallRights) async -> CommandOutcome {
     await cursorRate.wait(rights.subject)
     let term = runner.status.term
     let outcome = await runner.request(.changeCursor(change), by: rights)
@@ -76,7 +81,7 @@ extension LogServiceCore {
       ? outcome : .refused(.raft(.notLeader(nil)))
   }
 
-  fileprivate func failure(of outcome: CommandOutcome, _ name: String, mayRepeat: Bool)
+  func failure(of outcome: CommandOutcome, _ name: String, mayRepeat: Bool)
     -> OperationError
   {
     switch outcome {

@@ -14,7 +14,7 @@ extension CreateLogRequest: LogCommand {
   package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
     -> LogInfo
   {
-    guard LogName.isLog(name) else { throw .noSuchLog(name, field: "name") }
+    guard TopicPartition(name) != nil else { throw .noSuchLog(name, field: "name") }
     guard !LogName.isReserved(name) else {
       throw .invalid("name", "names that begin with __ are reserved")
     }
@@ -122,10 +122,7 @@ extension InitProducerRequest: LogCommand {
 extension LogServiceCore {
   /// Followers check this, too: a leader of an older version would ignore the number of partitions.
   fileprivate func requirePartitions() async throws(OperationError) {
-    guard runner.logs.featureLevel < FeatureLevel.partitions else { return }
-    guard await runner.linearizableEnd() != nil else { throw OperationError(.noLeader) }
-    guard runner.logs.featureLevel < FeatureLevel.partitions else { return }
-    throw needsLevel(FeatureLevel.partitions, for: "partitions")
+    try await requireLevel(FeatureLevel.partitions, for: "partitions")
   }
 
   fileprivate func describe(
@@ -140,6 +137,7 @@ extension LogServiceCore {
   fileprivate func change(
     _ name: String, _ action: LogRequest.Action, by rights: CallRights
   ) async throws(OperationError) -> CommandOutcome {
+    if case .truncate = action {} else { try LogName.refuseFirstPartition(name) }
     let name = LogName.meant(by: name)
     guard LogName.isLog(name) else { throw .noSuchLog(name, field: "name") }
     let outcome = await runner.change(name, action, by: rights)

@@ -46,11 +46,12 @@ struct GroupLag {
     let wanted = Int(min(count, UInt64(maxRecords)))
     var (sample, bytes) = ([SourceLookup.Found](), 0)
     var next = max(range.lowerBound, try lookup.start())
+    let skip = lookup.skipping()
     for _ in 0..<maxReads {
       guard next < range.upperBound, sample.count < wanted, bytes < maxBytes else { break }
       let limit = wanted - sample.count
       let (found, after) = try lookup.records(from: next, limit: limit)
-      next = found.count < limit ? after : found[limit - 1].position + 1
+      next = found.count < limit ? skip(after) : found[limit - 1].position + 1
       sample += found.prefix(limit).filter { $0.position < range.upperBound }
       bytes += found.reduce(0) { $0 + $1.letter(to: "").bytes }
     }

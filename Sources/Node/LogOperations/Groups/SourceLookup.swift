@@ -58,12 +58,25 @@ struct SourceLookup {
   /// The first record of a slot from a position on.
   func next(in slot: UInt32, from position: UInt64) throws(CommitLogError) -> Found? {
     var (position, scanned) = (max(position, try start()), 0)
+    let skip = skipping()
     while position < end, scanned < Self.maxScanned {
       let (found, next) = try records(from: position, limit: .max)
       if let own = found.first(where: { $0.slot == slot }) { return own }
-      (position, scanned) = (next, scanned + max(1, found.count))
+      (position, scanned) = (skip(next), scanned + max(1, found.count))
     }
     return nil
+  }
+
+  /// Returns a function that moves ascending positions past entries without records, if the source is a list of topics.
+  func skipping() -> (_ position: UInt64) -> UInt64 {
+    guard source.log == nil, let list = TopicList(names: source.names, prefixes: source.prefixes)
+    else { return { $0 } }
+    let finder = PartFinder(engine)
+    var upcoming: [(log: NamedLog, entry: UInt64)] = list.logs(in: state.named).map { ($0, 0) }
+    return { [last = state.index] position in
+      let entry = finder.firstEntry(among: &upcoming, from: GroupPosition.index(position))
+      return max(position, GroupPosition.of(index: min(entry, last + 1)))
+    }
   }
 
   /// How many records the source has from a position on, and the timestamp of the first.

@@ -8,6 +8,24 @@ package struct LogSelection: Sendable {
 
   package private(set) var names: Set<String> = []
   private(set) var prefixes: [String] = []
+  /// Set if it is all partitions of one topic.
+  private(set) var topic: String?
+
+  package init(topic name: String) throws(OperationError) {
+    let topic = try LogName.wholeTopic(name)
+    (self.topic, names, prefixes) = (topic, [topic], [LogTable.partitionPrefix(of: topic)])
+  }
+
+  /// For a read. It may also name up to 1,000 partitions, and partition 0 as "orders@0".
+  package init(reading patterns: [String]) throws(OperationError) {
+    let most = Self.limit + Int(LogName.maxPartitions)
+    guard patterns.count <= most else {
+      throw .invalid("logs", "more than \(most) names: use a prefix such as orders@*")
+    }
+    let partitions = patterns.map { LogName.isValid($0) ? nil : TopicPartition($0) }
+    try self.init(zip(patterns, partitions).compactMap { $1 == nil ? $0 : nil })
+    names.formUnion(partitions.compactMap { $0?.logName })
+  }
 
   package init(_ patterns: [String]) throws(OperationError) {
     guard patterns.count <= Self.limit else {
@@ -21,6 +39,9 @@ package struct LogSelection: Sendable {
         prefixes.append(prefix)
       } else if LogName.isLog(pattern) {
         names.insert(pattern)
+      } else if let first = TopicPartition(pattern) {
+        throw .invalid(
+          "logs", "a group cannot read partition 0 alone: \"\(first.topic)\" means all partitions")
       } else {
         throw .invalid("logs", "a log name has \(LogName.rule); a prefix ends in *")
       }
@@ -35,7 +56,7 @@ package struct LogSelection: Sendable {
 
   /// Whether its logs can get no further records.
   func areAllClosed(in logs: LogTable) -> Bool {
-    prefixes.isEmpty && names.allSatisfy { logs[$0]?.isClosed == true }
+    (prefixes.isEmpty || topic != nil) && names.allSatisfy { logs[$0]?.isClosed == true }
   }
 
   func contains(_ name: String) -> Bool {

@@ -25,6 +25,7 @@ package final class LogSource: ReadSource {
     /// Number of records that were skipped at the start. Reported once.
     package var lost: UInt64
     package let logID: UInt64
+    package let partitions: UInt32
     fileprivate let histories: Histories
     /// The history of the reader's offset, if this server has not reached that offset.
     fileprivate let historyAhead: UInt64?
@@ -85,7 +86,8 @@ package final class LogSource: ReadSource {
 
   private var position: Position {
     Position(
-      offsets: log.offsets, lost: lost, logID: log.id, histories: histories,
+      offsets: log.offsets, lost: lost, logID: log.id, partitions: log.reportedPartitions,
+      histories: histories,
       historyAhead: resumed?.history ?? (next > end ? core.history(before: next, of: log.id) : nil))
   }
 

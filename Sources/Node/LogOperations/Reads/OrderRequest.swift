@@ -1,3 +1,5 @@
+import CommitLog
+package import LogAPI
 package import LogGroup
 
 /// What a client wants to read of several logs.
@@ -7,6 +9,11 @@ package struct OrderRequest: Sendable {
     case end
     /// The first entry of this log time or later, in nanoseconds since 1970.
     case time(UInt64)
+    /// So many records before the end. Only for a topic.
+    case tail(UInt64)
+    /// In each partition, at the cursor of this name. Only for a topic. Records before the cursors are left out also with a
+    /// `position`.
+    case cursor(String)
   }
 
   package let selection: LogSelection
@@ -19,6 +26,9 @@ package struct OrderRequest: Sendable {
   package var skipsLoss = false
   /// Whether the deletion of a log is also reported if the client has read all its records.
   package var reportsAllGaps = false
+  /// As in `ReadRequest`.
+  package var key: [UInt8] = []
+  package var omitsValues = false
 
   package init(_ selection: LogSelection) { self.selection = selection }
 }
@@ -31,9 +41,24 @@ package struct OrderBatch: Sendable {
   package var logID: UInt64 = 0
   package var offsets: Range<UInt64> = 0..<0
   package var nextOffset: UInt64 = 0
+  /// As in `ConsumeResponse`.
+  package var history: UInt64 = 0
+  package var partitions: UInt32 = 0
   /// Number of deleted records before these; 1 if they cannot be counted.
   package var lost: UInt64 = 0
   package var gap: OrderGap.Cause?
   /// Where to resume after this batch.
   package var position: [UInt8] = []
+
+  /// Passes the record of a batch that has one to `body`.
+  package func withRecord(_ body: (RecordView) -> Void) {
+    records.withUnsafeBytes { bytes in
+      for stored in StoredRecords(RecordRun(bytes: bytes, firstOffset: 0, count: 1)) {
+        guard let record = RecordView(stored: stored.content) else {
+          preconditionFailure("a verified record of \(log) is malformed")
+        }
+        body(record)
+      }
+    }
+  }
 }

@@ -3,6 +3,7 @@ import GroupAccess
 import LogAPI
 import LogGroup
 import LogState
+import Protobuf
 
 /// Makes the batches for one consumer of several logs. Used on the scan thread, one step at a time.
 struct OrderScan: Sendable {
@@ -27,19 +28,28 @@ struct OrderScan: Sendable {
   var required: [(id: UInt64, name: String)] = []
   /// The position in the request, if it has one.
   var resumed: OrderPosition?
+  /// As in `OrderPosition`.
+  var cursors: [UInt64: UInt64] = [:]
 
   var selection: LogSelection { request.selection }
+
+  /// Before the level that records deletions, only a scan of all entries finds that it has passed a deleted log.
+  private var topics: TopicList? {
+    core.runner.logs.featureLevel < FeatureLevel.deletions
+      ? nil : TopicList(names: selection.names, prefixes: selection.prefixes)
+  }
 
   /// Where the consumer starts. If it names a log in full, the position needs the entry as of which the name was looked
   /// up. Otherwise a server that lags could take the name for that of an older log.
   func start(_ reader: OrderReader<LinuxDisk>, _ permitted: PermittedLogs) throws(OperationError)
-    -> OrderPosition
+    -> Step
   {
     let (logs, index, _) = committed()
     if var resumed {
       resumed.rights = resumed.rights ?? permitted.fingerprint
       if selection.hasExactName { resumed.deletedAsOf = max(resumed.deletedAsOf, index) }
-      return resumed
+      resumed.cursors = cursors
+      return Step(position: resumed)
     }
     do throws(CommitLogError) {
       var position = OrderPosition(index: index + 1)
@@ -50,10 +60,43 @@ struct OrderScan: Sendable {
         let found = try core.runner.log.engine.index(atLogTime: time)
         position.index = max(position.index, min(found ?? .max, index + 1))
       }
-      return position
+      let ids = selection.topic.map(logs.named.ids) ?? []
+      if case .tail(let count) = request.start {
+        try reader.seek(&position, toLast: count, of: ids, logs)
+      }
+      guard !cursors.isEmpty else { return Step(position: position) }
+      return try start(atCursorsOf: ids, from: position, logs, reader)
     } catch {
       throw core.failure(of: error)
     }
+  }
+
+  /// The start at the cursors of these partitions, with the reports of the records that were deleted after them.
+  private func start(
+    atCursorsOf ids: [UInt64], from earliest: OrderPosition, _ logs: OrderReader<LinuxDisk>.Logs,
+    _ reader: OrderReader<LinuxDisk>
+  ) throws(CommitLogError) -> Step {
+    var step = Step(position: earliest)
+    var first = earliest.deletedAsOf + 1
+    for id in ids {
+      first = min(first, try reader.entry(of: id, from: cursors[id] ?? 0, logs) ?? .max)
+      let offsets = logs.offsets(of: id)
+      guard let cursor = cursors[id], cursor < offsets.lowerBound else { continue }
+      let (name, start) = (logs.named.name(of: id) ?? "", offsets.lowerBound)
+      guard request.skipsLoss else {
+        step.failure = .offsetTruncated(offset: cursor, start: start, of: name)
+        return step
+      }
+      step.batches.append(
+        OrderBatch(log: name, logID: id, offsets: offsets, nextOffset: start, lost: start - cursor))
+    }
+    step.position.index = max(earliest.index, first)
+    step.position.cursors = cursors
+    // Only the last report has a position, so a consumer that is interrupted before it begins anew.
+    if let last = step.batches.indices.last {
+      step.batches[last].position = step.position.token(core.runner)
+    }
+    return step
   }
 
   private func committed() -> (OrderReader<LinuxDisk>.Logs, index: UInt64, DeletionTable) {
@@ -80,7 +123,7 @@ struct OrderScan: Sendable {
     var position = position
     var bytes = 0
     let ((logs, _, deletions), isWanted) = (committed(), wanted(permitted))
-    if !request.skipsLoss,
+    if !request.skipsLoss || selection.topic != nil,
       let deleted = required.first(where: { logs.named.name(of: $0.id) == nil })
     {
       step.failure = .logDeleted(deleted.name)
@@ -92,6 +135,13 @@ struct OrderScan: Sendable {
       }
       gaps += try permitted.gaps(since: former, at: position, logs, reader)
       position.rights = permitted.fingerprint
+      // Its consumer would commit a position past the loss.
+      if selection.topic != nil, !request.skipsLoss,
+        gaps.contains(where: { $0.cause == .truncated })
+      {
+        step.failure = .positionTruncated
+        return step
+      }
       guard gaps.isEmpty else { return report(gaps, from: step.position, to: position) }
       if try reader.skipRemoved(&position, logs, isWanted) {
         guard request.skipsLoss else {
@@ -101,7 +151,7 @@ struct OrderScan: Sendable {
         // The records in removed segments cannot be counted.
         step.batches.append(OrderBatch(lost: 1, position: position.token(core.runner)))
       }
-      try reader.read(&position, through: last, logs, isWanted) { found in
+      try reader.read(&position, through: last, logs, isWanted, only: topics) { found in
         guard bytes < Self.stepBytes else { return nil }
         guard found.lost == 0 || request.skipsLoss else {
           step.failure = .offsetTruncated(
@@ -117,8 +167,8 @@ struct OrderScan: Sendable {
             bytes: UnsafeRawBufferPointer(rebasing: rest.bytes[run.bytes.count...]),
             firstOffset: rest.firstOffset + UInt64(run.count), count: rest.count - run.count)
           let batch = batch(run, of: found, after: taken)
-          step.batches.append(batch)
-          bytes += run.bytes.count + batch.position.count + 64
+          if let batch { step.batches.append(batch) }
+          bytes += run.bytes.count + (batch?.position.count ?? 0) + 64
           taken += run.count
         } while rest.count > 0 && bytes < Self.stepBytes
         return taken
@@ -156,15 +206,27 @@ struct OrderScan: Sendable {
     return step
   }
 
-  /// The batch with `run`, which begins `before` records after those of `found`.
+  /// The batch with `run`, which begins `before` records after those of `found`; nil if a filter leaves nothing.
   private func batch(
     _ run: RecordRun, of found: OrderReader<LinuxDisk>.Found, after before: Int
-  ) -> OrderBatch {
-    let name = found.log.name
-    DeliveryTracer(core.tracer, of: name, to: subject, at: address)?.sent(run)
+  ) -> OrderBatch? {
+    let (name, lost) = (found.log.name, before == 0 ? found.lost : 0)
+    let tracer = DeliveryTracer(core.tracer, of: name, to: subject, at: address)
+    let records: [UInt8]
+    if let filter = RecordFilter(request) {
+      var passed = ConsumeResponse()
+      _ = filter.apply(run, &passed.records)
+      guard !passed.records.isEmpty || lost > 0 else { return nil }
+      tracer?.sent(passed.records)
+      records = passed.serialized()
+    } else {
+      tracer?.sent(run)
+      records = [UInt8](run.bytes)
+    }
     return OrderBatch(
-      records: [UInt8](run.bytes), log: name, logID: found.log.id, offsets: found.offsets,
-      nextOffset: run.firstOffset + UInt64(run.count), lost: before == 0 ? found.lost : 0,
+      records: records, log: name, logID: found.log.id, offsets: found.offsets,
+      nextOffset: run.firstOffset + UInt64(run.count),
+      partitions: found.partitions > 1 ? found.partitions : 0, lost: lost,
       position: found.position(after: before + run.count).token(core.runner))
   }
 }

@@ -19,6 +19,8 @@ package final class OrderSource: ReadSource {
   private var last = UInt64.max
   /// The result of a step, until it is delivered.
   private var scanned: OrderScan.Step?
+  /// Whether `scanned` has what cursors have lost. A client must not get a position that is past these reports.
+  private var hasLossAtStart = false
   /// Nil if the read stops at the end.
   private var subscription: SourceWatch.Subscription?
 
@@ -37,7 +39,26 @@ package final class OrderSource: ReadSource {
 
   /// Where a client resumes that has got all batches.
   package var token: [UInt8] {
-    uncheckedHistory == nil ? position.token(core.runner) : scan.request.position
+    uncheckedHistory == nil && !hasLossAtStart ? position.token(core.runner) : scan.request.position
+  }
+
+  /// The first partition of a whole topic, as this server has it now; nil for other selections.
+  package var topic: LogHandle? {
+    scan.selection.topic == nil ? nil : scan.required.first.flatMap { core.log(id: $0.id) }
+  }
+
+  /// The number of partitions of a whole topic; 0 for other selections.
+  package var partitions: UInt32 {
+    scan.selection.topic == nil ? 0 : max(1, topic?.partitions ?? 0)
+  }
+
+  /// Whether the logs are closed, and have no entries after the position.
+  package var isAtClosedEnd: Bool {
+    let logs = core.runner.logs
+    guard scan.selection.areAllClosed(in: logs.named) else { return false }
+    let all = TopicList(names: scan.selection.names, prefixes: scan.selection.prefixes)
+    return all?.logs(in: logs.named).allSatisfy { $0.parts.roots.last?.index ?? 0 < position.index }
+      ?? false
   }
 
   // MARK: - Beginning
@@ -46,6 +67,8 @@ package final class OrderSource: ReadSource {
   package var keptLogs: [UInt64] { scan.selection.ids(in: core.runner.logs.named) }
 
   package var catchUp: CatchUp {
+    // A cursor must not be older than the last commit of its consumer.
+    if case .cursor = scan.request.start { return .required }
     let hasUnknownLog = scan.selection.names.contains(where: core.mayBeNew)
     // A server that is behind would find the wrong end, or a log that has been created again since.
     let mustReachPosition = scan.request.stopsAtEnd || scan.selection.hasExactName
@@ -57,7 +80,9 @@ package final class OrderSource: ReadSource {
   }
 
   /// A consumer that goes on, and skips what is deleted, may name a log that no longer exists.
-  private var skips: Bool { scan.resumed != nil && scan.request.skipsLoss }
+  private var skips: Bool {
+    scan.resumed != nil && scan.request.skipsLoss && scan.selection.topic == nil
+  }
 
   package func begin(doubt: OperationError?) throws(OperationError) -> ReadStep {
     let logs = core.runner.logs
@@ -75,14 +100,33 @@ package final class OrderSource: ReadSource {
       subscription = .init(
         names: scan.selection.names, prefixes: scan.selection.prefixes, on: context.loop)
     }
-    return context.step(on: core.scans.thread) { [scan, rights = context.rights()] _ in
-      Result { () throws(OperationError) -> (OrderPosition, PermittedLogs) in
+    guard case .cursor(let name) = scan.request.start, let topic = scan.selection.topic else {
+      return findStart()
+    }
+    try Cursors.check(topic, name, field: "cursor")
+    guard context.mayReadCursors(topic) else {
+      throw .aclDenied(subject: context.subject, action: "cursor", object: topic)
+    }
+    return context.step { [core] in
+      await TopicCursor(name, of: topic, core)?.offsets
+    } then: { [self] offsets throws(OperationError) in
+      guard let offsets else { throw .stopping }
+      scan.cursors = offsets
+      return findStart()
+    }
+  }
+
+  private func findStart() -> ReadStep {
+    context.step(on: core.scans.thread) { [scan, rights = context.rights()] _ in
+      Result { () throws(OperationError) -> (OrderScan.Step, PermittedLogs) in
         let permitted = PermittedLogs(scan.selection, rights)
         return (try scan.start(scan.core.scans.orderReader, permitted), permitted)
       }
     } then: { [self] result throws(OperationError) in
       let start = try result.get()
-      (position, permitted) = (start.0, start.1)
+      if let failure = start.0.failure { throw failure }
+      (position, permitted) = (start.0.position, start.1)
+      if !start.0.batches.isEmpty { (scanned, hasLossAtStart) = (start.0, true) }
       return .more
     }
   }
@@ -129,8 +173,14 @@ package final class OrderSource: ReadSource {
 
   package func read(_ deliver: (OrderBatch) -> Void) throws(OperationError) -> ReadStep {
     if let step = scanned.take() {
-      step.batches.forEach(deliver)
-      position = step.position
+      let partitions = partitions
+      let histories = partitions > 0 ? core.runner.histories : nil
+      for var batch in step.batches {
+        batch.partitions = max(batch.partitions, partitions)
+        batch.history = histories?.id(before: batch.nextOffset, of: batch.logID) ?? 0
+        deliver(batch)
+      }
+      (position, hasLossAtStart) = (step.position, false)
       if let failure = step.failure { throw failure }
       return position.index <= last ? .more : .finished
     }

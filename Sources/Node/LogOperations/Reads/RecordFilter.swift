@@ -17,6 +17,11 @@ struct RecordFilter {
     if key.isEmpty, !omitsValues, stopTimestamp == nil { return nil }
   }
 
+  init?(_ request: OrderRequest) {
+    (key, omitsValues, stopTimestamp) = (request.key, request.omitsValues, nil)
+    if key.isEmpty, !omitsValues { return nil }
+  }
+
   /// Appends the records of `run` that match to `passed`. Returns the offset of the first record at or after the stop
   /// time, or nil if there is none.
   func apply(_ run: RecordRun, _ passed: inout [LogAPI.Record]) -> UInt64? {

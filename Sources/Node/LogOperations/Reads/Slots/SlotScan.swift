@@ -75,7 +75,8 @@ struct SlotScan: Sendable {
     func isWanted(_ log: LogLabel) -> Bool { source.contains(log.name) }
     do throws(CommitLogError) {
       _ = try reader.skipRemoved(&place, logs, isWanted)
-      try reader.read(&place, through: .max, logs, isWanted) { found in
+      let only = topics(from: first, committed)
+      try reader.read(&place, through: .max, logs, isWanted, only: only) { found in
         let (before, id) = (found.position(after: 0), found.log.id)
         let position = Self.position(before.index) + UInt64(before.record)
         pass(found.lost, of: id, before: position)
@@ -95,6 +96,18 @@ struct SlotScan: Sendable {
     }
     if place.index <= committed.index { chunk.cost = max(chunk.cost, Self.orderStepBytes) }
     return share(chunk)
+  }
+
+  /// The source as a list; nil if all entries have to be read, also because no links lead to the records of a deleted log.
+  private func topics(from index: UInt64, _ logs: CommittedLogs) -> TopicList? {
+    guard let list = TopicList(names: source.names, prefixes: source.prefixes) else { return nil }
+    let forgotten = logs.deletions.forgotten(ofGroup: key.group)
+    let hasDeleted =
+      forgotten.index > key.startedAsOf && forgotten.lastIndex >= index
+      || logs.deletions.logs(deletedAfter: max(key.startedAsOf, index)).contains {
+        $0.lastIndex >= index && source.contains($0.name)
+      }
+    return hasDeleted ? nil : list
   }
 
   private func share(_ chunk: SlotChunk) -> SlotChunk? {

@@ -1,0 +1,68 @@
+import GroupAccess
+package import LogAPI
+import LogGroup
+
+extension LogName {
+  /// Refuses "orders@0" in a request that would change all of "orders". The leader refuses the other partitions.
+  package static func refuseFirstPartition(_ name: String) throws(OperationError) {
+    if canonical(name).utf8.count != name.utf8.count {
+      throw OperationError(.log(.partitions(name, .alone)))
+    }
+  }
+
+  /// The topic that a request for all partitions names.
+  package static func wholeTopic(_ name: String, field: String = "log") throws(OperationError)
+    -> String
+  {
+    if name.isEmpty || isValid(name) { return meant(by: name) }
+    guard let partition = TopicPartition(name) else { throw .noSuchLog(name, field: field) }
+    throw .invalid(
+      field,
+      "\"\(name)\" is one partition, but the request is for all: name \"\(partition.topic)\"")
+  }
+
+  /// The log that the field of a produce request means; with a partitioner, its topic.
+  static func produced(
+    to log: UnsafeRawBufferPointer, with partitioner: KeyPartitioner,
+    field: @autoclosure () -> String = "log"
+  ) throws(OperationError) -> String {
+    guard log.count <= TopicPartition.maxNameBytes else {
+      throw .invalid(field(), "a log name has \(LogName.rule)")
+    }
+    let given: String = String(decoding: log, as: UTF8.self)
+    guard partitioner == .unspecified else {
+      let suffix: String = KeyPartitioner.nameSuffix
+      let topic: String = given.hasSuffix(suffix) ? String(given.dropLast(suffix.count)) : given
+      return try LogName.wholeTopic(topic, field: field())
+    }
+    if given.isEmpty { return LogName.default }
+    guard let partition = TopicPartition(given) else { throw .noSuchLog(given, field: field()) }
+    return partition.index == 0 ? partition.topic : given
+  }
+}
+
+/// The logs of requests that are appended together. No partition may get the records of two.
+struct DistinctLogs {
+  private var logs: Set<String> = []
+  /// Whether a topic's request has a partitioner.
+  private var isRouted: [String: Bool] = [:]
+
+  mutating func add(_ log: String, _ partitioner: KeyPartitioner, field: @autoclosure () -> String)
+    throws(OperationError)
+  {
+    let routes: Bool = partitioner != .unspecified
+    let earlier: Bool? = isRouted.updateValue(routes, forKey: LogName.topic(of: log))
+    guard logs.insert(log).inserted, earlier == nil || earlier == false && !routes else {
+      throw .invalid(field(), "an earlier request has the same log: join their records")
+    }
+  }
+}
+
+extension LogServiceCore {
+  /// Throws unless the cluster has this level. A server that lags asks the leader first.
+  func requireLevel(_ level: UInt32, for what: String) async throws(OperationError) {
+    guard runner.logs.featureLevel < level else { return }
+    guard await runner.linearizableEnd() != nil else { throw OperationError(.noLeader) }
+    if runner.logs.featureLevel < level { throw needsLevel(level, for: what) }
+  }
+}
