@@ -209,7 +209,7 @@ import Testing
     var writer = KafkaGroupWriter(after: state, settings, clock: 1, mutant: nil)
     func admits(_ name: String, _ sizes: [Int] = [], by subject: String = "s") -> Bool {
       var group = KafkaGroup(name, creator: subject)
-      group.members = sizes.enumerated().map { member("\($0)", bytes: $1 << 20) }
+      for (place, size) in sizes.enumerated() { group.put(member("\(place)", bytes: size << 20)) }
       return (try? writer.admit(group)) != nil
     }
     let found = [
@@ -221,7 +221,7 @@ import Testing
       try writer.commit(
         [KafkaOffset("default", next: UInt64(offset))], .init(name, subject: "s", .heartbeat))
     }
-    #expect(results == [nil, .tooMany, nil])
+    #expect(results == [nil, .tooMany("1 cursors (limits.cursorsPerSubject)"), nil])
   }
 
   @Test func `offsets leave the limit of other cursors alone`() {

@@ -68,4 +68,23 @@ import Testing
       #expect(table.count == 0 && table.idlest() == nil)
     }
   }
+
+  @Test(arguments: [5, 50] as [UInt64])
+  func `a topic's deletion visits none of its producers, and later steps free a few each`(
+    _ producers: UInt64
+  ) {
+    let keys = (1...11 as ClosedRange<UInt64>).flatMap { log in
+      (0..<producers).map { ProducerSequence.Key(log: log, producer: $0, subject: "a") }
+    }
+    var table = SequenceTable(keys.map { change([0, 1, 0], of: $0) })
+    let rest = table.states.filter { $0.log == 11 }
+    for log in 1...10 as ClosedRange<UInt64> { table.removeAll(of: log) }
+    for hidden in stride(from: 10 * Int(producers), to: 0, by: -16) {
+      #expect(table.hiddenCount == hidden && table.states == rest && !table[keys[0]].isKnown)
+      #expect(table.count == rest.count && table.subjects["a"] == rest.count)
+      table.sweep(16)
+    }
+    #expect(table.hiddenCount == 0 && table.idlest()?.key.log == 11)
+    #expect(table.checkpointBytes == SequenceTable(rest).checkpointBytes)
+  }
 }

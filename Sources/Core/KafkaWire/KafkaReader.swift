@@ -2,8 +2,9 @@
 ///
 /// Memory is allocated only for bytes that are present, never for a stated length or count.
 package struct KafkaReader: Sendable {
-  /// For all arrays of a request together, since a decoded element is larger than its encoding.
-  package static let maxElements = 100_000
+  /// For all arrays of a request together, since a decoded element is larger than its encoding. Enough for all
+  /// logs of a cluster, each as a topic with one partition.
+  package static let maxElements = 250_000
 
   /// The array elements announced so far.
   package private(set) var elementCount = 0

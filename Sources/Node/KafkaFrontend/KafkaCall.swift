@@ -120,7 +120,11 @@ class AnyKafkaCall {
 
   /// Takes memory from the server's budget until the call ends. Returns false if there is too little.
   func reserve(_ bytes: Int) -> Bool {
-    guard !isOver, connection.memory.reserve(bytes) else { return false }
+    guard !isOver else { return false }
+    guard connection.memory.reserve(bytes) else {
+      loop.core.limitReports.note("limits.memoryBytes", reachedBy: subject)
+      return false
+    }
     reservedBytes += bytes
     return true
   }

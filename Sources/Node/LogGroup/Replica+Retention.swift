@@ -9,7 +9,7 @@ extension Replica {
   package func retentionRun(at now: Instant) -> RetentionRun {
     let basis = RetentionBasis(
       settings: applied.settings, firstNeeded: applied.firstNeeded,
-      groups: GroupHolds(applied.groups))
+      groups: GroupHolds(applied.groups), members: MemberHolds(applied, mutant: core.mutant))
     let needed = basis.firstNeeded
     var start = applied.start
     if core.role != .leader, let later = ahead.state?.start {
@@ -60,7 +60,8 @@ extension Replica {
       case .success(.moveStarts(let start, let trims, let basis)):
         guard core.canPropose, !diskQueue.isBlocked else { break }
         let valid = basis.confirm(
-          start, trims, in: latest, retainsForCursors: settings.retainsForCursors)
+          start, trims, in: latest, retainsForCursors: settings.retainsForCursors,
+          mutant: core.mutant)
         if let start = valid.start { proposeStart(start) }
         if !valid.changes.isEmpty { propose(.logs, LogChanges(valid.changes)) }
       case .failure(.poisoned(let why)): fence(.poisoned(why: why))

@@ -18,6 +18,7 @@ extension ReplicaDisk {
     let log = run.logs[id: id]
     guard id == 0 || log != nil else { return 0 }
     addGroupHold(on: log, to: &run)
+    run = run.addingMemberHolds(on: log.map { [$0] } ?? [])
     let present = log?.settings ?? run.settings
     var changed = present
     // Settings that are refused delete nothing.

@@ -8,58 +8,78 @@ package struct CursorTable: Equatable, Sendable {
   package static let maxOffsets = 100_000
   package static let maxOffsetBytes = 64 << 20
 
-  private struct Item: Keyed, Equatable {
-    let key: String
-    var cursor: CursorState
+  private struct Place: Comparable {
+    let log: UInt64
+    let name: String
+
+    static func < (left: Place, right: Place) -> Bool {
+      left.log == right.log ? left.name < right.name : left.log < right.log
+    }
   }
 
-  private struct Offset: Keyed {
-    let key: String
+  private struct Item: Keyed {
+    var cursor: CursorState
+
+    var key: Place { Place(log: cursor.log, name: cursor.name) }
+  }
+
+  private struct Offset: Comparable, Keyed {
+    let name: String
     let log: UInt64
 
-    init(_ cursor: CursorState) { (key, log) = ("\(cursor.name)/\(cursor.log)", cursor.log) }
+    var key: Offset { self }
+
+    static func < (left: Offset, right: Offset) -> Bool {
+      left.name == right.name ? left.log < right.log : left.name < right.name
+    }
   }
 
   private var items = SortedTree<Item>()
   /// Finds the cursors of a group of Kafka clients.
   private var offsets = SortedTree<Offset>()
-  private var offsetBytes = 0
-  package private(set) var creators = SubjectCounts()
+  private var tally: LogTally = LogTally()
+  /// The part of `tally` that is no offset.
+  private var native: LogTally = LogTally()
 
   package init() {}
 
   init(_ cursors: [CursorState]) { for cursor in cursors { apply(cursor) } }
 
-  package static func == (left: Self, right: Self) -> Bool {
-    left.items.all.elementsEqual(right.items.all)
-  }
-
-  /// What identifies a cursor. "~" comes after all characters of names, so the cursors of each log are neighbours.
-  static func key(_ name: String, _ log: UInt64) -> String { log == 0 ? name : "~\(log)/\(name)" }
+  package static func == (left: Self, right: Self) -> Bool { left.sorted == right.sorted }
 
   /// - Parameter log: id of a named log; 0 for the default log.
   package subscript(name: String, of log: UInt64 = 0) -> CursorState? {
-    items[Self.key(name, log)]?.cursor
+    tally.hides(log) ? nil : items[Place(log: log, name: name)]?.cursor
   }
 
   /// What `limit` applies to.
-  package var count: Int { items.count - offsets.count }
+  package var count: Int { native.total.count }
+  package var creators: SubjectCounts { tally.total.subjects }
+  /// The cursors of deleted logs that are still in memory.
+  package var hiddenCount: Int { items.count - tally.total.count }
 
-  /// All cursors by name, so that equal tables are serialized to the same bytes.
-  package var sorted: [CursorState] { items.all.map(\.cursor) }
+  /// All cursors by log and name, so that equal tables are serialized to the same bytes.
+  package var sorted: [CursorState] {
+    var found: [CursorState] = []
+    items.scan { if !tally.hides($0.pointee.cursor.log) { found.append($0.pointee.cursor) } }
+    return found
+  }
 
   /// The first `limit` cursors after the name `after` whose names start with `prefix`.
   package func page(_ prefix: String, after: String, of log: UInt64 = 0, limit: Int)
     -> [CursorState]
   {
-    let (prefix, after) = (Self.key(prefix, log), Self.key(after, log))
+    tally.hides(log) ? [] : stored(prefix, after: after, of: log, limit: limit)
+  }
+
+  private func stored(_ prefix: String, after: String, of log: UInt64, limit: Int) -> [CursorState]
+  {
     var found: [CursorState] = []
-    items.forEach(from: max(prefix, after)) { item in
-      if item.key == after { return true }
-      guard found.count < limit, item.key.hasPrefix(prefix), item.cursor.log == log else {
+    items.forEach(from: Place(log: log, name: max(prefix, after))) { item in
+      guard found.count < limit, item.cursor.log == log, item.cursor.name.hasPrefix(prefix) else {
         return false
       }
-      found.append(item.cursor)
+      if after.isEmpty || item.cursor.name != after { found.append(item.cursor) }
       return true
     }
     return found
@@ -72,20 +92,17 @@ package struct CursorTable: Equatable, Sendable {
       let (log, offset) = ($0.pointee.cursor.log, $0.pointee.cursor.nextOffset)
       if offset < needed[log] ?? .max { needed[log] = offset }
     }
-    return needed
+    return hiddenCount == 0 ? needed : needed.filter { !tally.hides($0.key) }
   }
 
   /// The cursors whose next offset is in the range for their log's id.
   package func within(_ ranges: [UInt64: Range<UInt64>]) -> [CursorState] {
-    // This runs for each truncation, so most cursors are ruled out without hashing.
-    guard let low = ranges.values.map(\.lowerBound).min(),
-      let high = ranges.values.map(\.upperBound).max()
-    else { return [] }
     var found: [CursorState] = []
-    items.scan {
-      let (log, offset) = ($0.pointee.cursor.log, $0.pointee.cursor.nextOffset)
-      if (low..<high).contains(offset), ranges[log]?.contains(offset) == true {
-        found.append($0.pointee.cursor)
+    for (log, range) in ranges.sorted(by: { $0.key < $1.key }) where !tally.hides(log) {
+      items.forEach(from: Place(log: log, name: "")) { item in
+        guard item.cursor.log == log else { return false }
+        if range.contains(item.cursor.nextOffset) { found.append(item.cursor) }
+        return true
       }
     }
     return found
@@ -93,11 +110,11 @@ package struct CursorTable: Equatable, Sendable {
 
   /// The ids of the logs in which a group of Kafka clients has offsets.
   package func logs(ofGroup name: String, limit: Int = .max) -> [UInt64] {
-    let prefix = "\(KafkaGroupName.cursorPrefix)\(name)/"
+    let first: Offset = Offset(name: KafkaGroupName.cursorPrefix + name, log: 0)
     var found: [UInt64] = []
-    offsets.forEach(from: prefix) { offset in
-      guard offset.key.hasPrefix(prefix) else { return false }
-      found.append(offset.log)
+    offsets.forEach(from: first) { offset in
+      guard offset.name == first.name else { return false }
+      if !tally.hides(offset.log) { found.append(offset.log) }
       return found.count < limit
     }
     return found
@@ -106,16 +123,29 @@ package struct CursorTable: Equatable, Sendable {
   package func hasOffsets(ofGroup name: String) -> Bool { !logs(ofGroup: name, limit: 1).isEmpty }
 
   package func hasRoom(forOffset cursor: CursorState) -> Bool {
+    let offsetBytes: Int = tally.total.bytes - native.total.bytes
     guard let old = self[cursor.name, of: cursor.log] else {
-      return offsets.count < Self.maxOffsets && offsetBytes + cursor.bytes <= Self.maxOffsetBytes
+      return tally.total.count - count < Self.maxOffsets
+        && offsetBytes + cursor.bytes <= Self.maxOffsetBytes
     }
     return offsetBytes + cursor.metadata.utf8.count - old.metadata.utf8.count <= Self.maxOffsetBytes
   }
 
-  /// Removes the cursors of a named log.
-  mutating func removeAll(of log: UInt64) {
-    guard items.count > 0 else { return }
-    for cursor in page("", after: "", of: log, limit: .max) { remove(cursor.name, of: log) }
+  /// Removes the cursors of a named log. `sweep` frees their memory.
+  package mutating func removeAll(of log: UInt64) {
+    tally.hide(log)
+    native.hide(log)
+  }
+
+  /// Frees at most `limit` cursors of deleted logs.
+  package mutating func sweep(_ limit: Int) {
+    var left: Int = limit
+    while left > 0, let log = tally.firstHidden {
+      for cursor in stored("", after: "", of: log, limit: left) {
+        remove(cursor.name, of: log)
+        left -= 1
+      }
+    }
   }
 
   /// Applies a log entry, which was appended at `time`.
@@ -134,27 +164,30 @@ package struct CursorTable: Equatable, Sendable {
   /// Stores a cursor, or removes it if its revision is 0.
   package mutating func apply(_ cursor: CursorState) {
     guard cursor.revision > 0 else { return remove(cursor.name, of: cursor.log) }
-    var item = Item(key: Self.key(cursor.name, cursor.log), cursor: cursor)
-    let before = items[item.key]?.cursor
-    if let before {
+    // The result must not depend on how far this server has swept.
+    if tally.hides(cursor.log) { sweep(.max) }
+    var item = Item(cursor: cursor)
+    if let before = items[item.key]?.cursor {
       item.cursor.creator = before.creator
       items.change(item.key) { $0 = item }
-    } else {
-      items.insert(item)
-      creators.add(1, to: cursor.creator)
+      return addToTallies(0, bytes: item.cursor.bytes - before.bytes, for: before)
     }
-    guard cursor.isKafkaOffset else { return }
-    if before == nil { offsets.insert(Offset(cursor)) }
-    offsetBytes += item.cursor.bytes - (before?.bytes ?? 0)
+    sweep(1)
+    items.insert(item)
+    if cursor.isKafkaOffset { offsets.insert(Offset(name: cursor.name, log: cursor.log)) }
+    addToTallies(1, bytes: cursor.bytes, for: cursor)
   }
 
   private mutating func remove(_ name: String, of log: UInt64) {
-    guard let cursor = self[name, of: log] else { return }
-    items.remove(Self.key(name, log))
-    creators.add(-1, to: cursor.creator)
-    guard cursor.isKafkaOffset else { return }
-    offsets.remove(Offset(cursor).key)
-    offsetBytes -= cursor.bytes
+    guard let item = items[Place(log: log, name: name)] else { return }
+    items.remove(item.key)
+    offsets.remove(Offset(name: name, log: log))
+    addToTallies(-1, bytes: -item.cursor.bytes, for: item.cursor)
+  }
+
+  private mutating func addToTallies(_ count: Int, bytes: Int, for cursor: CursorState) {
+    tally.add(count, bytes: bytes, of: cursor.creator, in: cursor.log)
+    if !cursor.isKafkaOffset { native.add(count, bytes: bytes, of: "", in: cursor.log) }
   }
 }
 

@@ -64,6 +64,8 @@ package struct ReplicatedState: Sendable {
       groups.beginHistory(histories.current)
       kafkaGroups.beginHistory()
     }
+    cursors.sweep(LogTally.sweptPerEntry)
+    sequences.sweep(LogTally.sweptPerEntry)
     tail.nextOffset = header.nextOffset
     tail.nextIndex = header.index + 1
     tail.lastTerm = header.term

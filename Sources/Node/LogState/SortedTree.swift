@@ -183,6 +183,8 @@ struct SortedTree<Element: Keyed>: Sendable {
 
   /// Passes the elements from `key` on to `body`, until it returns false.
   func forEach(from key: Element.Key, while body: (Element) -> Bool) {
-    _ = root.leaves(from: key) { $0.allSatisfy { $0.key < key || body($0) } }
+    _ = root.leaves(from: key) {
+      $0[Node(elements: $0).position(of: key).place...].allSatisfy(body)
+    }
   }
 }

@@ -10,4 +10,11 @@ package struct SubjectCounts: Sendable, Equatable {
     let sum = self[subject] + number
     counts[Array(subject.utf8)] = sum == 0 ? nil : sum
   }
+
+  mutating func subtract(_ other: SubjectCounts) {
+    for (subject, number) in other.counts {
+      let rest: Int = (counts[subject] ?? 0) - number
+      counts[subject] = rest == 0 ? nil : rest
+    }
+  }
 }

@@ -58,6 +58,7 @@ final class ClusterHandlers {
     then done: @escaping ([String: KafkaErrorCode]) -> Void
   ) {
     let (commands, requester) = (loop.core.commands, call.forwardingRequester)
+    let reports: LimitReports = loop.core.limitReports
     let partitions = UInt32(loop.defaultPartitions)
     call.run(
       {
@@ -67,6 +68,7 @@ final class ClusterHandlers {
             let request = CreateLogRequest(topic: topic, partitions: partitions)
             _ = try await commands.run(request, by: requester)
           } catch {
+            reports.note(error, of: requester)
             let code = KafkaErrorCode(error)
             guard code == .policyViolation || code == .topicAlreadyExists else { break }
             if code == .policyViolation { refusals[topic] = code }

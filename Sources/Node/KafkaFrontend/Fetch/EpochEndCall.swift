@@ -21,9 +21,7 @@ struct EpochEndCall {
   func begin() { call.confirmLeadership(then: respond) }
 
   private func respond(unless failure: KafkaErrorCode?) {
-    guard !call.isOver else { return }
-    var response: KafkaOffsetForLeaderEpochResponse = .init()
-    for topic in request.topics {
+    call.map(request.topics) { topic -> KafkaOffsetForLeaderEpochResponse.Topic in
       let refusal: KafkaErrorCode? = refusal(of: topic.topic) ?? failure
       let answers: [Answer] = topic.partitions.map { asked in
         guard refusal == nil,
@@ -33,9 +31,10 @@ struct EpochEndCall {
         }
         return answer(asked, log)
       }
-      response.topics.append(.init(topic: topic.topic, partitions: answers))
+      return .init(topic: topic.topic, partitions: answers)
+    } then: {
+      call.respond(KafkaOffsetForLeaderEpochResponse(topics: $0))
     }
-    call.respond(response)
   }
 
   private func refusal(of topic: String) -> KafkaErrorCode? {

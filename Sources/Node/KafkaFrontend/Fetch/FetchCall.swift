@@ -18,7 +18,7 @@ final class FetchCall {
   }
 
   /// Upper limits for what a request asks for. Clients accept a smaller or earlier response.
-  private static let limit = (maxBytes: 8 << 20, minBytes: 1 << 20, waitMs: Int64(30_000))
+  static let limit = (maxBytes: 8 << 20, minBytes: 1 << 20, waitMs: Int64(30_000))
   /// Memory for the state of one partition, in bytes.
   private static let partitionBytes = 512
   /// After reading for so long, the call lets the event loop's other work go on.
@@ -27,6 +27,7 @@ final class FetchCall {
   private static let memoryPause = TimeAmount.milliseconds(50)
 
   private let call: KafkaCall<KafkaFetchResponse>
+  private let deliver: (KafkaFetchResponse) -> Void
   private let session: ReadSession<PartitionSource>
   private let minBytes: Int
   private let deadline: NIODeadline
@@ -37,7 +38,10 @@ final class FetchCall {
   private var lacksMemory = false
   private var timer: Scheduled<Void>?
 
-  init(_ request: KafkaFetchRequest, _ call: KafkaCall<KafkaFetchResponse>) {
+  init(
+    _ request: KafkaFetchRequest, _ call: KafkaCall<KafkaFetchResponse>,
+    then deliver: @escaping (KafkaFetchResponse) -> Void
+  ) {
     var (wanted, names) = ([PartitionSource.Partition](), Set<String>())
     var hasRefusal = false
     for topic in request.topics {
@@ -66,7 +70,7 @@ final class FetchCall {
       }
       response.responses.append(.init(topic: topic.topic, partitions: answers))
     }
-    self.call = call
+    (self.call, self.deliver) = (call, deliver)
     minBytes = hasRefusal || wanted.isEmpty ? 0 : min(Int(request.minBytes), Self.limit.minBytes)
     deadline = .now() + .milliseconds(max(0, min(Int64(request.maxWaitMs), Self.limit.waitMs)))
     var context = ReadContext(call.loop.service, subject: call.subject, address: call.clientHost)
@@ -88,7 +92,7 @@ final class FetchCall {
     }
   }
 
-  private static func refusal(of topic: String, _ call: KafkaCall<KafkaFetchResponse>)
+  static func refusal(of topic: String, _ call: KafkaCall<KafkaFetchResponse>)
     -> KafkaErrorCode?
   {
     guard LogName.isValid(topic) else { return .unknownTopicOrPartition }
@@ -179,7 +183,7 @@ final class FetchCall {
       }
       response.responses[topic].partitions[partition] = answer
     }
-    call.respond(response)
+    deliver(response)
   }
 
   private func close() {

@@ -2,9 +2,6 @@ import KafkaWire
 
 /// The requests that read partitions.
 final class FetchHandlers {
-  /// Maximum number of partitions in one request. Each is looked up and authorized on the event loop.
-  static let maxPartitions = 10_000
-
   init(_ loop: KafkaLoop) {}
 
   func add(to routes: inout KafkaRoutes) {
@@ -14,18 +11,19 @@ final class FetchHandlers {
   }
 
   private func fetch(_ request: KafkaFetchRequest, _ call: KafkaCall<KafkaFetchResponse>) {
-    guard admit(request.topics.map(\.partitions.count), call) else { return }
+    guard call.admit(partitionCounts: request.topics.map(\.partitions.count)) else { return }
     // Sessions are declined. A request that continues one would name only the partitions that have changed.
     guard request.sessionEpoch <= 0 else {
       return call.respond(KafkaFetchResponse(errorCode: .fetchSessionIdNotFound))
     }
-    FetchCall(request, call).begin()
+    if WideFetch.isNeeded(for: request) { return WideFetch(request, call).begin() }
+    FetchCall(request, call, then: call.respond).begin()
   }
 
   private func listOffsets(
     _ request: KafkaListOffsetsRequest, _ call: KafkaCall<KafkaListOffsetsResponse>
   ) {
-    guard admit(request.topics.map(\.partitions.count), call) else { return }
+    guard call.admit(partitionCounts: request.topics.map(\.partitions.count)) else { return }
     ListOffsetsCall(request, call).begin()
   }
 
@@ -33,16 +31,7 @@ final class FetchHandlers {
     _ request: KafkaOffsetForLeaderEpochRequest,
     _ call: KafkaCall<KafkaOffsetForLeaderEpochResponse>
   ) {
-    guard admit(request.topics.map(\.partitions.count), call) else { return }
+    guard call.admit(partitionCounts: request.topics.map(\.partitions.count)) else { return }
     EpochEndCall(request, call).begin()
-  }
-
-  /// - Parameter counts: of the partitions of each topic.
-  private func admit<Response>(_ counts: [Int], _ call: KafkaCall<Response>) -> Bool {
-    let count = counts.reduce(0) { $0 + max(1, $1) }
-    if count > Self.maxPartitions {
-      call.closeConnection("a request for \(count) partitions; the limit is \(Self.maxPartitions)")
-    }
-    return count <= Self.maxPartitions
   }
 }

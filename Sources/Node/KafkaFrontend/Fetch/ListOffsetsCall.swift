@@ -25,8 +25,8 @@ final class ListOffsetsCall {
   }
 
   private func look(unless failure: KafkaErrorCode?) {
-    guard !call.isOver else { return }
-    for (place, topic) in request.topics.enumerated() {
+    call.map(Array(request.topics.enumerated())) {
+      [self] place, topic -> KafkaListOffsetsResponse.Topic in
       let refusal = refusal(of: topic) ?? failure
       var answers: [Answer] = []
       for partition in topic.partitions {
@@ -56,9 +56,11 @@ final class ListOffsetsCall {
           searches.append((place, answers.count, search))
         }
       }
-      response.topics.append(.init(name: topic.name, partitions: answers))
+      return .init(name: topic.name, partitions: answers)
+    } then: { [self] topics in
+      response.topics = topics
+      searchNext()
     }
-    searchNext()
   }
 
   /// A description has the ends of a log. A search by time looks at its records.

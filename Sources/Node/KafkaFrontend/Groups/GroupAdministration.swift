@@ -23,7 +23,7 @@ enum GroupAdministration {
       let groups = asked.map { id, refusal -> KafkaDescribeGroupsResponse.Group in
         if let refusal { return .init(errorCode: refusal, groupId: id) }
         let group = KafkaGroupName.escaping(id).flatMap { view.groups[$0] }
-        bytes += group?.bytes ?? 0
+        bytes += group?.members.bytes ?? 0
         var found = group.map { description(of: $0, id) } ?? .init(groupId: id, groupState: "Dead")
         if request.includeAuthorizedOperations { found.authorizedOperations = operations }
         return found

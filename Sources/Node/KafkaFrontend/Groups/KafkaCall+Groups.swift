@@ -45,7 +45,9 @@ extension KafkaCall {
     } then: { [self] result in
       guard !isOver else { return }
       switch result {
-      case .failure(let error): respond(failure(KafkaErrorCode(ofGroup: error, unknown: unknown)))
+      case .failure(let error):
+        loop.core.limitReports.note(error, of: requester)
+        respond(failure(KafkaErrorCode(ofGroup: error, unknown: unknown)))
       case .success(.failed(let refusal)): respond(failure(KafkaErrorCode(ofGroup: refusal)))
       case .success(let outcome): respond(response(outcome))
       }

@@ -7,15 +7,12 @@ import LogState
 
 /// OffsetCommit, OffsetFetch and OffsetDelete.
 enum OffsetRequests {
-  /// Of one request that changes offsets, which must fit into an entry.
-  private static let maxPartitions = 10_000
-  private static let maxBytes = 4 << 20
-
   static func commit(
     _ request: KafkaOffsetCommitRequest, _ call: KafkaCall<KafkaOffsetCommitResponse>
   ) {
-    var results = PartitionResults()
-    func response(_ codes: [KafkaErrorCode]) -> KafkaOffsetCommitResponse {
+    func response(_ codes: [KafkaErrorCode], _ results: PartitionResults)
+      -> KafkaOffsetCommitResponse
+    {
       // Clients know only this error for a commit beyond a limit.
       var merged = results.merged(
         with: codes.map { $0 == .groupMaxSizeReached ? .invalidCommitOffsetSize : $0 })
@@ -28,37 +25,45 @@ enum OffsetRequests {
             })
         })
     }
-    let count = request.topics.reduce(0) { $0 + max(1, $1.partitions.count) }
-    let failure = { (code: KafkaErrorCode) in response(Array(repeating: code, count: count)) }
-    guard let name = call.admit(group: request.groupId, or: failure) else { return }
-    guard count <= maxPartitions else { return call.respond(failure(.invalidCommitOffsetSize)) }
-    var offsets: [KafkaOffset] = []
-    for topic in request.topics {
-      let denial: KafkaErrorCode? =
-        call.authorize("cursor", on: topic.name) ? nil : .topicAuthorizationFailed
-      for partition in topic.partitions {
-        let metadata = partition.committedMetadata ?? ""
-        let refusal =
-          denial
-          ?? (metadata.utf8.count > KafkaOffset.maxMetadataBytes ? .offsetMetadataTooLarge : nil)
-        guard let log = results.add(topic.name, partition.partitionIndex, refusal) else { continue }
-        // Clients read a negative offset as none.
-        offsets.append(
-          KafkaOffset(
-            log, next: UInt64(exactly: partition.committedOffset), metadata: metadata,
-            leaderEpoch: partition.committedLeaderEpoch))
-      }
+    let count: Int = request.topics.reduce(0) { $0 + $1.partitions.count }
+    func failure(_ code: KafkaErrorCode, _ results: PartitionResults) -> KafkaOffsetCommitResponse {
+      response(Array(repeating: code, count: count), results)
     }
-    guard !offsets.isEmpty else { return call.respond(response([])) }
-    let each = name.utf8.count + call.subject.utf8.count
-    guard offsets.reduce(0, { $0 + each + $1.metadata.utf8.count }) <= maxBytes else {
-      return call.respond(failure(.invalidCommitOffsetSize))
-    }
+    guard call.admit(partitionCounts: request.topics.map(\.partitions.count)),
+      let name = call.admit(group: request.groupId, or: { failure($0, PartitionResults()) })
+    else { return }
     let claim = MemberText.claim(
       request.memberId, instance: request.groupInstanceId,
       generation: request.generationIdOrMemberEpoch)
-    call.coordinate(.commit(offsets), in: name, as: claim, unknown: .requestTimedOut, or: failure) {
-      response($0.codes)
+    var results = PartitionResults()
+    call.map(request.topics) {
+      offsets(of: $0, &results, call)
+    } then: { topics in
+      let (all, known): ([KafkaOffset], PartitionResults) = (Array(topics.joined()), results)
+      guard !all.isEmpty else { return call.respond(response([], known)) }
+      call.coordinate(
+        .commit(all), in: name, as: claim, unknown: .requestTimedOut, or: { failure($0, known) },
+        then: { response($0.codes, known) })
+    }
+  }
+
+  /// Those about which the coordinator decides.
+  private static func offsets(
+    of topic: KafkaOffsetCommitRequest.Topic, _ results: inout PartitionResults,
+    _ call: AnyKafkaCall
+  ) -> [KafkaOffset] {
+    let denial: KafkaErrorCode? =
+      call.authorize("cursor", on: topic.name) ? nil : .topicAuthorizationFailed
+    return topic.partitions.compactMap { partition in
+      let metadata = partition.committedMetadata ?? ""
+      let refusal =
+        denial
+        ?? (metadata.utf8.count > KafkaOffset.maxMetadataBytes ? .offsetMetadataTooLarge : nil)
+      guard let log = results.add(topic.name, partition.partitionIndex, refusal) else { return nil }
+      // Clients read a negative offset as none.
+      return KafkaOffset(
+        log, next: UInt64(exactly: partition.committedOffset), metadata: metadata,
+        leaderEpoch: partition.committedLeaderEpoch)
     }
   }
 
@@ -71,10 +76,20 @@ enum OffsetRequests {
         topics: (request.topics ?? []).map { Topic($0, code) }, errorCode: code)
     }
     guard let name = call.admit(group: request.groupId, or: failure) else { return }
-    guard request.topics?.count ?? 0 <= maxPartitions else {
-      return call.respond(failure(.invalidRequest))
+    call.map(request.topics ?? []) {
+      ($0, call.authorize(LogMethod.getCursor, on: $0.name))
+    } then: {
+      fetch(request.topics == nil ? nil : $0, of: name, call, or: failure)
     }
-    let asked = request.topics?.map { ($0, call.authorize(LogMethod.getCursor, on: $0.name)) }
+  }
+
+  /// - Parameter asked: nil for all topics.
+  private static func fetch(
+    _ asked: [(KafkaOffsetFetchRequest.Topic, Bool)]?, of name: String,
+    _ call: KafkaCall<KafkaOffsetFetchResponse>,
+    or failure: @escaping (KafkaErrorCode) -> KafkaOffsetFetchResponse
+  ) {
+    typealias Topic = KafkaOffsetFetchResponse.Topic
     call.readGroups(or: failure) { [permits = call.callerPermits] view in
       let topics =
         asked?.map { topic, isAllowed -> Topic in
@@ -93,7 +108,7 @@ enum OffsetRequests {
       }
       // Only a request that repeats partitions gets there.
       guard bytes <= CursorTable.maxOffsetBytes else {
-        let refused = (request.topics ?? []).map { Topic($0, .invalidRequest) }
+        let refused = (asked ?? []).map { Topic($0.0, .invalidRequest) }
         return (KafkaOffsetFetchResponse(topics: refused, errorCode: .invalidRequest), 0)
       }
       return (KafkaOffsetFetchResponse(topics: topics), bytes)
@@ -105,10 +120,19 @@ enum OffsetRequests {
   ) {
     let failure = { KafkaOffsetDeleteResponse(errorCode: $0) }
     guard let name = call.admit(group: request.groupId, or: failure) else { return }
-    guard request.topics.reduce(0, { $0 + max(1, $1.partitions.count) }) <= maxPartitions else {
-      return call.respond(failure(.invalidRequest))
+    call.map(request.topics) {
+      call.authorize("cursor", on: $0.name)
+    } then: {
+      delete(request, allowed: $0, of: name, call, or: failure)
     }
-    let allowed = request.topics.map { call.authorize("cursor", on: $0.name) }
+  }
+
+  /// - Parameter allowed: for each topic.
+  private static func delete(
+    _ request: KafkaOffsetDeleteRequest, allowed: [Bool], of name: String,
+    _ call: KafkaCall<KafkaOffsetDeleteResponse>,
+    or failure: @escaping (KafkaErrorCode) -> KafkaOffsetDeleteResponse
+  ) {
     call.readGroups(or: failure) {
       [groups = call.loop.core.kafkaGroups, caller = call.requester] view in
       guard let group = view.groups[name] else { return (.init(errorCode: .groupIdNotFound), 0) }

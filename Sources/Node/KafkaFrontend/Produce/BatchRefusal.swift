@@ -8,6 +8,8 @@ import LogState
 struct BatchRefusal: Error {
   let code: KafkaErrorCode
   let message: String
+  /// The limit that holds the client back, for operators.
+  var limit: String?
 
   /// Kafka has no code for "not supported" here. This one is fatal in all clients.
   static let transactional = BatchRefusal(
@@ -19,6 +21,7 @@ struct BatchRefusal: Error {
   init(_ code: KafkaErrorCode, _ message: String) {
     self.code = code
     self.message = message
+    if code == .messageTooLarge { limit = "the size of a record, or of a Kafka batch" }
   }
 
   init(_ error: KafkaWireError) { self.init(error.errorCode, error.description) }
@@ -44,6 +47,7 @@ struct BatchRefusal: Error {
         .kafkaStorageError,
         "the limit of \(limit) idempotent producers, counted for each partition, is reached: "
           + "new ones wait until one has been idle for 15 minutes")
+      self.limit = "\(limit) idempotent Kafka producers, counted for each partition"
     default: self.init(KafkaErrorCode(failure), OperationError(failure).report.message)
     }
   }

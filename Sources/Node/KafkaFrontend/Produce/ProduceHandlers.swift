@@ -16,10 +16,7 @@ final class ProduceHandlers {
 
   private func produce(_ request: KafkaProduceRequest, _ call: KafkaCall<KafkaProduceResponse>) {
     let count = request.topicData.reduce(0) { $0 + max(1, $1.partitionData.count) }
-    guard count <= ProduceLimits.partitions else {
-      return call.closeConnection(
-        "a Produce request has \(count) partitions; the limit is \(ProduceLimits.partitions)")
-    }
+    guard call.admit(partitionCounts: request.topicData.map(\.partitionData.count)) else { return }
     guard call.reserve(count * ProduceLimits.bytesOfPartition) else {
       return call.closeConnection("the server has no memory for a Produce request")
     }
@@ -37,12 +34,15 @@ final class ProduceHandlers {
       return call.respond(.init(errorCode: .clusterAuthorizationFailed))
     }
     call.respond(after: {
-      [commands = call.loop.core.commands, requester = call.forwardingRequester] in
-      guard let id = try? await commands.newProducerID(by: requester) else {
+      [core = call.loop.core, requester = call.forwardingRequester] in
+      do throws(OperationError) {
+        let id: UInt64 = try await core.commands.newProducerID(by: requester)
+        return .init(producerId: Int64(clamping: id), producerEpoch: 0)
+      } catch {
+        core.limitReports.note(error, of: requester)
         // Other codes make the Java client look for the coordinator of a transaction.
         return .init(errorCode: .coordinatorLoadInProgress)
       }
-      return .init(producerId: Int64(clamping: id), producerEpoch: 0)
     })
   }
 }

@@ -1,7 +1,6 @@
 /// What a Produce request may cost.
 enum ProduceLimits {
-  static let partitions = 10_000
-  /// Memory for the state and the outcome of each.
+  /// Memory for the state and the outcome of each partition.
   static let bytesOfPartition = 256
   /// A batch, both decompressed and as it is stored. It becomes one entry, which may have 16 MiB.
   static let batchBytes = 8 << 20

@@ -21,7 +21,7 @@ final class ProduceRun {
   private let call: KafkaCall<KafkaProduceResponse>
   private let window: ProduceWindow
   private let order: ProduceOrder
-  private var partitions: [Partition]
+  private var partitions: [Partition] = []
   /// The first partition that is neither refused nor submitted.
   private var next = 0
   private var unsettled: Int
@@ -34,18 +34,13 @@ final class ProduceRun {
   ) {
     (self.request, self.call, self.window) = (request, call, window)
     order = call.connectionState(ProduceOrder.self) { ProduceOrder() }
-    partitions = request.topicData.flatMap { topic in
-      topic.partitionData.map {
-        Partition(
-          topic: topic.name, index: $0.index, log: LogName.partition($0.index, of: topic.name),
-          batch: $0.records ?? [])
-      }
+    let batches: [ArraySlice<UInt8>] = request.topicData.flatMap(\.partitionData).map {
+      $0.records ?? []
     }
-    unsettled = partitions.count
-    let bytes = partitions.reduce(0) { $0 + $1.batch.count + ProduceLimits.bytesOfPartition }
+    unsettled = batches.count
+    let bytes = batches.reduce(0) { $0 + $1.count + ProduceLimits.bytesOfPartition }
     isSmall =
-      bytes <= ProduceLimits.inlineBytes
-      && !partitions.contains { BatchConverter.isCompressed($0.batch) }
+      bytes <= ProduceLimits.inlineBytes && !batches.contains { BatchConverter.isCompressed($0) }
     batchBytes = min(ProduceLimits.batchBytes, max(2 << 20, 4 * bytes))
   }
 
@@ -57,7 +52,16 @@ final class ProduceRun {
     order.add(self)
     call.holdLaterRequests()
     call.onCancel = { [self] in window.cancel(self) }
-    window.enqueue(self)
+    call.map(request.topicData) { topic -> [Partition] in
+      topic.partitionData.map {
+        Partition(
+          topic: topic.name, index: $0.index, log: LogName.partition($0.index, of: topic.name),
+          batch: $0.records ?? [])
+      }
+    } then: { [self] topics in
+      partitions = Array(topics.joined())
+      window.enqueue(self)
+    }
   }
 
   // MARK: Appending
@@ -70,7 +74,9 @@ final class ProduceRun {
       BatchConverter.Limits(
         batchBytes: batchBytes, recordBytes: loop.core.limits.recordBytes,
         timestamp: loop.core.validator.latestTimestamp))
-    guard !step.isEmpty else { return converted(step) }
+    guard !step.isEmpty else {
+      return end == partitions.count ? converted(step) : call.runFairly { self.converted(step) }
+    }
     guard !isSmall else {
       step.convert(into: loop.service.appender.sequencedBatch())
       return converted(step)
@@ -121,8 +127,11 @@ final class ProduceRun {
       return .init(.invalidRequiredAcks, "acks must be -1, 0 or 1, not \(request.acks)")
     }
     guard call.loop.isLeading else { return .later("this server does not lead") }
-    return expandedBytes < ProduceLimits.expandedBytes
-      ? nil : .later("the request expands to more than \(ProduceLimits.expandedBytes) bytes")
+    guard expandedBytes >= ProduceLimits.expandedBytes else { return nil }
+    var refusal: BatchRefusal = .later(
+      "the request expands to more than \(ProduceLimits.expandedBytes) bytes")
+    refusal.limit = "\(ProduceLimits.expandedBytes) bytes of a decompressed Kafka request"
+    return refusal
   }
 
   private func converted(_ step: ProduceStep) {
@@ -146,6 +155,9 @@ final class ProduceRun {
   }
 
   private func settle(_ place: Int, _ outcome: Result<UInt64, BatchRefusal>) {
+    if case .failure(let refusal) = outcome, let limit = refusal.limit {
+      call.loop.core.limitReports.note(limit, reachedBy: call.subject)
+    }
     partitions[place].outcome = outcome
     unsettled -= 1
   }
@@ -174,12 +186,13 @@ final class ProduceRun {
       return call.closeConnection("a Produce request with acks=0 has failed: \(refusal.message)")
     }
     var rest = partitions[...]
-    let topics = request.topicData.map { topic in
+    call.map(request.topicData) { [self] topic -> KafkaProduceResponse.Topic in
       defer { rest.removeFirst(topic.partitionData.count) }
       return KafkaProduceResponse.Topic(
         name: topic.name, partitionResponses: rest.prefix(topic.partitionData.count).map(response))
+    } then: { [call] in
+      call.respond(KafkaProduceResponse(responses: $0))
     }
-    call.respond(KafkaProduceResponse(responses: topics))
   }
 
   private func response(_ partition: Partition) -> KafkaProduceResponse.Partition {

@@ -124,6 +124,7 @@ struct TopicAdministrator: Sendable {
   {
     guard !isDryRun else { return nil }
     do { return try await core.commands.run(command, by: requester) } catch {
+      core.limitReports.note(error, of: requester)
       throw TopicError(error)
     }
   }

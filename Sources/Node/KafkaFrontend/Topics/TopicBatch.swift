@@ -8,23 +8,23 @@ struct TopicBatch<Response: KafkaResponse, Value: Sendable> {
   typealias Outcome = Result<Value, TopicError>
   typealias Work = @Sendable (TopicAdministrator) async throws(TopicError) -> Value
 
-  private static var maxItems: Int { 10_000 }
+  /// The target is what the item changes.
+  private typealias Checked = (work: Result<Work, TopicError>, target: String?)
+
+  private enum Item {
+    case known(Result<Work, TopicError>)
+    case unchecked(topic: String, partition: Int32?, needs: [LogMethod], Work)
+  }
+
   /// So many items run at once, and may share a write to the disk.
   private static var width: Int { 8 }
 
   private let call: KafkaCall<Response>
-  private var items: [Result<Work, TopicError>] = []
-  /// The place of the item that changes a topic or partition.
-  private var changes: [String: Int] = [:]
+  private var items: [Item] = []
 
-  /// Nil if the request is too large. The connection is then closed.
+  /// Nil if there is no memory for the request. The connection is then closed.
   /// - Parameter itemBytes: memory for an item and its answer.
   init?(_ call: KafkaCall<Response>, count: Int, itemBytes: Int = 2 << 10) {
-    guard count <= Self.maxItems else {
-      call.closeConnection(
-        "a request for \(count) topics or partitions; the limit is \(Self.maxItems)")
-      return nil
-    }
     guard call.reserve(count * itemBytes) else {
       call.closeConnection("no memory for a request for \(count) topics or partitions")
       return nil
@@ -32,37 +32,58 @@ struct TopicBatch<Response: KafkaResponse, Value: Sendable> {
     self.call = call
   }
 
-  /// Refuses all changes of a topic or partition that has several: they have no order, and each may rewrite all partitions.
   mutating func add(
     _ topic: String, partition: Int32? = nil, needs methods: LogMethod..., work: @escaping Work
   ) {
-    guard LogName.isValid(topic) else {
-      return refuse(TopicError(.invalidTopicException, "a topic name has \(LogName.rule)"))
-    }
-    if let action = methods.first(where: { !call.authorize($0, on: topic) })?.action {
-      let denial = OperationError.aclDenied(subject: call.subject, action: action, object: topic)
-      return refuse(TopicError(.topicAuthorizationFailed, denial.message))
-    }
-    let target = (partition.map { "partition \($0) of " } ?? "") + "the topic \"\(topic)\""
-    if methods != [.describeLog], let earlier = changes.updateValue(items.count, forKey: target) {
-      let error = TopicError(.invalidRequest, "the request has \(target) more than once")
-      items[earlier] = .failure(error)
-      return refuse(error)
-    }
-    items.append(.success(work))
+    items.append(.unchecked(topic: topic, partition: partition, needs: methods, work))
   }
 
-  mutating func add(known value: Value) { items.append(.success({ _ in value })) }
+  mutating func add(known value: Value) { items.append(.known(.success({ _ in value }))) }
 
-  mutating func refuse(_ error: TopicError) { items.append(.failure(error)) }
+  mutating func refuse(_ error: TopicError) { items.append(.known(.failure(error))) }
 
   /// Runs the items, and responds.
   /// - Parameter response: gets the outcomes in the order of the items.
   func run(isDryRun: Bool = false, _ response: @escaping @Sendable ([Outcome]) -> Response) {
+    call.map(items, check) { run($0, isDryRun: isDryRun, response) }
+  }
+
+  private func check(_ item: Item) -> Checked {
+    switch item {
+    case .known(let work): return (work, nil)
+    case .unchecked(let topic, let partition, let methods, let work):
+      guard LogName.isValid(topic) else {
+        return (
+          .failure(TopicError(.invalidTopicException, "a topic name has \(LogName.rule)")), nil
+        )
+      }
+      if let action = methods.first(where: { !call.authorize($0, on: topic) })?.action {
+        let denial = OperationError.aclDenied(subject: call.subject, action: action, object: topic)
+        return (.failure(TopicError(.topicAuthorizationFailed, denial.message)), nil)
+      }
+      let target = (partition.map { "partition \($0) of " } ?? "") + "the topic \"\(topic)\""
+      return (.success(work), methods == [.describeLog] ? nil : target)
+    }
+  }
+
+  /// Refuses all changes of a topic or partition that has several: they have no order, and each may rewrite all partitions.
+  private static func refusingRepeats(_ items: [Checked]) -> [Result<Work, TopicError>] {
+    var counts: [String: Int] = [:]
+    for case (_, let target?) in items { counts[target, default: 0] += 1 }
+    return items.map { work, target in
+      guard let target, counts[target] != 1 else { return work }
+      return .failure(TopicError(.invalidRequest, "the request has \(target) more than once"))
+    }
+  }
+
+  private func run(
+    _ checked: [Checked], isDryRun: Bool, _ response: @escaping @Sendable ([Outcome]) -> Response
+  ) {
     let administrator = TopicAdministrator(
       core: call.loop.core, requester: call.forwardingRequester, logger: call.loop.logger,
       defaultPartitions: Int32(call.loop.defaultPartitions), isDryRun: isDryRun)
-    call.respond(after: { [items] in
+    call.respond(after: {
+      let items: [Result<Work, TopicError>] = Self.refusingRepeats(checked)
       let runner = administrator.core.runner
       guard await runner.linearizableEnd() != nil else {
         return response(items.map { $0.flatMap { _ in .failure(TopicError(.noLeaderToAsk)) } })

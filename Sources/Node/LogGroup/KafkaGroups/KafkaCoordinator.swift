@@ -38,7 +38,10 @@ struct KafkaCoordinator {
     guard !isStarted || now.since(timersDue) > Self.maxInterval else { return }
     (timersDue, sweepDue) = (.never, min(sweepDue, now + sweepInterval))
     for var group in groups.all where group.phase != .empty {
-      if mutant == .failoverEndsSessions { group.members[0].sessionMs = 0 }
+      if mutant == .failoverEndsSessions, var first = Array(group.members).first {
+        first.sessionMs = 0
+        group.put(first)
+      }
       var round = rounds[group.name] ?? KafkaRound()
       round.restartTimers(of: group, at: now)
       keep(round, of: group, at: now)
@@ -101,7 +104,17 @@ struct KafkaCoordinator {
   private mutating func handle(
     _ request: KafkaGroupRequest, id: UInt64, _ writer: inout KafkaGroupWriter, at now: Instant
   ) throws(KafkaGroupRefusal) -> [KafkaRebalance.Answer] {
-    let (group, claim) = (try writer.group(of: request), request.claim)
+    var group: KafkaGroup = try writer.group(of: request)
+    let claim: KafkaMemberClaim = request.claim
+    if case .join(let join) = request.action {
+      if join.takesIDFirst, claim.id.isEmpty, claim.instance.isEmpty,
+        promised.count < Self.maxPromised
+      {
+        promised[join.member.id] = now + Self.sweepInterval
+        return [(id, .idRequired(join.member.id))]
+      }
+      try writer.subscribe(&group, to: join.topics)
+    }
     var step = KafkaRebalance(
       group, rounds[group.name] ?? KafkaRound(), at: now, mutant: writer.mutant)
     switch request.action {
@@ -114,19 +127,16 @@ struct KafkaCoordinator {
       try writer.delete(group.name, withOffsetsIn: logs)
       return [(id, .done)]
     case .join(let join):
-      if join.takesIDFirst, claim.id.isEmpty, claim.instance.isEmpty,
-        promised.count < Self.maxPromised
-      {
-        promised[join.member.id] = now + Self.sweepInterval
-        return [(id, .idRequired(join.member.id))]
-      }
       try step.join(
         join, request, id: id, isPromised: promised.removeValue(forKey: claim.id) != nil)
     case .sync(let assignments): try step.sync(assignments, request, id: id)
     case .leave(let claims): step.leave(claims, id: id)
     }
     step.finish()
-    if step.group != group { try writer.admit(step.group) }
+    // A request to leave must not create the group.
+    if writer.groups[group.name] != nil || !step.group.members.isEmpty {
+      try writer.admit(writer.group(after: step))
+    }
     keep(step.round, of: step.group, at: now)
     return step.answers
   }
@@ -140,7 +150,7 @@ struct KafkaCoordinator {
       var step = KafkaRebalance(group, round, at: now, mutant: writer.mutant)
       step.checkTimers()
       step.finish()
-      writer.store(step.group)
+      writer.store(writer.group(after: step))
       keep(step.round, of: step.group, at: now)
       answers += step.answers
     }

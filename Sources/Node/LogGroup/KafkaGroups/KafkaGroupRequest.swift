@@ -9,7 +9,8 @@ package struct KafkaGroupRequest: Sendable {
     case heartbeat
     case leave([KafkaMemberClaim])
     case commit([KafkaOffset])
-    /// Removes the offsets of these logs, if the group still has the claim's generation.
+    /// Removes the offsets of these logs, if the group still has the claim's generation. A subscription goes with the last
+    /// offset of its topic.
     case deleteOffsets([String])
     /// Deletes an empty group, if it has offsets only in the logs with these ids.
     case delete(logs: Set<UInt64>)
@@ -53,6 +54,8 @@ package struct KafkaJoin: Sendable {
   /// Its id is one that nobody has had, for a client without one. Subject and instance are taken from the request.
   package var member: KafkaMemberState
   package var protocolType: String
+  /// The topics of a consumer's subscription in which it may hold records.
+  package var topics: [String] = []
   /// Whether the client can be given its id first (KIP-394), so that a repeated request adds no second member.
   package var takesIDFirst = false
   /// Whether a static member can restart without a rebalance, given its old and new subscription.
@@ -112,8 +115,8 @@ package enum KafkaGroupRefusal: Error, Equatable, Sendable {
   case nativeGroup
   case notFound
   case notEmpty
-  /// A limit of groups, members, offsets or their bytes is reached.
-  case tooMany
+  /// A limit of groups, members, offsets or their bytes is reached. The text names it for operators.
+  case tooMany(String)
   case noSuchLog
   case beyondEnd
   /// The offset follows records that were given up.

@@ -8,6 +8,8 @@ struct KafkaGroupWriter {
   /// No further request is taken after so many bytes, or after work on so many members and offsets.
   private static let maxBytes = 1 << 20
   private static let maxWork = 10_000
+  private static let tooManyOffsets: KafkaGroupRefusal = .tooMany(
+    "\(CursorTable.maxOffsets) Kafka offsets, or \(CursorTable.maxOffsetBytes) bytes of them")
 
   private(set) var entry = CursorsEntry()
   /// With the changes in `entry`, as is `cursors`.
@@ -16,6 +18,7 @@ struct KafkaGroupWriter {
   private let state: ReplicatedState
   private let limits: GroupLimits
   private let cursorsPerSubject: Int
+  private let retainsForCursors: Bool
   /// `SequenceLimits.window`.
   private let producerWindow: UInt64
   /// From `IdleClock`.
@@ -31,6 +34,7 @@ struct KafkaGroupWriter {
     (self.state, groups, cursors) = (state, state.kafkaGroups, state.cursors)
     (limits, cursorsPerSubject) = (settings.groupLimits, settings.subjectLimits.cursors)
     (self.clock, self.mutant, producerWindow) = (clock, mutant, settings.sequenceLimits.window)
+    retainsForCursors = settings.retainsForCursors
   }
 
   var isFull: Bool { hasDeletion || isLarge }
@@ -39,47 +43,103 @@ struct KafkaGroupWriter {
   /// The request's group; an empty one if it does not exist.
   mutating func group(of request: KafkaGroupRequest) throws(KafkaGroupRefusal) -> KafkaGroup {
     guard state.groups[request.name] == nil else { throw .nativeGroup }
-    let group = groups[request.name] ?? KafkaGroup(request.name, creator: request.subject)
-    work += group.members.count
-    return group
+    work += 1
+    return groups[request.name] ?? KafkaGroup(request.name, creator: request.subject)
   }
 
   /// Stores a group, unless it grows beyond a limit.
   mutating func admit(_ group: KafkaGroup) throws(KafkaGroupRefusal) {
-    var next = self
-    next.store(group)
-    let (old, new) = (groups.usage, next.groups.usage)
-    guard next.groups.count <= KafkaGroupTable.limit, next.groups.bytes <= KafkaGroupTable.maxBytes,
-      group.members.count <= KafkaGroup.maxMembers, group.bytes <= KafkaGroup.maxBytes
-    else { throw .tooMany }
-    let creator = group.creator
-    if limits.groupsPerSubject > 0, new.groups[creator] > old.groups[creator],
-      new.groups[creator] + state.groups.count(of: creator) > limits.groupsPerSubject
-    {
-      throw .tooMany
+    guard let change = change(to: group) else { return }
+    var next: KafkaGroupTable = groups
+    next.apply(change)
+    try require(next.count, atMost: KafkaGroupTable.limit, "Kafka groups")
+    try require(next.bytes, atMost: KafkaGroupTable.maxBytes, "bytes of all Kafka groups")
+    try require(group.members.count, atMost: KafkaGroup.maxMembers, "members of a Kafka group")
+    try require(
+      group.members.bytes, atMost: KafkaGroup.maxBytes, "bytes of a Kafka group's members")
+    let (old, new, creator) = (groups.usage, next.usage, group.creator)
+    if limits.groupsPerSubject > 0, new.groups[creator] > old.groups[creator] {
+      try require(
+        new.groups[creator] + state.groups.count(of: creator), atMost: limits.groupsPerSubject,
+        "groups (limits.groupsPerSubject)")
     }
-    for change in next.entry.kafkaGroups.dropFirst(entry.kafkaGroups.count) {
-      for subject in change.members.map(\.subject) {
-        guard new.bytes[subject] <= KafkaGroupTable.maxBytesPerSubject,
-          limits.membersPerSubject == 0 || new.members[subject] <= old.members[subject]
-            || new.members[subject] + state.groups.memberCount(of: subject)
-              <= limits.membersPerSubject
-        else { throw .tooMany }
+    for subject in [creator] + change.members.map(\.subject) {
+      try require(
+        new.bytes[subject], atMost: KafkaGroupTable.maxBytesPerSubject,
+        "bytes of a subject in Kafka groups")
+      guard limits.membersPerSubject > 0, new.members[subject] > old.members[subject] else {
+        continue
       }
+      try require(
+        new.members[subject] + state.groups.memberCount(of: subject),
+        atMost: limits.membersPerSubject, "members (limits.membersPerSubject)")
     }
-    self = next
+    groups = next
+    append(change)
   }
 
   mutating func store(_ group: KafkaGroup) {
-    var group = group
-    if group.phase == .empty, group.idleSince == 0 { group.idleSince = clock }
-    let old = groups[group.name]
-    guard group != old else { return }
-    let change = group.change(since: old)
+    guard let change = change(to: group) else { return }
     groups.apply(change)
+    append(change)
+  }
+
+  private func require(_ amount: Int, atMost limit: Int, _ unit: String) throws(KafkaGroupRefusal) {
+    guard amount <= limit else { throw .tooMany("\(limit) \(unit)") }
+  }
+
+  /// Nil if the group is stored as it is.
+  private func change(to group: KafkaGroup) -> KafkaGroupChange? {
+    let old: KafkaGroup? = groups[group.name]
+    var change: KafkaGroupChange = group.change(since: old)
+    if group.phase == .empty, group.idleSince == 0 { change.idleSince = clock }
+    return change == old?.head ? nil : change
+  }
+
+  private mutating func append(_ change: KafkaGroupChange) {
     entry.kafkaGroups.append(change)
     entry.idleTime = clock
     bytes += change.members.reduce(2_048 + 512 * change.left.count) { $0 + $1.bytes }
+    bytes += change.subscriptions.reduce(256 * change.unsubscribed.count) { $0 + $1.bytes }
+  }
+
+  // MARK: Subscriptions
+
+  mutating func subscribe(_ group: inout KafkaGroup, to topics: [String]) throws(KafkaGroupRefusal)
+  {
+    guard state.featureLevel >= FeatureLevel.subscriptions else { return }
+    work += topics.count
+    for topic in topics where group.subscriptions[topic]?.isFormer != false {
+      var new: KafkaSubscription =
+        group.subscriptions[topic] ?? KafkaSubscription(to: topic, in: state)
+      new.isFormer = false
+      group.setSubscription(to: topic, new)
+      work += Int(state.logs[topic]?.partitions ?? 0)
+      try require(
+        group.subscriptions.bytes, atMost: KafkaSubscriptions.maxBytes,
+        "bytes of a Kafka group's topics")
+    }
+  }
+
+  /// The step's group. A subscription that no member has renewed stays while its topic exists: its member may come back.
+  func group(after step: KafkaRebalance) -> KafkaGroup {
+    var group: KafkaGroup = step.group
+    guard let named = step.namedTopics else { return group }
+    for var former in group.subscriptions.all where named[former.topic] == nil {
+      former.isFormer = true
+      group.setSubscription(to: former.topic, settings(of: former.topic) == nil ? nil : former)
+    }
+    return group
+  }
+
+  private func settings(of topic: String) -> LogSettings? {
+    topic == GroupSource.defaultLog ? state.settings : state.logs[topic]?.settings
+  }
+
+  /// The existing topics of these logs, each once.
+  private func topics(of logs: [String]) -> [String] {
+    Set(logs.map { LogTable.topic(ofPartition: $0) ?? $0 }).filter { settings(of: $0) != nil }
+      .sorted()
   }
 
   // MARK: Offsets
@@ -98,6 +158,11 @@ struct KafkaGroupWriter {
       _ = try group.currentMember(claim, of: request.subject)
       // While the group is joining, members commit what they are about to give up.
       guard group.phase != .syncing else { throw .rebalancing }
+      // Members that have joined below the feature level do not join again for it. No limit of this may refuse their offsets.
+      let new: [String] = topics(of: offsets.map(\.log)).filter { group.subscriptions[$0] == nil }
+      if !new.isEmpty, (try? subscribe(&group, to: new)) != nil {
+        try? admit(group)
+      }
     }
     return offsets.map { put($0, request) }
   }
@@ -105,9 +170,19 @@ struct KafkaGroupWriter {
   mutating func deleteOffsets(
     of logs: [String], _ request: KafkaGroupRequest
   ) throws(KafkaGroupRefusal) -> [KafkaGroupRefusal?] {
-    guard let group = groups[request.name] else { throw .notFound }
+    guard var group = groups[request.name] else { throw .notFound }
     guard group.generation == request.claim.generation else { throw .interrupted }
-    return logs.map { put(KafkaOffset($0, next: nil), request) }
+    let results: [KafkaGroupRefusal?] = logs.map { put(KafkaOffset($0, next: nil), request) }
+    let cursor: String = KafkaGroupName.cursorPrefix + group.name
+    for topic in topics(of: logs) where group.subscriptions[topic] != nil {
+      let ids: [UInt64] = state.logs[topic].map(state.logs.partitions)?.map(\.id) ?? [0]
+      work += ids.count
+      if ids.allSatisfy({ cursors[cursor, of: $0] == nil }) {
+        group.setSubscription(to: topic, nil)
+      }
+    }
+    store(group)
+    return results
   }
 
   private mutating func put(_ offset: KafkaOffset, _ request: KafkaGroupRequest)
@@ -131,10 +206,11 @@ struct KafkaGroupWriter {
       (cursor.nextOffset, cursor.metadata) = (next, offset.metadata)
       cursor.revision = state.histories.number(of: state.tail.nextIndex)
       if old == nil { cursor.creator = request.subject }
-      guard cursors.hasRoom(forOffset: cursor),
+      guard cursors.hasRoom(forOffset: cursor) else { return Self.tooManyOffsets }
+      guard
         old != nil || cursorsPerSubject == 0
           || cursors.creators[request.subject] < cursorsPerSubject
-      else { return .tooMany }
+      else { return .tooMany("\(cursorsPerSubject) cursors (limits.cursorsPerSubject)") }
     } else if old == nil {
       return nil
     }
@@ -179,11 +255,16 @@ struct KafkaGroupWriter {
   /// How long a group without members is kept, in nanoseconds; nil: for ever.
   private func lifetime(of group: KafkaGroup) -> UInt64? {
     let retention: UInt64? = limits.offsetRetention == 0 ? nil : limits.offsetRetention
-    return cursors.hasOffsets(ofGroup: group.name)
+    let isNeeded: Bool =
+      cursors.hasOffsets(ofGroup: group.name)
+      || group.subscriptions.all.contains {
+        settings(of: $0.topic)?.retainsForCursors(orElse: retainsForCursors) == true
+      }
+    return isNeeded
       ? retention : min(retention ?? .max, Self.timeWithoutOffsets)
   }
 
-  /// How long a group without members and offsets is still listed, in nanoseconds.
+  /// How long a group without members, offsets and held records is still listed, in nanoseconds.
   private static let timeWithoutOffsets: UInt64 = 600_000_000_000
 
   private mutating func delete(_ name: String) {

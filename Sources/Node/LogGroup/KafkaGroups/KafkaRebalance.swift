@@ -2,7 +2,9 @@ package import ClusterProtocol
 package import LogState
 import Raft
 
-/// One step of Kafka's classic group protocol, on a copy of a group. Subscriptions and assignments are opaque.
+/// One step of Kafka's classic group protocol, on a copy of a group. Members' metadata and assignments are opaque.
+///
+/// Only a change of the phase or a timer visits all members, so a rebalance takes linear time.
 struct KafkaRebalance {
   typealias Answer = (id: UInt64, outcome: KafkaGroupOutcome)
 
@@ -10,6 +12,10 @@ struct KafkaRebalance {
   private(set) var round: KafkaRound
   /// They hold once `group` is committed.
   private(set) var answers: [Answer] = []
+  /// The topics that all members together have named, if the step has begun a generation that each of them has joined.
+  private(set) var namedTopics: SortedMap<String, Void>?
+  /// The members that have begun or ceased to wait.
+  private var moved: [String] = []
   private let now: Instant
   private let mutant: RaftMutant?
 
@@ -24,7 +30,7 @@ struct KafkaRebalance {
     let claim = request.claim
     let old =
       claim.id.isEmpty || isPromised
-      ? group.member(instance: claim.instance) : try group.member(claim, of: request.subject)
+      ? group.members[instance: claim.instance] : try group.member(claim, of: request.subject)
     var member = join.member
     if !claim.id.isEmpty { member.id = claim.id }
     (member.subject, member.instance) = (request.subject, old?.instance ?? claim.instance)
@@ -32,14 +38,18 @@ struct KafkaRebalance {
     if group.members.isEmpty { group.protocolType = join.protocolType }
     put(member, replacing: old)
     guard group.protocolType == join.protocolType, !join.protocolType.isEmpty,
-      let chosen = group.preferredProtocol
+      member.protocols.contains(where: { group.members.allSupport($0.name) })
     else { throw .noCommonProtocol }
-    if let old, chosen == group.protocolName, keepsGeneration(old, member, join) {
+    if let old, keepsGeneration(old, member, join),
+      old.protocols.map(\.name) == member.protocols.map(\.name)
+        || group.preferredProtocol == group.protocolName
+    {
       // A static leader that has restarted must know that it leads: in Java, only leaders look for new partitions (KIP-814).
       // `sync` ignores the assignments that it computes.
       return answers.append((id, generation(for: member.id)))
     }
     beginRebalance()
+    for topic in join.topics where round.topics[topic] == nil { round.topics[topic] = () }
     wait(member.id, id)
   }
 
@@ -48,26 +58,25 @@ struct KafkaRebalance {
   ) throws(KafkaGroupRefusal) {
     let member = try group.currentMember(request.claim, of: request.subject)
     guard group.phase != .joining else { throw .rebalancing }
-    round.unsynced.remove(member.id)
+    round.unsynced[member.id] = nil
     if round.unsynced.isEmpty { round.deadline = .never }
     guard group.phase == .syncing else { return answers.append((id, .assigned(member.assignment))) }
     wait(member.id, id)
     guard member.id == group.leader else { return }
     group.phase = .stable
-    for (place, member) in group.members.enumerated() {
-      group.members[place].assignment = assignments[member.id] ?? []
-      answer(member.id, .assigned(group.members[place].assignment))
+    for var member in group.members {
+      member.assignment = assignments[member.id] ?? []
+      group.put(member)
+      answer(member.id, .assigned(member.assignment))
     }
   }
 
   /// Operators remove members of any subject, and static ones by their instance alone.
   mutating func leave(_ claims: [KafkaMemberClaim], id: UInt64) {
     var leaving: Set<String> = []
-    let ids = Set(group.members.map(\.id))
-    let instances = Dictionary(group.members.map { (Array($0.instance.utf8), $0.id) }) { $1 }
     let results = claims.map { claim -> KafkaGroupRefusal? in
-      let found = claim.instance.isEmpty ? claim.id : instances[Array(claim.instance.utf8)]
-      guard let found, ids.contains(found) else { return .unknownMember }
+      let found = claim.instance.isEmpty ? claim.id : group.members[instance: claim.instance]?.id
+      guard let found, group.members[found] != nil else { return .unknownMember }
       guard claim.id.isEmpty || claim.id == found else { return .fencedInstance }
       leaving.insert(found)
       return nil
@@ -77,9 +86,9 @@ struct KafkaRebalance {
   }
 
   mutating func checkTimers() {
-    remove(Set(round.sessions.expired(at: now)))
+    remove(Set(round.takeExpired(at: now)))
     guard round.deadline <= now else { return }
-    guard group.phase == .joining else { return remove(round.unsynced) }
+    guard group.phase == .joining else { return remove(Set(round.unsynced.keys)) }
     // A static member stays until its session ends.
     let late = group.members.filter { round.waiting[$0.id] == nil && $0.instance.isEmpty }
     remove(Set(late.map(\.id)))
@@ -96,7 +105,7 @@ struct KafkaRebalance {
         beginGeneration()
       }
     }
-    round.follow(group, at: now)
+    round.follow(moved + group.editedMembers, of: group, at: now)
   }
 
   private func keepsGeneration(
@@ -114,30 +123,28 @@ struct KafkaRebalance {
   }
 
   private mutating func put(_ member: KafkaMemberState, replacing old: KafkaMemberState?) {
-    if let place = group.members.firstIndex(where: { $0.id == member.id }) {
-      group.members[place] = member
-      return
-    }
-    if let old {
-      group.members.removeAll { $0.id == old.id }
+    if let old, old.id != member.id {
+      group.remove(member: old.id)
       answer(old.id, .failed(.fencedInstance))
-      if round.unsynced.remove(old.id) != nil { round.unsynced.insert(member.id) }
+      if round.unsynced[old.id].take() != nil { round.unsynced[member.id] = () }
       if group.leader == old.id { group.leader = member.id }
     }
-    group.members.append(member)
+    group.put(member)
   }
 
   private mutating func remove(_ ids: Set<String>) {
     guard !ids.isEmpty else { return }
-    group.members.removeAll { ids.contains($0.id) }
-    for id in ids.sorted() { answer(id, .failed(.unknownMember)) }
+    for id in ids.sorted() {
+      group.remove(member: id)
+      answer(id, .failed(.unknownMember))
+    }
     beginRebalance()
   }
 
   private mutating func beginRebalance() {
     guard group.phase != .joining else { return }
     for member in group.members { answer(member.id, .failed(.rebalancing)) }
-    (group.phase, round.unsynced) = (.joining, [])
+    (group.phase, round.unsynced) = (.joining, SortedMap())
     round.setDeadline(of: group, at: now)
   }
 
@@ -147,7 +154,9 @@ struct KafkaRebalance {
     let joined = group.members.map(\.id).filter { round.waiting[$0] != nil }
     // Connect's leader remembers earlier assignments, so it stays if it can.
     if !joined.contains(group.leader) { group.leader = joined[0] }
-    round.unsynced = Set(group.members.map(\.id))
+    if joined.count == group.members.count { namedTopics = round.topics }
+    round.topics = SortedMap()
+    for member in group.members { round.unsynced[member.id] = () }
     round.setDeadline(of: group, at: now)
     for member in joined { answer(member, generation(for: member)) }
   }
@@ -157,16 +166,19 @@ struct KafkaRebalance {
       KafkaGeneration(
         number: group.generation, protocolName: group.protocolName, leader: group.leader,
         member: member,
-        members: member == group.leader ? group.members : []))
+        members: member == group.leader ? Array(group.members) : []))
   }
 
   private mutating func wait(_ member: String, _ id: UInt64) {
     answer(member, .failed(.rebalancing))
     round.waiting[member] = id
+    moved.append(member)
   }
 
   private mutating func answer(_ member: String, _ outcome: KafkaGroupOutcome) {
-    if let id = round.waiting.removeValue(forKey: member) { answers.append((id, outcome)) }
+    guard let id = round.waiting[member].take() else { return }
+    answers.append((id, outcome))
+    moved.append(member)
   }
 }
 
@@ -174,7 +186,7 @@ extension KafkaGroup {
   func member(_ claim: KafkaMemberClaim, of subject: String) throws(KafkaGroupRefusal)
     -> KafkaMemberState
   {
-    guard let found = claim.instance.isEmpty ? member(claim.id) : member(instance: claim.instance)
+    guard let found = claim.instance.isEmpty ? members[claim.id] : members[instance: claim.instance]
     else { throw .unknownMember }
     guard found.id == claim.id else { throw .fencedInstance }
     guard subject.utf8.elementsEqual(found.subject.utf8) else { throw .unknownMember }
@@ -192,9 +204,7 @@ extension KafkaGroup {
 
   /// Of the protocols that all members support, the one that most of them prefer.
   fileprivate var preferredProtocol: String? {
-    let common = (members.first?.protocols ?? []).map(\.name).filter { name in
-      members.allSatisfy { $0.metadata(for: name) != nil }
-    }
+    let common = (Array(members).first?.protocols ?? []).map(\.name).filter(members.allSupport)
     var votes = common.map { _ in 0 }
     for member in members {
       let choice = member.protocols.lazy.compactMap { common.firstIndex(of: $0.name) }.first

@@ -27,9 +27,14 @@ extension ReplicaDisk {
   /// The changes that the limits of the named logs ask for.
   func trims(_ run: RetentionRun) throws(CommitLogError) -> [LogTrim] {
     let ofServer = engine.options.retention
+    let limited: [NamedLog] = run.logs.limited
+    // Membership is stored as a read, so that a log has its whole idle time after the last member.
+    let used: Set<UInt64> = run.basis.members.used(
+      of: limited.filter { run.mayExpireIdleLogs && run.now.map($0.needsReport) == true })
+    func needsChange(_ log: NamedLog) -> Bool { isDue(log, run) || used.contains(log.id) }
     var due =
       ofServer.bytes > 0 || ofServer.age > 0
-      ? run.logs.all.filter { isDue($0, run) } : run.logs.limited.filter { isDue($0, run) }
+      ? run.logs.all.filter(needsChange) : limited.filter(needsChange)
     if due.count > Self.maxTrims {
       // Other logs in each run, so that all logs get their turn.
       let first = Int(run.applied % UInt64(due.count) * 7919) % due.count
@@ -40,7 +45,8 @@ extension ReplicaDisk {
     var lastOld = LastOld()
     for log in due {
       var change = LogChange(of: log.id)
-      var isIdle = run.mayExpireIdleLogs && log.isIdle(at: run.now)
+      change.isRead = used.contains(log.id)
+      var isIdle = run.mayExpireIdleLogs && !change.isRead && log.isIdle(at: run.now)
       if isIdle { isIdle = try log.lastUse.index <= lastIndex(log.idleTime, run, &lastOld) }
       change.deletes = isIdle || log.hasExpired(at: run.now)
       if !change.deletes, !log.offsets.isEmpty {
@@ -54,7 +60,7 @@ extension ReplicaDisk {
           }
         }
       }
-      if change.deletes || change.start ?? log.start != log.start {
+      if change.deletes || change.isRead || change.start ?? log.start != log.start {
         trims.append(
           LogTrim(change: change, settings: log.settings, lastUse: isIdle ? log.lastUse.index : nil)
         )

@@ -32,7 +32,14 @@ extension ReplicaDisk {
     try closeSegmentAfterStart(run)
     if let (step, last) = try removeSegment(run) { return .removed(step, through: last) }
     guard run.mayPropose else { return .nothing }
-    let run = addingGroupHolds(to: run)
+    var run = addingGroupHolds(to: run)
+    if run.basis.members.hasSubscriptions {
+      let ofServer: Retention = engine.options.retention
+      let limited: [NamedLog] =
+        ofServer.bytes > 0 || ofServer.age > 0 ? Array(run.logs.all) : run.logs.limited
+      run = run.addingMemberHolds(
+        on: limited.filter { $0.settings.retainsForCursors(orElse: run.retainsForCursors) })
+    }
     if run.bytesToRelease > 0, let released = try releaseHolds(run) { return released }
     let (start, trims) = (try nextStart(run), try trims(run))
     return start == nil && trims.isEmpty ? .nothing : proposal(start, trims, of: run)

@@ -59,17 +59,24 @@ package struct RetentionBasis: Sendable {
   /// As in `ReplicatedState`.
   let firstNeeded: [UInt64: UInt64]
   var groups = GroupHolds(GroupTable())
+  let members: MemberHolds
 
   /// What is left of a run's findings in the `latest` state. While it ran, clients may have protected or used a log.
   func confirm(
-    _ start: LogStart?, _ trims: [LogTrim], in latest: ReplicatedState, retainsForCursors: Bool
+    _ start: LogStart?, _ trims: [LogTrim], in latest: ReplicatedState, retainsForCursors: Bool,
+    mutant: RaftMutant? = nil
   ) -> (start: LogStart?, changes: [LogChange]) {
     let (needed, holds) = (latest.firstNeeded, GroupHolds(latest.groups))
+    let current: MemberHolds = MemberHolds(latest, mutant: mutant)
+    let used: Set<UInt64> = current.used(
+      of: trims.compactMap { $0.lastUse == nil ? nil : latest.logs[id: $0.change.log] })
     // A run that has passed a cursor did so because it may hold no more. That applies to newer positions, too.
     func isNewlyHeld(_ log: UInt64, _ settings: LogSettings, before start: UInt64?) -> Bool {
       guard let start, settings.retainsForCursors(orElse: retainsForCursors) else { return false }
       let name = latest.logs[id: log]?.name ?? GroupSource.defaultLog
       if holds.firstEntry(of: name) < groups.firstEntry(of: name) { return true }
+      let named: NamedLog? = latest.logs[id: log]
+      if current.holdsAll(of: named), !members.holdsAll(of: named) { return true }
       return needed[log] ?? .max < start && start <= firstNeeded[log] ?? .max
     }
     let movesStart =
@@ -79,7 +86,7 @@ package struct RetentionBasis: Sendable {
       guard let log = latest.logs[id: trim.change.log], log.settings == trim.settings else {
         return false
       }
-      return trim.lastUse ?? log.lastUse.index == log.lastUse.index
+      return trim.lastUse ?? log.lastUse.index == log.lastUse.index && !used.contains(log.id)
         && !isNewlyHeld(log.id, log.settings, before: trim.change.start?.offset)
     }
     return (movesStart ? start : nil, valid.map(\.change))

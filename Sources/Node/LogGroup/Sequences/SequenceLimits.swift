@@ -1,10 +1,14 @@
 /// How many Kafka producers are remembered, and for how long. A producer counts once for each log. The leader's values decide.
 package struct SequenceLimits: Sendable {
-  package var producers = 100_000
-  package var producersOfSubject = 25_000
+  package var producers = 500_000
+  package var producersOfSubject = 300_000
+  /// The table is also full with so many `checkpointBytes`. Only subjects of more than 100 bytes get there.
+  package var bytes: Int = 128 << 20
+  /// Beyond so many, idle producers are forgotten after `window`. So only active ones take more memory.
+  package var idleProducers: Int = 100_000
   /// How long a producer is remembered after its last batch even if new ones have to wait, in nanoseconds.
   package var window: UInt64 = 15 * 60 * 1_000_000_000
-  /// The same while the table is not full.
+  /// The same while the table is small.
   package var lifetime: UInt64 = 7 * 24 * 3_600 * 1_000_000_000
 
   package init() {}

@@ -84,12 +84,15 @@ struct SequenceWriter {
       guard forget(table.idlest(of: subject), idleFor: window) else {
         return limits.producersOfSubject
       }
-    } else if table.count >= limits.producers {
-      guard forget(table.idlest(), idleFor: window) else { return limits.producers }
+    } else if table.count >= limits.producers || table.checkpointBytes >= limits.bytes {
+      guard forget(table.idlest(), idleFor: window) else {
+        return min(table.count, limits.producers)
+      }
     }
     // More than one, so that the table shrinks after a burst.
     for _ in 0..<8 {
-      guard forget(table.idlest(), idleFor: limits.lifetime) else { break }
+      let time: UInt64 = table.count >= limits.idleProducers ? window : limits.lifetime
+      guard forget(table.idlest(), idleFor: time) else { break }
     }
     return nil
   }

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import GroupAccess
+import KafkaWire
 import LogAPI
 package import LogGroup
 import LogState
@@ -8,6 +9,8 @@ import LogState
 package struct KafkaGroupOperations: Sendable {
   /// Subscriptions and assignments come in bursts, so only this fraction of them counts for the caller's rate.
   private static let rebalanceDiscount = 8
+  /// In a commit of more offsets, the unchanged ones count for little: idle consumers repeat those of all their partitions.
+  private static let fewOffsets: Int = 16
 
   let core: LogServiceCore
 
@@ -16,9 +19,49 @@ package struct KafkaGroupOperations: Sendable {
     _ action: KafkaGroupRequest.Action, in name: String, as claim: KafkaMemberClaim = .init(),
     by caller: Requester
   ) async throws(OperationError) -> KafkaGroupOutcome {
+    if case .join(var join) = action {
+      join.topics = topics(of: join, by: caller)
+      return try await request(.join(join), in: name, as: claim, by: caller)
+    }
+    let pieces: [KafkaGroupRequest.Action] = action.pieces(
+      bytesOfEach: name.utf8.count + caller.subject.utf8.count)
+    var results: [KafkaGroupRefusal?] = []
+    for piece in pieces {
+      let outcome: KafkaGroupOutcome
+      do throws(OperationError) {
+        outcome = try await request(piece, in: name, as: claim, by: caller)
+      } catch {
+        // Other errors would say that nothing is stored.
+        throw results.isEmpty ? error : OperationError(.outcomeUnknown(reason: error.message))
+      }
+      switch outcome {
+      case .each(let more): results += more
+      case .failed(let refusal) where !results.isEmpty:
+        return .each(
+          results + Array(repeating: refusal, count: logs(of: action).count - results.count))
+      default: return outcome
+      }
+    }
+    return .each(results)
+  }
+
+  /// A subscription holds records as a cursor does, and keeps a log alive as a read does. So it needs the rights of both.
+  private func topics(of join: KafkaJoin, by caller: Requester) -> [String] {
+    guard join.protocolType == KafkaGroup.consumerType else { return [] }
+    let named: [String] = join.member.protocols.flatMap {
+      (try? ConsumerSubscription($0.metadata))?.topics.filter(LogName.isValid) ?? []
+    }
+    return Set(named).filter { caller.permits("cursor", $0) && caller.permits("consume", $0) }
+      .sorted()
+  }
+
+  private func request(
+    _ action: KafkaGroupRequest.Action, in name: String, as claim: KafkaMemberClaim,
+    by caller: Requester
+  ) async throws(OperationError) -> KafkaGroupOutcome {
     let topics = Set(logs(of: action).map(LogName.topic(of:)))
     let rights = try caller.require(topics.sorted().map { ("cursor", $0) }, in: name)
-    let bytes = Self.limitedBytes(of: action, in: name)
+    let bytes = try await limitedBytes(of: action, in: name)
     if let bytes { try await limit(bytes, of: caller) }
     let request = KafkaGroupRequest(name, subject: caller.subject, as: claim, action)
     // Without rights to check, it does not wait behind queued commands while its session runs out.
@@ -30,6 +73,12 @@ package struct KafkaGroupOperations: Sendable {
     switch result {
     // The rules may have changed during the wait.
     case .joined, .assigned: try rights.check()
+    case .failed(.tooMany(let limit)): core.limitReports.note(limit, reachedBy: caller.subject)
+    case .each(let refusals):
+      for case .tooMany(let limit)? in refusals {
+        core.limitReports.note(limit, reachedBy: caller.subject)
+        break
+      }
     // A heartbeat costs an entry only if it is refused.
     case .failed(let refusal) where bytes == nil && refusal != .rebalancing:
       try await limit(0, of: caller)
@@ -57,6 +106,14 @@ package struct KafkaGroupOperations: Sendable {
     try caller.require([], in: name)
     guard view.groups[name] != nil else { return .notFound }
     let logs = Set(view.cursors.logs(ofGroup: name))
+    // The deletion also ends what the group holds without an offset.
+    let topics: [String] = view.groups[name]?.subscriptions.all.map(\.topic) ?? []
+    let held: [String] = topics.filter { topic in
+      core.log(topic: topic, partition: 0).map {
+        core.runner.retention($0.settings).waitsForCursors
+      } == true
+    }
+    try caller.require(held.map { ("cursor", $0) }, in: name)
     guard case .failed(let refusal) = try await run(.delete(logs: logs), in: name, by: caller)
     else { return nil }
     return refusal
@@ -93,14 +150,27 @@ package struct KafkaGroupOperations: Sendable {
     }
   }
 
-  private static func limitedBytes(of action: KafkaGroupRequest.Action, in name: String) -> Int? {
+  private func limitedBytes(of action: KafkaGroupRequest.Action, in name: String)
+    async throws(OperationError) -> Int?
+  {
     let each = 16 + name.utf8.count
+    if case .commit(let offsets) = action, offsets.count > Self.fewOffsets {
+      let cursors: CursorTable = try await known().cursors
+      let logs: LogTable = core.runner.logs.named
+      let cursorName: String = KafkaGroupName.cursorPrefix + name
+      return offsets.reduce(0) { sum, offset in
+        let old: CursorState? = logs[offset.log].flatMap { cursors[cursorName, of: $0.id] }
+        let isStored: Bool =
+          old?.nextOffset == offset.next && old?.metadata.isEmpty == true && offset.metadata.isEmpty
+        return sum + (isStored ? 2 : each + offset.metadata.utf8.count)
+      }
+    }
     return switch action {
     case .heartbeat: nil
     case .commit(let offsets): offsets.reduce(0) { $0 + each + $1.metadata.utf8.count }
-    case .join(let join): each + join.member.bytes / rebalanceDiscount
+    case .join(let join): each + join.member.bytes / Self.rebalanceDiscount
     case .sync(let assignments):
-      each + assignments.values.reduce(0) { $0 + $1.count } / rebalanceDiscount
+      each + assignments.values.reduce(0) { $0 + $1.count } / Self.rebalanceDiscount
     case .leave, .delete, .deleteOffsets: each
     }
   }

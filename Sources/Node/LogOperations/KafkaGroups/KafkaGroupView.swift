@@ -1,5 +1,6 @@
 package import ClusterProtocol
 import CommitLog
+import GroupAccess
 import KafkaWire
 import LogAPI
 package import LogState
@@ -34,34 +35,34 @@ package struct KafkaGroupView: Sendable {
 
   /// Reads no disk, and so lacks the age.
   func counts(of group: KafkaGroup) -> GroupInfo {
+    counts(of: group, KafkaProgress(of: group, cursors, core.runner))
+  }
+
+  private func counts(of group: KafkaGroup, _ progress: KafkaProgress) -> GroupInfo {
     var (info, kafka, config) = (GroupInfo(), KafkaGroupInfo(), GroupConfig())
     (kafka.state, kafka.generation) = (group.phase.name, UInt32(group.generation))
     (kafka.protocolType, kafka.protocolName) = (group.protocolType, group.protocolName)
-    var topics: Set<String> = []
-    for (log, cursor) in offsets(of: group.name) {
-      topics.insert(LogName.topic(of: log.name))
-      info.lag += cursor.lag(in: log.offsets)
-      info.lost += cursor.lost(before: log.offsets)
-      info.updatedUnixNano = max(info.updatedUnixNano, cursor.updated)
+    for partition in progress.partitions {
+      info.lag += partition.lag
+      info.lost += partition.lost
+      info.updatedUnixNano = max(info.updatedUnixNano, partition.updated)
     }
-    config.logs = Array(topics.sorted().prefix(Self.maxTopics))
+    config.logs = Array(progress.topics.prefix(Self.maxTopics))
     (info.name, info.memberCount) = (group.name, UInt32(group.members.count))
     (info.kafka, info.config) = (kafka, config)
     return info
   }
 
   func summary(of group: KafkaGroup, for subject: String) async -> GroupInfo {
-    var info = counts(of: group)
-    guard info.lag > 0 else { return info }
-    let behind = offsets(of: group.name).filter { $0.cursor.lag(in: $0.log.offsets) > 0 }
+    let progress: KafkaProgress = KafkaProgress(of: group, cursors, core.runner)
+    var info = counts(of: group, progress)
+    let behind: [KafkaProgress.Partition] = progress.partitions.filter { $0.lag > 0 }
     var times: [UInt64] = []
-    for (log, cursor) in behind.sorted(by: { $0.cursor.updated < $1.cursor.updated }).prefix(
-      Self.maxLookups)
-    {
+    for partition in behind.sorted(by: { $0.updated < $1.updated }).prefix(Self.maxLookups) {
       var origin = GroupOrigin()
-      (origin.logs, origin.log) = ([log.name], log.id)
+      (origin.logs, origin.log) = ([partition.name], partition.log)
       let time = try? await core.lookUp(in: GroupSource(origin), for: subject) {
-        (lookup) throws(CommitLogError) in try lookup.backlog(from: cursor.nextOffset).oldest
+        (lookup) throws(CommitLogError) in try lookup.backlog(from: partition.next).oldest
       }
       if let time, time > 0 { times.append(time) }
     }
@@ -84,7 +85,10 @@ package struct KafkaGroupView: Sendable {
       }
       info.members.append(member)
     }
-    let logs = Set(owners.keys).union(cursors.logs(ofGroup: group.name)).compactMap(core.log(id:))
+    var lags: [UInt64: UInt64] = [:]
+    for each in KafkaProgress(of: group, cursors, core.runner).partitions
+    where each.isCommitted || each.lag > 0 { lags[each.log] = each.lag }
+    let logs = Set(owners.keys).union(lags.keys).compactMap(core.log(id:))
       .filter { caller.mayCall(.getCursor, on: $0.name) }
       .map { (order: LogName.split($0.name), log: $0) }.sorted { $0.order < $1.order }
     info.kafka?.partitions = logs.prefix(Self.maxPartitions).map { _, log in
@@ -93,8 +97,8 @@ package struct KafkaGroupView: Sendable {
       partition.member = owners[log.id] ?? ""
       if let cursor = cursors[KafkaGroupName.cursorPrefix + group.name, of: log.id] {
         (partition.isCommitted, partition.nextOffset) = (true, cursor.nextOffset)
-        partition.lag = cursor.lag(in: log.offsets)
       }
+      partition.lag = lags[log.id] ?? 0
       return partition
     }
     return info

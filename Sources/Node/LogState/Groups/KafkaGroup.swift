@@ -22,7 +22,7 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
   }
 
   package static let maxMembers = 1_024
-  /// Maximum of `bytes`. A change of all members must fit into one entry.
+  /// Maximum of `members.bytes`. A change of all members must fit into one entry.
   package static let maxBytes = 8 << 20
 
   /// Escaped by `KafkaGroupName`.
@@ -37,17 +37,32 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
   package var leader = ""
   /// Time of the last use without members, by the leaders' `IdleClock`; 0 if it is unknown.
   package var idleSince: UInt64 = 0
-  package var members: [KafkaMemberState] = []
+  package private(set) var members: KafkaMembers = KafkaMembers()
+  package private(set) var subscriptions: KafkaSubscriptions = KafkaSubscriptions()
+  /// What was edited in this copy, so that `change` need not compare the rest. Empty in the table.
+  package private(set) var editedMembers: [String] = []
+  private var editedTopics: [String] = []
 
   package init(_ name: String, creator: String) { (self.name, self.creator) = (name, creator) }
 
   var key: String { name }
-  package var bytes: Int { members.reduce(0) { $0 + $1.bytes } }
 
-  package func member(_ id: String) -> KafkaMemberState? { members.first { $0.id == id } }
+  /// Replaces the member with the same id, or adds one.
+  package mutating func put(_ member: KafkaMemberState) {
+    guard members[member.id] != member else { return }
+    members.put(member)
+    editedMembers.append(member.id)
+  }
 
-  package func member(instance: String) -> KafkaMemberState? {
-    instance.isEmpty ? nil : members.first { $0.instance.utf8.elementsEqual(instance.utf8) }
+  package mutating func remove(member id: String) {
+    members.remove(id)
+    editedMembers.append(id)
+  }
+
+  /// - Parameter subscription: nil removes it.
+  package mutating func setSubscription(to topic: String, _ subscription: KafkaSubscription?) {
+    subscriptions[topic] = subscription
+    editedTopics.append(topic)
   }
 
   package mutating func beginGeneration() { generation = generation == .max ? 1 : generation + 1 }
@@ -55,17 +70,38 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
   /// Begins a generation without members.
   package mutating func clear() {
     beginGeneration()
-    (members, phase, protocolName, leader, idleSince) = ([], .empty, "", "", 0)
+    editedMembers += members.map(\.id)
+    (members, phase, protocolName, leader, idleSince) = (KafkaMembers(), .empty, "", "", 0)
   }
 
-  package func change(since old: KafkaGroup?) -> KafkaGroupChange {
+  /// The change that leaves this group as it is.
+  package var head: KafkaGroupChange {
     var change = KafkaGroupChange()
     (change.name, change.creator, change.phase) = (name, creator, phase.rawValue)
     (change.protocolType, change.protocolName) = (protocolType, protocolName)
     (change.generation, change.leader, change.idleSince) = (UInt32(generation), leader, idleSince)
-    var before = Dictionary((old?.members ?? []).map { ($0.id, $0) }) { $1 }
-    change.members = members.filter { before.removeValue(forKey: $0.id) != $0 }
-    change.left = before.keys.sorted()
+    return change
+  }
+
+  /// - Parameter old: the group of which this is an edited copy; nil if there is none.
+  package func change(since old: KafkaGroup?) -> KafkaGroupChange {
+    var change: KafkaGroupChange = head
+    guard let old else {
+      (change.members, change.subscriptions) = (Array(members), subscriptions.all)
+      return change
+    }
+    var seen: Set<String> = []
+    for id in editedMembers where seen.insert(id).inserted && members[id] != old.members[id] {
+      if let member = members[id] { change.members.append(member) } else { change.left.append(id) }
+    }
+    change.left.sort()
+    for topic in Set(editedTopics).sorted() where subscriptions[topic] != old.subscriptions[topic] {
+      if let subscription = subscriptions[topic] {
+        change.subscriptions.append(subscription)
+      } else {
+        change.unsubscribed.append(topic)
+      }
+    }
     return change
   }
 
@@ -74,12 +110,10 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
     (protocolType, protocolName) = (change.protocolType, change.protocolName)
     (leader, idleSince) = (change.leader, change.idleSince)
     generation = Int32(clamping: change.generation)
-    let left = Set(change.left)
-    var new = Dictionary(change.members.map { ($0.id, $0) }) { $1 }
-    members = members.compactMap {
-      left.contains($0.id) ? nil : new.removeValue(forKey: $0.id) ?? $0
-    }
-    members += change.members.compactMap { new.removeValue(forKey: $0.id) }
+    for id in change.left { members.remove(id) }
+    for member in change.members { members.put(member) }
+    for topic in change.unsubscribed { subscriptions[topic] = nil }
+    for subscription in change.subscriptions { subscriptions[subscription.topic] = subscription }
   }
 }
 

@@ -3,13 +3,25 @@ package import ClusterProtocol
 /// The groups of Kafka clients, by name. Part of the replicated state.
 package struct KafkaGroupTable: Sendable, Equatable {
   package static let limit = 10_000
-  /// Maximum sum of `KafkaMemberState.bytes`. It also bounds the number of members.
+  /// Maximum bytes of all members and subscriptions. It also bounds the number of members.
   package static let maxBytes = 64 << 20
   package static let maxBytesPerSubject = 32 << 20
 
+  private struct Subscriber: Comparable, Keyed {
+    let topic: String
+    let group: String
+
+    var key: Subscriber { self }
+
+    static func < (left: Self, right: Self) -> Bool {
+      (left.topic, left.group) < (right.topic, right.group)
+    }
+  }
+
   private var groups = SortedTree<KafkaGroup>()
+  private var subscribers: SortedTree<Subscriber> = SortedTree()
   package private(set) var bytes = 0
-  /// The groups that each subject has created, its members, and their bytes.
+  /// The groups that each subject has created, its members, and their bytes. Subscriptions count for the group's creator.
   package private(set) var usage = (
     groups: SubjectCounts(), members: SubjectCounts(), bytes: SubjectCounts()
   )
@@ -20,6 +32,7 @@ package struct KafkaGroupTable: Sendable, Equatable {
 
   package var count: Int { groups.count }
   package var isEmpty: Bool { groups.count == 0 }
+  package var hasSubscriptions: Bool { subscribers.count > 0 }
   /// In the order of their names.
   package var all: [KafkaGroup] { Array(groups.all) }
   /// What a checkpoint stores.
@@ -34,10 +47,28 @@ package struct KafkaGroupTable: Sendable, Equatable {
     }
   }
 
+  /// Whether the name of some group with a subscription to `topic` satisfies `condition`.
+  package func hasSubscriber(of topic: String, where condition: (String) -> Bool) -> Bool {
+    var isFound: Bool = false
+    subscribers.forEach(from: Subscriber(topic: topic, group: "")) { subscriber in
+      guard subscriber.topic == topic else { return false }
+      isFound = condition(subscriber.group)
+      return !isFound
+    }
+    return isFound
+  }
+
   package mutating func apply(_ change: KafkaGroupChange) {
+    let ended: [String] =
+      change.deletes
+      ? groups[change.name]?.subscriptions.all.map(\.topic) ?? [] : change.unsubscribed
+    for topic in ended { subscribers.remove(Subscriber(topic: topic, group: change.name)) }
     let touched = change.deletes ? nil : Set(change.left + change.members.map(\.id))
     addToUsage(change.name, members: touched, times: -1)
     if change.deletes { return groups.remove(change.name) }
+    for new in change.subscriptions {
+      subscribers.insert(Subscriber(topic: new.topic, group: change.name))
+    }
     groups.insert(KafkaGroup(change.name, creator: change.creator))
     groups.change(change.name) { $0.apply(change) }
     addToUsage(change.name, members: touched, times: 1)
@@ -56,7 +87,9 @@ package struct KafkaGroupTable: Sendable, Equatable {
   private mutating func addToUsage(_ name: String, members: Set<String>?, times: Int) {
     guard let group = groups[name] else { return }
     usage.groups.add(times, to: group.creator)
-    for member in group.members where members?.contains(member.id) ?? true {
+    bytes += times * group.subscriptions.bytes
+    usage.bytes.add(times * group.subscriptions.bytes, to: group.creator)
+    for member in members?.compactMap({ group.members[$0] }) ?? Array(group.members) {
       bytes += times * member.bytes
       usage.members.add(times, to: member.subject)
       usage.bytes.add(times * member.bytes, to: member.subject)

@@ -23,11 +23,19 @@ package struct SequenceTable: Sendable {
   private var producers = SortedTree<ProducerSequence>()
   /// Invariant: has each producer once without a subject, and once with its own.
   private var ages = SortedTree<Age>()
-  package private(set) var subjects = SubjectCounts()
+  private var tally: LogTally = LogTally()
 
   package init(_ states: [ProducerBatches] = []) { for state in states { apply(state) } }
 
-  package var count: Int { producers.count }
+  package var count: Int { tally.total.count }
+  package var subjects: SubjectCounts { tally.total.subjects }
+  /// At least the serialized size.
+  package var checkpointBytes: Int { tally.total.bytes }
+  /// The producers of deleted logs that are still in memory.
+  package var hiddenCount: Int { producers.count - count }
+
+  /// The most that a checkpoint needs for a producer in one log.
+  package static func bytes(ofSubject subject: String) -> Int { 168 + subject.utf8.count }
 
   /// Looks at all producers; 0 if there is none.
   package var latestIdleFrom: UInt64 {
@@ -37,19 +45,24 @@ package struct SequenceTable: Sendable {
   }
 
   /// The changes that create this table, in the order of their keys.
-  package var states: [ProducerBatches] { producers.all.map(\.state) }
-
-  package subscript(key: ProducerSequence.Key) -> ProducerSequence {
-    producers[key] ?? ProducerSequence(key)
+  package var states: [ProducerBatches] {
+    producers.all.compactMap { tally.hides($0.key.log) ? nil : $0.state }
   }
 
-  /// The producer that is idle for longest: of a subject, or of all.
+  package subscript(key: ProducerSequence.Key) -> ProducerSequence {
+    (tally.hides(key.log) ? nil : producers[key]) ?? ProducerSequence(key)
+  }
+
+  /// The producer that is idle for longest: of a subject, or of all. Nil while one of a deleted log is older, until `sweep`
+  /// has freed that.
   package func idlest(of subject: String = "") -> ProducerSequence? {
     let start = Age(
       subject: Array(subject.utf8), idleFrom: 0, producer: .init(log: 0, producer: 0, subject: ""))
     var found: ProducerSequence?
     ages.forEach(from: start) { age in
-      if age.subject == start.subject { found = producers[age.producer] }
+      if age.subject == start.subject, !tally.hides(age.producer.log) {
+        found = producers[age.producer]
+      }
       return false
     }
     return found
@@ -59,10 +72,13 @@ package struct SequenceTable: Sendable {
     let key = ProducerSequence.Key(
       log: change.log, producer: change.producer, subject: change.subject)
     guard !change.batches.isEmpty else { return remove(key) }
+    // The result must not depend on how far this server has swept.
+    if tally.hides(key.log) { sweep(.max) }
     let before = producers[key]?.idleFrom
     if before == nil {
+      sweep(1)
       producers.insert(ProducerSequence(key))
-      subjects.add(1, to: key.subject)
+      tally.add(1, bytes: Self.bytes(ofSubject: key.subject), of: key.subject, in: key.log)
     }
     producers.change(key) { $0.add(change) }
     guard before != change.idleFrom else { return }
@@ -70,19 +86,27 @@ package struct SequenceTable: Sendable {
     for age in Self.ages(of: key, change.idleFrom) { ages.insert(age) }
   }
 
-  package mutating func removeAll(of log: UInt64) {
-    var keys: [ProducerSequence.Key] = []
-    producers.forEach(from: .init(log: log, producer: 0, subject: "")) { producer in
-      if producer.key.log == log { keys.append(producer.key) }
-      return producer.key.log == log
+  /// Removes the producers of a named log. `sweep` frees their memory.
+  package mutating func removeAll(of log: UInt64) { tally.hide(log) }
+
+  /// Frees at most `limit` producers of deleted logs.
+  package mutating func sweep(_ limit: Int) {
+    var left: Int = limit
+    while left > 0, let log = tally.firstHidden {
+      var keys: [ProducerSequence.Key] = []
+      producers.forEach(from: .init(log: log, producer: 0, subject: "")) { producer in
+        if producer.key.log == log { keys.append(producer.key) }
+        return producer.key.log == log && keys.count < left
+      }
+      for key in keys { remove(key) }
+      left -= keys.count
     }
-    for key in keys { remove(key) }
   }
 
   private mutating func remove(_ key: ProducerSequence.Key) {
     guard let idleFrom = producers[key]?.idleFrom else { return }
     producers.remove(key)
-    subjects.add(-1, to: key.subject)
+    tally.add(-1, bytes: -Self.bytes(ofSubject: key.subject), of: key.subject, in: key.log)
     for age in Self.ages(of: key, idleFrom) { ages.remove(age) }
   }
 

@@ -1,0 +1,80 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+import Raft
+
+/// What groups protect by their membership, whether or not they read or commit.
+struct MemberHolds: Sendable {
+  private let groups: GroupTable
+  private let kafkaGroups: KafkaGroupTable
+  private let cursors: CursorTable
+
+  init(_ state: ReplicatedState, mutant: RaftMutant? = nil) {
+    (groups, cursors) = (state.groups, state.cursors)
+    kafkaGroups = mutant == .onlyOffsetsHold ? KafkaGroupTable() : state.kafkaGroups
+  }
+
+  var hasSubscriptions: Bool { kafkaGroups.hasSubscriptions }
+
+  /// Whether a Kafka group has subscribed to the log's topic, and has no offset in this partition. Its members may then
+  /// begin at the oldest record.
+  /// - Parameter log: nil for the default log.
+  func holdsAll(of log: NamedLog?) -> Bool {
+    guard kafkaGroups.hasSubscriptions else { return false }
+    let name: String = log?.name ?? GroupSource.defaultLog
+    return kafkaGroups.hasSubscriber(of: LogTable.topic(ofPartition: name) ?? name) {
+      cursors[KafkaGroupName.cursorPrefix + $0, of: log?.id ?? 0] == nil
+    }
+  }
+
+  /// The ids of those of `logs` that a live member keeps from expiring when idle.
+  ///
+  /// A prefix keeps a log only until the group has passed its records. Otherwise no log under that prefix would ever expire.
+  func used(of logs: [NamedLog]) -> Set<UInt64> {
+    guard !logs.isEmpty else { return [] }
+    var names: Set<String> = []
+    // The lowest position of each.
+    var prefixes: [String: UInt64] = [:]
+    for group in groups.all where !group.members.isEmpty {
+      names.formUnion(group.source.names)
+      names.insert(group.settings.deadLetterLog)
+      let position: UInt64 = group.lowestPosition
+      for prefix in group.source.prefixes {
+        prefixes[prefix] = min(position, prefixes[prefix] ?? .max)
+      }
+    }
+    let lengths: Set<Int> = Set(prefixes.keys.map(\.count))
+    func isUnfinished(_ log: NamedLog) -> Bool {
+      !log.offsets.isEmpty
+        && lengths.contains { prefixes[String(log.name.prefix($0))] ?? .max < log.endPosition }
+    }
+    return Set(
+      logs.filter { names.contains($0.name) || isUnfinished($0) || hasKafkaMember($0.name) }.map(
+        \.id))
+  }
+
+  private func hasKafkaMember(_ topic: String) -> Bool {
+    kafkaGroups.hasSubscriber(of: topic) { name in
+      guard let group = kafkaGroups[name] else { return false }
+      return !group.members.isEmpty && group.subscriptions[topic]?.isFormer == false
+    }
+  }
+}
+
+extension RetentionRun {
+  /// The run with the holds of Kafka's subscriptions.
+  /// - Parameter logs: those whose limits will be applied.
+  func addingMemberHolds(on logs: [NamedLog]) -> RetentionRun {
+    var run: RetentionRun = self
+    for log in logs where basis.members.holdsAll(of: log) {
+      run.firstNeeded[log.id] = min(log.offsets.lowerBound, firstNeeded[log.id] ?? .max)
+    }
+    guard basis.members.holdsAll(of: nil) else { return run }
+    let offset: UInt64 = min(start.offset, firstNeeded[0] ?? .max)
+    run.firstNeeded[0] = offset
+    if settings.retainsForCursors(orElse: retainsForCursors) {
+      run.hold = RetentionHold(offset: offset, maxBytes: maxBytesForCursors)
+    }
+    return run
+  }
+}
