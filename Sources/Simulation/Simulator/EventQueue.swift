@@ -21,6 +21,7 @@ struct EventQueue {
     case sequences
     case group
     case kafkaConsumers
+    case topics
     /// A client's request times out if it is not answered yet.
     case timeout(operation: UInt64)
     case start(node: Int)

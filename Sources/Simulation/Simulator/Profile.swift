@@ -33,14 +33,16 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case groups
   /// Kafka's idempotent producers, under the faults of another profile: `SequenceClients`.
   case producers
+  /// Partitioned logs that come, grow and go under groups and producers, with the faults of another profile: `TopicClients`.
+  case topics
 
   /// Whether it adds clients, which need the latest feature level, to the faults of another profile.
-  var addsClients: Bool { self == .groups || self == .producers }
+  var addsClients: Bool { self == .groups || self == .producers || self == .topics }
 
-  /// Picks the faults of the servers for a run of `groups` or `producers`.
+  /// Picks the faults of the servers for a profile that adds clients.
   static func underGroups(_ random: inout SeededRandom) -> Profile {
     let choices =
-      allCases.filter { ![.calm, .history, .groups, .producers].contains($0) } + [
+      allCases.filter { ![.calm, .history, .groups, .producers, .topics].contains($0) } + [
         .all, .all, .trims, .space,
       ]
     return choices[random.below(choices.count)]
@@ -51,6 +53,7 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
     // Seeds that have failed before there was this profile keep theirs.
     if seed % 7 == 6, !(100_000..<4_000_000).contains(seed) { return .space }
     if seed % 17 == 16, !(100_000..<4_000_000).contains(seed) { return .producers }
+    if seed % 19 == 18, seed >= 8_000_000 { return .topics }
     let choices: [Profile] = [
       .net, .crash, .disk, .leader, .all, .all, .elections, .elections, .figure8, .reads, .torn,
       .gone, .late, .rot, .clocks,
@@ -69,7 +72,7 @@ extension Plan {
     var writer = PlanWriter(nodes: nodes, end: duration - 4 * Plan.second, random: random.fork())
     if writer.random.oneIn(5) { writer.plan.conditions.largestRecord = 256 << 10 }
     switch profile {
-    case .calm, .history, .groups, .producers: break
+    case .calm, .history, .groups, .producers, .topics: break
     case .net, .crash, .disk, .leader, .all: writer.independentFaults(profile)
     case .elections: writer.elections()
     case .figure8: writer.figure8()

@@ -69,7 +69,7 @@ extension MutantName {
       .producers
     case .groupIgnoresEpoch, .groupIgnoresStart, .groupRepeatAppends, .groupSkipsOnTakeover: .groups
     case .groupRedrivesTwice, .groupIgnoresPause: .groups
-    case .onlyOffsetsHold: .groups
+    case .onlyOffsetsHold: .topics
     case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,
       .failoverEndsSessions:
       .groups

@@ -38,8 +38,9 @@ struct Replay {
     index += 1
     nextOffset = entry.baseOffset + UInt64(entry.count)
     let changes = LogChanges(of: FrameKind(rawValue: entry.kind), body)
-    for change in changes.groups { group.apply(change) }
+    for change in changes.groups where change.name == GroupJob.name { group.apply(change) }
     for change in changes.sequences { sequences.apply(change) }
+    for change in changes.changes where change.deletes { sequences.removeAll(of: change.log) }
     switch FrameKind(rawValue: entry.kind) {
     case .data, .parts:
       if !parts.isEmpty { logs.apply(changes.changes, parts) }

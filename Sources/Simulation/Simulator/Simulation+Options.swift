@@ -43,6 +43,8 @@ extension Simulation {
     package var kafkaOffsets = 0
     /// Number of stored batches of Kafka's producers.
     package var sequencedBatches = 0
+    /// How often retention has moved the start of a partition.
+    package var partitionTrims: Int = 0
     package var backups = 0
     /// Number of times that damaged entries were replaced by copies from other nodes.
     package var repairs = 0
@@ -71,7 +73,7 @@ extension Simulation {
       let outcome = breach.map { "BREACH at \(breachTime / 1_000_000) ms: \($0)" } ?? "ok"
       let counts = [
         (groupOutputs, "group outputs"), (kafkaOffsets, "Kafka offsets"),
-        (sequencedBatches, "Kafka batches"),
+        (sequencedBatches, "Kafka batches"), (partitionTrims, "partition trims"),
       ]
       let clients: String = counts.filter { $0.0 > 0 }.map { "\($0) \($1), " }.joined()
       return "seed \(seed), \(nodes) nodes, \(profile.rawValue): \(outcome); \(events) events, "

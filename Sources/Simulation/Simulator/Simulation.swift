@@ -25,6 +25,8 @@ package struct Simulation {
   /// Nil outside the profile `groups`.
   var group: GroupClients?
   var kafkaConsumers: KafkaConsumers?
+  /// Nil outside the profile `topics`.
+  var topics: TopicClients?
   /// Whether a node has sent a later snapshot than it should, because its earlier checkpoints were damaged.
   var hasLateSnapshots = false
   var now: UInt64 = 0
@@ -109,6 +111,7 @@ package struct Simulation {
     if hasNamedLogs { queue.add(.namedLogs, at: 1_000_000_000) }
     if group != nil { queue.add(.group, at: 500_000_000) }
     startKafkaConsumers()
+    startTopics()
     if sequences != nil { queue.add(.sequences, at: 500_000_000) }
     queue.add(.progressCheck, at: Simulation.progressInterval)
     // A member that accepts its leader only in the last second has no time left to catch up.
@@ -127,6 +130,7 @@ package struct Simulation {
     waitForGroup()
     waitForKafkaConsumers()
     waitForSequences()
+    waitForTopics()
     waitForSpace()
     waitForSlowReplication()
     (verdict.proposed, verdict.acknowledged) = counted
@@ -173,6 +177,7 @@ package struct Simulation {
     case .namedLogs: useNamedLogs()
     case .sequences: useSequences()
     case .group: useGroup()
+    case .topics: useTopics()
     case .kafkaConsumers: useKafkaConsumers()
     case .timeout(let operation): timeOut(operation)
     case .start(let node): if !nodes[node].isUp, !nodes[node].isUnrepairable { start(node) }
@@ -227,7 +232,7 @@ package struct Simulation {
     settings.upgradeDelay = startsUpgraded ? 0 : 2_000_000_000
     settings.promotionDelay = 500_000_000
     settings.forwardBytes = 64
-    settings.sequenceLimits = SequenceClients.limits
+    if verdict.profile != .topics { settings.sequenceLimits = SequenceClients.limits }
     settings.groupLimits.offsetRetention = KafkaBatchJob.retention
     settings.packs = options.packs || hasFiniteDisks
     settings.freeSpace = Self.spaceMarks

@@ -50,6 +50,8 @@ struct Workload {
     case cursor(CursorChange)
     indirect case group(WorkerPool.Message)
     indirect case kafkaGroup(KafkaConsumers.Call)
+    /// A command of `TopicClients`, with its number.
+    case topics(UInt64)
   }
 
   var producers: [Producer]
@@ -240,6 +242,7 @@ extension Simulation {
     case .cursor(let change)?: committedCursor(change, outcome)
     case .group(let message)?: group?.answered(message, outcome, at: now)
     case .kafkaGroup(let call)?: answered(call, outcome)
+    case .topics(let number)?: topics?.answered(number, outcome, at: now)
     case .change?: if outcome == .done { verdict.changes += 1 }
     case .moveStart?, nil: break
     case let other?: oracle.fail("\(other) got the response of a command: \(outcome)")
@@ -346,7 +349,8 @@ extension Simulation {
     case .initProducer(let producer), .again(let producer, _):
       changeTarget(producer)
       answered(producer)
-    case .read, .change, .moveStart, .cursor, .initNamedProducer, .sequences, .group, .kafkaGroup:
+    case .read, .change, .moveStart, .cursor, .initNamedProducer, .sequences, .group, .kafkaGroup,
+      .topics:
       break
     }
   }
