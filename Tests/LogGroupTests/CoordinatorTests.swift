@@ -172,9 +172,10 @@ import Testing
       cluster.run(milliseconds: 500)
       try ask(commit(slots[0], to: 0) { $0.isAttempt = true })
     }
-    #expect(slots[0].position == 1 && outputs == 1)
+    #expect(slots[0].position == 1 && outputs == 1 && !slots[0].isIsolated)
+    for _ in 0..<2 { _ = try join(name: "restarted") }
     // The lost owners could hold three records.
-    for position: UInt64 in 1...2 {
+    for position: UInt64 in 1...3 {
       #expect(slots[0].isIsolated)
       try ask(commit(slots[0], to: position) { $0.isAttempt = true })
       try ask(commit(slots[0], to: position + 1))

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import GroupAccess
 package import LogAPI
 import LogState
 import Metrics
@@ -48,11 +49,47 @@ package enum GroupHealth {
     return text.text
   }
 
-  /// Names the first record that has had all its attempts and has no dead-letter log to go to. Its error is left out: it may
+  static func alarms(_ state: CommittedLogs) -> [ServerAlarm] {
+    [blocked(state.groups) ?? deserted(state), failing(state.groups)].compactMap { $0 }
+  }
+
+  private static func failing(_ groups: GroupTable) -> ServerAlarm? {
+    let failing: [ConsumerGroup] = groups.all.filter(\.isFailing)
+    guard let name = failing.first?.name else { return nil }
+    return ServerAlarm(
+      "GROUP_FAILING",
+      "records of the group \"\(name)\" keep failing and none succeeds, so it backs off"
+        + (failing.count > 1 ? "; \(failing.count) groups fail in all" : "")
+        + ": see \"distlog-client group show \(name)\", then repair what its workers depend on")
+  }
+
+  /// Names the first group whose workers have all died or hung over records that still wait.
+  private static func deserted(_ state: CommittedLogs) -> ServerAlarm? {
+    for group in state.groups.all where group.members.isEmpty && !group.settings.isPaused {
+      let isolated: [GroupSlotState] = group.slots.filter(\.isIsolated)
+      guard let lowest = isolated.map(\.position).min() else { continue }
+      // Slots of several logs are never at the end, so they are also isolated when idle workers die.
+      var hasRecords: Bool =
+        group.source.log != nil || isolated.contains { $0.hasSuspect || $0.isRedriving }
+      if !hasRecords {
+        group.source.scan(state.named, fromEntry: GroupPosition.index(lowest)) { _ in
+          hasRecords = true
+        }
+      }
+      guard hasRecords else { continue }
+      return ServerAlarm(
+        "GROUP_BLOCKED",
+        "the workers of the group \"\(group.name)\" have died or hung, and none is left: "
+          + "see \"distlog-client group show \(group.name)\", then restart them or skip the record")
+    }
+    return nil
+  }
+
+  /// Names the first record that has had all its attempts and cannot become a dead letter. Its error is left out: it may
   /// quote the record, which not all readers of alarms may see.
-  static func alarm(_ groups: GroupTable) -> ServerAlarm? {
-    let blocked = groups.all.filter(\.settings.deadLetterLog.isEmpty).flatMap { group in
-      group.slots.filter { $0.attempts >= group.settings.maxAttempts }.map { (group, $0) }
+  private static func blocked(_ groups: GroupTable) -> ServerAlarm? {
+    let blocked = groups.all.flatMap { group in
+      group.slots.filter { $0.isExhausted(group.settings) }.map { (group, $0) }
     }
     guard let (group, slot) = blocked.first else { return nil }
     let record =

@@ -32,8 +32,7 @@ package struct SurroundingsCheck {
       let alarm = rulesAlarm(now.intersection(differing))
       differing = now
       alarms.replace(.otherServers, with: alarm.map { [$0] } ?? [])
-      let blocked = runner.isLeader ? GroupHealth.alarm(runner.logs.groups) : nil
-      alarms.replace(.groups, with: blocked.map { [$0] } ?? [])
+      alarms.replace(.groups, with: runner.isLeader ? GroupHealth.alarms(runner.logs) : [])
       try? await Task.sleep(for: Self.interval)
     }
   }

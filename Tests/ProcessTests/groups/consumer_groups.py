@@ -148,7 +148,8 @@ def failing_records_block_or_become_dead_letters(workspace):
         equal((slot.record.value, slot.record.timestamp_unix_nano), (b"a1", info.oldest_waiting_unix_nano))
         equal(group.move(bad, error="€" * 500).slots[0].position, bad + 1)
         [letter] = next(client.stream(log="dead-" + name)).records
-        equal((letter.value, [h.value.decode() for h in letter.headers]), (b"a1", [name, "in-a", "1", "2", "€" * 341]))
+        added = [name, "in-a", "1", "2", "€" * 341, str(slot.record.timestamp_unix_nano)]
+        equal((letter.value, [h.value.decode() for h in letter.headers]), (b"a1", added))
         equal(group.call("SkipGroupRecord", position=bad + 1).lag, lag - 2)
         equal(group.call("ResetGroup", start={"start": pb.START_NEXT}).lag, 0)
         equal(group.call("ResetGroup", start={"start": pb.START_TIMESTAMP, "timestamp_unix_nano": 1}).lag, 2 * lag - 1)
@@ -236,7 +237,8 @@ def each_right_is_checked(workspace):
     denied(lambda: group.join("in*"), "consume", "in*")
     denied(lambda: group.join("seen"), "cursor", "seen")
     denied(lambda: group.join("in-a", dead_letter_log="seen"), "produce", "seen")
-    group.join("in-*", slots=1, dead_letter_log="out", max_attempts=1)
+    Group(root, "own").call("CreateGroup", config={"logs": ["in-*"], "slots": 1, "dead_letter_log": "out"})
+    group.join("in-*", max_attempts=1)
     denied(lambda: group.move(secret, request("", b"x")), "produce", "default")
     denied(lambda: group.move(secret, error="copy it"), "consume", "in-secret")
     equal(root.offsets("out"), (0, 1))

@@ -34,11 +34,11 @@ struct GroupCoordinator {
   // MARK: Timers
 
   /// Starts the timers of all groups, unless they run.
-  mutating func start(_ groups: GroupTable, at now: Instant) {
+  mutating func start(_ groups: GroupTable, at now: Instant, time: @autoclosure () -> UInt64) {
     if now.since(due) > Self.maxInterval { stop() }
     guard !isStarted else { return }
     isStarted = true
-    for group in groups.all { follow(group.name, group, at: now) }
+    for group in groups.all { follow(group.name, group, at: now, time: time()) }
   }
 
   mutating func stop() {
@@ -52,20 +52,22 @@ struct GroupCoordinator {
       if let group = writer.groups[name] {
         let late = own.slots.releases.expired(at: now).map { group.slots[Int($0)].owner }
         writer.expire(
-          own.sessions.expired(at: now) + late, resuming: own.slots.pauses.expired(at: now),
+          own.sessions.expired(at: now) + late, resuming: own.slots.resumable(at: now),
           in: group)
       }
-      follow(name, writer.groups[name], at: now)
+      follow(name, writer.groups[name], at: now, time: writer.logTime)
     }
     let next = timers.values.lazy.map(\.due).min()
     due = next.map { min(max($0, now + Self.checkInterval), now + Self.maxInterval) } ?? .never
   }
 
-  private mutating func follow(_ name: String, _ group: ConsumerGroup?, at now: Instant) {
+  private mutating func follow(
+    _ name: String, _ group: ConsumerGroup?, at now: Instant, time: UInt64
+  ) {
     var own = timers.removeValue(forKey: name) ?? Timers()
     guard let group else { return }
     own.sessions.follow(group.members, at: now)
-    own.slots.follow(group, at: now)
+    own.slots.follow(group, at: now, time: time)
     own.due = min(own.sessions.due, own.slots.due)
     guard own.due != .never else { return }
     timers[name] = own
@@ -122,7 +124,9 @@ struct GroupCoordinator {
         outcomes.append((id, .refused(.group(error))))
       }
       let group = writer.groups[request.name]
-      if isStarted, group?.generation != generation { follow(request.name, group, at: now) }
+      if isStarted, group?.generation != generation {
+        follow(request.name, group, at: now, time: writer.logTime)
+      }
     }
     queue.removeFirst(outcomes.count)
     return outcomes

@@ -7,13 +7,20 @@ import Raft
 struct GroupEdit {
   private(set) var group: ConsumerGroup
   /// What the entry appends to the dead-letter log.
-  private(set) var letters: [Record] = []
+  private(set) var letters: [(slot: UInt32, record: Record)] = []
+  private(set) var letterChange: LetterChange?
   private let before: ConsumerGroup
   /// For new ids, epochs and generations: no other entry has had this number.
   private let number: UInt64
   /// The position at which the source ends.
   private let end: UInt64
+  /// The entry's log time.
+  private let time: UInt64
   private var needsBalance = false
+  /// Whether the entry only moves positions, which members need not learn of.
+  private var isPlainCommit: Bool = false
+  /// Whether the cluster has `FeatureLevel.redrive`.
+  var supportsRedrive: Bool = false
   /// Whether the table has room for more `ConsumerGroup.suspects`.
   var keepsSuspects = true
   /// A deliberate bug, set only by the simulator.
@@ -21,35 +28,64 @@ struct GroupEdit {
 
   private static let deathError = "the worker died or hung while it handled this record"
 
-  init(_ group: ConsumerGroup, number: UInt64, end: UInt64) {
-    (self.group, before, self.number, self.end) = (group, group, number, end)
+  init(_ group: ConsumerGroup, number: UInt64, end: UInt64, time: UInt64) {
+    (self.group, before, self.number, self.end, self.time) = (group, group, number, end, time)
   }
 
   /// Completes `group`.
-  mutating func finish(at time: UInt64) {
+  mutating func finish() {
+    guard !isPlainCommit else { return }
     if needsBalance {
-      SlotBalance.balance(&group.slots, among: group.members.map(\.id), epoch: number)
+      let isPaused: Bool = group.settings.isPaused && mutant != .groupIgnoresPause
+      let takers: [UInt64] = isPaused ? [] : group.members.filter { !$0.isLeaving }.map(\.id)
+      SlotBalance.balance(&group.slots, among: takers, epoch: number)
     }
-    if group.members != before.members { group.generation = number }
+    if !group.letters.queue.isEmpty {
+      SlotRedrive.steer(&group, epoch: number)
+      trimQueue()
+    }
+    if group.members != before.members || group.settings != before.settings {
+      group.generation = number
+    }
     for (new, old) in zip(group.slots, before.slots) {
       if new.position != old.position { group.updated = time }
       if new.assignment != old.assignment { group.generation = number }
     }
   }
 
+  /// At most once, before `finish`.
+  mutating func changeLetters(_ change: LetterChange) {
+    letterChange = change
+    group.letters.apply(change)
+  }
+
+  private mutating func trimQueue() {
+    var trim: LetterChange = LetterChange()
+    trim.queueStart = group.slots.reduce(.max) { min($0, $1.redriven) }
+    guard trim.queueStart > group.letters.places.lowerBound else { return }
+    group.letters.apply(trim)
+    letterChange = letterChange ?? trim
+    letterChange?.queueStart = trim.queueStart
+  }
+
   // MARK: Members
 
   /// Takes the settings that are not left open.
-  mutating func configure(_ new: GroupSettings) {
+  mutating func configure(_ new: GroupSettings, by subject: String) {
     func merge(_ setting: WritableKeyPath<GroupSettings, UInt32>, default value: UInt32) {
       group.settings[keyPath: setting] =
         [new[keyPath: setting], group.settings[keyPath: setting]].first { $0 != 0 } ?? value
     }
     merge(\.sessionMs, default: 10_000)
     merge(\.processingLimitMs, default: 300_000)
-    merge(\.maxAttempts, default: 5)
+    merge(\.maxAttempts, default: supportsRedrive ? 0 : 5)
     merge(\.retryMs, default: 200)
-    if !new.deadLetterLog.isEmpty { group.settings.deadLetterLog = new.deadLetterLog }
+    // A worker that only repeats the name does not vouch for the log.
+    guard !new.deadLetterLog.isEmpty, new.deadLetterLog != group.settings.deadLetterLog else {
+      return
+    }
+    group.settings.deadLetterLog = new.deadLetterLog
+    if supportsRedrive { group.settings.deadLetterSubject = subject }
   }
 
   /// Returns the new member's id.
@@ -61,9 +97,16 @@ struct GroupEdit {
     var member = GroupMemberState()
     (member.id, member.name, member.subject) = (number, join.memberName, subject)
     (member.sessionMs, member.maxUncommitted) = (group.settings.sessionMs, join.maxUncommitted)
+    member.takesRedrives = join.takesRedrives && supportsRedrive
     group.members.append(member)
     needsBalance = true
     return member.id
+  }
+
+  mutating func announce(_ member: UInt64, takesRedrives: Bool, isLeaving: Bool) {
+    guard let place = group.members.firstIndex(where: { $0.id == member }) else { return }
+    if takesRedrives { group.members[place].takesRedrives = true }
+    if isLeaving { (group.members[place].isLeaving, needsBalance) = (true, true) }
   }
 
   mutating func remove(_ member: UInt64) {
@@ -75,18 +118,19 @@ struct GroupEdit {
   }
 
   /// Removes a member that has died or hangs. One of its records may be the cause.
-  mutating func lose(_ id: UInt64) {
+  /// - Parameter hangs: whether it has said so. Then a record is certainly the cause.
+  mutating func lose(_ id: UInt64, hangs: Bool = false) {
     guard let member = group.member(id) else { return }
-    let own = group.slots.filter { $0.owner == id && !$0.isPaused && $0.position < end }
+    let own = group.slots.filter { $0.owner == id && !$0.isPaused && $0.workPosition < end(of: $0) }
     if var slot = own.first(where: \.isAttempting) {
-      slot.countFailure()
-      slot.held = max(slot.held, 1)
-      slot.isolatedUntil = max(slot.isolatedUntil, slot.position + 1)
+      if slot.attempts == 0 || slot.isolatedUntil > slot.workPosition + 1 { clearOtherSuspects() }
+      slot.countFailure(group.settings, at: time)
+      (slot.held, slot.isolatedUntil) = (1, slot.workPosition + 1)
       group.slots[Int(slot.slot)] = slot
       group.suspects[slot.slot]?.error = Self.deathError
     } else {
       for var slot in own where !slot.isIsolated {
-        if slot.held > 0 { slot.isolatedUntil = end }
+        if slot.held > 0 || hangs { slot.isolatedUntil = end(of: slot) }
         slot.held = max(slot.held, member.maxUncommitted, 1)
         if mutant == .groupSkipsOnTakeover { slot.position = end }
         group.slots[Int(slot.slot)] = slot
@@ -95,20 +139,34 @@ struct GroupEdit {
     remove(id)
   }
 
+  /// Ends the search for the record that kills workers. Those that have failed alone stay isolated.
+  private mutating func clearOtherSuspects() {
+    for var slot in group.slots {
+      let stays: Bool = slot.isIsolated && slot.attempts > 0
+      (slot.held, slot.isolatedUntil) = stays ? (1, slot.workPosition + 1) : (0, 0)
+      group.slots[Int(slot.slot)] = slot
+    }
+  }
+
   // MARK: Commits
 
   /// Returns false, and changes nothing, if the commit is stored already.
   mutating func commit(_ commit: GroupCommit) throws(GroupRefusal) -> Bool {
     var (moved, isStored) = (GroupSlotState?.none, true)
+    var isPlain: Bool = group.letters.queue.isEmpty
     for step in commit.steps {
       let slot = try slot(step.slot)
       guard (slot.owner, slot.epoch) == (commit.member, step.epoch) || mutant == .groupIgnoresEpoch
       else { throw .fenced(slot) }
-      guard step.to <= end else { throw .beyondEnd(end) }
-      if slot.position != step.from { moved = slot }
+      guard step.to <= end(of: slot) else { throw .beyondEnd(end(of: slot)) }
+      if slot.workPosition != step.from { moved = slot }
+      if step.releases || step.error != nil || step.isAttempt || slot.hasSuspect || slot.isIsolated
+      {
+        isPlain = false
+      }
       // A stored release or failure has changed the epoch.
       isStored =
-        isStored && slot.position == step.to && !step.releases && step.error == nil
+        isStored && slot.workPosition == step.to && !step.releases && step.error == nil
         && step.isAttempt == slot.isAttempting
     }
     if let moved {
@@ -118,15 +176,29 @@ struct GroupEdit {
     for slot in group.slots where slot.isAttempting && slot.owner == commit.member {
       group.slots[Int(slot.slot)].isAttempting = false
     }
+    if commit.hasSuccess, group.settings.maxAttempts == 0 {
+      for slot in group.slots where slot.attempts > 0 {
+        group.slots[Int(slot.slot)].followsSuccess = true
+      }
+    }
+    if !isPlain, commit.steps.contains(where: endsOutage) {
+      for slot in group.slots where slot.suggestsOutage(group.settings) { resume(slot.slot) }
+    }
     for step in commit.steps { take(step) }
+    isPlainCommit = isPlain
     return true
+  }
+
+  private func endsOutage(_ step: SlotStep) -> Bool {
+    step.from < step.to && before.slots[Int(step.slot)].suggestsOutage(before.settings)
   }
 
   private mutating func take(_ step: SlotStep) {
     var slot = group.slots[Int(step.slot)]
+    if step.to != slot.workPosition { group.updated = time }
     slot.advance(to: step.to, pastRecord: before.slots[Int(step.slot)].isAttempting)
     if step.error != nil || step.isAttempt {
-      if let record = step.record { note(step.error, of: record, in: &slot) }
+      if let record = step.record { note(step, of: record, in: &slot) }
       // The new epoch makes the owner read the slot again, and keeps a repeat from counting twice.
       if !slot.isAttempting { (slot.epoch, needsBalance) = (number, true) }
     }
@@ -138,43 +210,66 @@ struct GroupEdit {
   }
 
   /// Notes a failed attempt or, without an error, the start of one. Passes the record instead if it has had its attempts.
-  private mutating func note(_ error: String?, of record: StepRecord, in slot: inout GroupSlotState)
+  private mutating func note(_ step: SlotStep, of record: StepRecord, in slot: inout GroupSlotState)
   {
+    let error: String? = step.error
     var suspect = SuspectRecord()
     (suspect.slot, suspect.log, suspect.offset) = (slot.slot, record.log, record.offset)
     suspect.error =
       error ?? (slot.attempts == 0 ? "" : group.suspects[slot.slot]?.error ?? Self.deathError)
-    if error != nil { slot.countFailure() }
-    guard slot.attempts >= group.settings.maxAttempts, let letter = record.letter,
+    if step.retryAfterMs > 0 {
+      slot.retryAt = time + UInt64(step.retryAfterMs) * 1_000_000
+      (slot.isPaused, slot.failedAt, slot.isRejected) = (true, 0, false)
+    } else if error != nil {
+      slot.countFailure(group.settings, at: time)
+      slot.isRejected = step.isRejected
+    }
+    guard step.retryAfterMs == 0, slot.isExhausted(group.settings), let letter = record.letter,
       letter.log == group.settings.deadLetterLog
     else {
       slot.isAttempting = error == nil
       if keepsSuspects || group.suspects[slot.slot] != nil { group.suspects[slot.slot] = suspect }
       return
     }
-    let origin = [
-      ("group", group.name), ("log", record.log), ("offset", "\(record.offset)"),
-      ("attempts", "\(slot.attempts)"), ("error", suspect.error),
-    ].map { Record.Header(name: "distlog-" + $0.0, value: Array($0.1.utf8)) }
-    let kept = letter.record.headers.filter { old in !origin.contains { $0.name == old.name } }
-    var copy = letter.record
-    (copy.headers, copy.timestamp, copy.crc32c) = (kept + origin, 0, 0)
-    letters.append(copy)
+    let stored: Record = letter.stored(
+      group: group.name, of: record, attempts: slot.attempts, error: suspect.error)
+    letters.append((slot.slot, stored))
     group.deadLetters += 1
-    slot.advance(to: slot.position + 1, pastRecord: true)
+    slot.advance(to: slot.workPosition + 1, pastRecord: true)
   }
 
   /// Ends the back-off of a slot.
-  mutating func resume(_ slot: UInt32) { group.slots[Int(slot)].isPaused = false }
+  mutating func resume(_ slot: UInt32) {
+    group.slots[Int(slot)].isPaused = false
+    group.slots[Int(slot)].retryAt = 0
+  }
 
   // MARK: Operators
+
+  mutating func update(_ update: GroupUpdate, by subject: String) {
+    configure(update.definition.settings, by: subject)
+    if !update.definition.settings.deadLetterLog.isEmpty {
+      group.settings.deadLetterSubject = subject
+    }
+    if update.clearsMaxAttempts { group.settings.maxAttempts = 0 }
+    if update.clearsDeadLetterLog {
+      (group.settings.deadLetterLog, group.settings.deadLetterSubject) = ("", "")
+    }
+    guard let isPaused = update.isPaused else { return }
+    (group.settings.isPaused, needsBalance) = (isPaused, true)
+    for slot in group.slots where !isPaused {
+      resume(slot.slot)
+      // A pause is no time of failing.
+      if before.settings.isPaused { group.slots[Int(slot.slot)].failedAt = 0 }
+    }
+  }
 
   mutating func reset(to position: UInt64, asOf index: UInt64) throws(GroupRefusal) {
     guard position <= end else { throw .beyondEnd(end) }
     let first = group.source.log == nil ? GroupPosition.of(index: 1) : 0
     group.slots = group.slots.map { old in
       var slot = GroupSlotState()
-      (slot.slot, slot.position) = (old.slot, max(first, position))
+      (slot.slot, slot.position, slot.redriven) = (old.slot, max(first, position), old.redriven)
       slot.assign(to: old.owner, epoch: number)
       return slot
     }
@@ -182,15 +277,21 @@ struct GroupEdit {
     needsBalance = true
   }
 
-  mutating func skip(in place: UInt32, from: UInt64, to: UInt64) throws(GroupRefusal) {
+  mutating func skip(in place: UInt32, from: UInt64, to: UInt64, isRedriving: Bool)
+    throws(GroupRefusal)
+  {
     var slot = try slot(place)
-    guard slot.position == from else { throw .slotMoved(position: slot.position) }
-    guard to <= end else { throw .beyondEnd(end) }
+    guard slot.workPosition == from, slot.isRedriving == isRedriving else {
+      throw .slotMoved(position: slot.position)
+    }
+    guard to <= end(of: slot) else { throw .beyondEnd(end(of: slot)) }
     slot.advance(to: to, pastRecord: true)
     slot.epoch = number
     group.slots[Int(place)] = slot
     group.skipped += 1
   }
+
+  private func end(of slot: GroupSlotState) -> UInt64 { slot.isRedriving ? slot.redriveEnd : end }
 
   private func slot(_ number: UInt32) throws(GroupRefusal) -> GroupSlotState {
     guard number < group.slots.count else { throw .noSuchSlot(number, count: group.slots.count) }
@@ -204,17 +305,13 @@ extension GroupSlotState {
     (epoch, attempts, mustRelease, isPaused, isIsolated)
   }
 
-  fileprivate mutating func countFailure() {
-    attempts = min(attempts, .max - 1) + 1
-    isPaused = true
-  }
-
   /// - Parameter pastRecord: whether the slot certainly passes one of its own records.
   fileprivate mutating func advance(to new: UInt64, pastRecord: Bool) {
-    guard new != position else { return }
-    (position, attempts, isPaused, isAttempting) = (new, 0, false, false)
+    guard new != workPosition else { return }
+    workPosition = new
+    forgetFailures()
     if pastRecord, held > 0 { held -= 1 }
-    if held == 0 || position >= isolatedUntil { (held, isolatedUntil) = (0, 0) }
+    if held == 0 || new >= isolatedUntil { (held, isolatedUntil) = (0, 0) }
   }
 }
 

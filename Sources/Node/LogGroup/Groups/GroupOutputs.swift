@@ -24,6 +24,11 @@ package struct GroupOutputs: Sendable {
     batch.add(records, log: log, for: Holder())
   }
 
+  /// The most that they add to an entry. `cost` leaves out a record's longest varints, and a part's rare links.
+  var maxEntryBytes: Int {
+    batch.requests.reduce(batch.cost) { $0 + 16 * $1.count } + 1_024 * (batch.parts + 1)
+  }
+
   /// Valid while `batch` lives.
   var requests: [AppendBatch.AtomicRequest] {
     batch.requests.map { request in

@@ -1,5 +1,5 @@
 package import ClusterProtocol
-package import CommitLog
+import CommitLog
 package import LogState
 
 /// A request to the leader about one consumer group. Its form and the caller's rights have been checked.
@@ -8,12 +8,16 @@ package struct GroupRequest: Sendable {
     case create(GroupDefinition, ifNotExists: Bool)
     case join(GroupJoin)
     case heartbeat(member: UInt64, busyMs: UInt32)
+    /// Sets those of a member's flags that are true.
+    case announce(member: UInt64, takesRedrives: Bool, isLeaving: Bool)
     case commit(GroupCommit)
     case leave(member: UInt64)
     /// - Parameter asOf: as in `GroupDefinition`.
     case reset(position: UInt64, asOf: UInt64 = 0)
     /// Moves a slot past one record.
-    case skip(slot: UInt32, from: UInt64, to: UInt64)
+    case skip(slot: UInt32, from: UInt64, to: UInt64, isRedriving: Bool = false)
+    case update(GroupUpdate)
+    case redrive(GroupRedrive)
     case delete
   }
 
@@ -33,18 +37,29 @@ package struct GroupRequest: Sendable {
   /// The member that makes the request.
   var member: UInt64? {
     switch action {
-    case .heartbeat(let member, _), .leave(let member): member
+    case .heartbeat(let member, _), .announce(let member, _, _), .leave(let member): member
     case .commit(let commit): commit.member
-    case .create, .join, .reset, .skip, .delete: nil
+    case .create, .join, .reset, .skip, .update, .redrive, .delete: nil
     }
   }
 
-  /// Of a request that creates the group if it does not exist.
+  /// Of a request with settings. Without `groupID`, it creates the group if that does not exist.
   var definition: GroupDefinition? {
     switch action {
     case .create(let definition, _): definition
     case .join(let join): join.definition
-    case .heartbeat, .commit, .leave, .reset, .skip, .delete: nil
+    case .update(let update): update.definition
+    case .heartbeat, .announce, .commit, .leave, .reset, .skip, .redrive, .delete: nil
+    }
+  }
+
+  /// The feature level that the request needs.
+  package var featureLevel: UInt32 {
+    switch action {
+    case .announce, .update, .redrive: FeatureLevel.redrive
+    case .commit(let commit) where commit.steps.contains { $0.isRejected || $0.retryAfterMs > 0 }:
+      FeatureLevel.redrive
+    default: FeatureLevel.groups
     }
   }
 
@@ -88,10 +103,40 @@ package struct GroupJoin: Sendable {
   /// Unless it is empty, the new member replaces the subject's member of this name.
   package var memberName: String
   package var maxUncommitted: UInt32 = 1_000
+  package var takesRedrives: Bool = false
 
   package init(_ definition: GroupDefinition, memberName: String = "") {
     self.definition = definition
     self.memberName = memberName
+  }
+}
+
+/// See `log.v1.UpdateGroupRequest`.
+package struct GroupUpdate: Sendable {
+  package var definition: GroupDefinition
+  package var clearsMaxAttempts: Bool = false
+  package var clearsDeadLetterLog: Bool = false
+  /// Nil leaves it as it is.
+  package var isPaused: Bool?
+
+  package init(_ definition: GroupDefinition, isPaused: Bool? = nil) {
+    (self.definition, self.isPaused) = (definition, isPaused)
+  }
+}
+
+/// See `log.v1.RedriveGroupRequest`.
+package struct GroupRedrive: Sendable {
+  /// Logs are given by id: those for which the caller's rights were checked.
+  package enum Choice: Sendable {
+    case all(logs: [UInt64])
+    case offsets(Set<UInt64>, log: UInt64)
+  }
+
+  package let choice: Choice
+  package let discards: Bool
+
+  package init(_ choice: Choice, discards: Bool = false) {
+    (self.choice, self.discards) = (choice, discards)
   }
 }
 
@@ -100,6 +145,8 @@ package struct GroupCommit: Sendable {
   /// Each for another slot. If there are outputs, one must advance: otherwise a repeat could not be recognized.
   package var steps: [SlotStep]
   package var outputs: GroupOutputs?
+  /// Whether a slot passes a record of its own. Needed only while `ConsumerGroup.awaitsSuccess`.
+  package var hasSuccess: Bool = false
 
   package init(member: UInt64, steps: [SlotStep], outputs: GroupOutputs? = nil) {
     self.member = member
@@ -118,6 +165,9 @@ package struct SlotStep: Sendable {
   package var releases = false
   package var error: String?
   package var isAttempt = false
+  /// With `error`, at most one of these two.
+  package var isRejected: Bool = false
+  package var retryAfterMs: UInt32 = 0
   /// With `error` or `isAttempt`: the record at `to`; nil if it has been deleted.
   package var record: StepRecord?
 
@@ -137,21 +187,6 @@ package struct StepRecord: Sendable {
   }
 }
 
-/// A record, and the dead-letter log to which the caller may append it.
-package struct DeadLetter: Sendable {
-  package let record: Record
-  package let log: String
-
-  package init(_ record: Record, to log: String) { (self.record, self.log) = (record, log) }
-
-  /// Approximate size, with the headers that are added.
-  package var bytes: Int {
-    record.headers.reduce(2_048 + record.value.count + record.key.count) {
-      $0 + $1.name.utf8.count + $1.value.count
-    }
-  }
-}
-
 package struct GroupOutcome: Equatable, Sendable {
   /// The group after the request; nil if it does not exist.
   package var group: ConsumerGroup?
@@ -159,6 +194,10 @@ package struct GroupOutcome: Equatable, Sendable {
   package var member: UInt64 = 0
   /// Whether the request repeats a commit that is stored.
   package var isDuplicate = false
+  /// The slots whose records a commit has made dead letters.
+  package var letterSlots: [UInt32] = []
+  /// How many letters a redrive has taken.
+  package var redriven: UInt64 = 0
 }
 
 /// Why a group was not changed, and nothing was appended.
@@ -178,6 +217,9 @@ package enum GroupRefusal: Error, Equatable, Sendable {
   case slotMoved(position: UInt64)
   case noSuchSlot(UInt32, count: Int)
   case beyondEnd(UInt64)
+  case notALetter(offset: UInt64)
+  case tooManyRuns(limit: Int)
+  case entryTooLarge(bytes: Int)
   case tooMany(Resource, limit: Int)
   case subjectLimit(String, Resource, limit: Int)
   /// The source does not exist, or records cannot be appended.

@@ -41,19 +41,47 @@ struct MemberSessions {
 
 /// When the back-offs of a group's slots end, and by when slots must be released; on the leader.
 struct SlotTimers {
-  private static let maxPauseMs: UInt64 = 30_000
+  /// The time between two probes is this fraction of the outage so far, but at least `minProbeMs`.
+  private static let probesPerOutage: UInt64 = 16
+  private static let minProbeMs: UInt64 = 2_000
 
-  private(set) var pauses = Deadlines<UInt32>()
+  private var pauses = Deadlines<UInt32>()
+  /// In an outage, the slots take turns to end their back-off early. One success then resumes all.
+  private var probe: Deadlines<UInt32> = Deadlines()
   private(set) var releases = Deadlines<UInt32>()
 
-  var due: Instant { min(pauses.next, releases.next) }
+  var due: Instant { min(pauses.next, probe.next, releases.next) }
 
-  mutating func follow(_ group: ConsumerGroup, at now: Instant) {
-    let first = UInt64(group.settings.retryMs)
-    func pause(_ slot: GroupSlotState) -> UInt64 {
-      max(first, min(Self.maxPauseMs, first << min(16, Int(slot.attempts) - 1)))
+  func resumable(at now: Instant) -> [UInt32] { pauses.expired(at: now) + probe.expired(at: now) }
+
+  /// Nil if time does not end the pause.
+  private static func pauseMs(_ slot: GroupSlotState, _ settings: GroupSettings, _ time: UInt64)
+    -> UInt64?
+  {
+    if slot.retryAt != 0 {
+      let left: UInt64 = (max(slot.retryAt, time) - time) / 1_000_000
+      return min(left + 1, UInt64(GroupSlotState.maxRetryAfterMs))
     }
-    pauses.keep(group.slots.filter(\.isPaused).map { ($0.slot, pause($0)) }, at: now)
+    if slot.isRejected, settings.deadLetterLog.isEmpty { return nil }
+    // Other records need the chance to succeed before this one kills the next worker.
+    if slot.isIsolated, slot.owner == 0, settings.maxAttempts == 0 { return nil }
+    let first = UInt64(settings.retryMs)
+    return max(first, min(GroupSlotState.maxPauseMs, first << min(16, Int(slot.attempts) - 1)))
+  }
+
+  /// - Parameter time: the log time at `now`.
+  mutating func follow(_ group: ConsumerGroup, at now: Instant, time: UInt64) {
+    let settings: GroupSettings = group.settings
+    let paused: [GroupSlotState] = group.slots.filter(\.isPaused)
+    pauses.keep(
+      paused.compactMap { slot in Self.pauseMs(slot, settings, time).map { (slot.slot, $0) } },
+      at: now)
+    let next: GroupSlotState? = paused.filter { $0.suggestsOutage(settings) && !$0.isIsolated }
+      .min { $0.failedAt < $1.failedAt }
+    let probeMs: UInt64 = max(
+      Self.minProbeMs, UInt64(settings.retryMs), UInt64(next?.failingMs ?? 0) / Self.probesPerOutage
+    )
+    probe.keep(next.map { [($0.slot, probeMs)] } ?? [], at: now)
     let limit = Self.releaseMs(group)
     releases.keep(group.slots.filter(\.mustRelease).map { ($0.slot, limit) }, at: now)
   }

@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import LogState
+import Protobuf
 import Raft
 
 /// Checks requests about groups against the log's end, and builds one entry for each that changes something.
@@ -13,6 +14,8 @@ struct GroupWriter {
   private let logs: LogTable
   private let limits: GroupLimits
   private let kafkaGroups: KafkaGroupTable
+  private let defaultStart: UInt64
+  private let supportsRedrive: Bool
 
   /// - Parameter builder: a new one, which continues `state`.
   init(_ builder: EntryBuilder, after state: ReplicatedState, limits: GroupLimits) {
@@ -21,7 +24,11 @@ struct GroupWriter {
       builder, state.groups, state.histories, limits
     )
     logs = state.logs
+    defaultStart = state.start.offset
+    supportsRedrive = state.featureLevel >= FeatureLevel.redrive
   }
+
+  var logTime: UInt64 { builder.logTime }
 
   /// Returns the entries.
   /// - Parameter provingLeadership: adds an empty entry if there is no other. Its commit proves that the answers rest on
@@ -46,7 +53,7 @@ struct GroupWriter {
       try check(definition, against: edit.group)
     case .join(let join):
       try check(join.definition, against: edit.group)
-      edit.configure(join.definition.settings)
+      edit.configure(join.definition.settings, by: request.subject)
       outcome.member = edit.add(join, of: request.subject)
       if edit.group.members.count > old?.members.count ?? 0 {
         try admitMember(of: request.subject, to: edit.group)
@@ -54,15 +61,24 @@ struct GroupWriter {
     case .heartbeat(let member, let busyMs):
       guard isMember else { throw .fenced(nil) }
       guard busyMs <= edit.group.settings.processingLimitMs else {
-        expire([member], resuming: [], in: edit.group)
+        edit.lose(member, hangs: true)
+        try store(edit, nil, by: "")
         throw .fenced(nil)
       }
+    case .announce(let member, let takesRedrives, let isLeaving):
+      guard isMember else { throw .fenced(nil) }
+      edit.announce(member, takesRedrives: takesRedrives, isLeaving: isLeaving)
     case .commit(let commit):
       guard isMember || builder.mutant == .groupIgnoresEpoch else { throw .fenced(nil) }
       if try edit.commit(commit) { outputs = commit.outputs } else { outcome.isDuplicate = true }
     case .leave(let member): edit.remove(member)
     case .reset(let position, let asOf): try edit.reset(to: position, asOf: entry(asOf))
-    case .skip(let slot, let from, let to): try edit.skip(in: slot, from: from, to: to)
+    case .skip(let slot, let from, let to, let isRedriving):
+      try edit.skip(in: slot, from: from, to: to, isRedriving: isRedriving)
+    case .update(let update):
+      try check(update.definition, against: edit.group)
+      edit.update(update, by: request.subject)
+    case .redrive(let redrive): outcome.redriven = try take(redrive, &edit)
     case .delete:
       var change = GroupChange()
       (change.name, change.deletes) = (request.name, true)
@@ -74,7 +90,8 @@ struct GroupWriter {
     if createsLog, let refusal = builder.refusalOfNewLog(by: request.subject) {
       throw .log(.log(refusal))
     }
-    if let failure = store(edit, outputs, by: request.subject) { throw .log(failure) }
+    if !edit.letters.isEmpty { outcome.letterSlots = edit.letters.map(\.slot) }
+    try store(edit, outputs, by: request.subject)
     if createsLog { builder.createLog(letters, by: request.subject) }
     outcome.group = groups[request.name]
     return outcome
@@ -86,7 +103,7 @@ struct GroupWriter {
     for member in members { edit.lose(member) }
     for slot in slots { edit.resume(slot) }
     // Only records can be refused.
-    _ = store(edit, nil, by: "")
+    try? store(edit, nil, by: "")
   }
 
   /// An earlier leader may have counted from a history that the checkpoint of this server does not name.
@@ -103,7 +120,8 @@ struct GroupWriter {
       guard let log = builder.find(group.source.patterns[0]), log.id == id else { throw .notFound }
       end = log.end
     }
-    var edit = GroupEdit(group, number: number, end: end)
+    var edit = GroupEdit(group, number: number, end: end, time: builder.logTime)
+    edit.supportsRedrive = supportsRedrive
     edit.keepsSuspects = groups.totals.suspects < GroupTable.maxSuspects
     edit.mutant = builder.mutant
     return edit
@@ -124,7 +142,7 @@ struct GroupWriter {
     }
     try admitGroup(origin)
     var edit = try edit(ConsumerGroup(request.name, origin))
-    edit.configure(definition.settings)
+    edit.configure(definition.settings, by: request.subject)
     try edit.reset(to: definition.position, asOf: entry(definition.asOf))
     return edit
   }
@@ -163,19 +181,69 @@ struct GroupWriter {
     guard own < limit else { throw .subjectLimit(subject, .members, limit: limit) }
   }
 
+  private func letterPlan(of group: ConsumerGroup) -> LetterPlan {
+    LetterPlan(group.letters, totalRuns: groups.totals.letterRuns) { id in
+      id == 0 ? defaultStart : id > logs.lastID ? 0 : logs[id: id]?.offsets.lowerBound
+    }
+  }
+
+  private func take(_ redrive: GroupRedrive, _ edit: inout GroupEdit) throws(GroupRefusal) -> UInt64
+  {
+    var (change, count): (LetterChange, UInt64) = try letterPlan(of: edit.group).taking(redrive)
+    if builder.mutant == .groupRedrivesTwice { change.removed = [] }
+    edit.changeLetters(change)
+    return count
+  }
+
+  /// Notes the offsets that the edit's letters will get, after the outputs.
+  private mutating func noteLetters(
+    of edit: inout GroupEdit, in name: String?, after outputs: GroupOutputs?, by subject: String
+  ) {
+    if let name, builder.existingLog(name) == nil, builder.mayCreate(subject, name),
+      builder.refusalOfNewLog(by: subject) == nil
+    {
+      builder.createLog(name, by: subject)
+    }
+    // Without the log, the entry is refused.
+    guard let log = builder.existingLog(name) else { return }
+    var first: UInt64 = log.end
+    for request in outputs?.requests ?? []
+    where builder.find(request.log ?? GroupSource.defaultLog)?.id == log.id {
+      first += UInt64(request.records.count)
+    }
+    let run: LetterRun = LetterRun(log: log.id, offsets: first..<first + UInt64(edit.letters.count))
+    edit.changeLetters(letterPlan(of: edit.group).adding(run))
+  }
+
   private mutating func store(
     _ edit: consuming GroupEdit, _ outputs: GroupOutputs?, by subject: String
-  ) -> LogFailure? {
-    edit.finish(at: builder.logTime)
-    let old = groups[edit.group.name]
-    guard edit.group != old || outputs != nil else { return nil }
+  ) throws(GroupRefusal) {
     var all = outputs.map { [$0] } ?? []
     if !edit.letters.isEmpty {
       let (letters, log) = (GroupOutputs(), edit.group.settings.deadLetterLog)
-      letters.add(edit.letters, log: log == GroupSource.defaultLog ? nil : log)
-      all.append(letters)
+      let name: String? = log == GroupSource.defaultLog ? nil : log
+      letters.add(edit.letters.map(\.record), log: name)
+      // Only the builder knows how many outputs are routed by key to a topic's first partition.
+      let goFirst: Bool =
+        logs.isPartitioned(log)
+        && outputs?.requests.contains { $0.log == name && $0.condition?.expectedOffset != nil }
+          != true
+      all.insert(letters, at: goFirst ? 0 : all.count)
+      if supportsRedrive {
+        noteLetters(of: &edit, in: name, after: goFirst ? nil : outputs, by: subject)
+      }
     }
-    return append(edit.group.change(since: old), all, by: subject)
+    edit.finish()
+    let old = groups[edit.group.name]
+    guard outputs != nil || edit.group != old else { return }
+    var change: GroupChange = edit.group.change(since: old)
+    change.letters = edit.letterChange
+    // The size of a request bounds all but letters.
+    if !edit.letters.isEmpty {
+      let bytes: Int = all.reduce(change.serialized().count) { $0 + $1.maxEntryBytes }
+      guard bytes <= FrameHeader.maxBodyBytes else { throw .entryTooLarge(bytes: bytes) }
+    }
+    if let failure = append(change, all, by: subject) { throw .log(failure) }
   }
 
   private mutating func append(

@@ -12,7 +12,7 @@ extension Replica {
       return effects.append(.resolved(id: id, .group(outcome)))
     }
     try requireWritable()
-    guard supports(.groups) else { throw .featureLevel }
+    guard latest.featureLevel >= request.featureLevel else { throw .featureLevel }
     if Command.group(request).needsRoom, !leavesAttempt(request) { try requireRoom() }
     coordinator.add(request, id: id)
   }
@@ -37,7 +37,8 @@ extension Replica {
     }
     // Without room no member can commit, and the reserve is for deletions.
     if core.canPropose, space.admitsCommand(own: room, core) {
-      coordinator.start(latest.groups, at: now)
+      coordinator.start(
+        latest.groups, at: now, time: max(time(at: now) ?? 0, latest.tail.lastLogTime))
     } else {
       coordinator.stop()
     }

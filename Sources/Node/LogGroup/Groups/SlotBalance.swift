@@ -4,8 +4,12 @@ import LogState
 /// Shares a group's slots among its members, and moves as few as it can.
 enum SlotBalance {
   /// Asks members with too many slots to release some, and gives slots without an owner to members with too few.
-  /// - Parameter members: their ids. Each owner is among them.
+  /// - Parameter members: the ids of those that take slots. Other owners have to release all.
   static func balance(_ slots: inout [GroupSlotState], among members: [UInt64], epoch: UInt64) {
+    let takers: Set<UInt64> = Set(members)
+    for slot in slots where slot.owner != 0 && !takers.contains(slot.owner) {
+      slots[Int(slot.slot)].recall(epoch: epoch)
+    }
     guard !members.isEmpty else { return }
     let owned = Dictionary(grouping: slots, by: \.owner)
     // Those that keep the most slots get the remainder of the division.
@@ -16,9 +20,8 @@ enum SlotBalance {
       let share = slots.count / members.count + (rank < slots.count % members.count ? 1 : 0)
       let own = (owned[member.id] ?? []).sorted { $0.easeOfMoving < $1.easeOfMoving }
       for (place, slot) in own.enumerated() {
-        slots[Int(slot.slot)].mustRelease = place >= share
-        // The owner of a paused slot holds none of its records.
-        if place >= share, slot.isPaused { slots[Int(slot.slot)].assign(to: 0, epoch: epoch) }
+        slots[Int(slot.slot)].mustRelease = false
+        if place >= share { slots[Int(slot.slot)].recall(epoch: epoch) }
       }
       vacancies += (min(own.count, share)..<share).map { ($0, member.id) }
     }
@@ -31,4 +34,9 @@ enum SlotBalance {
 
 extension GroupSlotState {
   fileprivate var easeOfMoving: (Int, UInt32) { (mustRelease ? 2 : isPaused ? 1 : 0, slot) }
+
+  /// The owner of a paused slot holds none of its records, so it need not be asked.
+  fileprivate mutating func recall(epoch: UInt64) {
+    if isPaused { assign(to: 0, epoch: epoch) } else { mustRelease = true }
+  }
 }

@@ -94,7 +94,8 @@ final class AssignmentWatch: Sendable {
     guard group.member(answer.memberID) != nil else {
       return .failure(OperationError(.fenced(nil), of: name))
     }
-    return .success(GroupAssignment(of: answer.memberID, in: group))
+    return .success(
+      GroupAssignment(of: answer.memberID, in: group, featureLevel: answer.featureLevel))
   }
 }
 

@@ -9,8 +9,7 @@ import Protobuf
 /// One request about a group, on the leader: checks the caller's rights, reads what the coordinator needs from the disk, and
 /// submits the command.
 package struct GroupChanges {
-  /// A commit takes no further dead letters after this many bytes. The others fail once more.
-  private static let maxLetterBytes = 4 << 20
+  private static let maxChosenLetters: Int = 10_000
 
   let core: LogServiceCore
   /// A valid name, for which the caller has the action `group`.
@@ -24,28 +23,44 @@ package struct GroupChanges {
     source.patterns.map { ("consume", $0) } + needs(toHold: source)
   }
 
-  /// A group is a cursor on each log of its source. Only a rule for a whole prefix matches it with its star, but others
-  /// may deny some of its logs. Takes time for each denial, not for each log.
+  /// A group is a cursor on each log of its source.
   private func needs(toHold source: GroupSource) -> [Requester.Right] {
+    needs("cursor", onEachLogOf: source)
+  }
+
+  /// Only a rule for a whole prefix matches it with its star, but others may deny some of its logs. Takes time for each
+  /// denial, not for each log.
+  private func needs(_ action: String, onEachLogOf source: GroupSource) -> [Requester.Right] {
     func names(_ prefix: String, limit: Int) -> [String] {
       core.logs(prefix, after: "", limit: limit) { _ in true }.map(\.name)
     }
     var objects = source.patterns
-    guard objects.count > source.names.count else { return objects.map { ("cursor", $0) } }
-    for denied in caller.rules?.denials(caller.subject, "cursor") ?? names("", limit: .max) where source.contains(denied) {
+    guard objects.count > source.names.count else { return objects.map { (action, $0) } }
+    for denied in caller.rules?.denials(caller.subject, action) ?? names("", limit: .max)
+    where source.contains(denied) {
       if denied.hasSuffix("*") {
         objects += names(String(denied.dropLast()), limit: 1)
       } else if core.runner.logs.named.id(of: denied) != nil {
         objects.append(denied)
       }
     }
-    return objects.map { ("cursor", $0) }
+    return objects.map { (action, $0) }
   }
 
   // MARK: Sessions
 
   func heartbeat(_ request: HeartbeatGroupRequest) async throws(OperationError) -> GroupAssignment {
-    _ = try await group(of: request.memberID)
+    let member: GroupMemberState? = try await group(of: request.memberID).member(request.memberID)
+    if request.takesRedrives && member?.takesRedrives == false
+      || request.leaving && member?.isLeaving == false,
+      core.runner.logs.featureLevel >= FeatureLevel.redrive
+    {
+      // If the disks are full, the session must still be renewed. The next heartbeat tries again.
+      _ = try? await submit(
+        .announce(
+          member: request.memberID, takesRedrives: request.takesRedrives, isLeaving: request.leaving
+        ), by: nil)
+    }
     // Without rights to check, it does not wait behind queued commands while its session runs out.
     return try await assignment(
       submit(.heartbeat(member: request.memberID, busyMs: request.busyMs), by: nil))
@@ -76,14 +91,17 @@ package struct GroupChanges {
     let outcome = try await define(request.config, request.start, existing: group) {
       var join = GroupJoin($0, memberName: request.memberName)
       if request.maxUncommitted > 0 { join.maxUncommitted = request.maxUncommitted }
+      join.takesRedrives = request.takesRedrives
       return .join(join)
     }
     return try assignment(outcome)
   }
 
-  /// Submits an action that creates the group if it does not exist.
+  /// Submits an action with settings, which creates the group if it does not exist.
+  /// - Parameter writesLetters: whether the caller needs the dead-letter log even if it does not name it.
   private func define(
     _ config: GroupConfig?, _ start: GroupStart?, existing: ConsumerGroup?,
+    writesLetters: Bool = true,
     _ action: (GroupDefinition) -> GroupRequest.Action
   ) async throws(OperationError) -> GroupOutcome {
     var definition = try GroupDefinition(config ?? GroupConfig(), existing: existing)
@@ -92,9 +110,12 @@ package struct GroupChanges {
     var origin = definition.origin
     origin.log = logs.id(of: origin.logs[0]) ?? 0
     let source = GroupSource(origin)
-    let letters = [definition.settings.deadLetterLog, existing?.settings.deadLetterLog ?? ""].first
-    { !$0.isEmpty }
+    let named: String = definition.settings.deadLetterLog
+    let kept: String = writesLetters ? existing?.settings.deadLetterLog ?? "" : ""
+    let letters = [named, kept].first { !$0.isEmpty }
     var needed = needs(toMove: source) + (letters.map { [("produce", $0)] } ?? [])
+    // Other members copy records there, which this caller may then read.
+    if !named.isEmpty { needed += needs("consume", onEachLogOf: source) }
     try caller.require(needed, in: name)
     func isMissing(_ log: String) -> Bool { logs.id(of: log) == nil }
     if let letters, isMissing(letters) {
@@ -147,52 +168,93 @@ package struct GroupChanges {
     let parsed = try request.parsed(by: core.validator)
     var commit = parsed.commit
     let group = try await group(of: commit.member)
-    var needed = needs(toMove: group.source) + parsed.logs.map { ("produce", $0) }
-    var rights = try caller.require(needed, in: name)
-    var letterBytes = 0
-    for (place, step) in commit.steps.enumerated() where step.error != nil || step.isAttempt {
-      guard !Task.isCancelled else { throw .deadlineExceeded }
-      guard let found = try await record(of: step, place, in: group) else { continue }
-      var record = StepRecord(log: found.log, offset: found.record.offset)
-      needed.append(("consume", found.log))
-      let (settings, slot) = (group.settings, group.slots[Int(found.slot)])
-      let attempts = Int(step.from == step.to ? slot.attempts : 0) + (step.isAttempt ? 0 : 1)
-      if !settings.deadLetterLog.isEmpty, attempts >= settings.maxAttempts,
-        letterBytes < Self.maxLetterBytes
-      {
-        record.letter = found.letter(to: settings.deadLetterLog)
-        letterBytes += record.letter?.bytes ?? 0
-        needed.append(("produce", settings.deadLetterLog))
-      }
-      commit.steps[place].record = record
+    let needed = needs(toMove: group.source) + parsed.logs.map { ("produce", $0) }
+    let rights = try caller.require(needed, in: name)
+    if group.awaitsSuccess {
+      commit.hasSuccess = await CommitLookup(changes: self, group: group).hasSuccess(commit)
     }
-    if commit.steps.contains(where: { $0.record != nil }) {
-      rights = try caller.require(needed, in: name)
+    guard commit.steps.contains(where: { $0.error != nil || $0.isAttempt }) else {
+      return try await assignment(submit(.commit(commit), to: group, by: rights))
     }
-    return try await assignment(submit(.commit(commit), to: group, by: rights))
+    if commit.steps.contains(where: { $0.isRejected || $0.retryAfterMs > 0 }) {
+      try await core.groups.requireRedriveLevel()
+    }
+    var outcome: GroupOutcome = try await submitPart(of: &commit, to: group, needing: needed)
+    // An error would say that nothing is stored. The records of a refused part are handled again.
+    while !commit.steps.isEmpty, let newer = outcome.group,
+      var next = try? await submitPart(of: &commit, to: newer, needing: needed)
+    {
+      next.letterSlots = outcome.letterSlots + next.letterSlots
+      outcome = next
+    }
+    return try assignment(outcome)
   }
 
-  /// The record that has failed or is attempted; nil if it has been deleted.
-  private func record(
-    of step: SlotStep, _ place: Int, in group: ConsumerGroup
-  ) async throws(OperationError) -> SourceLookup.Found? {
-    var end: UInt64 {
-      SourceLookup(source: group.source, runner: core.runner, state: core.runner.logs).end
-    }
-    // A follower can serve a record before it is on this server's disk.
-    if step.to >= end { _ = try await existing() }
-    let found = try await core.lookUp(in: group.source, for: caller.subject) {
-      (lookup) throws(CommitLogError) in try lookup.record(at: step.to)
-    }
-    guard step.to < end, found?.slot ?? step.slot == step.slot else {
-      throw .invalid(
-        "progress[\(place)].to_position",
-        "with `error` or `attempt`, it must be the position of a record of slot \(step.slot)")
-    }
-    return found
+  /// Submits as much as fits in one entry, and leaves the rest in `commit`.
+  private func submitPart(
+    of commit: inout GroupCommit, to group: ConsumerGroup, needing needed: [Requester.Right]
+  ) async throws(OperationError) -> GroupOutcome {
+    var (part, needed): (GroupCommit, [Requester.Right]) = (commit, needed)
+    let later: [SlotStep] = try await CommitLookup(changes: self, group: group)
+      .addRecords(to: &part, needing: &needed)
+    commit = GroupCommit(member: commit.member, steps: later)
+    return try await submit(.commit(part), to: group, by: caller.require(needed, in: name))
   }
 
   // MARK: Operators
+
+  func update(_ request: UpdateGroupRequest) async throws(OperationError) -> GroupInfo {
+    let config: GroupConfig = request.config ?? GroupConfig()
+    let conflicts: [(field: String, other: String, exists: Bool)] = [
+      ("pause", "resume", request.pause && request.resume),
+      ("clear_max_attempts", "max_attempts", request.clearMaxAttempts && config.maxAttempts > 0),
+      (
+        "clear_dead_letter_log", "dead_letter_log",
+        request.clearDeadLetterLog && !config.deadLetterLog.isEmpty
+      ),
+    ]
+    if let conflict = conflicts.first(where: \.exists) {
+      throw .invalid(conflict.field, "cannot be combined with `\(conflict.other)`")
+    }
+    let outcome: GroupOutcome = try await define(
+      config, nil, existing: existing(), writesLetters: false
+    ) {
+      var update: GroupUpdate = GroupUpdate($0)
+      update.clearsMaxAttempts = request.clearMaxAttempts
+      update.clearsDeadLetterLog = request.clearDeadLetterLog
+      if request.pause || request.resume { update.isPaused = request.pause }
+      return .update(update)
+    }
+    return try await info(outcome)
+  }
+
+  func redrive(_ request: RedriveGroupRequest) async throws(OperationError) -> RedriveGroupResponse
+  {
+    guard request.all == request.offsets.isEmpty, request.offsets.count <= Self.maxChosenLetters
+    else {
+      throw .invalid("offsets", "give either `all`, or 1 to \(Self.maxChosenLetters) offsets")
+    }
+    let group: ConsumerGroup = try await existing()
+    let state: CommittedLogs = core.runner.logs
+    let current: UInt64? = state.named.id(of: group.settings.deadLetterLog)
+    // Letters may also wait in logs that the group had earlier.
+    var logs: Set<UInt64> =
+      request.all ? Set(group.letters.live(start: state.start).map(\.log)) : []
+    if let current { logs.insert(current) }
+    let names: [String] = logs.sorted().compactMap { state.named.name(of: $0) }
+    let rights: CallRights = try caller.require(
+      needs(toMove: group.source) + names.map { ("consume", $0) }, in: name)
+    var choice: GroupRedrive.Choice = .all(logs: logs.sorted())
+    if let first = request.offsets.first {
+      guard let current else { throw OperationError(.notALetter(offset: first), of: name) }
+      choice = .offsets(Set(request.offsets), log: current)
+    }
+    let outcome: GroupOutcome = try await submit(
+      .redrive(GroupRedrive(choice, discards: request.discard)), to: group, by: rights)
+    var response: RedriveGroupResponse = RedriveGroupResponse()
+    (response.count, response.group) = (outcome.redriven, try await info(outcome))
+    return response
+  }
 
   func delete() async throws(OperationError) -> DeleteGroupResponse {
     guard let group = try await find() else {
@@ -218,14 +280,18 @@ package struct GroupChanges {
       throw OperationError(.noSuchSlot(request.slot, count: group.slots.count), of: name)
     }
     let slot = group.slots[Int(request.slot)]
-    guard slot.position == request.position else {
+    guard slot.position == request.position,
+      request.redrivePosition == (slot.isRedriving ? slot.redriven : 0)
+    else {
       throw OperationError(.slotMoved(position: slot.position), of: name)
     }
     // If the blocking record has been deleted, the next one is not what the operator means.
     let found = try await core.lookUp(in: group.source, for: caller.subject) {
       (lookup) throws(CommitLogError) in
-      try slot.attempts > 0
-        ? lookup.record(at: slot.position) : lookup.next(in: slot.slot, from: slot.position)
+      if slot.hasSuspect { return try lookup.record(at: slot.workPosition, for: slot, of: group) }
+      guard slot.isRedriving else { return try lookup.next(in: slot.slot, from: slot.position) }
+      return try lookup.first(
+        in: [slot.slot: slot.redriven..<slot.redriveEnd], of: group, limit: SourceLookup.maxScanned)
     }
     guard let found else {
       throw OperationError(
@@ -234,7 +300,9 @@ package struct GroupChanges {
         reason: "NOTHING_TO_SKIP")
     }
     let outcome = try await submit(
-      .skip(slot: slot.slot, from: slot.position, to: found.position + 1), to: group,
+      .skip(
+        slot: slot.slot, from: slot.workPosition, to: found.position + 1,
+        isRedriving: slot.isRedriving), to: group,
       by: caller.require(needs(toMove: group.source) + [("cursor", found.log)], in: name))
     return try await info(outcome)
   }
@@ -247,7 +315,7 @@ package struct GroupChanges {
     return core.runner.logs.groups[name]
   }
 
-  private func existing() async throws(OperationError) -> ConsumerGroup {
+  func existing() async throws(OperationError) -> ConsumerGroup {
     if let group = try await find() { return group }
     let isKafka = try await core.kafkaGroups.known().groups[name] != nil
     throw OperationError(isKafka ? .kafkaGroup : .notFound, of: name)
@@ -288,8 +356,9 @@ package struct GroupChanges {
 
   private func assignment(_ outcome: GroupOutcome) throws(OperationError) -> GroupAssignment {
     guard let group = outcome.group else { throw .noSuchGroup(name) }
-    var assignment = GroupAssignment(of: outcome.member, in: group)
-    assignment.duplicate = outcome.isDuplicate
+    var assignment = GroupAssignment(
+      of: outcome.member, in: group, featureLevel: core.runner.log.engine.featureLevel)
+    (assignment.duplicate, assignment.deadLetterSlots) = (outcome.isDuplicate, outcome.letterSlots)
     return assignment
   }
 
@@ -305,23 +374,23 @@ extension GroupRequest.Action {
     func bytes(ofSlots count: Int) -> Int { max(512, 10 * count) }
     let slots = group?.slots.count
     return switch self {
-    case .heartbeat, .leave, .delete: nil
+    case .heartbeat, .announce, .leave, .delete: nil
     case .commit(let commit):
       commit.outputs == nil ? commit.steps.reduce(0) { $0 + 4 + ($1.error?.utf8.count ?? 0) } : nil
     case .create(let definition, _): bytes(ofSlots: slots == nil ? Int(definition.origin.slots) : 0)
     case .join(let join):
       bytes(
         ofSlots: (slots ?? Int(join.definition.origin.slots)) / max(1, group?.members.count ?? 0))
-    case .reset: bytes(ofSlots: slots ?? 0)
+    case .reset, .update, .redrive: bytes(ofSlots: slots ?? 0)
     case .skip: bytes(ofSlots: 1)
     }
   }
 
   fileprivate var mayBeRepeated: Bool {
     switch self {
-    case .join, .heartbeat, .commit, .leave, .skip: true
+    case .join, .heartbeat, .announce, .commit, .leave, .skip, .update: true
     case .create(_, let ifNotExists): ifNotExists
-    case .reset, .delete: false
+    case .reset, .redrive, .delete: false
     }
   }
 }

@@ -75,3 +75,19 @@ extension DeleteGroupRequest: GroupCommand {
     try await changes.delete()
   }
 }
+
+extension UpdateGroupRequest: GroupCommand {
+  package static var method: GroupMethod { .update }
+
+  package func run(_ changes: GroupChanges) async throws(OperationError) -> GroupInfo {
+    try await changes.update(self)
+  }
+}
+
+extension RedriveGroupRequest: GroupCommand {
+  package static var method: GroupMethod { .redrive }
+
+  package func run(_ changes: GroupChanges) async throws(OperationError) -> RedriveGroupResponse {
+    try await changes.redrive(self)
+  }
+}

@@ -26,7 +26,7 @@ extension GroupDefinition {
     (slots, isByLog) = (config.slots, config.byLog)
     (settings.sessionMs, settings.processingLimitMs) = (config.sessionMs, config.processingLimitMs)
     (settings.maxAttempts, settings.retryMs) = (config.maxAttempts, config.retryMs)
-    let (letters, field) = (config.deadLetterLog, "config.dead_letter_log")
+    let (letters, field) = (LogName.canonical(config.deadLetterLog), "config.dead_letter_log")
     guard !letters.isEmpty else { return }
     guard LogName.isValid(letters) else { throw .invalid(field, "a log name has \(LogName.rule)") }
     guard !GroupSource(origin).contains(letters) else {
@@ -56,10 +56,12 @@ extension GroupConfig {
 }
 
 extension GroupAssignment {
-  init(of member: UInt64, in group: ConsumerGroup) {
+  init(of member: UInt64, in group: ConsumerGroup, featureLevel: UInt32) {
     self.init()
     (groupID, memberID, generation) = (group.id, member, group.generation)
-    slots = group.slots.filter { $0.owner == member }.map { GroupSlot($0) }
+    slots = group.slots.compactMap { $0.owner == member ? GroupSlot($0) : nil }
+    (processingLimitMs, groupPaused) = (group.settings.processingLimitMs, group.settings.isPaused)
+    self.featureLevel = featureLevel
     sessionMs = group.member(member)?.sessionMs ?? 0
   }
 }
@@ -67,7 +69,8 @@ extension GroupAssignment {
 extension GroupSlot {
   init(_ state: GroupSlotState) {
     self.init()
-    (slot, epoch, position, attempts) = (state.slot, state.epoch, state.position, state.attempts)
+    (slot, epoch, attempts) = (state.slot, state.epoch, state.attempts)
+    (position, redriveEnd) = (state.workPosition, state.redriveEnd)
     (release, paused, isolated) = (state.mustRelease, state.isPaused, state.isIsolated)
   }
 }

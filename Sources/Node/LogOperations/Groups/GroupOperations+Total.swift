@@ -30,6 +30,7 @@ extension GroupOperations {
       total.memberCount += UInt32(group.members.count)
       total.blockedSlots += UInt32(group.slots.count { $0.attempts > 0 })
       total.deadLetters += group.deadLetters
+      total.deadLettersWaiting += waitingLetters(of: group)
       total.isolatedSlots += UInt32(group.slots.count(where: \.isIsolated))
       guard let id = group.source.log, let offsets = core.log(id: id)?.offsets else { continue }
       let lowest = group.lowestPosition

@@ -12,6 +12,7 @@ package struct GroupOperations: Sendable {
   private static let groupsPerPage = 100
   /// A description includes no further records after this many bytes.
   private static let maxShownBytes = 2 << 20
+  private static let maxScannedForSuspect: Int = 4_096
 
   let core: LogServiceCore
 
@@ -52,7 +53,10 @@ package struct GroupOperations: Sendable {
     case .delete: return try await run(commands.decode(request) as DeleteGroupRequest)
     case .describe: return try await describe(commands.decode(request), by: caller).serialized()
     case .list: return try await list(commands.decode(request), by: caller).serialized()
-    case .update, .redrive, .readRedriven: throw OperationError(.unimplemented, method.path)
+    case .update: return try await run(commands.decode(request) as UpdateGroupRequest)
+    case .redrive: return try await run(commands.decode(request) as RedriveGroupRequest)
+    case .readRedriven:
+      return try await readRedriven(commands.decode(request), by: caller).serialized()
     case .read: throw OperationError(.unimplemented, "\(method.path) changes nothing")
     }
   }
@@ -63,7 +67,11 @@ package struct GroupOperations: Sendable {
   ) async throws(OperationError) -> Response {
     try Self.check(command.group, mayBeKafka: Command.method == .delete)
     let rights = try caller.require([], in: command.group)
-    try await requireLevel()
+    if Command.method == .update || Command.method == .redrive {
+      try await requireRedriveLevel()
+    } else {
+      try await requireLevel(FeatureLevel.groups, for: "consumer groups")
+    }
     return try await core.commands.anywhere(
       Command.method.path, original ?? command.serialized(), mayForward: caller.mayForward, rights,
       here: { () throws(OperationError) in
@@ -71,6 +79,21 @@ package struct GroupOperations: Sendable {
         return try await own(
           command.run(GroupChanges(core: core, name: command.group, caller: caller)))
       }, decode: forwarded)
+  }
+
+  private func readRedriven(
+    _ request: ReadGroupRequest, by caller: Requester
+  ) async throws(OperationError) -> ReadGroupResponse {
+    try Self.check(request.group, mayBeKafka: false)
+    try caller.require([], in: request.group)
+    try await requireRedriveLevel()
+    guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
+    guard let group = core.runner.logs.groups[request.group],
+      [0, group.id].contains(request.groupID)
+    else { throw .noSuchGroup(request.group) }
+    try caller.require(group.source.patterns.map { ("consume", $0) }, in: group.name)
+    return try await RedriveRead(request, of: group, maxBytes: core.limits.responseBytes)
+      .run(on: core, for: caller)
   }
 
   /// Sees all changes that were acknowledged before the call.
@@ -89,7 +112,8 @@ package struct GroupOperations: Sendable {
     var bytes = 0
     for slot in group.slots where request.withRecords && slot.attempts > 0 {
       let found = try await core.lookUp(in: group.source, for: caller.subject) {
-        (lookup) throws(CommitLogError) in try lookup.record(at: slot.position)
+        (lookup) throws(CommitLogError) in
+        try lookup.record(at: slot.workPosition, for: slot, of: group)
       }
       guard let found, caller.permits("consume", found.log) else { continue }
       let size = found.letter(to: "").bytes
@@ -160,13 +184,42 @@ package struct GroupOperations: Sendable {
     info.slots = group.slots.map { state in
       var slot = GroupSlotInfo()
       (slot.state, slot.memberID) = (GroupSlot(state), state.owner)
-      guard state.attempts > 0, let suspect = group.suspects[state.slot] else { return slot }
+      // Members that stop at the end compare it with the source's.
+      slot.state?.position = state.position
+      if state.isRedriving { slot.redrivePosition = state.redriven }
+      (slot.retryAtUnixNano, slot.rejected) = (state.retryAt, state.isRejected)
+      guard state.attempts > 0 || state.retryAt != 0, let suspect = group.suspects[state.slot]
+      else { return slot }
       (slot.log, slot.offset) = (suspect.log, suspect.offset)
       // Errors often quote their record.
       if caller.permits("consume", suspect.log) { slot.error = suspect.error }
       return slot
     }
+    if let found = await oldestSuspect(of: group, for: caller.subject) {
+      let number: Int = Int(found.slot)
+      (info.slots[number].log, info.slots[number].offset) = (found.log, found.record.offset)
+      info.slots[number].suspect = true
+    }
+    info.notes = GroupNotes.notes(on: group, info)
     return info
+  }
+
+  private func oldestSuspect(of group: ConsumerGroup, for subject: String) async -> SourceLookup
+    .Found?
+  {
+    var ranges: [UInt32: Range<UInt64>] = [:]
+    for slot in group.slots where slot.attempts == 0 && slot.workPosition < slot.isolatedUntil {
+      ranges[slot.slot] = slot.workPosition..<slot.isolatedUntil
+    }
+    guard !ranges.isEmpty else { return nil }
+    return try? await core.lookUp(in: group.source, for: subject) {
+      [ranges] (lookup) throws(CommitLogError) in
+      try lookup.first(in: ranges, of: group, limit: Self.maxScannedForSuspect)
+    }
+  }
+
+  func waitingLetters(of group: ConsumerGroup) -> UInt64 {
+    group.letters.live(start: core.runner.logs.start).letterCount
   }
 
   private func summary(of group: ConsumerGroup, for subject: String) async -> GroupInfo {
@@ -177,6 +230,10 @@ package struct GroupOperations: Sendable {
     (info.deadLetters, info.skipped, info.updatedUnixNano) = (
       group.deadLetters, group.skipped, group.updated
     )
+    (info.paused, info.failing) = (group.settings.isPaused, group.isFailing)
+    info.isolatedSlots = UInt32(group.slots.count(where: \.isIsolated))
+    info.deadLettersWaiting = waitingLetters(of: group)
+    info.redriving = group.letters.queue.letterCount
     let (lowest, isOneLog) = (group.lowestPosition, group.source.log != nil)
     let found = try? await core.lookUp(in: group.source, for: subject) {
       (lookup) throws(CommitLogError) in
@@ -192,15 +249,21 @@ package struct GroupOperations: Sendable {
     return info
   }
 
+  func requireRedriveLevel() async throws(OperationError) {
+    try await requireLevel(
+      FeatureLevel.redrive,
+      for: "set, pause and redrive of groups, and retry-after and never-retry,")
+  }
+
   /// A leader of an earlier version does not know the methods.
-  private func requireLevel() async throws(OperationError) {
-    var isSupported: Bool { core.runner.logs.featureLevel >= FeatureLevel.groups }
+  private func requireLevel(_ level: UInt32, for what: String) async throws(OperationError) {
+    var isSupported: Bool { core.runner.logs.featureLevel >= level }
     if isSupported { return }
     guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
     if isSupported { return }
     // The data folder gets the new level before its entry is committed.
-    if core.runner.log.engine.featureLevel >= FeatureLevel.groups { throw .notReady }
-    throw core.needsLevel(FeatureLevel.groups, for: "consumer groups")
+    if core.runner.log.engine.featureLevel >= level { throw .notReady }
+    throw core.needsLevel(level, for: what)
   }
 
   private static func check(_ name: String, mayBeKafka: Bool) throws(OperationError) {
@@ -217,7 +280,7 @@ extension LogServiceCore {
 }
 
 extension LogAPI.Record {
-  fileprivate init(_ found: SourceLookup.Found) {
+  init(_ found: SourceLookup.Found) {
     self.init()
     let stored = found.record
     (value, key, offset, term) = (stored.value, stored.key, stored.offset, stored.term)

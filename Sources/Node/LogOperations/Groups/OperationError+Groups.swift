@@ -1,6 +1,7 @@
 import ClusterProtocol
 import LogAPI
 import LogGroup
+import LogState
 
 extension OperationError {
   package static func noSuchGroup(_ name: String) -> Self {
@@ -32,7 +33,7 @@ extension OperationError {
     case .fenced(let slot?):
       self.init(
         .failedPrecondition,
-        "slot \(slot.slot) of \(group) has owner \(slot.owner), epoch \(slot.epoch) and position \(slot.position): "
+        "slot \(slot.slot) of \(group) has owner \(slot.owner), epoch \(slot.epoch) and position \(slot.workPosition): "
           + "drop uncommitted work, and go on from the committed positions",
         reason: "FENCED", metadata: [("slot", "\(slot.slot)")])
     case .slotMoved(let position):
@@ -45,6 +46,20 @@ extension OperationError {
       self.init(
         .outOfRange, "the source of \(group) ends at position \(end): a slot cannot be beyond it",
         reason: "OFFSET_OUT_OF_RANGE", metadata: [("end", "\(end)")])
+    case .notALetter(let offset):
+      self.init(
+        .failedPrecondition,
+        "offset \(offset) is no waiting dead letter of \(group): it was redriven, discarded or deleted, "
+          + "or written by someone else, or before feature level 7. Nothing was changed",
+        reason: "NOT_A_DEAD_LETTER", metadata: [("offset", "\(offset)")])
+    case .tooManyRuns(let limit):
+      self.init(
+        .failedPrecondition,
+        "the dead letters of \(group) would lie in more than \(limit) runs: "
+          + "wait until the earlier redrive is handled, and then take all at once",
+        reason: "TOO_MANY_DEAD_LETTERS", metadata: [("limit", "\(limit)")])
+    case .entryTooLarge(let bytes):
+      self = .invalid("progress", "with its dead letters, the commit has \(bytes) bytes: split it")
     case .tooMany(let resource, let limit):
       self.init(
         .resourceExhausted, "\(group) would exceed the limit of \(limit) \(resource.rawValue)",

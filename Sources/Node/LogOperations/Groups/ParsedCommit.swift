@@ -1,3 +1,4 @@
+import ClusterProtocol
 import LogAPI
 import LogGroup
 import LogState
@@ -52,6 +53,17 @@ struct ParsedCommit {
       throw .invalid("progress[\(place)].attempt", "cannot be combined with `release` or `error`")
     }
     (step.releases, step.isAttempt) = (progress.release, progress.attempt)
+    (step.isRejected, step.retryAfterMs) = (progress.neverRetry, progress.retryAfterMs)
+    if step.isRejected || step.retryAfterMs > 0 {
+      guard !progress.error.isEmpty, !step.isRejected || step.retryAfterMs == 0 else {
+        throw .invalid(
+          "progress[\(place)]",
+          "`never_retry` and `retry_after_ms` need `error`, and exclude each other")
+      }
+      guard step.retryAfterMs <= GroupSlotState.maxRetryAfterMs else {
+        throw .invalid("progress[\(place)].retry_after_ms", "must be at most 7 days")
+      }
+    }
     guard !progress.error.isEmpty else { return step }
     var bytes = 0
     let kept = progress.error.unicodeScalars.prefix {

@@ -23,7 +23,10 @@ package struct SubjectRules: Sendable {
   func permitsLetters(from log: String, in group: ConsumerGroup) -> Bool {
     let settings: GroupSettings = group.settings
     guard settings.deadLetterSubject.isEmpty else {
-      return permits(settings.deadLetterSubject, "consume", log)
+      let subject: String = settings.deadLetterSubject
+      // A subject that was retired must not block the group.
+      return permits(subject, "consume", log)
+        || !permits(subject, "consume", nil) && !permits(subject, "group", group.name)
     }
     // It was named before feature level 7, so it may have been anyone with the rights for that.
     return !subjects().contains { subject in

@@ -15,8 +15,9 @@ package struct ConsumerGroup: Keyed, Equatable, Sendable {
   package var members: [GroupMemberState] = []
   /// Invariant: `slots[n].slot == n`.
   package var slots: [GroupSlotState]
-  /// By slot. Invariant: only of slots that have attempts, failed or running.
+  /// By slot. Invariant: only of slots with `hasSuspect`.
   package var suspects: [UInt32: SuspectRecord] = [:]
+  package var letters: GroupLetters = GroupLetters()
   /// The entry as of which the group was created or reset. It has not lost what was deleted until then.
   package var startedAsOf: UInt64 = 0
   package var deadLetters: UInt64 = 0
@@ -41,11 +42,12 @@ package struct ConsumerGroup: Keyed, Equatable, Sendable {
   package func member(_ id: UInt64) -> GroupMemberState? { members.first { $0.id == id } }
 
   /// The change that makes this state out of `earlier`; nil stands for a group that does not exist.
+  /// Includes `letters` only then: whoever changes them knows how.
   package func change(since earlier: ConsumerGroup?) -> GroupChange {
     let old = earlier ?? ConsumerGroup(name, source.origin)
     var change = GroupChange()
     change.name = name
-    if earlier == nil { change.origin = source.origin }
+    if earlier == nil { (change.origin, change.letters) = (source.origin, letters.state) }
     if settings != old.settings { change.settings = settings }
     if generation != old.generation { change.generation = generation }
     if startedAsOf != old.startedAsOf { change.startedAsOf = startedAsOf }
@@ -54,7 +56,8 @@ package struct ConsumerGroup: Keyed, Equatable, Sendable {
     if updated != old.updated { change.updated = updated }
     if members != old.members {
       let ids = Set(members.map(\.id))
-      change.joined = members.filter { $0.id > old.members.last?.id ?? 0 }
+      let former: [UInt64: GroupMemberState] = Dictionary(old.members.map { ($0.id, $0) }) { $1 }
+      change.joined = members.filter { former[$0.id] != $0 }
       change.left = old.members.map(\.id).filter { !ids.contains($0) }
     }
     for (slot, var moved) in zip(slots, old.slots) where slot != moved {
@@ -78,7 +81,15 @@ package struct ConsumerGroup: Keyed, Equatable, Sendable {
     if change.skipped != 0 { skipped = change.skipped }
     if change.updated != 0 { updated = change.updated }
     if !change.left.isEmpty { members.removeAll { change.left.contains($0.id) } }
-    if !change.joined.isEmpty { members += change.joined }
+    for new in change.joined {
+      if new.id <= members.last?.id ?? 0, let place = members.firstIndex(where: { $0.id == new.id })
+      {
+        members[place] = new
+      } else {
+        members.append(new)
+      }
+    }
+    if let new = change.letters { letters.apply(new) }
     for slot in change.slots where slot.slot < slots.count { slots[Int(slot.slot)] = slot }
     for place in stride(from: 1, to: change.positions.count, by: 2)
     where change.positions[place - 1] < slots.count {
@@ -99,14 +110,21 @@ package struct ConsumerGroup: Keyed, Equatable, Sendable {
 
   private mutating func dropClearedSuspects() {
     guard !suspects.isEmpty else { return }
-    suspects = suspects.filter {
-      slots[Int($0.key)].attempts > 0 || slots[Int($0.key)].isAttempting
-    }
+    suspects = suspects.filter { slots[Int($0.key)].hasSuspect }
   }
 }
 
 extension GroupSlotState {
   package var isIsolated: Bool { isolatedUntil > 0 }
+  package var isRedriving: Bool { redriveEnd > 0 }
+  /// Whether its next record has failed, is put off, or is being attempted alone.
+  package var hasSuspect: Bool { attempts > 0 || isAttempting || retryAt != 0 }
+
+  /// The position that its owner knows and commits: in the source, or in the queue of redriven letters.
+  package var workPosition: UInt64 {
+    get { isRedriving ? redriven : position }
+    set { if isRedriving { redriven = newValue } else { position = newValue } }
+  }
 
   package mutating func assign(to member: UInt64, epoch: UInt64) {
     (owner, self.epoch, mustRelease, isAttempting) = (member, epoch, false, false)

@@ -7,10 +7,11 @@ package struct GroupTable: Sendable, Equatable {
   package static let maxSlots = 1_000_000
   package static let maxMembers = 100_000
   package static let maxSuspects = 10_000
+  package static let maxLetterRuns: Int = 200_000
 
   private var groups = SortedTree<ConsumerGroup>()
   /// The sums over all groups.
-  package private(set) var totals = (slots: 0, members: 0, suspects: 0)
+  package private(set) var totals = (slots: 0, members: 0, suspects: 0, letterRuns: 0)
   /// Unless it or `count` changes, members have nothing to learn. Not replicated.
   package private(set) var newestGeneration: UInt64 = 0
 
@@ -83,5 +84,6 @@ package struct GroupTable: Sendable, Equatable {
     totals.slots += times * group.slots.count
     totals.members += times * group.members.count
     totals.suspects += times * group.suspects.count
+    totals.letterRuns += times * group.letters.runCount
   }
 }

@@ -1,0 +1,55 @@
+package import CommitLog
+
+/// A record, and the dead-letter log to which the caller may append it. Knows the headers that a letter gets.
+package struct DeadLetter: Sendable {
+  private static let names: [String] = ["group", "log", "offset", "attempts", "error", "timestamp"]
+    .map { "distlog-" + $0 }
+  /// A record's own headers of these names, which it has if it is a letter itself, are kept with this suffix.
+  private static let suffix: String = "-earlier"
+  private static let earlierNames: [String] = names.map { $0 + suffix }
+  /// The most that these headers, with an error of 1,024 bytes, and storage add to a record.
+  private static let addedBytes: Int = 2_048
+
+  package let record: Record
+  package let log: String
+  /// The most bytes that the letter takes in an entry.
+  package let bytes: Int
+
+  package init(_ record: Record, to log: String) {
+    let renamed: Int = record.headers.count { Self.names.contains($0.name) }
+    var bytes: Int = Self.addedBytes + renamed * (Self.suffix.utf8.count + 1)
+    record.withFields { bytes += $0.value.count + $0.key.count + $0.headers.count }
+    (self.record, self.log, self.bytes) = (record, log, bytes)
+  }
+
+  /// What is appended to the dead-letter log.
+  func stored(group: String, of origin: StepRecord, attempts: UInt32, error: String) -> Record {
+    let values: [String] = [
+      group, origin.log, "\(origin.offset)", "\(attempts)", error, "\(record.timestamp)",
+    ]
+    var letter: Record = record
+    // Otherwise a record would grow without end between two groups that read each other's letters.
+    letter.headers.removeAll { Self.earlierNames.contains($0.name) }
+    for place in letter.headers.indices where Self.names.contains(letter.headers[place].name) {
+      letter.headers[place].name += Self.suffix
+    }
+    letter.headers += zip(Self.names, values).map { Record.Header(name: $0, value: Array($1.utf8)) }
+    (letter.timestamp, letter.crc32c) = (0, 0)
+    return letter
+  }
+
+  /// Undoes `stored`. Nil if the record lacks the headers.
+  package static func original(of letter: Record) -> (log: String, record: Record)? {
+    let added: ArraySlice<Record.Header> = letter.headers.suffix(names.count)
+    let values: [String] = added.map { String(decoding: $0.value, as: UTF8.self) }
+    guard added.map(\.name) == names, let offset = UInt64(values[2]), let time = UInt64(values[5])
+    else { return nil }
+    var record: Record = letter
+    (record.offset, record.timestamp) = (offset, time)
+    record.headers.removeLast(names.count)
+    for place in record.headers.indices where earlierNames.contains(record.headers[place].name) {
+      record.headers[place].name.removeLast(suffix.count)
+    }
+    return (values[1], record)
+  }
+}

@@ -1,0 +1,63 @@
+import ClusterProtocol
+import LogAPI
+import LogState
+
+/// Explains to an operator what holds a group up.
+enum GroupNotes {
+  static func notes(on group: ConsumerGroup, _ info: GroupInfo) -> [String] {
+    var notes: [String] = []
+    if info.paused {
+      notes.append("The group is paused: no member gets slots until it is resumed.")
+    }
+    if info.failing {
+      notes.append(
+        "Records keep failing and none succeeds, as in an outage. The group backs off, and gives a record up only "
+          + "after ten minutes of failing, or after five failures with others succeeding between them."
+      )
+    }
+    if info.isolatedSlots > 0 { notes.append(isolation(info)) }
+    if let note = withheldLetters(group) { notes.append(note) }
+    if info.redriving > 0 {
+      let older: Int = group.members.count { !$0.takesRedrives }
+      notes.append(
+        "Redriven letters wait for their slots. A slot takes them once it has an owner and no failing record."
+          + (older > 0 ? " Upgrade the members that cannot take them: \(older)." : ""))
+    }
+    if group.letters.forgotten > 0 {
+      notes.append(
+        "The oldest dead letters (\(group.letters.forgotten)) cannot be redriven: too many lay between other records. "
+          + "Give the group a dead-letter log of its own.")
+    }
+    return notes
+  }
+
+  private static func isolation(_ info: GroupInfo) -> String {
+    func name(_ slot: GroupSlotInfo) -> String { "offset \(slot.offset) of \"\(slot.log)\"" }
+    var note: String =
+      "Workers have died or hung, so \(info.isolatedSlots) of \(info.slots.count) slots are isolated: "
+      + "their records are handled one at a time, oldest first, until the cause is found."
+    if let found = info.slots.first(where: {
+      $0.state?.isolated == true && $0.state?.attempts != 0 && !$0.log.isEmpty
+    }) {
+      note += " The record at \(name(found)) has failed alone."
+    }
+    if let next = info.slots.first(where: \.suspect) {
+      note += " The oldest suspect is \(name(next))."
+    }
+    return note
+  }
+
+  private static func withheldLetters(_ group: ConsumerGroup) -> String? {
+    let settings: GroupSettings = group.settings
+    guard !settings.deadLetterLog.isEmpty,
+      group.slots.contains(where: { $0.isExhausted(settings) })
+    else { return nil }
+    let who: String =
+      settings.deadLetterSubject.isEmpty
+      ? "every subject that could have named that log"
+      : "\"\(settings.deadLetterSubject)\", who has named that log,"
+    return
+      "A record has had its attempts. The next one moves it to \"\(settings.deadLetterLog)\" only if "
+      + "\(who) may consume the record. Otherwise set the dead-letter log as a subject that may."
+  }
+}

@@ -1,0 +1,61 @@
+import ClusterProtocol
+import CommitLog
+import GroupAccess
+import LogGroup
+import LogState
+
+/// Reads a group's redriven letters as the records that they were. Positions are places in the queue. May wait for the disk.
+struct QueueLookup {
+  private let lookup: SourceLookup
+  private var runs: ArraySlice<LetterRun>
+  /// The place of the next letter.
+  private(set) var place: UInt64
+
+  init(_ letters: GroupLetters, from place: UInt64, _ lookup: SourceLookup) {
+    self.lookup = lookup
+    self.place = max(place, letters.places.lowerBound)
+    runs = letters.queued(from: place)[...]
+  }
+
+  /// Passes at least one place, and returns its letters. They are none if they were deleted, and nil at the queue's end.
+  mutating func next(limit: Int) throws(CommitLogError) -> [SourceLookup.Found]? {
+    guard let run = runs.first else { return nil }
+    let log: LogHandle? = LogHandle(id: run.log, asOf: lookup.state, in: lookup.runner)
+    // By the replicated state: letters that only this server lacks are not lost.
+    let start: UInt64 = lookup.state.start(ofLog: run.log) ?? .max
+    let first: UInt64 = run.offsets.lowerBound
+    guard let log, start <= first else {
+      pass(min(start, run.offsets.upperBound) - first)
+      return []
+    }
+    var cursor: LogCursor = LogCursor(nextOffset: first)
+    var letters: [Record] = []
+    _ = try LogReader(log: lookup.runner.log).read(
+      &cursor, of: log.parts, limit: log.offsets.upperBound,
+      maxRecords: min(limit, Int(clamping: run.count)), maxBytes: 1 << 20, mayBlock: true
+    ) { letters += $0.decoded }
+    guard !letters.isEmpty else { return nil }
+    defer { pass(UInt64(letters.count)) }
+    return zip(place..., letters).compactMap { place, letter -> SourceLookup.Found? in
+      guard let (name, record) = DeadLetter.original(of: letter) else { return nil }
+      let slot: UInt32 = record.key.withUnsafeBytes {
+        lookup.source.slot(key: $0, offset: record.offset, logSlot: lookup.source.slot(ofLog: name))
+      }
+      return SourceLookup.Found(log: name, record: record, position: place, slot: slot)
+    }
+  }
+
+  private mutating func pass(_ count: UInt64) {
+    place += count
+    let offsets: Range<UInt64> = runs[runs.startIndex].offsets
+    runs[runs.startIndex].offsets = offsets.lowerBound + count..<offsets.upperBound
+    if runs[runs.startIndex].offsets.isEmpty { runs.removeFirst() }
+  }
+}
+
+extension CommittedLogs {
+  /// The first offset of the log with this id; nil if it is deleted.
+  func start(ofLog id: UInt64) -> UInt64? {
+    id == 0 ? defaultStart : named[id: id]?.offsets.lowerBound
+  }
+}
