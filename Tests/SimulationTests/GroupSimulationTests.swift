@@ -24,6 +24,7 @@ import Testing
     arguments: [
       (MutantName.groupIgnoresEpoch, "two owners"), (.groupIgnoresStart, "out of order"),
       (.groupRepeatAppends, "not once"), (.groupSkipsOnTakeover, "skipped"),
+      (.groupRedrivesTwice, "not redriven once"), (.groupIgnoresPause, "not paused"),
     ])
   func `each guarantee of a group has a mutant that violates it`(
     _ mutant: MutantName, _ breach: String

@@ -4,7 +4,7 @@ import LogGroup
 import LogState
 
 /// Follows the committed entries and their records, and checks the guarantees of a consumer group: only a slot's owner
-/// commits, each key is handled in order, each order has one output, and none is skipped.
+/// commits, each key is handled in order, each order has one output, and none is skipped. A redriven letter gets one more output.
 struct GroupChecker {
   struct Entry {
     let changes: LogChanges
@@ -24,6 +24,9 @@ struct GroupChecker {
   private(set) var orders: [[PlacedOrder]]
   /// Those of them that still need an output.
   private(set) var open: [[PlacedOrder]]
+  private(set) var letters: LetterChecker = LetterChecker()
+  /// By slot, the redriven letters that still need an output. Positions are places in the queue.
+  private(set) var redriven: [[PlacedOrder]]
   /// The offsets of the job's logs.
   private(set) var offsets: [String: Range<UInt64>] = [:]
   private(set) var breach: String?
@@ -42,6 +45,7 @@ struct GroupChecker {
     self.job = job
     orders = Array(repeating: [], count: Int(job.slots))
     open = orders
+    redriven = orders
     epochs = Array(repeating: [], count: Int(job.slots))
   }
 
@@ -81,14 +85,14 @@ struct GroupChecker {
       index += 1
       for change in next.changes.changes { apply(change) }
       add(next.parts)
-      check(outputs, with: next.changes.groups)
+      check(outputs, with: next.changes.groups.filter { $0.name == GroupJob.name })
     }
     for invoice in exchange(&acknowledged, with: []) where !stored.contains(invoice) {
       fail("the output of \(invoice.order) is acknowledged, but not committed")
     }
   }
 
-  private func slot(of order: Order) -> Int { Int(CRC32C.checksum([order.key]) % job.slots) }
+  func slot(of order: Order) -> Int { Int(CRC32C.checksum([order.key]) % job.slots) }
 
   private func isDeleted(_ order: Order) -> Bool {
     offsets[order.log]?.contains(order.offset) != true
@@ -130,6 +134,9 @@ struct GroupChecker {
     let handled = (outputs.filter { $0.member != 0 } + outputs.filter { $0.member == 0 }).compactMap
     { take($0) }
     for change in changes { apply(change) }
+    let written: [LetterChecker.Letter] = zip(outputs, records).filter { $0.0.member == 0 }
+      .map { LetterChecker.Letter(order: $0.order, offset: $1.offset) }
+    follow(written, changes.first?.letters ?? LetterChange())
     for placed in handled where placed.position >= group.slots[slot(of: placed.order)].position {
       fail("the output of \(placed.order) is stored without the progress")
     }
@@ -138,6 +145,25 @@ struct GroupChecker {
         fail("skipped: \(next.order) has no output")
       }
     }
+  }
+
+  private mutating func follow(_ written: [LetterChecker.Letter], _ change: LetterChange) {
+    let known: Int = letters.queue.count
+    if let breach = letters.follow(written, change) { fail(breach) }
+    for (place, letter) in letters.queue.enumerated().dropFirst(known) {
+      redriven[slot(of: letter.order)].append(
+        PlacedOrder(order: letter.order, position: UInt64(place)))
+    }
+    for (number, slot) in group.slots.enumerated() {
+      while let next = redriven[number].first, next.position < slot.redriven {
+        if isKept(next) { fail("skipped: the redriven \(next.order) has no output") }
+        redriven[number].removeFirst()
+      }
+    }
+  }
+
+  private func isKept(_ letter: PlacedOrder) -> Bool {
+    offsets[GroupJob.deadLetters]?.contains(letters.queue[Int(letter.position)].offset) == true
   }
 
   /// Checks an output against the group as it was before the entry. Returns the order that it completes.
@@ -153,6 +179,16 @@ struct GroupChecker {
           + "which member \(slot.owner) has in epoch \(slot.epoch)")
     }
     stored.insert(output)
+    if slot.isRedriving {
+      if let place = redriven[number].firstIndex(where: {
+        $0.order == order && $0.position == output.place
+      }) {
+        redriven[number].remove(at: place)
+      } else {
+        fail("not once: the redriven \(order) has a second output")
+      }
+      return nil
+    }
     guard let place = open[number].firstIndex(where: { $0.order == order }) else {
       if optional.remove(order) == nil { fail("not once: \(order) has a second output") }
       return nil
@@ -169,6 +205,15 @@ struct GroupChecker {
     for (number, (old, new)) in zip(before, group.slots).enumerated() {
       if new.owner != 0, !group.members.contains(new.owner) {
         fail("the owner of slot \(number) is no member")
+      }
+      if new.owner != 0, group.isPaused, new.owner != old.owner || !new.mustRelease {
+        fail("not paused: member \(new.owner) may work on slot \(number)")
+      }
+      if new.owner != 0, new.isRedriving, !group.takers.contains(new.owner) {
+        fail("member \(new.owner) gets redriven letters, which it does not know")
+      }
+      if new.redriven < old.redriven || new.redriveEnd != old.redriveEnd && new.epoch == old.epoch {
+        fail("slot \(number) goes back in the queue, or changes over within an epoch")
       }
       let isReset = change.startedAsOf != 0
       let isSkip = change.skipped != 0 && new.position != old.position

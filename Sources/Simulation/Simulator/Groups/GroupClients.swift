@@ -53,7 +53,11 @@ struct GroupClients {
   mutating func step(at now: UInt64, nodes: [Node]) -> (leader: Node, requests: [Request])? {
     let server = nodes.randomElement(using: &random)
     let calls = pool.step(at: now) { [job, checker] slot, from, limit in
-      server.flatMap { Self.read(slot, from: from, limit: limit, at: $0, job, checker) }
+      server.flatMap {
+        slot.isRedriving
+          ? Self.readLetters(slot, from: from, limit: limit, at: $0, checker)
+          : Self.read(slot.slot, from: from, limit: limit, at: $0, job, checker)
+      }
     }
     guard let leader = nodes.filter({ $0.core.role == .leader }).randomElement(using: &random)
     else { return nil }
@@ -67,10 +71,14 @@ struct GroupClients {
       if case .commit(let commit) = message.call.action { checker.noteSent(commit.steps) }
       requests.append(.command(Self.command(message.call.action), of: message))
     }
+    if checker.group.isPaused, random.oneIn(30) { requests.append(.command(pause(false))) }
     guard missing.isEmpty, !checker.group.slots.isEmpty, backlog == nil || checker.outputs == 0
     else { return (leader, requests) }
     if random.oneIn(5) { requests.append(.append(newOrders(leader))) }
     if backlog == nil, random.oneIn(50), let command = operate() {
+      requests.append(.command(command))
+    }
+    if backlog == nil, random.oneIn(60), let command = steer(leader) {
       requests.append(.command(command))
     }
     return (leader, requests)
@@ -88,7 +96,7 @@ struct GroupClients {
   /// output, or after a breach.
   mutating func finish(through index: UInt64, at now: UInt64) -> Bool {
     pool.heal()
-    let count = checker.outputs == 0 ? Int.max : checker.open.joined().count
+    let count = checker.outputs == 0 ? Int.max : (checker.open + checker.redriven).joined().count
     if backlog.map({ count < $0.count }) ?? true { backlog = (count, now) }
     if let backlog, now > backlog.since + Self.patience {
       checker.fail(
@@ -129,6 +137,43 @@ struct GroupClients {
     return (found, max(from, end))
   }
 
+  private static func readLetters(
+    _ slot: GroupSlotState, from: UInt64, limit: Int, at server: Node, _ checker: GroupChecker
+  ) -> (orders: [GroupChecker.PlacedOrder], end: UInt64)? {
+    guard let letters = server.applied.groups[GroupJob.name]?.letters,
+      let log = server.applied.logs[GroupJob.deadLetters], letters.places.contains(from),
+      slot.redriveEnd <= letters.places.upperBound, from < slot.redriveEnd
+    else { return nil }
+    var found: [GroupChecker.PlacedOrder] = []
+    for (place, offset) in zip(
+      from..<slot.redriveEnd, letters.queued(from: from).flatMap(\.offsets))
+    where offset >= log.offsets.lowerBound {
+      guard let letter = server.records(offset..<offset + 1, of: log.name)?.first,
+        let original = DeadLetter.original(of: letter)
+      else { return nil }
+      let order: Order = Order(log: original.log, offset: original.record.offset)
+      guard checker.slot(of: order) == slot.slot else { continue }
+      found.append(GroupChecker.PlacedOrder(order: order, position: place))
+      if found.count == limit { return (found, place + 1) }
+    }
+    return (found, slot.redriveEnd)
+  }
+
+  private func pause(_ isPaused: Bool) -> Command {
+    Self.command(.update(GroupUpdate(job.definition, isPaused: isPaused)))
+  }
+
+  /// Pauses the group, or redrives all letters or any one record of their log.
+  private mutating func steer(_ leader: Node) -> Command? {
+    if random.oneIn(6) { return pause(true) }
+    guard let log = leader.latest.logs[GroupJob.deadLetters],
+      let offset = log.offsets.randomElement(using: &random)
+    else { return nil }
+    let choice: GroupRedrive.Choice =
+      random.oneIn(2) ? .all(logs: [log.id]) : .offsets([offset], log: log.id)
+    return Self.command(.redrive(GroupRedrive(choice)))
+  }
+
   private mutating func newOrders(_ leader: Node) -> AppendBatch {
     let (batch, log) = (AppendBatch(), job.sources[random.below(job.sources.count)])
     let end = leader.latest.logs[log]?.offsets.upperBound ?? 0
@@ -152,7 +197,7 @@ struct GroupClients {
         Self.command(.skip(slot: UInt32(slot), from: from, to: $0.position + 1))
       }
     case let choice:
-      let log = choice % 2 == 0 ? GroupJob.deadLetters : GroupJob.invoices
+      let log = choice == 4 ? GroupJob.deadLetters : GroupJob.invoices
       return checker.offsets[log].map {
         .changeLog(LogRequest(log, .truncate(before: $0.upperBound)))
       }

@@ -50,29 +50,31 @@ struct Order: Hashable, CustomStringConvertible {
   var record: Record { Record(value: Array(description.utf8), key: [key]) }
   var killsWorker: Bool { offset % 150 == 40 }
 
-  func fails(after attempts: UInt32) -> Bool {
-    offset % 37 == 11 || offset % 23 == 5 && attempts == 0
+  func fails(after attempts: UInt32, isRedriven: Bool) -> Bool {
+    offset % 37 == 11 && (!isRedriven || offset % 2 == 0) || offset % 23 == 5 && attempts == 0
   }
 }
 
 /// The output for an order, signed by the owner that has made it.
 struct Invoice: Hashable {
   let order: Order
-  /// This and `epoch` are 0 for a dead letter, which is a copy of the order.
+  /// This and `epoch` are 0 for a dead letter.
   let member: UInt64
   let epoch: UInt64
+  /// The position at which the worker got the order. It tells apart the letters that an order has after a reset.
+  let place: UInt64
 
-  var record: Record { Record(value: Array("\(order)/\(member)/\(epoch)".utf8)) }
+  var record: Record { Record(value: Array("\(order)/\(member)/\(epoch)/\(place)".utf8)) }
 }
 
 extension Invoice {
   init?(_ record: Record) {
     let fields = String(decoding: record.value, as: UTF8.self).split(separator: "/")
-    let numbers = fields.dropFirst().compactMap { UInt64($0) } + [0, 0]
-    guard numbers.count > 2 else { return nil }
+    let numbers = fields.dropFirst().compactMap { UInt64($0) }
+    guard numbers.count > 3 else { return nil }
     self.init(
       order: Order(log: String(fields[0]), offset: numbers[0]), member: numbers[1],
-      epoch: numbers[2])
+      epoch: numbers[2], place: numbers[3])
   }
 }
 

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import CommitLog
 import LogGroup
 import LogState
 import Raft
@@ -16,7 +17,7 @@ struct GroupWorker {
   }
 
   /// Returns a slot's next orders, and the position up to which it has looked; nil if the server is unavailable.
-  typealias Read = (_ slot: UInt32, _ from: UInt64, _ limit: Int) -> (
+  typealias Read = (_ slot: GroupSlotState, _ from: UInt64, _ limit: Int) -> (
     orders: [GroupChecker.PlacedOrder], end: UInt64
   )?
 
@@ -90,7 +91,7 @@ struct GroupWorker {
     slots = group.slots.filter { $0.owner == member }.map { new in
       var slot = slots.first { ($0.known.slot, $0.known.epoch) == (new.slot, new.epoch) }
       slot?.known = new
-      return slot ?? Slot(known: new, position: new.position)
+      return slot ?? Slot(known: new, position: new.workPosition)
     }
   }
 
@@ -98,10 +99,15 @@ struct GroupWorker {
     guard now >= nextContact else { return nil }
     nextContact = now + (member == 0 ? Self.joinTimeout : Self.heartbeatInterval)
     guard member == 0 else {
+      if random.oneIn(8) {
+        return Call(
+          action: .announce(member: member, takesRedrives: true, isLeaving: false), member: member)
+      }
       return Call(action: .heartbeat(member: member, busyMs: 0), member: member)
     }
     var join = GroupJoin(job.definition, memberName: name)
     join.maxUncommitted = UInt32(GroupJob.batch)
+    join.takesRedrives = !random.oneIn(3)
     return Call(action: .join(join), member: 0)
   }
 
@@ -122,8 +128,9 @@ struct GroupWorker {
     var invoices: [Invoice] = []
     let steps = places.map { handle(slots[$0], read, &invoices) }
     // An empty range of several logs grows with every entry, also with the commit of that range.
+    let isUrgent: Bool = alone != nil || places.contains { slots[$0].known.isRedriving }
     let isWorthIt = steps.contains {
-      $0.releases || $0.record != nil || $0.to > $0.from && (alone != nil || random.oneIn(20))
+      $0.releases || $0.record != nil || $0.to > $0.from && (isUrgent || random.oneIn(20))
     }
     guard isWorthIt || !invoices.isEmpty else { return nil }
     for (place, step) in zip(places, steps) {
@@ -146,23 +153,26 @@ struct GroupWorker {
       slot: known.slot, epoch: known.epoch, from: slot.position, to: slot.position)
     step.releases = known.mustRelease
     guard !step.releases || !known.isIsolated,
-      let found = read(known.slot, slot.position, known.isIsolated ? 1 : GroupJob.batch)
+      let found = read(known, slot.position, known.isIsolated ? 1 : GroupJob.batch)
     else { return step }
     step.to = found.end
     for placed in found.orders {
       let order = placed.order
       step.isAttempt = known.isIsolated && !slot.hasAnnouncedAttempt
       if step.isAttempt
-        || order.fails(after: placed.position == known.position ? known.attempts : 0)
+        || order.fails(
+          after: placed.position == known.workPosition ? known.attempts : 0,
+          isRedriven: known.isRedriving)
       {
         (step.to, step.error) = (placed.position, step.isAttempt ? nil : "invalid order")
+        let copy: Record = Invoice(order: order, member: 0, epoch: 0, place: placed.position).record
         step.record = StepRecord(
-          log: order.log, offset: order.offset,
-          letter: DeadLetter(order.record, to: GroupJob.deadLetters))
+          log: order.log, offset: order.offset, letter: DeadLetter(copy, to: GroupJob.deadLetters))
         break
       }
-      if order.killsWorker { isDead = true }
-      invoices.append(Invoice(order: order, member: member, epoch: known.epoch))
+      if order.killsWorker, !known.isRedriving { isDead = true }
+      invoices.append(
+        Invoice(order: order, member: member, epoch: known.epoch, place: placed.position))
     }
     return step
   }
