@@ -359,7 +359,7 @@ struct  Log__V1__ProduceResponse
   uint64_t term;
   Log__V1__Durability durability;
   /*
-   * of the topic, if it has several or the request has a partitioner
+   * of the topic, if the request has a partitioner, or if it has several and this is no duplicate
    */
   uint32_t partitions;
   /*
@@ -480,7 +480,7 @@ struct  Log__V1__ConsumeRequest
    */
   ProtobufCBinaryData key_filter;
   /*
-   * ConsumeStream of several logs, in the order of their commits: names of up to 100 topics, or prefixes such as orders-* and *. A
+   * ConsumeStream of several logs, in the order of their commits: up to 100 names or prefixes such as orders-* and *, and 1,000 partitions. A
    * prefix means the logs that the caller may consume, also future ones. Not with log, offsets, a cursor or filters.
    * START_TIMESTAMP goes by the time of the append.
    */
@@ -496,7 +496,7 @@ struct  Log__V1__ConsumeRequest
   uint64_t log_id;
   /*
    * ConsumeStream of all partitions of `log`, also later ones. Works like `logs`, and also takes START_TAIL, START_LATEST,
-   * START_CURSOR and filters. To resume, repeat the request with `position`. Needs feature level 7.
+   * START_CURSOR and filters. To resume, repeat the request with `position`.
    */
   protobuf_c_boolean whole_topic;
   Log__V1__ConsumeRequest__ResumeCase resume_case;
@@ -568,7 +568,7 @@ struct  Log__V1__ConsumeResponse
    */
   char *gap;
   /*
-   * without `logs`: of the topic, if it has several or the request has whole_topic
+   * of the log's topic, if it has several or the request has whole_topic
    */
   uint32_t partitions;
 };
@@ -1756,7 +1756,7 @@ struct  Log__V1__CommitGroupRequest
   size_t n_progress;
   Log__V1__GroupProgress **progress;
   /*
-   * Each for another log, without producer fields. At most 100 logs and 10,000 records, in a request of at most 4 MiB.
+   * Each for another log, without producer fields. At most 1,000 logs and 10,000 records, in a request of at most 4 MiB.
    * Some slot must advance.
    */
   size_t n_appends;
@@ -2012,7 +2012,7 @@ struct  Log__V1__GroupInfo
    */
   uint64_t skipped;
   /*
-   * for a source of one log: deleted records from the lowest position on
+   * deleted records from the lowest position on; for several logs, 1 for each that has any
    */
   uint64_t lost;
   /*

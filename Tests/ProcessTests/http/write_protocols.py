@@ -42,7 +42,7 @@ def invalid_requests_name_their_field(node):
     produce, logs, commit = client.log.Produce, client.logs, client.cursors.CommitCursor
     invalid(produce, pb.ProduceRequest(), "record: the request has no record: set `record` or `records`")
     invalid(produce, request("a b", b"x"), f"log: a log {NAME_RULE}")
-    invalid(produce, request("a@0", b"x"), 'log: partition 0 has the plain name: leave out "@0"')
+    invalid(produce, request("a@00", b"x"), f"log: a log {NAME_RULE}")
     invalid(log_pb2_grpc.GroupsStub(client.channel).DescribeGroup, pb.DescribeGroupRequest(group="a:1"),
             f"group: a group {NAME_RULE}; for a group of Kafka clients, write a%3A1")
     invalid(produce, pb.ProduceRequest(records=[pb.Record(), pb.Record(headers=[pb.Header()])]),

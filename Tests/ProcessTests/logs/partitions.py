@@ -79,7 +79,7 @@ def no_request_changes_a_partition_alone(cluster, client):
     refused("LOG_PARTITIONS", client.update_log, "default", partitions=2)
     refused("LOG_NOT_FOUND", client.produce, "x", log="b@2")
     raises(DistlogError, lambda: client.create_log("big", partitions=1001), "the limit is 1000")
-    raises(DistlogError, lambda: client.describe_log("b@0"), "partition 0 has the plain name")
+    equal(client.describe_log("b@0").name, "b")
     for name in "b@01", "b@+1", "b@", "@1", "b@1@1", "b@1000":
         raises(DistlogError, lambda name=name: client.describe_log(name), "a log name has")
     for method, name in ("PUT", "b@2"), ("DELETE", "b@1"), ("POST", "b"), ("POST", "b@1"):

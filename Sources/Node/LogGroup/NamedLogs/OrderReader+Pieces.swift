@@ -46,7 +46,7 @@ extension OrderReader {
       var known: [(log: NamedLog, entry: UInt64)] =
         upcoming.take() ?? topics.logs(in: logs.named).map { ($0, 0) }
       let next: UInt64 = min(last + 1, finder.firstEntry(among: &known, from: position.index))
-      span = next - position.index < Self.denseShare ? Self.denseShare : 1
+      span = span == 1 && next - position.index < Self.denseShare ? Self.denseShare : 1
       (position.index, upcoming) = (next, known)
     }
   }
