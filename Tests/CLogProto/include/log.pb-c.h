@@ -744,6 +744,7 @@ struct  Log__V1__CommitCursorRequest
   /*
    * Instead of next_offset, expected_revision and history: the position of a read with whole_topic. Moves the cursor of this
    * name in each partition of `log`. Without allow_rewind, those that are further stay. Repeat the request after a failure.
+   * Servers before 1.2 ignore this field; set next_offset to 2^64 - 1, and they refuse the request instead.
    */
   ProtobufCBinaryData position;
   Log__V1__CommitCursorRequest__ExpectCase expect_case;

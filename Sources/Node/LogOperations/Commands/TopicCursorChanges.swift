@@ -14,7 +14,8 @@ extension CommitCursorRequest {
     -> CursorInfo
   {
     let excluded: [(field: String, isSet: Bool)] = [
-      ("next_offset", nextOffset != 0), ("expected_revision", expectedRevision != nil),
+      ("next_offset", nextOffset != 0 && nextOffset != .max),
+      ("expected_revision", expectedRevision != nil),
       ("history", history != nil),
     ]
     for (field, isSet) in excluded where isSet {
