@@ -2,9 +2,9 @@ import DistlogClient
 import Testing
 
 extension RealServerTests {
-  private struct Rejected: Error {}
+  struct Rejected: Error {}
 
-  private static func values(_ client: DistlogClient, in log: String) async throws -> [Int] {
+  static func values(_ client: DistlogClient, in log: String) async throws -> [Int] {
     var options = ConsumeOptions()
     (options.log, options.stop) = (log, .end)
     var values: [Int] = []
@@ -14,7 +14,7 @@ extension RealServerTests {
     return values
   }
 
-  private static func prepare(_ server: RealServer, records: Int) async throws -> (
+  static func prepare(_ server: RealServer, records: Int) async throws -> (
     DistlogClient, GroupMember.Options
   ) {
     let client = try server.client(timeout: .seconds(60))
@@ -161,17 +161,18 @@ extension RealServerTests {
     withExtendedLifetime(server) {}
   }
 
-  @Test func `a handler that exceeds the processing limit loses its session and its outputs`()
+  @Test
+  func `a loop that exceeds the processing limit fails its record, loses its outputs, and goes on`()
     async throws
   {
     let server = try await RealServer()
     var (client, options) = try await Self.prepare(server, records: 3)
     let lost = Occurrence()
-    (options.group.session, options.group.processingLimit) = (.seconds(2), .milliseconds(300))
-    options.onEvent = { if $0 == .sessionLost { lost.happened() } }
+    (options.group.slots, options.group.processingLimit) = (1, .milliseconds(300))
+    options.onEvent = { if case .recordFailed("in", 0, 1, _) = $0 { lost.happened() } }
     let member = try client.group("copy", logs: ["in"], options)
     try await bounded {
-      try await member.run { work in
+      for try await work in member {
         work.produce(work.record, to: "out")
         await lost.wait()
       }

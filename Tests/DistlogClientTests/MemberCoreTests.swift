@@ -16,7 +16,8 @@ import Testing
       return Int(state >> 33) % count
     }
     let concurrency = 1 + random(3)
-    var world = MemberWorld(records: 100, concurrency: concurrency)
+    var world = MemberWorld(
+      records: 100, concurrency: concurrency, batchSize: seed % 4 == 0 ? 6 : nil)
     let invalid: UInt64? = seed % 3 == 0 ? 21 : nil
     world.invalidOutput = invalid
     for _ in 0..<800 {
@@ -90,6 +91,21 @@ import Testing
     #expect(world.beginTurn() == nil)
     try world.complete(.commit)
     #expect(world.beginTurn()?[0].position == 0)
+  }
+
+  @Test(arguments: [RetryAfter(.zero), NeverRetry(CancellationError())] as [any Error])
+  func `an outcome that the servers do not know ends the member, and counts no attempt`(
+    outcome: any Error
+  ) throws {
+    var world = MemberWorld(records: 4)
+    try world.complete(.join, .read)
+    world.beginTurn()
+    world.send(
+      .turnEnded(
+        world.turns[0], .init(stops: [0: .init(number: 0, failure: RecordFailure(outcome))])))
+    try world.complete(.commit, .commit, .leave)
+    let error = #expect(throws: DistlogError.self) { try world.core.result?.get() }
+    #expect(error?.reason == "FEATURE_LEVEL" && world.failures.isEmpty)
   }
 
   @Test func `a slow record holds up only its slot`() throws {

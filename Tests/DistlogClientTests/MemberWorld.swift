@@ -28,9 +28,10 @@ struct MemberWorld {
   private static let fenced = DistlogError(
     .server, code: "FAILED_PRECONDITION", reason: "FENCED", "")
 
-  init(records: UInt64, concurrency: Int = 1, readLimit: UInt64 = 16) {
+  init(records: UInt64, concurrency: Int = 1, readLimit: UInt64 = 16, batchSize: Int? = nil) {
     (end, self.readLimit) = (records, readLimit)
-    core = MemberCore(JoinGroupRequest(), GroupMember.Options(), concurrency: concurrency)
+    core = MemberCore(
+      JoinGroupRequest(), GroupMember.Options(), concurrency: concurrency, batchSize: batchSize)
     slots = (0..<4).map { number in
       var slot = GroupSlot()
       slot.slot = UInt32(number)
@@ -69,7 +70,10 @@ struct MemberWorld {
       report.outputs.append(
         ClientRecord(""), to: "pad-\(turn[0].position)-\(number)", slot: turn[0].slot)
     }
-    if fails, report.handled < turn.indices.count { report.failure = "bad" }
+    if fails, report.handled < turn.indices.count {
+      report.stops[turn[report.handled].slot] = .init(
+        number: report.handled, failure: RecordFailure("bad"))
+    }
     send(.turnEnded(turn, report))
   }
 
@@ -79,7 +83,7 @@ struct MemberWorld {
       switch action {
       case .join: call = .join
       case .heartbeat: call = .heartbeat
-      case .read: call = .read
+      case .read, .readRedriven: call = .read
       case .commit: call = .commit
       case .describe: call = .describe
       case .leave: call = .leave
@@ -138,6 +142,7 @@ struct MemberWorld {
     var assignment = GroupAssignment()
     (assignment.groupID, assignment.memberID, assignment.generation) = (1, member, generation)
     (assignment.slots, assignment.sessionMs) = (slots, 10_000)
+    assignment.processingLimitMs = 300_000
     return assignment
   }
 
@@ -150,7 +155,7 @@ struct MemberWorld {
     case .heartbeat(let request, _):
       return request.memberID == member
         ? .assigned(assignment, .heartbeat) : .failed(.heartbeat, Self.fenced)
-    case .read(let request):
+    case .read(let request), .readRedriven(let request):
       return .read(try GroupBatch(read(request).serialized(), answering: request))
     case .commit(let request, let outputs):
       return commit(try CommitGroupRequest(serialized: request.serialized(appending: outputs)))

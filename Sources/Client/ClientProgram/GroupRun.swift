@@ -5,9 +5,6 @@ import LogAPI
 /// One run of `consume --group`: prints a member's records, or passes each to a command. Cancelling its task ends it cleanly.
 @MainActor
 package final class GroupRun {
-  /// Linux refuses a variable of more than 128 KiB.
-  private nonisolated static let maxKeyBytes = 64 << 10
-
   private let member: GroupMember
   private let limits: ConsumeRun.Limits
   private let notes: Notes
@@ -24,24 +21,12 @@ package final class GroupRun {
     if limits.isReached(by: summary) { member.stop() }
   }
 
-  package nonisolated static func warning(for event: GroupMember.Event) -> String {
-    switch event {
-    case .recordFailed(let log, let offset, let attempt, let error):
-      "offset \(offset) of \(log), attempt \(attempt): \(error)"
-    case .recordsLost(let log, let count, _):
-      "skipped records of \(log.isEmpty ? "some logs" : log) that were already deleted"
-        + (count > 0 ? ": \(DecimalText.grouped(count))" : "")
-    case .sessionLost: "the session has ended; joining again, and uncommitted records come again"
-    case .retrying(let error), .outputRefused(let error): "\(error.message); trying again"
-    }
-  }
-
   /// A record counts as handled when all of its text is written.
   package func print(with writer: RecordWriter, namesLogs: Bool, to output: OutputSink) async throws
   {
     try await summarizing {
-      let worker = try member.singleWorker()
-      while let turn = try await worker.nextTurn() {
+      let turns: GroupTurns = try GroupTurns(member)
+      while let turn = try await turns.next() {
         let before = summary.records
         var written = 0
         do {
@@ -53,7 +38,7 @@ package final class GroupRun {
           summary = (try? render(turn, writer, namesLogs, limit: written)) ?? summary
           stop(after: error)
         }
-        worker.endTurn(handled: Int(summary.records - before))
+        turns.end(turn, handled: Int(summary.records - before))
       }
       if output.isReaderGone, summary.records > 0 {
         notes.warn("the output was closed, and the group has passed what was left in the pipe")
@@ -62,42 +47,71 @@ package final class GroupRun {
   }
 
   /// A record counts as handled when its command exits with 0.
-  package func execute(_ command: String, concurrency: Int) async throws {
+  package func execute(_ text: String, concurrency: Int) async throws {
+    let command: RecordCommand = prepare(text, concurrency)
     try await summarizing {
       try await member.run(concurrency: concurrency) { [self] work in
-        let value = work.record.value
-        do {
-          try await RecordCommand(text: command).run(
-            input: value, variables: Self.variables(of: work))
-        } catch {
-          // After `--exec cat | head`, every command would fail.
-          let isOutputClosed = OutputSink.standardOutput.isReaderGone
-          if error is ProgramFailure || isOutputClosed {
-            await stop(after: isOutputClosed ? ProgramFailure.output(.readerGone) : error)
-            // In a cancelled task, an error does not count against the record.
-            withUnsafeCurrentTask { $0?.cancel() }
-          }
-          throw error
+        let variables: RecordVariables = RecordVariables(work)
+        if variables.lacksHeaders {
+          notes.warnNow(
+            "the headers of offset \(work.record.offset) of \(work.log) are too large for variables; --batch with --frame json passes them"
+          )
         }
-        await count(bytes: value.count)
+        try await run(command, for: [work], input: work.record.value, variables.values)
       }
     }
   }
 
-  private nonisolated static func variables(of work: GroupWork) -> [String: String] {
-    let key = work.record.key
-    let text =
-      key.contains(0) || key.count > maxKeyBytes ? nil : String(validating: key, as: UTF8.self)
-    return [
-      "RECORD_LOG": work.log, "RECORD_OFFSET": "\(work.record.offset)", "RECORD_KEY": text ?? "",
-      "RECORD_ATTEMPT": "\(work.attempt)", "RECORD_SLOT": "\(work.slot)",
-      "RECORD_EPOCH": "\(work.epoch)",
-    ]
+  /// Passes batches to the command, each as `print` would write it.
+  package func execute(
+    _ text: String, concurrency: Int, batchSize: Int, with writer: RecordWriter, namesLogs: Bool
+  ) async throws {
+    let command: RecordCommand = prepare(text, concurrency)
+    try await summarizing {
+      try await member.runBatches(maxRecords: batchSize, concurrency: concurrency) { [self] batch in
+        guard let records = batch[0].batch else { return }
+        var input: OutputBuffer = OutputBuffer()
+        try records.forEach { record, log throws(DistlogError) in
+          try writer.write(record, of: log, isOneOfSeveral: namesLogs, to: &input)
+          return true
+        }
+        try await run(
+          command, for: batch, input: input.withUnsafeBytes { Array($0) },
+          ["RECORD_COUNT": "\(batch.count)", "RECORD_ATTEMPT": "\(batch[0].attempt)"])
+      }
+    }
   }
 
-  private func count(bytes: Int) {
-    summary.records += 1
-    summary.bytes += UInt64(bytes)
+  private func prepare(_ text: String, _ concurrency: Int) -> RecordCommand {
+    ShellProcess.reserveDescriptors(forCommands: concurrency)
+    Interrupt.shared.beforeExit { ShellProcess.killAll() }
+    return RecordCommand(text: text)
+  }
+
+  private nonisolated func run(
+    _ command: RecordCommand, for batch: [GroupWork], input: [UInt8], _ variables: [String: String]
+  ) async throws {
+    do {
+      try await command.run(for: batch[0], input: input, variables: variables)
+    } catch {
+      // After `--exec cat | head`, every command would fail.
+      let fault: ProgramFailure? =
+        OutputSink.standardOutput.isReaderGone
+        ? .output(.readerGone)
+        : (error as? ProgramFailure)?.naming(offset: "\(batch[0].record.offset)", of: batch[0].log)
+      if let fault {
+        await stop(after: fault)
+        // In a cancelled task, an error does not count against the record.
+        withUnsafeCurrentTask { $0?.cancel() }
+      }
+      throw error
+    }
+    await count(batch)
+  }
+
+  private func count(_ batch: [GroupWork]) {
+    summary.records += UInt64(batch.count)
+    for work in batch { summary.bytes += UInt64(work.record.value.count) }
     if limits.isReached(by: summary) { member.stop() }
   }
 
@@ -120,7 +134,22 @@ package final class GroupRun {
     }
     summary.elapsed = .now - began
     summary.lostRecords = member.lostRecords
+    summary.deadLetters = member.deadLetters
     if failure == nil || summary.records > 0 { notes.summary(summary) }
+    if summary.deadLetters > 0,
+      failure.map({ ProgramFailure(reporting: $0).exitCode == .success }) ?? true
+    {
+      throw ProgramFailure(
+        .failure, code: "DEAD_LETTERS",
+        "\(RecordsText.count(summary.deadLetters)) went to the dead-letter log",
+        hint: "`distlog-client group redrive` gives dead letters back to their group")
+    }
+    // The text of a denial is rewritten, which loses the record's name.
+    if let error = failure as? DistlogError, AccessDenial(error) != nil,
+      let log = error.metadata["record_log"], let offset = error.metadata["record_offset"]
+    {
+      throw ProgramFailure(error).naming(offset: offset, of: log)
+    }
     if let failure { throw failure }
   }
 
@@ -138,5 +167,14 @@ package final class GroupRun {
       return !limits.isReached(by: counted)
     }
     return counted
+  }
+}
+
+extension ProgramFailure {
+  fileprivate func naming(offset: String, of log: String) -> ProgramFailure {
+    var failure: ProgramFailure = self
+    failure.message += ", at offset \(offset) of \"\(log)\""
+    failure.metadata.merge(["record_log": log, "record_offset": offset]) { $1 }
+    return failure
   }
 }

@@ -10,12 +10,13 @@ package final class Interrupt: Sendable {
     var isRaised = false
     /// Called at the first signal, to end the program cleanly. If nil, the first signal ends the program immediately.
     var handler: (@Sendable () -> Void)?
-    var write: Write?
+    var cleanup: (@Sendable () -> Void)?
+    /// By thread: warnings are written beside the output.
+    var writes: [pthread_t: Write] = [:]
   }
 
   /// A write to the output that is in progress. It blocks as long as the reader of the output reads nothing.
   private struct Write {
-    let thread: pthread_t
     var lastProgress: ContinuousClock.Instant
     var isOver = false
   }
@@ -79,6 +80,9 @@ package final class Interrupt: Sendable {
     if isRaised { body() }
   }
 
+  /// Sets the function that runs before a signal ends the program at once.
+  func beforeExit(_ body: @escaping @Sendable () -> Void) { state.withLock { $0.cleanup = body } }
+
   // MARK: - Writes
 
   /// Marks the start of a write that may block, so that it can be aborted. Call this on the thread that writes.
@@ -88,33 +92,38 @@ package final class Interrupt: Sendable {
     sigemptyset(&signals)
     sigaddset(&signals, Self.wakeUp)
     pthread_sigmask(SIG_UNBLOCK, &signals, nil)
-    state.withLock { $0.write = Write(thread: pthread_self(), lastProgress: .now) }
+    state.withLock { $0.writes[pthread_self()] = Write(lastProgress: .now) }
   }
 
-  func writeProgressed() { state.withLock { $0.write?.lastProgress = .now } }
+  func writeProgressed() { state.withLock { $0.writes[pthread_self()]?.lastProgress = .now } }
 
-  func writeEnds() { state.withLock { $0.write = nil } }
+  func writeEnds() { state.withLock { $0.writes[pthread_self()] = nil } }
 
   /// Whether the current write must end, because it made no progress for a second after Ctrl-C or SIGTERM.
-  var isWriteOver: Bool { state.withLock { $0.write?.isOver ?? false } }
+  var isWriteOver: Bool { state.withLock { $0.writes[pthread_self()]?.isOver ?? false } }
 
   /// Aborts a blocked write. Called repeatedly, because SIGURG is lost if it arrives just before the thread blocks.
   private func abortStalledWrite() {
     state.withLock { state in
-      guard state.isRaised, let write = state.write, .now - write.lastProgress >= Self.stallTimeout
-      else { return }
-      state.write?.isOver = true
-      pthread_kill(write.thread, Self.wakeUp)
+      for (thread, write) in state.writes
+      where state.isRaised && .now - write.lastProgress >= Self.stallTimeout {
+        state.writes[thread]?.isOver = true
+        pthread_kill(thread, Self.wakeUp)
+      }
     }
   }
 
   private func raise() {
     let (isFirst, handler) = state.withLock { state in
       defer { state.isRaised = true }
-      state.write?.lastProgress = .now  // the stall timeout starts at the interrupt
+      // The stall timeout starts at the interrupt.
+      for thread in state.writes.keys { state.writes[thread]?.lastProgress = .now }
       return (!state.isRaised, state.handler)
     }
-    guard isFirst, let handler else { _exit(ExitCode.interrupted.rawValue) }
+    guard isFirst, let handler else {
+      state.withLock { $0.cleanup }?()
+      _exit(ExitCode.interrupted.rawValue)
+    }
     handler()
   }
 }

@@ -14,6 +14,8 @@ package struct Summary: Sendable {
   package var lastOffset: UInt64?
   /// Number of records that `consume` skipped, because they were already deleted.
   package var lostRecords: UInt64 = 0
+  /// Number of records that `consume --group` has given up.
+  package var deadLetters: UInt64 = 0
 
   package init() {}
 
@@ -26,6 +28,7 @@ package struct Summary: Sendable {
     if let latency99 { parts.append("p99 \(DurationText.format(latency99))") }
     if let lastOffset { parts.append("last offset \(lastOffset)") }
     if lostRecords > 0 { parts.append("\(DecimalText.grouped(lostRecords)) lost") }
+    if deadLetters > 0 { parts.append("\(DecimalText.grouped(deadLetters)) given up") }
     return parts.joined(separator: ", ")
   }
 
@@ -45,6 +48,7 @@ package struct Summary: Sendable {
     summary.set("seconds", elapsed.inSeconds)
     if let latency99 { summary.set("p99Milliseconds", latency99.inSeconds * 1e3) }
     if lostRecords > 0 { summary.set("lostRecords", lostRecords) }
+    if deadLetters > 0 { summary.set("deadLetters", deadLetters) }
     return summary
   }
 }

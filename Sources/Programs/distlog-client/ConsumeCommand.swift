@@ -72,7 +72,7 @@ struct ConsumeCommand: Verb {
     let follows = follow || (from == .next && to == nil)
     if let group = membership.group {
       return try await membership.run(
-        group, from: from ?? .earliest, follows: follows, reading, context)
+        group, from: from, follows: follows, reading, context)
     }
     try await reading.run(
       from: from ?? .earliest, to: follows ? nil : to ?? .end, context,

@@ -74,9 +74,11 @@ struct GroupSkipCommand: Verb {
   @MainActor
   func run(_ context: VerbContext) async throws {
     let client = try context.client()
-    let blocked = try await client.describeGroup(name).slots.filter {
+    let held: [GroupDescription.Slot] = try await client.describeGroup(name).slots.filter {
       $0.blocker != nil && $0.number == slot ?? $0.number
     }
+    let failed: [GroupDescription.Slot] = held.filter { $0.blocker?.hasFailed == true }
+    let blocked: [GroupDescription.Slot] = failed.isEmpty ? held : failed
     let hint = "`distlog-client group show \(name)` lists the blocked slots"
     guard let target = blocked.first, let blocker = target.blocker else {
       throw ProgramFailure(

@@ -13,12 +13,20 @@ struct GroupCommand: ParsableCommand {
         distlog-client group show billing
 
       Records fall into slots by their keys, and each slot has one member. The first member creates the group. Without \
-      --follow, a member ends when the whole group has passed the records that were there at its start. The command of --exec \
-      gets the variables RECORD_LOG, RECORD_OFFSET, RECORD_KEY (empty unless it is text), RECORD_ATTEMPT, RECORD_SLOT and \
-      RECORD_EPOCH. If it fails, the record is retried, and only its slot waits.
+      --follow, a member ends when the whole group has passed the records that were there at its start. It exits with 1 if it \
+      has made dead letters.
+
+      The command of --exec gets the variables RECORD_LOG, RECORD_OFFSET, RECORD_KEY, RECORD_HEADER_<NAME> (both empty unless \
+      they are text), RECORD_HEADERS (JSON), RECORD_ATTEMPT, RECORD_SLOT and RECORD_EPOCH. If it fails, or is killed at the \
+      processing limit, the record is retried, and only its slot waits. It can also choose:
+
+        echo retry-after 30s > "$RECORD_OUTCOME"
+        echo never-retry > "$RECORD_OUTCOME"
       """,
     subcommands: [
-      GroupCreateCommand.self, GroupListCommand.self, GroupShowCommand.self, GroupResetCommand.self,
+      GroupCreateCommand.self, GroupListCommand.self, GroupShowCommand.self, GroupSetCommand.self,
+      GroupPauseCommand.self, GroupResumeCommand.self, GroupRedriveCommand.self,
+      GroupResetCommand.self,
       GroupSkipCommand.self, GroupDeleteCommand.self,
     ])
 }
@@ -50,11 +58,12 @@ struct GroupCreateCommand: Verb {
 
   @Option(
     help: ArgumentHelp(
-      "Most records in progress at a time, 1 to 1024. (default: 64)", valueName: "n"))
+      "Most records in progress at a time, 1 to 1024. A prime, such as 67, spreads similar keys best. (default: 64)",
+      valueName: "n"))
   var slots: Int?
 
-  @Option(help: "What stays in order.")
-  var by = Order.key
+  @Option(help: "What stays in order. (default: key)")
+  var by: Order?
 
   @Flag(help: "Succeed if the group exists.")
   var ifNotExists = false
@@ -74,8 +83,18 @@ struct GroupCreateCommand: Verb {
     options.start = try await source.start(from ?? .earliest, client)
     options.slots = slots
     options.ordersByLog = by == .log
+    if ifNotExists, from != nil, options.start == .earliest {
+      try await client.warnOfUnusedStart(ofGroup: name)
+    }
     let group = try await client.createGroup(
       name, logs: source.logs, options, ifNotExists: ifNotExists)
+    if by == .key, group.options.ordersByLog {
+      context.notes.warn("--by key has no effect: the group exists, and is ordered by log")
+    }
+    if settings.hasAutomaticAttempts, let count = group.options.maxAttempts {
+      context.notes.warn(
+        "--max-attempts auto has no effect: the group has \(count); see `group set`")
+    }
     try context.show(json: group.json.text, table: group.table)
   }
 }
@@ -97,13 +116,13 @@ struct GroupListCommand: Verb {
     object.set("groups", groups.map(\.json))
     var table = Table([
       ("NAME", .left), ("LOGS", .left), ("MEMBERS", .right), ("LAG", .right), ("BLOCKED", .right),
-      ("DEAD LETTERS", .right),
+      ("DEAD LETTERS", .right), ("STATE", .left),
     ])
     for group in groups {
       table.add([
         group.name, group.logs.joined(separator: ","), "\(group.memberCount)",
         DecimalText.grouped(group.lag),
-        "\(group.blockedSlots)", DecimalText.grouped(group.deadLetters),
+        "\(group.blockedSlots)", DecimalText.grouped(group.deadLetters), group.state,
       ])
     }
     try context.show(json: object.text, table: table.text)

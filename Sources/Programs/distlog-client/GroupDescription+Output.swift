@@ -12,6 +12,16 @@ extension GroupDescription {
     ]
   }
 
+  /// What needs an operator's attention; empty if nothing does.
+  var state: String {
+    let states: [(applies: Bool, text: String)] = [
+      (isPaused, "paused"), (isFailing, "failing"), (isolatedSlots > 0, "isolating"),
+      (redriving > 0, "redriving"),
+      (deadLettersWaiting > 0, "\(DecimalText.grouped(deadLettersWaiting)) to redrive"),
+    ]
+    return states.filter(\.applies).map(\.text).joined(separator: ", ")
+  }
+
   var json: JSONObject {
     if let kafka { return kafka.json(of: self) }
     var object = JSONObject()
@@ -24,6 +34,11 @@ extension GroupDescription {
     if let oldestWaiting { object.set("oldestWaiting", time: oldestWaiting) }
     object.set("blockedSlots", blockedSlots)
     object.set("deadLetters", deadLetters)
+    object.set("deadLettersWaiting", deadLettersWaiting)
+    object.set("redriving", redriving)
+    object.set("isolatedSlots", isolatedSlots)
+    object.set("paused", isPaused)
+    object.set("failing", isFailing)
     object.set("skipped", skipped)
     object.set("lost", lost)
     if updated > 0 { object.set("updated", time: updated) }
@@ -31,6 +46,7 @@ extension GroupDescription {
     object.set("maxAttempts", options.maxAttempts ?? 0)
     for each in durations { object.set(each.key, Int((each.value / .milliseconds(1)).rounded())) }
     guard !slots.isEmpty else { return object }
+    object.set("notes", notes)
     object.set("members", members.map(\.json))
     object.set("slots", slots.map(\.json))
     return object
@@ -42,6 +58,7 @@ extension GroupDescription {
     table.add(["name", name])
     table.add(["logs", logs.joined(separator: ",")])
     table.add(["slots", "\(options.slots ?? 0), by \(options.ordersByLog ? "log" : "key")"])
+    if !state.isEmpty { table.add(["state", state]) }
     table.add(["members", "\(memberCount)"])
     table.add(["lag", DecimalText.grouped(lag)])
     if let oldestWaiting { table.add(["oldest waiting", CalendarTime.format(oldestWaiting)]) }
@@ -51,9 +68,9 @@ extension GroupDescription {
     }
     table.add(["committed", updated > 0 ? CalendarTime.format(updated) : "never"])
     table.add(["dead-letter log", options.deadLetterLog ?? "none"])
-    table.add(["max attempts", "\(options.maxAttempts ?? 0)"])
+    table.add(["max attempts", options.maxAttempts.map { "\($0)" } ?? "auto"])
     for each in durations { table.add([each.title, DurationText.exact(each.value)]) }
-    return table.text + memberTable + blockerTable
+    return table.text + memberTable + blockerTable + notes.map { "\n\($0)\n" }.joined()
   }
 
   private var memberTable: String {
@@ -74,7 +91,8 @@ extension GroupDescription {
     for slot in slots {
       guard let blocker = slot.blocker else { continue }
       table.add([
-        "\(slot.number)", blocker.log, "\(blocker.offset)", "\(blocker.attempts)", blocker.error,
+        "\(slot.number)", blocker.log, "\(blocker.offset)", "\(blocker.attempts)",
+        blocker.explanation,
       ])
     }
     return slots.contains { $0.blocker != nil } ? "\n" + table.text : ""
@@ -99,18 +117,30 @@ extension GroupDescription.Slot {
     if let owner { object.set("owner", owner) }
     object.set("epoch", epoch)
     object.set("position", position)
+    if isIsolated { object.set("isolated", true) }
     if let blocker { object.set("blockedBy", blocker.json) }
     return object
   }
 }
 
 extension GroupDescription.Blocker {
+  var hasFailed: Bool { attempts > 0 || isRejected }
+
+  fileprivate var explanation: String {
+    if let retryAt { return "waits until \(CalendarTime.format(retryAt)): \(error)" }
+    if isRejected { return "not retried: \(error)" }
+    return isSuspect && error.isEmpty ? "may have killed its workers" : error
+  }
+
   var json: JSONObject {
     var object = JSONObject()
     object.set("log", log)
     object.set("offset", offset)
     object.set("attempts", attempts)
     object.set("error", error)
+    if isSuspect { object.set("suspect", true) }
+    if isRejected { object.set("rejected", true) }
+    if let retryAt { object.set("retryAt", time: retryAt) }
     return object
   }
 }

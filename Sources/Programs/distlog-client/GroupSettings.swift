@@ -2,7 +2,7 @@ import ArgumentParser
 import ClientProgram
 import DistlogClient
 
-/// The settings of a group that `group create` sets, and that `consume --group` can change.
+/// The settings of a group that `group create` sets, and that `group set` and `consume --group` can change.
 struct GroupSettings: ParsableArguments {
   @Option(
     help: ArgumentHelp(
@@ -11,8 +11,10 @@ struct GroupSettings: ParsableArguments {
   var deadLetterLog: String?
 
   @Option(
-    help: ArgumentHelp("Attempts before a dead letter or an alarm. (default: 5)", valueName: "n"))
-  var maxAttempts: Int?
+    help: ArgumentHelp(
+      "Attempts before a dead letter or an alarm. auto outlasts outages: 5 while other records succeed, or else 10 minutes. (default: auto)",
+      valueName: "n"), transform: AttemptsValue.read)
+  var maxAttempts: AttemptsValue?
 
   @Option(
     help: ArgumentHelp(
@@ -27,23 +29,39 @@ struct GroupSettings: ParsableArguments {
   var session: DurationValue?
 
   @Option(
-    help: ArgumentHelp("How long one record may take. (default: 5m)", valueName: "duration"),
+    help: ArgumentHelp(
+      "How long one record may take before it fails. (default: 5m)", valueName: "duration"),
     transform: DurationValue.read)
   var processingLimit: DurationValue?
 
   func validate() throws {
     guard deadLetterLog != "" else { throw ValidationError("--dead-letter-log must not be empty.") }
-    guard maxAttempts ?? 1 > 0 else { throw ValidationError("--max-attempts must be at least 1.") }
+    guard maxAttempts?.count ?? 1 > 0 else {
+      throw ValidationError("--max-attempts must be at least 1.")
+    }
   }
+
+  var hasAutomaticAttempts: Bool { maxAttempts != nil && maxAttempts?.count == nil }
+  var isEmpty: Bool { options == GroupOptions() && maxAttempts == nil }
 
   var options: GroupOptions {
     var options = GroupOptions()
     options.deadLetterLog = deadLetterLog
-    options.maxAttempts = maxAttempts
+    options.maxAttempts = maxAttempts?.count
     options.retryDelay = retryDelay?.duration
     options.session = session?.duration
     options.processingLimit = processingLimit?.duration
     return options
+  }
+}
+
+struct AttemptsValue: ArgumentValue {
+  static let forms: String = "a number, or auto"
+  /// nil for auto.
+  let count: Int?
+
+  static func parse(_ text: String) -> AttemptsValue? {
+    text == "auto" ? AttemptsValue(count: nil) : Int(text).map { AttemptsValue(count: $0) }
   }
 }
 

@@ -24,10 +24,22 @@ struct MembershipOptions: ParsableArguments {
       "Commands to run at a time, each for another key. (default: 1)", valueName: "n"))
   var concurrency: Int?
 
+  @Option(
+    help: ArgumentHelp(
+      "Give each command up to this many records, as they would be printed. A failing batch is halved.",
+      valueName: "n"))
+  var batch: Int?
+
+  @Option(
+    help: ArgumentHelp(
+      "After Ctrl-C or SIGTERM, kill the commands that still run after this time. (default: the processing limit)",
+      valueName: "duration"), transform: DurationValue.read)
+  var stopTimeout: DurationValue?
+
   @OptionGroup var settings: GroupSettings
 
   func validate() throws {
-    guard group != nil || (exec == nil && settings.options == GroupOptions()) else {
+    guard group != nil || (exec == nil && settings.isEmpty) else {
       throw ValidationError("--exec and the settings of a group need --group.")
     }
     guard exec != nil || concurrency == nil else {
@@ -36,6 +48,16 @@ struct MembershipOptions: ParsableArguments {
     guard (1...1024).contains(concurrency ?? 1) else {
       throw ValidationError("--concurrency must be 1 to 1024.")
     }
+    guard exec != nil || (batch == nil && stopTimeout == nil) else {
+      throw ValidationError("--batch and --stop-timeout need --exec.")
+    }
+    guard (1...1000).contains(batch ?? 1) else {
+      throw ValidationError("--batch must be 1 to 1000.")
+    }
+    guard !settings.hasAutomaticAttempts else {
+      throw ValidationError(
+        "--max-attempts auto is the default of new groups; for others, use `group set`.")
+    }
     // An empty command succeeds, and so would pass all records.
     if let exec, exec.allSatisfy(\.isWhitespace) {
       throw ValidationError("--exec must not be empty.")
@@ -43,8 +65,12 @@ struct MembershipOptions: ParsableArguments {
   }
 
   func validate(with reading: ReadingOptions) throws {
-    guard exec == nil || (reading.frame == nil && reading.format == nil) else {
-      throw ValidationError("--exec passes each value unchanged: give no --frame or --format.")
+    guard exec == nil || batch != nil || (reading.frame == nil && reading.format == nil) else {
+      throw ValidationError(
+        "--exec passes each value unchanged: --frame and --format need --batch.")
+    }
+    guard batch == nil || (reading.number == nil && reading.maxBytes == nil) else {
+      throw ValidationError("--batch excludes -n and --max-bytes.")
     }
     guard concurrency ?? 1 == 1 || (reading.number == nil && reading.maxBytes == nil) else {
       throw ValidationError("--concurrency excludes -n and --max-bytes.")
@@ -53,7 +79,7 @@ struct MembershipOptions: ParsableArguments {
 
   @MainActor
   func run(
-    _ group: String, from start: StartPosition, follows: Bool, _ reading: ReadingOptions,
+    _ group: String, from start: StartPosition?, follows: Bool, _ reading: ReadingOptions,
     _ context: VerbContext
   ) async throws {
     let client = try context.client()
@@ -62,11 +88,14 @@ struct MembershipOptions: ParsableArguments {
       named.isEmpty && reading.named == nil ? logs(of: group, client) : [named])
     var options = GroupMember.Options()
     options.group = settings.options
-    options.group.start = try await source.start(start, client)
+    options.group.start = try await source.start(start ?? .earliest, client)
+    options.namesStart = start != nil
     options.follows = follows
     options.lost = reading.onLost == .skip ? .skip : .fail
-    options.onEvent = { [notes = context.notes] event in
-      Task { @MainActor in notes.warn(GroupRun.warning(for: event)) }
+    options.onEvent = { [notes = context.notes] in notes.warnNow($0.warning) }
+    if reading.linearizable {
+      context.notes.warn(
+        "--linearizable has no effect with --group: a group always gets every acknowledged record")
     }
     var limits = ConsumeRun.Limits()
     limits.records = reading.number
@@ -75,10 +104,23 @@ struct MembershipOptions: ParsableArguments {
     let run = GroupRun(member, limits: limits, notes: context.notes)
     let writer = try reading.writer(context, isForSeveral: source.single == nil)
     let work = Task {
+      if let exec, let batch {
+        return try await run.execute(
+          exec, concurrency: concurrency ?? 1, batchSize: batch, with: writer,
+          namesLogs: source.single == nil)
+      }
       if let exec { return try await run.execute(exec, concurrency: concurrency ?? 1) }
       try await run.print(with: writer, namesLogs: source.single == nil, to: context.output)
     }
-    Interrupt.shared.handle { work.cancel() }
+    Interrupt.shared.handle { [notes = context.notes, timeout = stopTimeout?.duration, exec] in
+      work.cancel()
+      if let timeout { member.stop(timeout: timeout) }
+      guard exec != nil else { return }
+      Task {
+        try await Task.sleep(for: .seconds(2))
+        notes.warnNow("waiting for running commands and the last commit; another signal kills them")
+      }
+    }
     Thread.detachNewThread { [output = context.output] in
       output.waitUntilReaderIsGone()
       member.stop()

@@ -3,6 +3,7 @@
     group_commands.py [CHECK ...]
 """
 
+import base64
 import contextlib
 import json
 import os
@@ -131,7 +132,7 @@ def a_signal_to_a_member_and_its_commands_counts_against_no_record(cluster):
             equal(one.stdout.read(8), b"\n" * 8, "commands that have started")
             os.killpg(one.pid, number)
             equal((one.wait(120), run(cluster, "consume dead-ended")), (130, ""))
-    run(cluster, "consume --group ended --exec", '[ "$RECORD_OFFSET" != 3 ] || kill $$')
+    run(cluster, "consume --group ended --exec", '[ "$RECORD_OFFSET" != 3 ] || kill $$', code=1, says="1 record went to the dead-letter log")
     equal(run(cluster, "consume dead-ended"), "3\n")
 
 
@@ -141,6 +142,95 @@ def a_member_that_gets_sigterm_twice_as_from_timeout_hands_over(cluster):
     with member(cluster, "twice --group twice --follow --session 1h --exec", "kill $PPID; sleep 0.02; kill $PPID") as one:
         equal(one.wait(120), 130, "exit code")
     equal([show(cluster, "twice")[name] for name in ("lag", "memberCount")], [0, 0])
+
+
+def is_alive(pid):
+    try:
+        return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+    except (FileNotFoundError, ProcessLookupError):
+        return False
+
+
+def letter_errors(cluster, log):
+    letters = map(json.loads, run(cluster, f"consume {log} -o json").splitlines())
+    return [base64.b64decode(each["value"]).decode() for letter in letters for each in letter["headers"] if each["name"] == "distlog-error"]
+
+
+@check
+@testclock.idle_time()
+def a_hanging_command_is_killed_with_all_that_it_has_started(cluster):
+    fill(cluster, "hang", range(3))
+    command = """[ $RECORD_OFFSET = 1 ] || exit 0; echo $$; echo no answer >&2; trap '' TERM
+        (setsid sleep 600 >/dev/null 2>&1 & echo $!); sh -c 'sleep 600 & echo $!; wait'"""
+    started = numbers(run(cluster, "consume hang --group hang --processing-limit 500ms --max-attempts 2 --dead-letter-log hung --exec",
+                          command, code=1, says="offset 1 of hang has become a dead letter"))
+    equal(len(started), 6, "processes of two attempts")
+    within(20, lambda: not any(map(is_alive, started)), "all have ended")
+    equal(letter_errors(cluster, "hung"), ["the handler has exceeded the processing limit of 500 ms: no answer"])
+    equal(show(cluster, "hang")["lag"], 0)
+
+
+@check
+def a_stopping_member_gives_up_its_idle_slots_and_then_its_command(cluster):
+    fill(cluster, "slow", range(8))
+    run(cluster, "group create slow slow --session 1h --processing-limit 1h")
+    for flags in ("--stop-timeout 1ms", ""):
+        with member(cluster, f"--group slow {flags} --exec", "echo $$; exec sleep 600", stdout=subprocess.PIPE) as one:
+            command = int(one.stdout.readline())
+            one.terminate()
+            if not flags:
+                equal(numbers(run(cluster, "consume --group slow -n 7")), list(range(1, 8)))
+                one.send_signal(signal.SIGINT)
+            equal((one.wait(120), show(cluster, "slow")["blockedSlots"]), (130, 0))
+        within(20, lambda command=command: not is_alive(command), "the command has ended")
+
+
+@check
+def a_command_puts_records_off_or_rejects_them_and_a_redrive_brings_them_back(cluster):
+    fill(cluster, "picky", [0])
+    run(cluster, "produce --log picky --key k -H trace-id=$(x)", text=b"1\n2\n3\n")
+    run(cluster, "group create picky picky --slots 1 --dead-letter-log rejected")
+    run(cluster, "consume --group picky --exec", 'echo later >"$RECORD_OUTCOME"', code=78, says='offset 0 of "picky"')
+    with member(cluster, "--group picky --exec", 'echo retry-after 1h >"$RECORD_OUTCOME"; exit 1') as one:
+        within(20, lambda: "waits until" in run(cluster, "group show picky"), "the delay is shown")
+        one.terminate()
+        one.wait(60)
+    run(cluster, "group resume picky")
+    reject = 'echo $RECORD_ATTEMPT; [ $(cat) = 0 ] || { seq 30000 >&2; echo never-retry >"$RECORD_OUTCOME"; }'
+    equal(numbers(run(cluster, "consume --group picky --exec", reject, code=1, says="\n15000\n")), [1] * 4)
+    equal([error[-11:] for error in letter_errors(cluster, "rejected")], ["29999\n30000"] * 3)
+    run(cluster, "group redrive picky 0 --discard --yes")
+    run(cluster, "group redrive picky 0 1 --yes", code=12)
+    run(cluster, "group redrive picky 2 --yes")
+    report = 'echo "$(cat) $RECORD_LOG $RECORD_OFFSET $RECORD_KEY $RECORD_HEADER_TRACE_ID $RECORD_HEADERS"'
+    equal(run(cluster, "consume --group picky --exec", report), '3 picky 3 k $(x) [{"name":"trace-id","value":"JCh4KQ=="}]\n')
+    with member(cluster, "--group picky --follow -n 1", stdout=subprocess.PIPE) as one:
+        within(20, lambda: show(cluster, "picky")["memberCount"] == 1, "the member has joined")
+        equal(json.loads(run(cluster, "group redrive picky --all --yes -o json")), {"redriven": 1})
+        equal(one.communicate(timeout=60)[0], b"2\n")
+    equal(run(cluster, "consume --group picky --from tail:1", says="start has no effect"), "")
+
+
+@check
+def a_failing_batch_is_narrowed_to_its_record(cluster):
+    client = fill(cluster, "bulk", range(256), key=lambda value: value % 7)
+    command = 'rows=$(cat); echo "$rows" | grep -qx 100 && { echo; exit 1; }; echo $rows'
+    said = run(cluster, "consume bulk --group bulk --batch 64 --max-attempts 1 --dead-letter-log unfit --exec", command, code=1)
+    equal((sorted(numbers(said)), client.read("unfit")), ([value for value in range(256) if value != 100], [b"100"]))
+    checks.true(len(said.splitlines()) <= 20, f"{len(said.splitlines())} commands have run")
+
+
+@check
+def a_paused_group_waits_and_settings_change(cluster):
+    fill(cluster, "held", [1])
+    run(cluster, "group create held held --max-attempts 3 --dead-letter-log held-dead")
+    run(cluster, "group pause held")
+    with member(cluster, "--group held", stdout=subprocess.PIPE, stderr=subprocess.PIPE) as one:
+        checks.true(any(b"paused" in line for line in one.stderr), "the member says why it waits")
+        group = json.loads(run(cluster, "group set held --max-attempts auto --no-dead-letter-log --retry-delay 1s -o json"))
+        equal([group.get(name) for name in ("paused", "lag", "maxAttempts", "deadLetterLog", "retryDelayMs")], [True, 1, 0, None, 1000])
+        run(cluster, "group resume held")
+        equal((one.stdout.read(), one.wait(60)), (b"1\n", 0))
 
 
 @check
@@ -166,6 +256,10 @@ def bad_requests_change_nothing(cluster):
             ("group create x-new some --slots 0", 64, "--slots"), ("group create x-new so* --from 1", 64, "several logs"),
             ("group create x-new missing", 1, "missing"), ("group create x-kept some", 1, "exists"),
             ("consume default --group x-kept", 12, "group show"), ("group show x-new", 1, "group list"),
+            ("group set x-kept", 64, "Name a setting"), ("group redrive x-kept --yes", 64, "--all"),
+            ("group redrive x-kept --all", 64, "Nothing was done"), ("consume --group x-kept --batch 2", 64, "--exec"),
+            ("group create x-kept some --if-not-exists --session 3s", 0, "keeps its session"),
+            ("group create x-kept some --if-not-exists --from latest", 0, "start has no effect"),
             ("group delete x-kept", 64, "Nothing was done")):
         cluster.client(*shlex.split(line), text=b"", code=code, says=says)
     listed = json.loads(run(cluster, "group list x- -o json"))["groups"]

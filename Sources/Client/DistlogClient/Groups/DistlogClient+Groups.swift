@@ -24,7 +24,26 @@ extension DistlogClient {
     request.config = try options.config(logs: logs)
     request.start = GroupStart(options.start)
     request.ifNotExists = ifNotExists
-    return GroupDescription(try await callGroups(.create, request, isRepeatable: ifNotExists))
+    if ifNotExists, options.start != .earliest { try await warnOfUnusedStart(ofGroup: name) }
+    let group: GroupDescription = .init(
+      try await callGroups(.create, request, isRepeatable: ifNotExists))
+    if ifNotExists, case let kept = options.differences(from: group.options), !kept.isEmpty {
+      warnings.say(
+        "the group \(name) exists, and keeps its \(kept.joined(separator: ", ")); `group set` changes settings"
+      )
+    }
+    return group
+  }
+
+  package func warnOfUnusedStart(ofGroup name: String) async throws(DistlogError) {
+    do {
+      _ = try await describeGroup(name)
+      warnings.say(
+        "the group \(name) exists, so the given start has no effect; `group reset` moves it")
+    } catch {
+      // The call that follows reports a refusal.
+      if error.origin != .server || error.isTransient { throw error }
+    }
   }
 
   /// Returns a group with its members and slots, and if `withRecords` is true, with up to 2 MiB of the records that block them.
@@ -74,6 +93,7 @@ extension DistlogClient {
     request.group = name
     request.slot = UInt32(exactly: slot.number) ?? .max
     request.position = slot.position
+    request.redrivePosition = slot.redrivePosition
     // A repeat would report a skip that succeeded as SLOT_MOVED.
     return GroupDescription(try await callGroups(.skip, request, isRepeatable: false))
   }

@@ -24,11 +24,14 @@ public struct GroupDescription: Sendable, Equatable {
     public var epoch: UInt64
     /// The slot has passed its records before this position, which is an offset if the source is one log.
     public var position: UInt64
-    /// The slot's next record, if that has failed.
+    /// The slot's next record, if that has failed, was put off by its handler, or is the oldest suspect.
     public var blocker: Blocker?
+    /// Whether its owners have died, so that its records are handled one at a time to find the cause.
+    public var isIsolated: Bool
+    var redrivePosition: UInt64
   }
 
-  /// A record that has failed, and holds up its slot.
+  /// A record that holds up its slot.
   public struct Blocker: Sendable, Equatable {
     /// The record's log.
     public var log: String
@@ -40,6 +43,12 @@ public struct GroupDescription: Sendable, Equatable {
     public var error: String
     /// The record, if it was asked for and this client may consume the log.
     public var record: Record?
+    /// Whether it is the oldest record that may have killed the group's workers.
+    public var isSuspect: Bool
+    /// Whether its handler has rejected it. It is not retried until the group is resumed.
+    public var isRejected: Bool
+    /// Until when its handler has put it off, in nanoseconds since 1970.
+    public var retryAt: UInt64?
   }
 
   /// The group's name.
@@ -58,6 +67,18 @@ public struct GroupDescription: Sendable, Equatable {
   public var blockedSlots: Int
   /// Number of dead letters since the group's creation.
   public var deadLetters: UInt64
+  /// Number of dead letters that can be redriven.
+  public var deadLettersWaiting: UInt64
+  /// At most this many redriven letters are not handled yet.
+  public var redriving: UInt64
+  /// Number of slots with `Slot.isIsolated`.
+  public var isolatedSlots: Int
+  /// Whether `DistlogClient.pauseGroup` is in effect.
+  public var isPaused: Bool
+  /// Whether records keep failing and none succeeds, so that the group backs off.
+  public var isFailing: Bool
+  /// Sentences for operators on what holds the group up; empty in a list of groups.
+  public var notes: [String]
   /// Number of records that `DistlogClient.skipRecord` has passed.
   public var skipped: UInt64
   /// If the source is one log: number of records that were deleted before the slowest slot passed them.
@@ -81,13 +102,16 @@ public struct GroupDescription: Sendable, Equatable {
     options.session = .milliseconds(config.sessionMs)
     options.processingLimit = .milliseconds(config.processingLimitMs)
     options.deadLetterLog = config.deadLetterLog.isEmpty ? nil : config.deadLetterLog
-    options.maxAttempts = Int(config.maxAttempts)
+    options.maxAttempts = config.maxAttempts == 0 ? nil : Int(config.maxAttempts)
     options.retryDelay = .milliseconds(config.retryMs)
     memberCount = Int(info.memberCount)
     lag = info.lag
     oldestWaiting = info.oldestWaitingUnixNano == 0 ? nil : info.oldestWaitingUnixNano
     blockedSlots = Int(info.blockedSlots)
     deadLetters = info.deadLetters
+    (deadLettersWaiting, redriving) = (info.deadLettersWaiting, info.redriving)
+    (isolatedSlots, notes) = (Int(info.isolatedSlots), info.notes)
+    (isPaused, isFailing) = (info.paused, info.failing)
     skipped = info.skipped
     lost = info.lost
     updated = info.updatedUnixNano
@@ -98,11 +122,16 @@ public struct GroupDescription: Sendable, Equatable {
       let state = slot.state ?? GroupSlot()
       let blocker = Blocker(
         log: slot.log, offset: slot.offset, attempts: Int(state.attempts), error: slot.error,
-        record: slot.record.map(Record.init(message:)))
+        record: slot.record.map(Record.init(message:)), isSuspect: slot.suspect,
+        isRejected: slot.rejected,
+        retryAt: slot.retryAtUnixNano == 0 ? nil : slot.retryAtUnixNano)
+      let isBlocked: Bool =
+        state.attempts > 0 || slot.suspect || slot.rejected || blocker.retryAt != nil
       return Slot(
         number: Int(state.slot), owner: slot.memberID == 0 ? nil : slot.memberID,
         epoch: state.epoch,
-        position: state.position, blocker: state.attempts > 0 ? blocker : nil)
+        position: state.position, blocker: isBlocked ? blocker : nil, isIsolated: state.isolated,
+        redrivePosition: slot.redrivePosition)
     }
   }
 }

@@ -28,7 +28,10 @@ public struct GroupMember: AsyncSequence, Sendable {
     /// What to do if records were deleted before the group read them. Skipped ones are reported to `onEvent`.
     public var lost = ConsumeOptions.LostRecords.skip
     /// Called, in any task, with what is worth a line in the application's log. The member goes on.
+    /// If it is nil, dead letters and lost records go to `ClientConfiguration.onWarning`.
     public var onEvent: (@Sendable (Event) -> Void)?
+    /// Whether the user has chosen `group.start`, even if it is the default.
+    package var namesStart: Bool = false
 
     /// Creates the options of a member that follows its source.
     public init() {}
@@ -42,10 +45,16 @@ public struct GroupMember: AsyncSequence, Sendable {
     case recordsLost(log: String, count: UInt64, cause: RecordBatch.Gap)
     /// An output is too large or invalid. The uncommitted records are handled again one at a time, and its cause fails.
     case outputRefused(DistlogError)
-    /// The member was silent or busy for too long. It drops its uncommitted work, and joins again.
+    /// The member was silent for too long. It drops its uncommitted work, and joins again.
     case sessionLost
     /// A call has failed for the client's whole timeout, and is tried again.
     case retrying(DistlogError)
+    /// The group has given this record up, and has written it to its dead-letter log.
+    case deadLetter(log: String, offset: UInt64)
+    /// A batch of several records has failed. They come again in smaller batches, and no attempt is counted.
+    case batchFailed(count: Int, error: String)
+    /// The member gets no records until the group is resumed.
+    case groupPaused
   }
 
   public struct AsyncIterator: AsyncIteratorProtocol {
@@ -54,23 +63,17 @@ public struct GroupMember: AsyncSequence, Sendable {
     public mutating func next(isolation actor: isolated (any Actor)?) async throws(DistlogError)
       -> GroupWork?
     {
-      if loop.worker == nil { loop.worker = try loop.member.singleWorker() }
-      return try await loop.worker?.next(isolation: actor)
+      if loop.running == nil { loop.running = try MemberLoop(loop.driver) }
+      return try await loop.running?.worker.next(isolation: actor)
     }
   }
 
-  /// Makes the member leave when its loop ends early.
+  /// Shared by the copies of an iterator.
   fileprivate final class Loop {
-    let member: GroupMember
-    var worker: GroupWorker?
+    let driver: MemberDriver
+    var running: MemberLoop?
 
-    init(_ member: GroupMember) { self.member = member }
-
-    deinit {
-      guard let worker else { return }
-      member.stop()
-      worker.endLoop()
-    }
+    init(_ driver: MemberDriver) { self.driver = driver }
   }
 
   let driver: MemberDriver
@@ -78,48 +81,61 @@ public struct GroupMember: AsyncSequence, Sendable {
   /// The sum of the counts of `Event.recordsLost` so far, with 1 for an unknown number.
   public var lostRecords: UInt64 { driver.lostRecords }
 
-  public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(loop: Loop(self)) }
+  /// Number of `Event.deadLetter` so far.
+  public var deadLetters: UInt64 { driver.deadLetters }
+
+  public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(loop: Loop(driver)) }
 
   /// Handles records until the member ends, is stopped, or the task is cancelled. Then commits, and leaves the group.
   ///
+  /// At the group's processing limit a record fails, and its handler is cancelled. The member does not wait for that handler.
+  ///
   /// - Parameters:
   ///   - concurrency: how many records are handled at a time, each of another slot.
+  ///   - maxAbandoned: if more handlers ignore that cancellation, the member ends with the reason HANDLER_STUCK.
   ///   - handler: handles a record. An error that it throws counts as a failed attempt, unless the task is cancelled.
   public func run(
-    concurrency: Int = 1, _ handler: @escaping @Sendable (GroupWork) async throws -> Void
+    concurrency: Int = 1, maxAbandoned: Int = 16,
+    _ handler: @escaping @Sendable (GroupWork) async throws -> Void
   ) async throws(DistlogError) {
-    let marks = try driver.start(workers: concurrency)
-    await withDiscardingTaskGroup { tasks in
-      for mark in marks {
-        tasks.addTask {
-          let worker = GroupWorker(driver, mark)
-          // An error ends all workers, and is thrown once below.
-          while let work = try? await worker.next(isolation: nil) {
-            do {
-              try await handler(work)
-            } catch {
-              if Task.isCancelled { worker.endTurn() } else { work.fail(error) }
-            }
-          }
-        }
-      }
+    try await WorkerPool(driver, maxAbandoned: maxAbandoned, .record(handler))
+      .run(concurrency: concurrency, batchSize: nil)
+  }
+
+  /// Like `run`, with a handler for several records at a time. Their progress is committed when it returns.
+  ///
+  /// If the handler throws, its outputs are dropped, and the records come again in halves until one fails alone. Only that
+  /// counts as an attempt. The processing limit and the limits of outputs apply to the whole batch.
+  ///
+  /// - Parameters:
+  ///   - maxRecords: 1 to 1,000. A batch has the records that are ready, and does not wait for more.
+  ///   - concurrency: how many batches are handled at a time, each with slots of its own.
+  ///   - maxAbandoned: as for `run`.
+  ///   - handler: gets the records of each slot in order. If it fails one of them, the later ones of that slot come again.
+  public func runBatches(
+    maxRecords: Int = 100, concurrency: Int = 1, maxAbandoned: Int = 16,
+    _ handler: @escaping @Sendable ([GroupWork]) async throws -> Void
+  ) async throws(DistlogError) {
+    guard (1...MemberSlot.maxUncommitted).contains(maxRecords) else {
+      throw .invalidArgument(
+        "maxRecords must be 1 to \(MemberSlot.maxUncommitted), not \(maxRecords)")
     }
-    try await driver.end()
-    guard !Task.isCancelled else { throw .cancelled }
+    try await WorkerPool(driver, maxAbandoned: maxAbandoned, .batch(handler))
+      .run(concurrency: concurrency, batchSize: maxRecords)
   }
 
   /// Lets the records in progress finish, and starts no others. The loop or `run` then commits, leaves and ends without an
-  /// error. Returns at once, and may be called from anywhere.
+  /// error. Idle slots move to other members first. Returns at once, and may be called from anywhere.
   public func stop() { driver.send(.stop(awaitsTurns: true, nil)) }
+
+  /// Like `stop()`, but cancels the handlers that still run after `timeout`, and does not wait for them. Their records come
+  /// again, and no attempt is counted.
+  public func stop(timeout: Duration) { driver.stop(timeout: timeout) }
 
   /// Commits, hands the slots over, and waits for that. Call this after a loop has ended early. It does not wait for a
   /// running loop or handler, whose latest records then come again.
   public func leave() async throws(DistlogError) {
     driver.send(.stop(awaitsTurns: false, nil))
     try await driver.end()
-  }
-
-  package func singleWorker() throws(DistlogError) -> GroupWorker {
-    GroupWorker(driver, try driver.start(workers: 1)[0])
   }
 }

@@ -17,16 +17,18 @@ public struct GroupOptions: Sendable, Equatable {
   /// Applies only if the group is created.
   public var start = Start.earliest
   /// Number of slots, and so of records that can be handled at a time: 1 to 1,024, by default 64. Fixed at creation.
+  /// A prime number, such as 67, spreads similar keys best.
   public var slots: Int?
   /// Whether each log stays in order, whatever its keys. Fixed at creation.
   public var ordersByLog = false
   /// How long a silent member keeps its slots; by default 10 seconds.
   public var session: Duration?
-  /// How long a member may take for one record before it loses its slots; by default 5 minutes.
+  /// How long a handler may take for one record or batch before that fails; by default 5 minutes.
   public var processingLimit: Duration?
   /// The log that gets a record after `maxAttempts`. Without one, a failing record is retried for ever.
   public var deadLetterLog: String?
-  /// Number of failures after which a record becomes a dead letter, or raises an alarm; by default 5.
+  /// Number of failures after which a record becomes a dead letter, or raises an alarm. Without it, a new group waits for
+  /// five failures with other records succeeding between them, or for ten minutes of failing. Below feature level 7 it is 5.
   public var maxAttempts: Int?
   /// The pause after a record's first failure, which doubles up to 30 seconds; by default 200 ms.
   public var retryDelay: Duration?
@@ -45,6 +47,19 @@ public struct GroupOptions: Sendable, Equatable {
     config.processingLimitMs = try Self.field(processingLimit, "the processing limit")
     config.retryMs = try Self.field(retryDelay, "the retry delay")
     return config
+  }
+
+  /// The names of the changeable settings that are set, and that a group has otherwise.
+  func differences(from group: GroupOptions) -> [String] {
+    func differing(_ setting: KeyPath<GroupOptions, (some Equatable)?>, _ name: String) -> String? {
+      self[keyPath: setting] == nil || self[keyPath: setting] == group[keyPath: setting]
+        ? nil : name
+    }
+    return [
+      differing(\.session, "session"), differing(\.processingLimit, "processing limit"),
+      differing(\.deadLetterLog, "dead-letter log"), differing(\.maxAttempts, "max attempts"),
+      differing(\.retryDelay, "retry delay"),
+    ].compactMap { $0 }
   }
 
   /// Refuses 0, which a server would take for "not set".

@@ -24,8 +24,16 @@ struct GroupOutputs: Sendable {
     }
   }
 
+  /// A log, or with a partitioner, a topic.
+  struct Target: Hashable {
+    let name: String
+    let partitioner: Partitioner?
+  }
+
   private struct Output {
     let slot: UInt32
+    /// That of its cause in the turn.
+    let number: Int32
     /// An index of `logs`.
     let log: Int
     let bytes: Range<Int>
@@ -33,19 +41,28 @@ struct GroupOutputs: Sendable {
 
   private let encoded = ProduceBatch(log: "", capacity: 0)
   private var outputs: [Output] = []
-  private(set) var logs: [String] = []
+  private(set) var logs: [Target] = []
+  /// For each of `logs`, the first record that has produced to it.
+  private(set) var causes: [RecordName?] = []
 
   var size: Size {
     Size(records: outputs.count, logs: logs.count, bytes: outputs.last?.bytes.upperBound ?? 0)
   }
 
-  mutating func append(_ record: Record, to log: String, slot: UInt32) {
-    let name = LogName.meant(by: log)
-    let place = logs.lastIndex(of: name) ?? logs.count
-    if place == logs.count { logs.append(name) }
+  mutating func append(
+    _ record: Record, to log: String, partitioner: Partitioner? = nil, slot: UInt32,
+    number: Int = 0, cause: @autoclosure () -> RecordName? = nil
+  ) {
+    let target: Target = Target(name: LogName.meant(by: log), partitioner: partitioner)
+    let place = logs.lastIndex(of: target) ?? logs.count
+    if place == logs.count {
+      logs.append(target)
+      causes.append(cause())
+    }
     let start = encoded.bytes
     encoded.append(record)
-    outputs.append(Output(slot: slot, log: place, bytes: start..<encoded.bytes))
+    outputs.append(
+      Output(slot: slot, number: Int32(number), log: place, bytes: start..<encoded.bytes))
   }
 
   /// The number of logs appended to since `size` had this value, including those that were used before.
@@ -55,10 +72,36 @@ struct GroupOutputs: Sendable {
     return isUsed.count { $0 }
   }
 
+  /// Moves what was appended since `size` had this value to a buffer of its own.
+  mutating func split(at size: Size) -> GroupOutputs {
+    var rest: GroupOutputs = GroupOutputs()
+    for output in outputs[size.records...] {
+      let record: Record? = encoded.withUnsafeBytes { bytes in
+        var reader: WireReader = WireReader(UnsafeRawBufferPointer(rebasing: bytes[output.bytes]))
+        _ = try? reader.next()
+        return try? RecordView(reader.content()).copy()
+      }
+      guard let record else {
+        preconditionFailure("an output that this library has encoded is malformed")
+      }
+      rest.append(
+        record, to: logs[output.log].name, partitioner: logs[output.log].partitioner,
+        slot: output.slot, number: Int(output.number), cause: causes[output.log])
+    }
+    truncate(to: size)
+    return rest
+  }
+
   /// Drops what was appended since `size` had this value.
   mutating func truncate(to size: Size) {
     outputs.removeLast(outputs.count - size.records)
     logs.removeLast(logs.count - size.logs)
+    causes.removeLast(causes.count - size.logs)
+  }
+
+  /// Drops the outputs of the records at which their slots have stopped, and of later ones.
+  mutating func remove(from stops: [UInt32: GroupTurn.Stop]) {
+    if !stops.isEmpty { outputs.removeAll { Int($0.number) >= stops[$0.slot]?.number ?? .max } }
   }
 
   mutating func remove(slots: Set<UInt32>) {
@@ -66,7 +109,7 @@ struct GroupOutputs: Sendable {
   }
 
   /// Writes the records for one log as fields of a ProduceRequest.
-  fileprivate func write(log: String, to writer: inout WireWriter) {
+  fileprivate func write(log: Target, to writer: inout WireWriter) {
     guard let place = logs.firstIndex(of: log) else { return }
     encoded.withUnsafeBytes { bytes in
       for output in outputs where output.log == place {
@@ -75,7 +118,7 @@ struct GroupOutputs: Sendable {
     }
   }
 
-  fileprivate var usedLogs: [String] {
+  fileprivate var usedLogs: [Target] {
     logs.indices.filter { place in outputs.contains { $0.log == place } }.map { logs[$0] }
   }
 }
@@ -85,9 +128,12 @@ extension CommitGroupRequest {
   func serialized(appending outputs: [GroupOutputs]) -> [UInt8] {
     var writer = WireWriter(capacity: outputs.reduce(4096) { $0 + $1.size.bytes })
     write(to: &writer)
-    for log in Set(outputs.flatMap(\.usedLogs)).sorted() {
+    for log in Set(outputs.flatMap(\.usedLogs)).sorted(by: { $0.name < $1.name }) {
       writer.nested(4) { request in
-        request.string(8, log)
+        request.string(8, log.partitioner == nil ? log.name : log.name + KeyPartitioner.nameSuffix)
+        if let partitioner = log.partitioner {
+          request.varint(16, UInt64(partitioner.message.rawValue))
+        }
         for part in outputs { part.write(log: log, to: &request) }
       }
     }

@@ -2,146 +2,166 @@ internal import LogAPI
 internal import NIOCore
 internal import Synchronization
 
-/// Goes through the turns of a member in one task, and collects their outputs. Within a turn it takes no lock.
-package final class GroupWorker {
-  private static let maxErrorBytes = 1024
+/// Goes through the turns of a member in one task. Its own lock lets a watchdog take the turn from a handler that hangs.
+final class GroupWorker: Sendable {
+  /// A handler that has lost its turn, and has not returned.
+  struct Overdue: Sendable {
+    let record: RecordName?
+    let since: NIODeadline
+  }
+
+  private struct State {
+    var progress: TurnProgress?
+    /// Identifies the current record or batch.
+    var serial: Int = 0
+    var overdue: Overdue?
+    /// Calls for work up to this one may come late, and have no effect.
+    var lastOverdueSerial: Int = -1
+    var terminator: (serial: Int, body: @Sendable () -> String)?
+  }
 
   private let driver: MemberDriver
-  private let mark: MemberDriver.BusyMark
+  /// Whether another worker takes its place once it is overdue. A loop goes on instead.
+  private let isReplaceable: Bool
   private let addsTraceHeaders: Bool
-  private var grant: MemberDriver.Grant?
-  private var report = GroupTurn.Report()
-  /// The size of the outputs of handled records. Further ones belong to the current record.
-  private var settled = GroupOutputs.Size()
-  /// The state of each slot of the turn, by its number.
-  private var states: [GroupSlot] = []
-  /// Identifies the current record.
-  private var serial = 0
-  /// That of the latest record that the application has marked as done.
-  private var doneSerial: Int?
+  private let state: Mutex<State> = Mutex(State())
 
-  init(_ driver: MemberDriver, _ mark: MemberDriver.BusyMark) {
+  init(_ driver: MemberDriver, isReplaceable: Bool) {
     self.driver = driver
-    self.mark = mark
+    self.isReplaceable = isReplaceable
     addsTraceHeaders = driver.client.configuration.addsTraceHeaders
   }
 
+  var overdue: Overdue? { state.withLock { $0.overdue } }
+  var turn: GroupTurn? { state.withLock { $0.progress?.grant.turn } }
+
   // MARK: - Turns
 
-  /// Waits for the next turn, which `endTurn` must end. Returns nil when the member has left.
-  package func nextTurn(
-    isolation actor: isolated (any Actor)? = #isolation
-  ) async throws(DistlogError) -> GroupTurn? {
-    grant = try await driver.nextTurn()
-    mark.since.store(NIODeadline.now().uptimeNanoseconds, ordering: .relaxed)
-    return grant?.turn
-  }
-
-  /// - Parameter handled: number of the turn's records, from the first on, that are done.
-  package func endTurn(handled: Int) {
-    report.handled = handled
-    endTurn()
-  }
-
-  /// Ends the turn, if there is one. The current record does not count as handled.
-  func endTurn() {
-    guard let turn = grant.take()?.turn else { return }
-    serial += 1
-    mark.since.store(.max, ordering: .relaxed)
-    report.outputs.truncate(to: exchange(&settled, with: GroupOutputs.Size()))
-    driver.send(.turnEnded(turn, exchange(&report, with: GroupTurn.Report())))
-  }
-
-  // MARK: - Records
-
-  /// Counts the current record as handled, unless it has failed, and returns the next one.
+  /// Counts the current record as handled, unless it has failed, and returns the next one; nil at the worker's end.
   func next(isolation actor: isolated (any Actor)?) async throws(DistlogError) -> GroupWork? {
-    if !settle() {
-      endTurn()
-      guard let turn = try await nextTurn(isolation: actor) else { return nil }
-      states = Array(repeating: GroupSlot(), count: Int(turn.claims.keys.max() ?? 0) + 1)
-      for (number, claim) in turn.claims { states[Int(number)] = claim.state }
+    if !Task.isCancelled, let work = try nextInTurn() { return work }
+    return try await nextTurn(isBatch: false, isolation: actor)?.first
+  }
+
+  private func nextInTurn() throws(DistlogError) -> GroupWork? {
+    let interruptions: Int = driver.interruptions.load(ordering: .relaxed)
+    do {
+      return try state.withLock { state throws(DistlogError) in
+        guard state.progress?.advance(interruptions: interruptions) == true,
+          let number = state.progress?.current.lowerBound
+        else { return nil }
+        state.serial += 1
+        return try state.progress?.work(number, of: self, serial: state.serial)
+      }
+    } catch {
+      throw endMember(error)
+    }
+  }
+
+  /// Ends the current turn, and returns the first record of the next one, or all of them.
+  func nextTurn(
+    isBatch: Bool, isolation actor: isolated (any Actor)?
+  ) async throws(DistlogError) -> [GroupWork]? {
+    endTurn(.returned)
+    let wasOverdue: Bool = state.withLock { $0.overdue.take() != nil }
+    guard !(wasOverdue && isReplaceable), let grant = try await driver.nextTurn() else {
+      return nil
+    }
+    let progress: TurnProgress = TurnProgress(grant, isBatch: isBatch)
+    let serial: Int = state.withLock { state in
+      state.progress = progress
+      return state.serial
     }
     do {
-      return try currentWork()
+      return try progress.current.map { number throws(DistlogError) in
+        try progress.work(number, of: self, serial: serial)
+      }
     } catch {
-      driver.send(.stop(awaitsTurns: true, error))
-      endTurn()
-      throw error
+      throw endMember(error)
     }
   }
 
-  /// Ends the turn of a loop that was left. Without a failed attempt, a record at which the loop throws would end every run.
-  func endLoop() {
-    if doneSerial == serial {
-      _ = settle()
-    } else if !Task.isCancelled, let work = try? currentWork() {
-      fail(
-        work,
-        "the loop was left while it had this record, by an error or by `break` without `work.done()`"
+  /// Ends the turn, if there is one.
+  func endTurn(_ ending: TurnProgress.Ending) {
+    let progress: TurnProgress? = state.withLock { state in
+      state.serial += 1
+      return state.progress.take()
+    }
+    if let progress { report(progress, ending) }
+  }
+
+  /// Takes the turn from a handler that has exceeded the processing limit, or the timeout of a stop.
+  /// A handler that is only slow keeps its record, so that the turn's other slots can be committed and released.
+  func takeTurnIfOverdue(_ limits: MemberDriver.Limits, at now: NIODeadline) -> Overdue? {
+    let taken: State? = state.withLock { state in
+      // Under the lock, so that the turn's end is reported after this part.
+      if let event = state.progress?.shrink(at: now) { driver.send(event) }
+      guard let since = state.progress?.since,
+        now - since >= limits.processing || now >= limits.stop
+      else { return nil }
+      state.overdue = Overdue(record: state.progress?.firstRecord, since: now)
+      state.lastOverdueSerial = state.serial
+      defer { (state.progress, state.serial) = (nil, state.serial + 1) }
+      return state
+    }
+    guard let taken, let progress = taken.progress else { return nil }
+    let detail: String = taken.terminator.map { $0.serial == taken.serial ? $0.body() : "" } ?? ""
+    if now - progress.since >= limits.processing {
+      let text: String =
+        "the handler has exceeded the processing limit of \(DurationText.exact(Duration(limits.processing)))"
+      report(progress, .timedOut(RecordFailure(text + detail)))
+    } else {
+      driver.client.warnings.say(
+        "\(progress.firstRecord?.description ?? "a record") was not finished when the member had to stop, and comes again"
       )
+      report(progress, .interrupted)
     }
-    endTurn()
+    return taken.overdue
   }
 
-  /// Returns whether the turn goes on with another record.
-  private func settle() -> Bool {
-    guard let grant, report.failure == nil else { return false }
-    serial += 1
-    report.handled += 1
-    settled = report.outputs.size
-    let now = NIODeadline.now()
-    mark.since.store(now.uptimeNanoseconds, ordering: .relaxed)
-    return report.handled < grant.turn.indices.count && now < grant.deadline
-      && settled.fits(in: .turn)
-      && driver.interruptions.load(ordering: .relaxed) == grant.interruptions && !Task.isCancelled
+  private func report(_ progress: consuming TurnProgress, _ ending: TurnProgress.Ending) {
+    let (report, events): (GroupTurn.Report, [GroupMember.Event]) = progress.end(ending)
+    for event in events { driver.report(event) }
+    driver.send(.turnEnded(progress.grant.turn, report))
   }
 
-  private func currentWork() throws(DistlogError) -> GroupWork? {
-    guard let turn = grant?.turn else { return nil }
-    let entry = turn[report.handled]
-    let state = states[Int(entry.slot)]
-    return GroupWork(
-      record: try turn.batch.withRecord(entry) { record throws(DistlogError) in try record.copy() },
-      log: turn.batch.logs[entry.log], slot: Int(entry.slot), epoch: state.epoch,
-      attempt: state.position == entry.position ? Int(state.attempts) + 1 : 1, worker: self,
-      serial: serial)
+  private func endMember(_ error: DistlogError) -> DistlogError {
+    let named: DistlogError = error.naming(
+      state.withLock { $0.progress?.firstRecord }, inGroup: driver.group)
+    driver.send(.stop(awaitsTurns: true, named))
+    endTurn(.interrupted)
+    return named
   }
 
-  func produce(_ record: Record, to log: String, for work: GroupWork) {
-    precondition(
-      work.serial == serial, "produce() after the end of the work on offset \(work.record.offset)")
-    guard report.failure == nil else { return }
-    report.outputs.append(
-      addsTraceHeaders ? record.withTraceContext() : record, to: log, slot: UInt32(work.slot))
-    let limit = GroupOutputs.Size.record
-    let size = report.outputs.size
-    if !size.fits(in: settled + limit)
-      || (size.logs > limit.logs && report.outputs.logCount(since: settled) > limit.logs)
-    {
-      fail(
-        work,
-        "the outputs of one record exceed \(limit.records) records, \(limit.logs) logs or \(limit.bytes) bytes"
-      )
+  // MARK: - The handler's calls
+
+  func produce(_ record: Record, to log: String, partitioner: Partitioner?, for work: GroupWork) {
+    let output: Record = addsTraceHeaders ? record.withTraceContext() : record
+    change(work) { $0.progress?.produce(output, to: log, partitioner: partitioner, for: work) }
+  }
+
+  func done(_ work: GroupWork) { change(work) { $0.progress?.markDone(work.number) } }
+
+  func fail(_ work: GroupWork, _ failure: RecordFailure) {
+    change(work) { $0.progress?.stop(at: work.number, failure) }
+  }
+
+  func whenOverdue(_ work: GroupWork, _ body: @escaping @Sendable () -> String) {
+    if !change(work, { $0.terminator = (work.serial, body) }) { _ = body() }
+  }
+
+  /// Returns false if the work is overdue.
+  @discardableResult
+  private func change(
+    _ work: GroupWork, caller: StaticString = #function, _ body: (inout State) -> Void
+  ) -> Bool {
+    state.withLock { state in
+      guard work.serial > state.lastOverdueSerial else { return false }
+      precondition(
+        work.serial == state.serial,
+        "\(caller) after the end of the work on offset \(work.record.offset)")
+      body(&state)
+      return true
     }
-  }
-
-  func done(_ work: GroupWork) {
-    precondition(
-      work.serial == serial, "done() after the end of the work on offset \(work.record.offset)")
-    doneSerial = serial
-  }
-
-  func fail(_ work: GroupWork, _ cause: String) {
-    precondition(
-      work.serial == serial, "fail() after the end of the work on offset \(work.record.offset)")
-    guard report.failure == nil else { return }
-    // In a commit, an empty error means none.
-    let text =
-      cause.isEmpty
-      ? "failed" : String(decoding: cause.utf8.prefix(Self.maxErrorBytes), as: UTF8.self)
-    report.failure = text
-    driver.report(
-      .recordFailed(log: work.log, offset: work.record.offset, attempt: work.attempt, error: text))
   }
 }

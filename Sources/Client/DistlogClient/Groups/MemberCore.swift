@@ -23,6 +23,7 @@ struct MemberCore {
     case join(JoinGroupRequest)
     case heartbeat(HeartbeatGroupRequest, timeout: TimeAmount)
     case read(ReadGroupRequest)
+    case readRedriven(ReadGroupRequest)
     case commit(CommitGroupRequest, [GroupOutputs])
     case describe(DescribeGroupRequest, after: TimeAmount)
     case leave(LeaveGroupRequest)
@@ -39,11 +40,16 @@ struct MemberCore {
     var expiry = NIODeadline.distantPast
     /// False after a refused commit, until a heartbeat has returned the committed positions.
     var knowsPositions = true
+    /// Servers of version 1.1 name the processing limit only in the group's description.
+    var knowsLimit: Bool = false
+    var isHeartbeatRefused: Bool = false
   }
 
   /// Progress that nobody waits for is committed at most this often.
   static let commitInterval = TimeAmount.milliseconds(100)
   private static let readWaitMs: UInt32 = 1000
+  /// Below this feature level, servers would take `RetryAfter`, `NeverRetry` and a partitioner for plain failures.
+  private static let fullFeatureLevel: UInt32 = 7
   /// Refusals of a commit that one record can cause. Ending the member would end each successor, too.
   private static let outputFaults = ["RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "INVALID_ARGUMENT"]
 
@@ -57,6 +63,10 @@ struct MemberCore {
   /// The slots of the latest read: their places in its request, by incarnation.
   private var readPlaces: [Int: Int] = [:]
   private var readWaits = false
+  private var readsRedriven: Bool = false
+  private var featureLevel: UInt32 = 0
+  private var isGroupPaused: Bool = false
+  private(set) var processingLimit: TimeAmount = .nanoseconds(.max)
   /// Where the source ended in the latest response.
   private var sourceEnd: UInt64 = 0
   /// The member ends when its whole group has reached this position; nil until a member that does not follow knows it.
@@ -74,12 +84,16 @@ struct MemberCore {
   /// How the member has ended.
   private(set) var result: Result<Void, DistlogError>?
 
-  init(_ join: JoinGroupRequest, _ options: GroupMember.Options, concurrency: Int) {
+  init(
+    _ join: JoinGroupRequest, _ options: GroupMember.Options, concurrency: Int,
+    batchSize: Int? = nil
+  ) {
     self.join = join
     self.join.maxUncommitted = UInt32(MemberSlot.maxUncommitted)
+    self.join.takesRedrives = true
     self.options = options
     goal = options.follows ? .max : nil
-    owned = OwnedSlots(concurrency: concurrency)
+    owned = OwnedSlots(concurrency: concurrency, batchSize: batchSize)
   }
 
   /// No record may be started from this time on, because another member may have it.
@@ -103,7 +117,7 @@ struct MemberCore {
     case .left: endSession()
     case .timer: calls[.timer] = nil
     case .failed(let call, let error): failed(call, error)
-    case .turnEnded(let turn, let report): owned.endTurn(turn, report)
+    case .turnEnded(let turn, let report): endTurn(turn, report)
     case .stop(let awaits, let error):
       awaitsTurns = awaitsTurns && awaits
       stop(error)
@@ -118,7 +132,12 @@ struct MemberCore {
       return failed(call, .unexpectedResponse("a slot beyond \(GroupBatch.maxSlots)"))
     }
     guard let sent = calls.removeValue(forKey: call) else { return }
-    if call == .commit { owned.stored(exchange(&commit, with: OwnedSlots.Commit())) }
+    if call == .commit {
+      reportDeadLetters(assignment)
+      owned.stored(exchange(&commit, with: OwnedSlots.Commit()))
+    }
+    // Joining again must not undo an operator's change of the settings.
+    join.config = nil
     join.groupID = assignment.groupID
     var session = session ?? Session(member: assignment.memberID)
     session.length = .milliseconds(Int64(assignment.sessionMs))
@@ -126,37 +145,87 @@ struct MemberCore {
     if assignment.generation >= session.generation {
       session.generation = assignment.generation
       session.knowsPositions = true
+      featureLevel = assignment.featureLevel
+      if assignment.processingLimitMs > 0 {
+        processingLimit = .milliseconds(Int64(assignment.processingLimitMs))
+        session.knowsLimit = true
+      }
+      if assignment.groupPaused, !isGroupPaused { actions.append(.report(.groupPaused)) }
+      isGroupPaused = assignment.groupPaused
       owned.adopt(assignment.slots)
     }
     self.session = session
+  }
+
+  private mutating func reportDeadLetters(_ assignment: GroupAssignment) {
+    for step in commit.progress {
+      guard let record = commit.records[step.slot] else { continue }
+      // Servers of version 1.1 do not list dead letters, but their slots have passed them.
+      let isPassed: Bool =
+        assignment.processingLimitMs == 0
+        && assignment.slots.contains { $0.slot == step.slot && $0.position > step.toPosition }
+      guard isPassed || assignment.deadLetterSlots.contains(step.slot) else { continue }
+      actions.append(.report(.deadLetter(log: record.log, offset: record.offset)))
+    }
+  }
+
+  private mutating func endTurn(_ turn: GroupTurn, _ report: GroupTurn.Report) {
+    guard featureLevel < Self.fullFeatureLevel else { return owned.endTurn(turn, report) }
+    var report: GroupTurn.Report = report
+    for (slot, end) in report.stops {
+      guard let retry = end.failure?.retry, retry != .afterBackOff else { continue }
+      report.stops[slot] = GroupTurn.Stop(number: end.number, failure: nil)
+      refuse(retry == .never ? "never-retry" : "retry-after", at: turn.name(of: end.number))
+    }
+    if let place = report.outputs.logs.firstIndex(where: { $0.partitioner != nil }) {
+      refuse("a partitioner", at: report.outputs.causes[place])
+      dropUncommitted()
+    }
+    owned.endTurn(turn, report)
+  }
+
+  private mutating func refuse(_ feature: String, at record: RecordName?) {
+    let error: DistlogError = DistlogError(
+      .client, code: "FAILED_PRECONDITION", reason: "FEATURE_LEVEL",
+      "\(feature) needs feature level \(Self.fullFeatureLevel)", hint: "upgrade the cluster")
+    stop(error.naming(record, inGroup: join.group))
   }
 
   private mutating func receive(_ batch: GroupBatch) {
     calls[.read] = nil
     let losses = batch.summary.losses
     if options.lost == .fail, let loss = losses.first(where: { $0.cause == "OFFSET_TRUNCATED" }) {
+      let what: String =
+        readsRedriven
+        ? "redriven dead letters" : "records of \(loss.log.isEmpty ? "the source" : loss.log)"
       failure = DistlogError(
         .server, code: "OUT_OF_RANGE", reason: loss.cause,
-        "records of \(loss.log.isEmpty ? "the source" : loss.log) were deleted before the group \(join.group) read them",
+        "\(what) were deleted before the group \(join.group) read them",
         hint: "skip the deleted records (--on-lost skip)")
       return
     }
     actions += losses.map {
       .report(.recordsLost(log: $0.log, count: $0.records, cause: .init(rawValue: $0.cause)))
     }
-    sourceEnd = batch.summary.endPosition
-    if batch.summary.closed { goal = min(goal ?? .max, sourceEnd) }
+    if !readsRedriven {
+      sourceEnd = batch.summary.endPosition
+      if batch.summary.closed { goal = min(goal ?? .max, sourceEnd) }
+    }
     owned.receive(batch, places: readPlaces)
   }
 
   private mutating func checkGoal(_ info: GroupInfo) {
     calls[.describe] = nil
+    if session?.knowsLimit == false, let config = info.config {
+      processingLimit = .milliseconds(Int64(config.processingLimitMs))
+    }
+    session?.knowsLimit = true
+    guard goal != .max else { return }
     if goal != nil { goalDelay = min(goalDelay * 2 + .milliseconds(10), .seconds(1)) }
     let end = goal ?? info.endPosition
     goal = end
-    // The other members of a group of several logs do not commit positions that pass nothing.
-    let isIdle = info.lag == 0 && info.lost == 0 && info.memberCount > 1
-    if isIdle || info.slots.allSatisfy({ $0.state?.position ?? 0 >= end }) { stop(nil) }
+    guard info.redriving == 0 else { return }
+    if info.seemsIdle || info.slots.allSatisfy({ $0.state?.position ?? 0 >= end }) { stop(nil) }
   }
 
   private mutating func failed(_ call: Call, _ error: DistlogError) {
@@ -171,13 +240,14 @@ struct MemberCore {
     case .commit:
       // Later progress must not be committed: it would pass the records whose outputs were refused.
       dropUncommitted()
-      stop(error)
+      stop(error.naming(commit.cause(of: error), inGroup: join.group))
       if error.isTransient { endSession() }
     // The records before the failure are handled first.
     case .read: failure = failure ?? error
     // All work is committed, and the session ends by itself.
     case .leave: endSession()
     case .join, .heartbeat, .describe, .timer:
+      if call == .heartbeat { session?.isHeartbeatRefused = true }
       stop(error)
       if error.isTransient { endSession() }
     }
@@ -188,7 +258,7 @@ struct MemberCore {
     if owned.refused(commit, because: "an output was refused: \(error)") { return }
     guard isStopping else { return dropUncommitted() }
     // No handler is left to find the cause. After a leave, each successor could end the same way; lost sessions isolate it.
-    stop(error)
+    stop(error.naming(commit.cause(of: error), inGroup: join.group))
     endSession()
   }
 
@@ -200,6 +270,8 @@ struct MemberCore {
   }
 
   private mutating func stop(_ error: DistlogError?) {
+    // The next heartbeat says that the member is leaving.
+    if !isStopping { cancel(.heartbeat) }
     isStopping = true
     failure = failure ?? error
     cancel(.read)
@@ -221,7 +293,7 @@ struct MemberCore {
       commitIfDue(session, at: now)
       if isDone, calls[.commit] == nil {
         leave(session, at: now)
-      } else if !isStopping || failure == nil {
+      } else if !isDone || failure == nil, !session.isHeartbeatRefused {
         heartbeat(session, at: now)
       }
       if !isStopping, failure == nil {
@@ -243,6 +315,7 @@ struct MemberCore {
     (request.group, request.memberID, request.generation) = (
       join.group, session.member, session.generation
     )
+    (request.takesRedrives, request.leaving) = (true, isStopping)
     let third = TimeAmount.nanoseconds(session.length.nanoseconds / 3)
     if session.knowsPositions, now + third < session.expiry {
       request.waitMs = UInt32(clamping: third.nanoseconds / 1_000_000)
@@ -253,25 +326,31 @@ struct MemberCore {
   private mutating func read(at now: NIODeadline) {
     guard let goal else { return }
     let isLeftOut = { [readPlaces] (slot: MemberSlot) in
-      slot.isActive && slot.queue.isEmpty && slot.read < goal && readPlaces[slot.incarnation] == nil
+      slot.hasUnread(before: goal) && slot.queue.isEmpty && readPlaces[slot.incarnation] == nil
     }
     if readWaits, owned.slots.contains(where: isLeftOut) { cancel(.read) }
-    guard calls[.read] == nil, case let slots = owned.toRead(before: goal), !slots.isEmpty else {
+    guard calls[.read] == nil, case var slots = owned.toRead(before: goal), !slots.isEmpty else {
       return
     }
+    readsRedriven = slots.contains(where: \.isRedriven)
+    if readsRedriven { slots.removeAll { !$0.isRedriven } }
     var request = ReadGroupRequest()
     (request.group, request.groupID) = (join.group, join.groupID)
     (request.slots, request.positions) = (slots.map(\.number), slots.map(\.read))
     request.maxRecords = UInt32(ProduceBatch.maxRecords)
-    readWaits = slots.allSatisfy { $0.read >= sourceEnd } && (goal == .max || !readPlaces.isEmpty)
+    readWaits =
+      !readsRedriven && slots.allSatisfy { $0.read >= sourceEnd }
+      && (goal == .max || !readPlaces.isEmpty)
     request.waitMs = readWaits ? Self.readWaitMs : 0
     readPlaces = Dictionary(uniqueKeysWithValues: zip(slots.map(\.incarnation), 0...))
-    begin(.read, .read(request), at: now)
+    begin(.read, readsRedriven ? .readRedriven(request) : .read(request), at: now)
   }
 
   private var hasReachedGoal: Bool {
     guard let goal, goal < .max else { return false }
-    return owned.slots.allSatisfy { $0.handled.position >= goal && !$0.hasRecords }
+    return owned.slots.allSatisfy {
+      $0.handled.position >= goal && !$0.hasRecords && !$0.isRedriven
+    }
   }
 
   private mutating func commitIfDue(_ session: Session, at now: NIODeadline) {
@@ -294,7 +373,9 @@ struct MemberCore {
   }
 
   private mutating func describeIfDue(at now: NIODeadline) {
-    guard calls[.describe] == nil, goal == nil || (hasReachedGoal && calls[.commit] == nil) else {
+    guard calls[.describe] == nil,
+      goal == nil || session?.knowsLimit == false || (hasReachedGoal && calls[.commit] == nil)
+    else {
       return
     }
     var request = DescribeGroupRequest()
@@ -317,4 +398,9 @@ struct MemberCore {
   private mutating func cancel(_ call: Call) {
     if calls.removeValue(forKey: call) != nil { actions.append(.cancel(call)) }
   }
+}
+
+extension GroupInfo {
+  /// The other members of a group of several logs do not commit positions that pass nothing.
+  var seemsIdle: Bool { lag == 0 && lost == 0 && memberCount > 1 }
 }

@@ -7,14 +7,15 @@ internal import Synchronization
 
 /// Runs a `MemberCore`: makes its calls in tasks beside the handlers, and hands its turns to the workers.
 final class MemberDriver: Sendable {
-  /// When a worker began its current record, in nanoseconds of uptime; `.max` while it has none.
-  final class BusyMark: Sendable {
-    let since = Atomic(UInt64.max)
+  /// When running handlers are given up.
+  struct Limits: Sendable {
+    let processing: TimeAmount
+    let stop: NIODeadline
   }
 
   /// A turn, with the conditions under which its next record may be started.
   struct Grant {
-    let turn: GroupTurn
+    var turn: GroupTurn
     let deadline: NIODeadline
     let interruptions: Int
   }
@@ -22,11 +23,14 @@ final class MemberDriver: Sendable {
   private struct State {
     var core: MemberCore
     var tasks: [MemberCore.Call: Task<Void, Never>] = [:]
-    /// One for each worker.
-    var marks: [BusyMark] = []
+    var isStarted: Bool = false
+    var stopDeadline: NIODeadline = .distantFuture
     /// Reads stay at one server until it fails.
     var reader: RPCChannel?
     var lostRecords: UInt64 = 0
+    var deadLetters: UInt64 = 0
+    /// Number of tasks that are passing events to the application.
+    var reporters: Int = 0
   }
 
   /// After this time a worker reports its progress, so that it can be committed.
@@ -35,6 +39,8 @@ final class MemberDriver: Sendable {
   let client: DistlogClient
   /// That of the core, for workers to check without the lock.
   let interruptions = Atomic(0)
+  /// When `GroupTurns` began its turn, in nanoseconds of uptime; `.max` while it has none.
+  let busySince: Atomic<UInt64> = Atomic(.max)
   private let join: JoinGroupRequest
   private let options: GroupMember.Options
   private let state: Monitor<State>
@@ -60,23 +66,44 @@ final class MemberDriver: Sendable {
   }
 
   var lostRecords: UInt64 { state.read { $0.lostRecords } }
+  var deadLetters: UInt64 { state.read { $0.deadLetters } }
+  var group: String { join.group }
+  var limits: Limits {
+    state.read { Limits(processing: $0.core.processingLimit, stop: $0.stopDeadline) }
+  }
 
-  /// Returns a mark for each worker. Throws if the member has been started before.
-  func start(workers: Int) throws(DistlogError) -> [BusyMark] {
+  /// Returns how many of the workers can have work. Throws if the member has been started before.
+  @discardableResult
+  func start(workers: Int, batchSize: Int? = nil) throws(DistlogError) -> Int {
     guard workers > 0 else {
       throw .invalidArgument("the concurrency must be at least 1, not \(workers)")
     }
-    let marks = (0..<min(workers, GroupBatch.maxSlots)).map { _ in BusyMark() }
+    let count: Int = min(workers, GroupBatch.maxSlots)
     let isFirst = state.read { state in
-      guard state.marks.isEmpty else { return false }
-      state.marks = marks
+      guard !exchange(&state.isStarted, with: true) else { return false }
       if state.core.result == nil {
-        state.core = MemberCore(join, options, concurrency: marks.count)
+        state.core = MemberCore(join, options, concurrency: count, batchSize: batchSize)
       }
       return true
     }
     guard isFirst else { throw .invalidArgument("a group member can be iterated or run only once") }
-    return marks
+    return count
+  }
+
+  func stop(timeout: Duration) {
+    let deadline: NIODeadline = .now() + TimeAmount(max(timeout, .zero))
+    send(.stop(awaitsTurns: true, nil))
+    state.read { $0.stopDeadline = min($0.stopDeadline, deadline) }
+  }
+
+  @discardableResult
+  func endStuck(_ message: String, at record: RecordName?) -> DistlogError {
+    let error: DistlogError = DistlogError(
+      .client, code: "ABORTED", reason: "HANDLER_STUCK", message,
+      hint: "restart the worker, and give the handler's calls a timeout"
+    ).naming(record, inGroup: group)
+    send(.stop(awaitsTurns: true, error))
+    return error
   }
 
   /// Waits for a turn. Returns nil when the member has left, which it also does if the task is cancelled.
@@ -102,32 +129,43 @@ final class MemberDriver: Sendable {
     return nil
   }
 
-  /// Waits until the member has left, also in a cancelled task.
+  /// Waits until the member has left and its events are reported, also in a cancelled task.
   func end() async throws(DistlogError) {
-    try await Task { await state.wait { $0.core.result } }.value?.get()
+    try await Task { await state.wait { $0.reporters == 0 ? $0.core.result : nil } }.value?.get()
   }
 
   /// - Parameter isResponse: whether the current task is that of a call. Those are cancelled under the same lock.
   func send(_ event: MemberCore.Event, isResponse: Bool = false) {
-    let actions: [MemberCore.Action] = state.change { state in
+    let events: [GroupMember.Event] = state.change { state in
       guard !isResponse || !Task.isCancelled else { return [] }
       let actions = state.core.handle(event, at: .now())
       interruptions.store(state.core.interruptions, ordering: .relaxed)
       for action in actions { perform(action, &state) }
-      return actions
+      var events: [GroupMember.Event] = []
+      for case .report(let event) in actions { events.append(event) }
+      if !events.isEmpty { state.reporters += 1 }
+      return events
     }
-    for case .report(let event) in actions { report(event) }
+    guard !events.isEmpty else { return }
+    for event in events { report(event) }
+    state.change { $0.reporters -= 1 }
   }
 
-  func report(_ event: GroupMember.Event) { options.onEvent?(event) }
+  func report(_ event: GroupMember.Event) {
+    if let onEvent = options.onEvent { return onEvent(event) }
+    switch event {
+    case .deadLetter, .recordsLost: client.warnings.say("group \(group): \(event.warning)")
+    default: break
+    }
+  }
 
   // MARK: - Calls
 
   private func perform(_ action: MemberCore.Action, _ state: inout State) {
     switch action {
     case .join(let request):
-      begin(.join, &state) { [client] () throws(DistlogError) in
-        .assigned(try await client.callGroups(.join, request, isRepeatable: true), .join)
+      begin(.join, &state) { () throws(DistlogError) in
+        .assigned(try await self.join(request), .join)
       }
     case .heartbeat(let request, let timeout):
       begin(.heartbeat, &state) { () throws(DistlogError) in
@@ -135,6 +173,9 @@ final class MemberDriver: Sendable {
       }
     case .read(let request):
       begin(.read, &state) { () throws(DistlogError) in .read(try await self.read(request)) }
+    case .readRedriven(let request):
+      begin(.read, &state) { () throws(DistlogError) in .read(try await self.readRedriven(request))
+      }
     case .commit(let request, let outputs):
       begin(.commit, &state) { [client] () throws(DistlogError) in
         let bytes = request.serialized(appending: outputs)
@@ -143,8 +184,8 @@ final class MemberDriver: Sendable {
           .commit)
       }
     case .describe(let request, let delay):
-      begin(.describe, after: delay, &state) { [client] () throws(DistlogError) in
-        .described(try await client.callGroups(.describe, request, isRepeatable: true))
+      begin(.describe, after: delay, &state) { () throws(DistlogError) in
+        .described(try await self.describe(request))
       }
     case .leave(let request):
       begin(.leave, &state) { [client] () throws(DistlogError) in
@@ -154,6 +195,7 @@ final class MemberDriver: Sendable {
     case .timer(let delay): begin(.timer, after: delay, &state) { .timer }
     case .cancel(let call): state.tasks.removeValue(forKey: call)?.cancel()
     case .report(.recordsLost(_, let count, _)): state.lostRecords &+= max(count, 1)
+    case .report(.deadLetter): state.deadLetters += 1
     case .report: break
     }
   }
@@ -183,11 +225,38 @@ final class MemberDriver: Sendable {
     }
   }
 
+  private func join(_ request: JoinGroupRequest) async throws(DistlogError) -> GroupAssignment {
+    if request.groupID == 0, options.namesStart || options.group.start != .earliest {
+      try await client.warnOfUnusedStart(ofGroup: group)
+    }
+    return try await client.callGroups(.join, request, isRepeatable: true)
+  }
+
+  /// Servers count `lost` only for a source of one log. For others, a read shows whether a group without lag has losses to report.
+  private func describe(_ request: DescribeGroupRequest) async throws(DistlogError) -> GroupInfo {
+    var info: GroupInfo = try await client.callGroups(.describe, request, isRepeatable: true)
+    guard !options.follows, info.seemsIdle else { return info }
+    let slots: [GroupSlot] = info.slots.compactMap(\.state)
+    var probe: ReadGroupRequest = .init()
+    (probe.group, probe.groupID, probe.maxRecords) = (group, info.groupID, 1)
+    (probe.slots, probe.positions) = (slots.map(\.slot), slots.map(\.position))
+    while info.lost == 0, probe.positions.min() ?? .max < info.endPosition {
+      // Another server than the leader may not know of the deletion yet.
+      let response: ReadGroupResponse = try await client.callGroups(
+        .read, probe, isRepeatable: true)
+      info.lost = UInt64(response.losses.count)
+      guard exchange(&probe.positions, with: response.positions) != response.positions else {
+        break
+      }
+    }
+    return info
+  }
+
   private func heartbeat(
     _ request: HeartbeatGroupRequest, timeout: TimeAmount
   ) async throws(DistlogError) -> GroupAssignment {
     let now = NIODeadline.now().uptimeNanoseconds
-    let oldest = state.read { $0.marks }.reduce(now) { min($0, $1.since.load(ordering: .relaxed)) }
+    let oldest: UInt64 = min(now, busySince.load(ordering: .relaxed))
     var request = request
     request.busyMs = UInt32(clamping: (now - oldest) / 1_000_000)
     return try await client.callLeader(
@@ -195,7 +264,18 @@ final class MemberDriver: Sendable {
       longPoll: Duration(timeout))
   }
 
-  private func read(_ request: ReadGroupRequest) async throws(DistlogError) -> GroupBatch {
+  private func readRedriven(_ request: ReadGroupRequest) async throws(DistlogError) -> GroupBatch {
+    let batch: GroupBatch = try await read(request, .readRedriven)
+    // The server or this member does not know the slots' epochs yet, and the call never waits.
+    if batch.summary.positions == request.positions {
+      try? await Task.sleep(for: .milliseconds(50))
+    }
+    return batch
+  }
+
+  private func read(_ request: ReadGroupRequest, _ method: GroupMethod = .read)
+    async throws(DistlogError) -> GroupBatch
+  {
     let limit = ContinuousClock.now + client.configuration.timeout
     let timeout = .milliseconds(request.waitMs) + client.configuration.timeout / 2
     while true {
@@ -203,7 +283,7 @@ final class MemberDriver: Sendable {
       let response: [UInt8]
       do throws(RPCError) {
         response = try await channel.unary(
-          GroupMethod.read.path, request.serialized(), timeout: timeout)
+          method.path, request.serialized(), timeout: timeout)
       } catch {
         let failure = DistlogError(error)
         guard failure.isTransient else { throw failure }

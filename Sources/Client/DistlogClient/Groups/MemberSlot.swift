@@ -40,7 +40,11 @@ struct MemberSlot {
   private(set) var queue: [Share] = []
   private(set) var trial: Trial?
   /// Why the record at `handled` has failed.
-  private(set) var failure: String?
+  private(set) var failure: RecordFailure?
+  /// The record of the latest failure or trial.
+  private(set) var suspect: RecordName?
+  /// After a failed batch: the size of batches with the slot's records up to that position.
+  var narrowed: (size: Int, through: UInt64)?
   /// Whether a commit that ends this epoch is in flight.
   private(set) var isClosing = false
   /// Progress beyond this position passes nothing of the source. Committing it would only cause more of it.
@@ -61,6 +65,24 @@ struct MemberSlot {
   var hasProgress: Bool { hasMoved && (committed.position < worthCommitting || state.isolated) }
   /// Number of records that may be handled before the next commit has succeeded.
   var credit: Int { Self.maxUncommitted - (handled.records - committed.records) }
+  /// Whether its positions are in the queue of redriven letters, and not in the source.
+  var isRedriven: Bool { state.redriveEnd > 0 }
+
+  /// The size of the largest batch that its next record may be in.
+  var batchLimit: Int {
+    if state.attempts > 0, state.position == handled.position { return 1 }
+    guard let narrowed, handled.position <= narrowed.through else { return .max }
+    return narrowed.size
+  }
+
+  private var nextRecord: RecordName? {
+    queue.first.flatMap { $0.batch.name(of: $0.batch.entries[$0.indices[$0.indices.startIndex]]) }
+  }
+
+  /// - Parameter goal: a position in the source.
+  func hasUnread(before goal: UInt64) -> Bool {
+    isActive && read < (isRedriven ? state.redriveEnd : goal)
+  }
 
   /// - Parameter place: of this slot in the request.
   mutating func receive(_ batch: GroupBatch, place: Int) {
@@ -74,19 +96,20 @@ struct MemberSlot {
   }
 
   /// Counts the first records of the first share as handled, and with a `failure` the one after them as failed.
-  mutating func pass(_ count: Int, failure: String?) {
+  mutating func pass(_ count: Int, failure: RecordFailure?) {
     guard count > 0 || failure != nil else { return }
     queue[0].indices.removeFirst(count)
     if queue[0].indices.isEmpty { queue.removeFirst() }
     handled.records += count
     self.failure = failure
+    if failure != nil { suspect = nextRecord }
     if trial == .granted { trial = .finished }
     moveToNextRecord()
   }
 
   /// Takes back the success of a finished trial, whose announcement has committed the position of its record.
   mutating func failTrial(_ error: String) {
-    (handled, read, queue, failure) = (committed, committed.position, [], error)
+    (handled, read, queue, failure) = (committed, committed.position, [], RecordFailure(error))
   }
 
   private mutating func moveToNextRecord() {
@@ -103,7 +126,7 @@ struct MemberSlot {
 
   mutating func sent(_ progress: GroupProgress) {
     isClosing = progress.release || !progress.error.isEmpty
-    if progress.attempt { trial = .announced }
+    if progress.attempt { (trial, suspect) = (.announced, nextRecord) }
   }
 
   mutating func stored(upTo mark: Mark) {

@@ -8,6 +8,18 @@ struct OwnedSlots {
     var outputs: [GroupOutputs] = []
     /// The new committed marks, by incarnation.
     fileprivate var marks: [Int: MemberSlot.Mark] = [:]
+    /// The records whose failure or attempt it reports, by slot.
+    fileprivate(set) var records: [UInt32: RecordName] = [:]
+
+    /// The record for which a server has refused the commit, if there is one.
+    func cause(of error: DistlogError) -> RecordName? {
+      for part in outputs {
+        if let place = part.logs.firstIndex(where: { error.isAbout(log: $0.name) }) {
+          return part.causes[place]
+        }
+      }
+      return records.values.min { $0.offset < $1.offset }
+    }
   }
 
   /// The outputs of a turn that no commit has taken yet.
@@ -23,6 +35,8 @@ struct OwnedSlots {
   private static let maxFailuresInCommit = 256
 
   private let concurrency: Int
+  /// Set if a handler gets all records of a turn at once.
+  private let batchSize: Int?
   private(set) var slots: [MemberSlot] = []
   /// Number of turns that have not ended, also of slots that are lost.
   private(set) var turns = 0
@@ -30,12 +44,14 @@ struct OwnedSlots {
   private var isBusy = [Bool](repeating: false, count: GroupBatch.maxSlots)
   private var unsent: [Unsent] = []
   /// The positions of a commit with an invalid output, by slot. The records before them are tried alone, to find its cause.
-  private var suspects: [UInt32: UInt64] = [:]
+  private var suspects: [UInt32: (end: UInt64, isRedriven: Bool)] = [:]
   private var incarnations = 0
   /// Grows when running turns must end after their current record.
   private(set) var interruptions = 0
 
-  init(concurrency: Int) { self.concurrency = concurrency }
+  init(concurrency: Int, batchSize: Int?) {
+    (self.concurrency, self.batchSize) = (concurrency, batchSize)
+  }
 
   /// Drops all uncommitted work of slots that are missing or have a new epoch.
   mutating func adopt(_ states: [GroupSlot]) {
@@ -64,9 +80,9 @@ struct OwnedSlots {
     let isStocked = slots.contains { $0.isActive && $0.queue.count >= Self.prefetch }
     guard !isStocked || (turns < concurrency && !slots.contains(where: isWaiting)) else {
       // A slot that was taken over or is retried has the oldest records, so it does not wait for the others.
-      return slots.filter { $0.isActive && $0.read < end && !$0.wasRead }
+      return slots.filter { $0.hasUnread(before: end) && !$0.wasRead }
     }
-    return slots.filter { $0.isActive && $0.read < end && $0.queue.count < Self.maxPrefetch }
+    return slots.filter { $0.hasUnread(before: end) && $0.queue.count < Self.maxPrefetch }
   }
 
   /// - Parameter places: of the slots in the request, by incarnation.
@@ -86,7 +102,11 @@ struct OwnedSlots {
   }
 
   private func needsTrial(_ slot: MemberSlot) -> Bool {
-    slot.hasRecords && (slot.state.isolated || slot.handled.position < suspects[slot.number] ?? 0)
+    guard slot.hasRecords else { return false }
+    guard let suspect = suspects[slot.number], suspect.isRedriven == slot.isRedriven else {
+      return slot.state.isolated
+    }
+    return slot.state.isolated || slot.handled.position < suspect.end
   }
 
   /// The slot with which the next turn begins.
@@ -109,7 +129,9 @@ struct OwnedSlots {
     let share = first.queue[0]
     var taken = [first]
     var indices = share.indices.prefix(first.trial == nil ? first.credit : 1)
-    if concurrency == 1, first.trial == nil {
+    if let batchSize, first.trial == nil {
+      (taken, indices) = batch(from: first, size: min(batchSize, first.batchLimit))
+    } else if concurrency == 1, first.trial == nil {
       taken = slots.filter { isWaiting($0) && $0.queue[0].batch === share.batch }
       indices = Self.merged(taken, in: share.batch)[...]
     }
@@ -120,6 +142,21 @@ struct OwnedSlots {
     }
     turns += 1
     return GroupTurn(batch: share.batch, indices: indices, claims: claims)
+  }
+
+  /// Fills a batch slot by slot, which leaves the other slots to other workers. Parts of a failed batch stay among themselves.
+  private func batch(from first: MemberSlot, size: Int) -> ([MemberSlot], ArraySlice<Int>) {
+    let ready: [MemberSlot] = slots.filter {
+      isWaiting($0) && $0.credit > 0 && $0.queue[0].batch === first.queue[0].batch
+        && $0.batchLimit == first.batchLimit
+    }
+    var (taken, indices): ([MemberSlot], [Int]) = ([], [])
+    for slot in ready.sorted(by: { $0.handled.position < $1.handled.position })
+    where indices.count < size {
+      taken.append(slot)
+      indices += slot.queue[0].indices.prefix(min(slot.credit, size - indices.count))
+    }
+    return (taken, indices.sorted()[...])
   }
 
   /// The slots' records in the order of the response, up to the first one for which its slot has no credit.
@@ -134,19 +171,29 @@ struct OwnedSlots {
   }
 
   mutating func endTurn(_ turn: GroupTurn, _ report: GroupTurn.Report) {
-    turns -= 1
+    if report.keptSlot == nil { turns -= 1 }
     var lost = Set(turn.claims.keys)
-    for number in lost { isBusy[Int(number)] = false }
+    for number in lost { isBusy[Int(number)] = number == report.keptSlot }
     var counts = [Int](repeating: 0, count: Int(lost.max() ?? 0) + 1)
-    for number in 0..<report.handled { counts[Int(turn[number].slot)] += 1 }
-    let failed = report.failure.map { _ in turn[report.handled].slot }
+    var lastUnhandled: [UInt32: UInt64] = [:]
+    for number in report.reported..<report.handled {
+      let entry: GroupBatch.Entry = turn[number]
+      if report.passes(number, in: entry.slot) {
+        counts[Int(entry.slot)] += 1
+      } else {
+        lastUnhandled[entry.slot] = entry.position
+      }
+    }
     var starts: [Int: MemberSlot.Mark] = [:]
     for index in slots.indices {
       let (number, incarnation) = (slots[index].number, slots[index].incarnation)
       guard turn.claims[number]?.incarnation == incarnation else { continue }
       lost.remove(number)
       starts[incarnation] = slots[index].handled
-      slots[index].pass(counts[Int(number)], failure: number == failed ? report.failure : nil)
+      slots[index].pass(counts[Int(number)], failure: report.stops[number]?.failure)
+      if let size = report.narrowedSize, let last = lastUnhandled[number] {
+        slots[index].narrowed = (size, last)
+      }
     }
     var outputs = report.outputs
     outputs.remove(slots: lost)
@@ -161,6 +208,8 @@ struct OwnedSlots {
       || slots.contains {
         $0.failure != nil || $0.trial == .finished || $0.credit <= MemberSlot.maxUncommitted / 2
           || ($0.state.release && !isBusy[Int($0.number)])
+          || ($0.isRedriven && $0.handled.position >= $0.state.redriveEnd)
+          || (batchSize != nil && $0.handled.records > $0.committed.records)
       }
   }
 
@@ -185,7 +234,7 @@ struct OwnedSlots {
       var progress = slot.progress(to: limit ?? slot.handled)
       if limit == nil, let failure = slot.failure {
         failures += 1
-        if failures <= Self.maxFailuresInCommit { progress.error = failure }
+        if failures <= Self.maxFailuresInCommit { failure.write(to: &progress) }
       } else if limit == nil {
         progress.release = slot.state.release && !isBusy[Int(slot.number)]
         progress.attempt = index == trial
@@ -193,6 +242,9 @@ struct OwnedSlots {
       slots[index].sent(progress)
       guard progress != slot.progress(to: slot.committed) else { continue }
       commit.progress.append(progress)
+      if progress.attempt || !progress.error.isEmpty {
+        commit.records[slot.number] = slots[index].suspect
+      }
       commit.marks[slot.incarnation] = limit ?? slot.handled
     }
     return commit.progress.isEmpty ? nil : commit
@@ -212,7 +264,11 @@ struct OwnedSlots {
   /// true. Otherwise all uncommitted work must be dropped.
   mutating func refused(_ commit: Commit, because error: String) -> Bool {
     guard let index = slots.firstIndex(where: { $0.trial == .finished }) else {
-      for progress in commit.progress { suspects[progress.slot] = progress.toPosition }
+      for slot in slots {
+        if let mark = commit.marks[slot.incarnation] {
+          suspects[slot.number] = (mark.position, slot.isRedriven)
+        }
+      }
       return false
     }
     suspects = [:]
