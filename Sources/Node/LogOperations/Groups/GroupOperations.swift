@@ -238,14 +238,14 @@ package struct GroupOperations: Sendable {
     let found = try? await core.lookUp(in: group.source, for: subject) {
       (lookup) throws(CommitLogError) in
       let lag = try GroupLag(of: group.slots.map(\.position), in: lookup)
-      return (backlog: (lag.records, lag.oldest), start: isOneLog ? try lookup.start() : 0)
+      return (backlog: (lag.records, lag.oldest), lost: try lookup.lost(of: group))
     }
     info.endPosition =
       SourceLookup(source: group.source, runner: core.runner, state: core.runner.logs).end
     // Records that this server cannot read must not make the group look done.
     (info.lag, info.oldestWaitingUnixNano) =
       found?.backlog ?? (isOneLog ? max(lowest, info.endPosition) - lowest : 1, 0)
-    info.lost = max(lowest, found?.start ?? 0) - lowest
+    info.lost = found?.lost ?? 0
     return info
   }
 

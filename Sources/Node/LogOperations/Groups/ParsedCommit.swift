@@ -85,15 +85,14 @@ struct ParsedCommit {
     let reader = ProduceRequestReader(.init(records: limits.batchRecords, headers: limits.headers))
     defer { withExtendedLifetime(reader) {} }
     var records = 0
+    var distinct: DistinctLogs = DistinctLogs()
     for (place, bytes) in appends.enumerated() {
       var request = ParsedRequest(bytes, reader)
       if let error = request.error { throw .undecodable("ProduceRequest", error) }
-      let name = LogName.meant(by: String(decoding: request.view.log.prefix(129), as: UTF8.self))
-      guard LogName.isLog(name) else { throw .noSuchLog(name, field: "appends[\(place)].log") }
-      guard !logs.contains(name) else {
-        throw .invalid(
-          "appends[\(place)].log", "an earlier request has the same log: join their records")
-      }
+      var field: String { "appends[\(place)].log" }
+      let name = try LogName.produced(
+        to: request.view.log, with: request.view.partitioner, field: field)
+      try distinct.add(name, request.view.partitioner, field: field)
       guard request.view.producerID == 0, !request.view.inlineFailures else {
         throw .invalid(
           "appends[\(place)]", "producer_id and inline_failures cannot be set in a commit")

@@ -24,6 +24,7 @@ extension SourceLookup {
       guard !own.isEmpty else { continue }
       var position: UInt64 = isQueue ? 0 : try start()
       var left: Int = limit
+      let skip: (UInt64) -> UInt64 = skipping()
       for range in own.values.sorted(by: { $0.lowerBound < $1.lowerBound }) {
         position = max(position, range.lowerBound)
         while position < range.upperBound, left > 0,
@@ -32,6 +33,7 @@ extension SourceLookup {
           if let hit = found.first(where: { own[$0.slot]?.contains($0.position) == true }) {
             return hit
           }
+          if !isQueue { position = skip(position) }
           left -= max(1, found.reduce(0) { $0 + 1 + $1.record.value.count / 1_024 })
         }
       }
