@@ -86,7 +86,8 @@ import Testing
     while place != before, place.index <= logs.index, found.count < most {
       before = place
       guard try !reader.skipRemoved(&place, logs, isWanted) else { return nil }
-      try reader.read(&place, through: .max, logs, isWanted) { next in
+      let only = names.contains("") ? nil : TopicList(names: names, prefixes: [])
+      try reader.read(&place, through: .max, logs, isWanted, only: only) { next in
         guard found.count < most else { return nil }
         found.append("\(name(next.log))\(next.run.firstOffset)")
         return next.run.count

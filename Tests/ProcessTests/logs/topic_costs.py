@@ -1,0 +1,87 @@
+"""What a server reads from its disk for the consumers of a topic, as the kernel counts it.
+
+    topic_costs.py [CHECK ...]
+"""
+
+# ci:
+# long:
+
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import checks
+import kafkas
+import servers
+from checks import equal, true
+from consumer_groups import Group, step
+from logclient import Client, request
+from stubs import log_pb2 as pb
+from whole_topics import numbers, read
+
+check = checks.Checks()
+
+
+def counted(server, what, work):
+    before = server.io()[what]
+    result = work()
+    return result, server.io()[what] - before
+
+
+@check
+def consumers_of_a_topic_read_only_that_topic(server, client):
+    client.create("other")
+    values, noise = numbers(0, 20), request("other", bytes(checks.scaled(48, 128) << 10))
+    for between in 4, 40:
+        topic = f"quiet{between}"
+        client.create(topic, partitions=3)
+        member = Group(client, topic).join(topic, slots=2)
+        for number, value in enumerate(values):
+            client.produce(f"{topic}@{number % 3}", value)
+            for _ in range(between):
+                client.log.Produce(noise, timeout=checks.HANG)
+
+        def lag(member=member):
+            member.commit(step(member.own.slots[0], member.show().end_position))
+            return member.show().lag == len(member.positions())
+        for name, work, expected, passes in [
+                ("a group", lambda member=member: [one.value for batch in member.read().batches for one in batch.records], values, 1),
+                ("a consumer", lambda topic=topic: read(client, topic), values, 1), ("the lag", lag, True, 2)]:
+            found, size = counted(server, "rchar", work)
+            print(f"{name} reads {size >> 10} KiB for 20 records among {20 * between * noise.ByteSize() >> 20} MiB")
+            equal(found, expected, name)
+            true(size < passes * len(values) * (32 << 10), f"{name} reads {size} bytes")
+
+
+@check
+def retention_reads_nothing_for_a_stopped_group(server, client):
+    client.create("clock", retention_records=1)
+
+    def await_run():
+        end = client.produce("clock", b"", b"").last_offset
+        checks.within(30, lambda: client.offsets("clock")[0] == end, "retention runs")
+    for count in 100, 1000:
+        topic = f"stopped{count}"
+        client.create(topic, partitions=count, retention_records=1000, retain_for_cursors=pb.TOGGLE_ON)
+        for turn in range(4):
+            if turn == 2:
+                Group(client, topic).call("CreateGroup", config={"logs": [topic]}, start={"start": pb.START_NEXT})
+            client.produce_all(*(request(f"{topic}@{number}", bytes(300)) for number in range(count)))
+        await_run()
+        _, size = counted(server, "rchar", await_run)
+        print(f"a run reads {size} bytes beside a group on {count} partitions")
+        # One search in each of 100 partitions reads four parts, 160 kB in all. The test's own requests count, too.
+        true(size < 64 << 10, f"a run reads {size} bytes")
+
+
+def main():
+    checks.give_up_after(400)
+    with servers.Workspace() as workspace:
+        # One segment: the checkpoint of a closed one is read in the background.
+        server = kafkas.cluster(workspace, "--storage-segment-bytes", "128MiB", count=1).leader()
+        return check.run(server, Client(server), only=sys.argv[1:])
+
+
+if __name__ == "__main__":
+    sys.exit(main())
