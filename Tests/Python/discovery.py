@@ -49,6 +49,8 @@ class Run:
         """What is wrong with a run. If a script stops early, names are missing, whatever its exit code is."""
         passed = re.findall(r"^ok (.*)", output, re.M)
         found = re.findall(r"^FAIL (.*)", output, re.M)
+        if code and not found:
+            found = re.findall(r"^[\w.]*(?:Error|Expired): .{,400}", output, re.M)[-1:]
         skipped = NOT_TRIED.findall(output)
         missing = [name for name in self.expected if name not in passed]
         if not self.expected:

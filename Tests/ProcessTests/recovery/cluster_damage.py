@@ -34,10 +34,11 @@ def used(path):
     return len(path.read_bytes().rstrip(b"\0"))
 
 
-def damage(node, chance):
+def damage(node, chance, only_entries):
     """Damages one place. Returns a description."""
     # Headers are only checked when a server starts, and once a day.
     kind = chance.choice(("bit", "bit", "bit", "page", "index") + (("header",) if not node.is_up() else ()))
+    kind = "bit" if only_entries else kind
     suffix = "index" if kind == "index" else "store"
     files = sorted(node.data.glob(f"logs/*/*.{suffix}"))
     # Spares the last two entries. If they are just being written, damage counts as a torn write, and they may be cut.
@@ -125,7 +126,8 @@ def main():
             elif how == "stopped":
                 checks.equal(node.terminate(), 0, "exit code")
             end = max(list(load.history.acknowledged.values())) + 1
-            what = damage(node, chance)
+            # Only entries are restored from other servers, which the end expects at least once.
+            what = damage(node, chance, only_entries=run == 1)
             if how != "running":
                 node.start()
             checks.within(40, lambda: is_repaired(cluster, end), f"all are equal after {node.id} {how}, {what}")
