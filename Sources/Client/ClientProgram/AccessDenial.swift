@@ -22,6 +22,13 @@ struct AccessDenial {
       case "backup": ("back up log \"\(object)\"", object)
       default: ("\(action) log \"\(object)\"", object)
       }
+    guard !subject.isEmpty else {
+      message = "the server finds no name in this client certificate, so it may not \(deed)"
+      hint =
+        "use a certificate with exactly one common name, or set auth.subject on the servers to the field "
+        + "that has the name: san-dns, san-uri or dn"
+      return
+    }
     message = "\"\(subject)\" may not \(deed)"
     hint = "the server's policy needs the rule `p, \(subject), \(rule), \(action)`"
   }

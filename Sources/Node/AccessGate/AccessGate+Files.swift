@@ -45,8 +45,9 @@ extension AccessGate {
 
   /// Puts the key set from the URL in `auth.jwt.jwks` in force. Returns whether that changes anything.
   @discardableResult
-  package func useFetchedKeys(_ keySet: [UInt8], _ configuration: AgentConfiguration) throws -> Bool
-  {
+  package func useFetchedKeys(
+    _ keySet: [UInt8], _ configuration: AgentConfiguration, askedAt: ContinuousClock.Instant = .now
+  ) throws -> Bool {
     let (issuer, audience) = (configuration.tokenIssuer, configuration.tokenAudience)
     let source = [keySet, Array(issuer.utf8), Array(audience.utf8)]
     let isNew = fetched.withLock { $0 != source }
@@ -56,7 +57,7 @@ extension AccessGate {
           keySet: keySet, file: configuration.tokenKeys ?? "", issuer: issuer, audience: audience))
       fetched.withLock { $0 = source }
     }
-    keyDemand.note(isRemote: true, loaded: .now)
+    keyDemand.note(isRemote: true, loaded: askedAt)
     return isNew
   }
 

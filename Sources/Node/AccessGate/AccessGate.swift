@@ -102,7 +102,8 @@ package final class AccessGate: Sendable {
   }
 
   /// Checks a token's signature only once, while it is valid and the keys stay the same: HTTP sends it with each request.
-  private func verify(_ token: String) -> Result<Caller, Status> {
+  /// - Parameter wasValid: whether the token was accepted before. If its key is unknown now, it was withdrawn.
+  private func verify(_ token: String, wasValid: Bool = false) -> Result<Caller, Status> {
     // Read before the keys: if they are replaced in between, the token is verified again.
     let (generation, now) = (generation, Int64(time(nil)))
     if let known = verified.withLock({ $0[token] }), known.generation == generation,
@@ -110,7 +111,7 @@ package final class AccessGate: Sendable {
     {
       return .success(known.caller)
     }
-    let result = verify(token, at: now)
+    let result = verify(token, wasValid: wasValid, at: now)
     guard case .success(let caller) = result else { return result }
     verified.withLock { verified in
       if verified.count >= Self.maxVerified { verified = WireMap() }
@@ -119,9 +120,10 @@ package final class AccessGate: Sendable {
     return result
   }
 
-  private func verify(_ token: String, at now: Int64) -> Result<Caller, Status> {
+  private func verify(_ token: String, wasValid: Bool, at now: Int64) -> Result<Caller, Status> {
     // Read before the keys: a fetch that ends in between must not make the old ones look new.
     let mayBeStale = keyDemand.isOlder(than: KeyDemand.pause)
+    let fetched: ContinuousClock.Instant? = wasValid ? nil : keyDemand.fetched
     guard let tokens = tokens.withLock({ $0 }) else {
       if mayBeStale { return .failure(requestKeys()) }
       return .failure(
@@ -134,7 +136,9 @@ package final class AccessGate: Sendable {
           subject: tokenPrefix + identity.subject, issuer: identity.issuer,
           notAfter: identity.notAfter, token: token))
     } catch {
-      if error.isUnknownKey, mayBeStale { return .failure(requestKeys()) }
+      if error.isUnknownKey, keyDemand.mayBeNew(token, since: fetched) || mayBeStale {
+        return .failure(requestKeys())
+      }
       return .failure(
         .unauthenticated(
           "the access token is refused: \(error)",
@@ -152,7 +156,8 @@ package final class AccessGate: Sendable {
 
   /// Verifies a caller's token again, after it has expired or the keys have changed. Nil if the caller is still valid.
   package func recheck(_ caller: Caller) -> Status? {
-    guard let token = caller.token, case .failure(let refusal) = verify(token) else { return nil }
+    guard let token = caller.token, case .failure(let refusal) = verify(token, wasValid: true)
+    else { return nil }
     return refusal
   }
 

@@ -64,7 +64,10 @@ actor Reloader {
     raiseAlarms()
     watchFiles()
     let fetching = Task {
-      for await _ in gate.keyDemand.requests where needsKeys(after: KeyDemand.pause) {
+      for await _ in gate.keyDemand.requests {
+        if failures[.tokenKeys] == nil, let last = gate.keyDemand.fetched {
+          guard (try? await Task.sleep(until: last + KeyDemand.pause)) != nil else { return }
+        }
         await fetchKeys()
         if failures[.tokenKeys] != nil { try? await Task.sleep(for: KeyDemand.pause) }
       }
@@ -204,11 +207,12 @@ actor Reloader {
   private func fetchKeys(always: Bool = false) async {
     keyReloads += 1
     let number = keyReloads
+    let began: ContinuousClock.Instant = .now
     do {
       guard let keys = try await KeySetDownload(configuration)?.fetch(), number == keyReloads,
         !isStopped
       else { return }
-      let isNew = try gate.useFetchedKeys(keys, configuration)
+      let isNew = try gate.useFetchedKeys(keys, configuration, askedAt: began)
       if isNew || always || failures[.tokenKeys] != nil {
         await reload(.tokenKeys, always, keysChanged)
       }

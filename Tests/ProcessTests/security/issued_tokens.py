@@ -112,11 +112,23 @@ def keys_at_a_url_are_fetched_again_at_a_bounded_rate(workspace):
     equal([who(site, old.token(jti=str(number))) for number in range(3)], ["token:alice"] * 3)
     equal(provider.requests, ["/keys?p=a%20b"])
     provider.body = key_set(new)
-    within(20, lambda: who(site, new.token()) == "token:alice" or time.sleep(0.2), "the new key is fetched")
+    forged = Key("forged").token()
+    equal(who(site, forged), "UNAVAILABLE", "an unknown key, just after a fetch")
+
+    def final(token):
+        return within(30, lambda: (answer := who(site, token)) != "UNAVAILABLE" and answer or time.sleep(0.2), "a final answer")
+    equal((final(new.token()), final(forged)), ("token:alice", "UNAUTHENTICATED"))
     equal(len(provider.requests), 2, "fetches")
     begun = time.monotonic()
     true(all(who(site, old.token()) != "token:alice" for _ in range(20)), "the withdrawn key is refused")
     true(len(provider.requests) <= 3 + (time.monotonic() - begun) / 10, f"{len(provider.requests)} fetches")
+
+
+@check
+def a_certificate_without_a_name_is_told_the_setting(workspace):
+    site = Site(workspace, {"auth.subject": "san-uri"}).start()
+    told = site.client("produce", "x", code=77)
+    true("auth.subject" in told and "p, ," not in told, told)
 
 
 @check
