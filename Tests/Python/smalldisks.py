@@ -42,7 +42,7 @@ class FullDisk:
 
 
 class SmallDisks:
-    """Three servers, of which the first leads. Sizes are counted in segments."""
+    """Servers of which the first leads. Sizes are counted in segments."""
 
     def __init__(self, cluster, segment):
         self.cluster, self.nodes, self.segment = cluster, cluster.nodes, segment
@@ -110,11 +110,11 @@ class SmallDisks:
 
 
 @contextlib.contextmanager
-def small_disks(kind, segment, sizes, *flags):
+def small_disks(kind, segment, sizes, *flags, make=lambda workspace, count, flags: clusters.Cluster(workspace, count, count, flags=flags)):
     """Yields `SmallDisks` that are not started. Afterwards, each server must stop cleanly and have a sound folder."""
     with servers.Workspace() as workspace:
         own = [] if segment == 64 * MIB else ["--storage-segment-bytes", str(segment)]
-        cluster, mounts = clusters.Cluster(workspace, flags=[*own, *flags, *clusters.CALM]), []
+        cluster, mounts = make(workspace, len(sizes), [*own, *flags, *clusters.CALM]), []
         for node, size in zip(cluster.nodes, sizes, strict=True):
             folder, mib = workspace.path / f"disk{node.number}", size * segment // MIB
             mounts.append(ext4.Tmpfs(folder, mib) if kind == "tmpfs" else ext4.Ext4(folder, mib + 2, "-m", "0", "-N", "512"))

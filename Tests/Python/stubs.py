@@ -11,25 +11,25 @@ from grpc_tools import protoc
 from servers import REPOSITORY
 
 
-def generate():
-    """Generates and imports the modules: (log_pb2, log_pb2_grpc, health_pb2, health_pb2_grpc, status_pb2)."""
+def generate(*names):
+    """Generates and imports these modules, such as log_pb2 and log_pb2_grpc."""
     protos = REPOSITORY / "Protos"
     included = pathlib.Path(protoc.__file__).parent / "_proto"
     # The folder can be deleted after the import.
     with tempfile.TemporaryDirectory(prefix="distlog-stubs-") as folder:
         failed = protoc.main([
             "protoc", f"-I{protos}", f"-I{included}", f"--python_out={folder}",
-            f"--grpc_python_out={folder}", "log.proto", "health.proto", "status.proto"])
+            f"--grpc_python_out={folder}", *(name.replace("_pb2", ".proto") for name in names if name.endswith("_pb2"))])
         if failed:
             raise SystemExit("protoc could not compile Protos/")
         sys.path.insert(0, folder)
-        names = ["log_pb2", "log_pb2_grpc", "health_pb2", "health_pb2_grpc", "status_pb2"]
         modules = [importlib.import_module(name) for name in names]
         sys.path.remove(folder)
     return modules
 
 
-log_pb2, log_pb2_grpc, health_pb2, health_pb2_grpc, status_pb2 = generate()
+log_pb2, log_pb2_grpc, health_pb2, health_pb2_grpc, status_pb2 = generate(
+    "log_pb2", "log_pb2_grpc", "health_pb2", "health_pb2_grpc", "status_pb2")
 
 
 def channel(server_address, credentials, **options):

@@ -112,7 +112,7 @@ struct BackupHeader: Equatable, Sendable {
     lastLogTime = reader.number()
     maxTimestamp = reader.number()
     stateBytes = reader.number()
-    guard stateBytes <= 1 << 30, firstIndex >= 1, firstIndex <= nextIndex,
+    guard stateBytes <= 2 << 30, firstIndex >= 1, firstIndex <= nextIndex,
       hasPacks ? firstIndex > 1 : baseOffset <= startOffset,
       startOffset <= nextOffset,
       max(max(nextIndex, nextOffset), max(termBefore, lastTerm)) < CountLimit.end

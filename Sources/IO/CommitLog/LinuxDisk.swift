@@ -79,7 +79,21 @@ package struct LinuxDisk: Disk {
   }
 
   package func link(_ path: String, to newPath: String) throws(CommitLogError) {
-    guard Glibc.link(path, newPath) == 0 else { throw failure(path, "link", errno) }
+    let code: Int32 = try naming(newPath) { Glibc.link(path, newPath) }
+    guard code == 0 else { throw failure(path, "link", code) }
+  }
+
+  /// Makes a system call that adds the name `path`, and returns its `errno` or 0. If the folder needs another block for that on a
+  /// full disk, it gets those of the reserve.
+  private func naming(_ path: String, _ call: () -> Int32) throws(CommitLogError) -> Int32 {
+    guard call() != 0 else { return 0 }
+    let code: Int32 = errno
+    guard code == ENOSPC || code == EDQUOT, let slash = path.lastIndex(of: "/"),
+      unlink("\(path[...slash])\(ReserveSlot.names.rawValue)") == 0
+    else { return code }
+    // ext4 gives out freed blocks only after a commit of its journal.
+    try syncFolder(String(path[..<slash]))
+    return call() == 0 ? 0 : errno
   }
 
   package func space(of folder: String) -> DiskSpace { DiskSpace(folder) }
@@ -107,7 +121,8 @@ package struct LinuxDisk: Disk {
   }
 
   package func rename(_ path: String, to newPath: String) throws(CommitLogError) {
-    guard Glibc.rename(path, newPath) == 0 else { throw failure(path, "rename", errno) }
+    let code: Int32 = try naming(newPath) { Glibc.rename(path, newPath) }
+    guard code == 0 else { throw failure(path, "rename", code) }
   }
 
   package func remove(_ path: String) throws(CommitLogError) {

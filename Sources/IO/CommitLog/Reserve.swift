@@ -9,6 +9,8 @@ package enum ReserveSlot: String, CaseIterable, Sendable {
   /// The index and the store of a new segment.
   case index = "reserve-index"
   case entries = "reserve-entries"
+  /// Blocks for the folder itself, which a new name may need. `LinuxDisk` frees them.
+  case names = "reserve-names"
 }
 
 /// Files of zeros that keep the disk space which freeing space needs (docs/disk-space.md). When the disk refuses a new file, one
@@ -130,7 +132,8 @@ package final class Reserve<D: Disk>: Sendable {
   }
 
   /// Brings the files to the `wanted` sizes: with free space, and then with removed files. The rest of those is freed.
-  package func refill(to wanted: Sizes) throws(CommitLogError) {
+  /// - Parameter checkpointBytes: the size of the next checkpoint, which may be much less than its slot.
+  package func refill(to wanted: Sizes, checkpointBytes: UInt64) throws(CommitLogError) {
     try sizes.withLock { (sizes) throws(CommitLogError) in
       func isShort(_ sizes: Sizes) -> Bool { wanted.contains { sizes[$0.key] ?? 0 < $0.value } }
       guard isEnabled, !isComplete || sizes != wanted || !wanted.keys.allSatisfy(has) else {
@@ -144,7 +147,7 @@ package final class Reserve<D: Disk>: Sendable {
       try resize(&sizes, to: wanted)
       let freed = try freedPaths()
       if !freed.isEmpty {
-        let inUse = isShort(sizes) ? try reuse(freed, &sizes, for: wanted) : []
+        let inUse = isShort(sizes) ? try reuse(freed, &sizes, for: wanted, checkpointBytes) : []
         for path in try freedPaths() where !inUse.contains(path) { try disk.remove(path) }
         try resize(&sizes, to: wanted)
         guard inUse.isEmpty else { return }
@@ -204,7 +207,9 @@ package final class Reserve<D: Disk>: Sendable {
   }
 
   /// Puts removed files in the place of missing and smaller ones. Returns those that would fit, but that a reader has open.
-  private func reuse(_ freed: [String], _ sizes: inout Sizes, for wanted: Sizes)
+  private func reuse(
+    _ freed: [String], _ sizes: inout Sizes, for wanted: Sizes, _ checkpointBytes: UInt64
+  )
     throws(CommitLogError) -> [String]
   {
     // A power cut must not bring back the old name of a file that is overwritten.
@@ -220,15 +225,16 @@ package final class Reserve<D: Disk>: Sendable {
       }
     }
     var inUse: [String] = []
-    for slot in [ReserveSlot.checkpoint, .pack, .small, .entries, .index] {
+    for slot in [ReserveSlot.checkpoint, .pack, .small, .entries, .index, .names] {
       let (size, goal) = (sizes[slot] ?? 0, wanted[slot] ?? 0)
       files.sort { $0.size < $1.size }
       // A file that is only a little short does not take what a missing one needs.
-      guard size < goal / 2 else { continue }
-      // The last checkpoint is smaller than the goal, and does for the next. Nothing much smaller does.
+      guard size < (slot == .checkpoint ? min(goal, checkpointBytes) : goal / 2) else { continue }
+      // The last checkpoint is smaller than the goal, and does for the next unless the state has grown.
       let fitting =
         slot == .checkpoint
-        ? files.firstIndex { $0.size >= goal / 2 }
+        ? files.firstIndex { $0.size >= checkpointBytes }
+          ?? files.lastIndex { $0.size >= checkpointBytes / 2 }
         : files.firstIndex { $0.size >= goal } ?? files.indices.last
       guard let best = fitting, files[best].size > size else { continue }
       let found = files.remove(at: best)

@@ -22,10 +22,12 @@ extension GroupRunner {
 
   /// Asks the leader for its state, to learn what is deleted.
   func askForState(_ request: StateRequest, from node: NodeID) {
+    // A second more for each 4 MiB.
+    let timeout: Duration = .seconds(10 + (replica.budget.mostStateBytes ?? 0) >> 22)
     Task { [self] in
       var state: ReplicatedState?
       if let address = await address(of: node) {
-        state = await questions.state(request, of: address, timeout: .seconds(10))
+        state = await questions.state(request, of: address, timeout: timeout)
       }
       eventLoop.execute { [self, state] in step { replica.learned(state, at: $0) } }
     }

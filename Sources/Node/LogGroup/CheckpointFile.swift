@@ -33,6 +33,9 @@ struct CheckpointFile<D: Disk> {
     path = folder + "/" + name
   }
 
+  /// The size of the file; 0 if it cannot be opened.
+  var bytes: UInt64 { disk.exists(path) ? (try? disk.open(path).size()) ?? 0 : 0 }
+
   func modificationTime() throws(CommitLogError) -> UInt64 {
     try disk.open(path).modificationTime()
   }

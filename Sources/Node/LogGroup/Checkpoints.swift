@@ -4,7 +4,7 @@ import Raft
 
 /// The checkpoints (saved replicated states) in a log's folder: one for the end of each closed segment, and the file
 /// `checkpoint` from the last clean stop. When a segment is removed, its checkpoint is kept: it is the state before the
-/// log's new first entry.
+/// log's new first entry. On a full disk, a later state may stand in for that one, under its name.
 struct Checkpoints<D: Disk> {
   private static var suffix: String { ".checkpoint" }
   /// Name of the file with a snapshot that is about to replace the log. If a crash interrupts the replacement, the
@@ -33,6 +33,17 @@ struct Checkpoints<D: Disk> {
     try disk.names(in: folder).compactMap { name in
       name.hasSuffix(Self.suffix) ? UInt64(name.dropLast(Self.suffix.count)) : nil
     }
+  }
+
+  /// The sizes of the files, the oldest first. Each is looked up when it is used.
+  var sizes: some BidirectionalCollection<UInt64> {
+    ((try? indexes()) ?? []).lazy.map { self[$0].bytes }
+  }
+
+  /// Lets the checkpoint for the entry `index` stand in for that of the entry `later`; durable on return.
+  func pass(_ index: UInt64, onTo later: UInt64) throws(CommitLogError) {
+    try disk.rename(self[index].path, to: self[later].path)
+    try disk.syncFolder(folder)
   }
 
   func write(_ state: ReplicatedState) throws(CommitLogError) {

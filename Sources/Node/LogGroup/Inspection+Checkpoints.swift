@@ -20,6 +20,19 @@ extension Inspection {
       "the oldest checkpoint is \(fault)\(hasLater ? "" : ", and no later one can be read")",
       in: file, hasLater ? .useLaterCheckpoint : .fetchState)
   }
+
+  /// Whether a repair of the data folder `path` would cut entries that its oldest checkpoint includes, and so leave no state.
+  package func cutsOldestCheckpoint(in path: String) -> Bool {
+    guard let identity, let firstIndex, firstIndex > 1 else { return false }
+    let checkpoints: Checkpoints<LinuxDisk> = Checkpoints(
+      folder: "\(path)/logs/\(identity.logInstanceID)", disk: LinuxDisk(readOnly: true))
+    guard let included = (try? checkpoints[firstIndex - 1].read())?.position.index,
+      included >= firstIndex
+    else { return false }
+    return findings.contains {
+      if case .cutLog(let index, _) = $0.remedy { index <= included } else { false }
+    }
+  }
 }
 
 extension CheckpointFile {

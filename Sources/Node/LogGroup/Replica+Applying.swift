@@ -8,7 +8,7 @@ extension Replica {
   func extend(_ entries: [PendingEntry]) {
     for entry in entries {
       states.append(entry, core.mutant)
-      if space.add(entry) { retention.runNow(now) }
+      if space.add(entry, logs: latest.logs.count) { retention.runNow(now) }
       // The data folder's feature level must be raised before the entry is written.
       if entry.header.kind == .level { diskQueue.add(.raiseLevel(latest.featureLevel)) }
       onEntry?(entry, false)

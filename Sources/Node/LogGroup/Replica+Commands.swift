@@ -9,6 +9,7 @@ extension Replica {
   package func request(_ command: Command, id: UInt64, at now: Instant) -> [ReplicaEffect] {
     within(now) {
       do throws(CommandRefusal) {
+        try requireRoom(forStateOf: command)
         guard let outcome = try begin(command, id) else { return }
         // Even a command without effect waits: the earlier entry that made it unnecessary may still be uncommitted.
         answerWhenCommitted([(id, outcome)])

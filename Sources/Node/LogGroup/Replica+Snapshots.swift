@@ -56,6 +56,7 @@ extension Replica {
     snapshotReceiver.dropPostponed()
     packSoon()
     states.replace(with: state)
+    space.budget.stateReplaced(logs: state.logs.count)
     let position = state.position
     let membership = MembersEntry(state.members).membership
     let entry = StoredMembership(index: position.index, membership: membership)

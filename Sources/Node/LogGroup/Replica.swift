@@ -103,7 +103,7 @@ package final class Replica<D: Disk> {
     self.settings = settings
     self.disk = ReplicaDisk(
       engine, hardState, initialMembers: initialMembers, checkpointed: opened.checkpointed,
-      settings: settings, mutant: mutant)
+      applied: opened.applied, settings: settings, mutant: mutant)
     states = ReplicaStates(applied: opened.applied, pending: opened.pending)
     let latest = states.latest
     guard latest.featureLevel <= settings.featureLevel else {
@@ -174,6 +174,7 @@ package final class Replica<D: Disk> {
 
   /// Saves the state as of the last applied entry. Called before the log is closed, so that the next start reads less.
   package func checkpointAll() throws(CommitLogError) {
+    guard disk.affords(checkpoint: disk.checkpointBytes) else { return }
     try engine.checkpoints.ofStop.write(applied)
   }
 

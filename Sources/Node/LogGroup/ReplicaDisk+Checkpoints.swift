@@ -21,12 +21,13 @@ extension ReplicaDisk {
       let isDone = try checkpointed.withLock { (known) throws(CommitLogError) in
         let done = known.position.index
         guard engine.lastClosedIndex > done,
-          let end = engine.segmentEnds.first(where: { $0 > done }), end <= applied
+          let end = engine.segmentEnds.first(where: { $0 > done }), end <= applied,
+          affords(checkpoint: stateSizes.withLock { $0.skipped })
         else { return true }
         var state = try latest(known)
         if let earlier, (done...end).contains(earlier.position.index) { state = earlier }
         try engine.advance(&state, through: end)
-        try save(state, using: nil)
+        guard try saveIfAfforded(state) else { return true }
         known = state
         return false
       }
@@ -63,25 +64,33 @@ extension ReplicaDisk {
       }
       guard let last = oldest, last <= applied else { return nil }
       let before = engine.firstIndex - 1
-      try keepState(through: last, &known)
+      try keepState(through: last, applied: applied, &known)
       guard let step = try remove({ _ in true }) else { return nil }
       // Removes only the checkpoint before this segment, to avoid listing the folder each time. The next start of the
       // server removes any older ones.
       engine.reserve.claim(checkpoints[before].path)
       try checkpoints[before].remove()
+      if !affords(checkpoint: checkpoints.ofStop.bytes) {
+        try engine.reserve.remove(checkpoints.ofStop.path)
+      }
       return (step, last)
     }
   }
 
-  /// Ensures that the state as of `last`, an applied entry, is on disk and intact.
+  /// Ensures that the state as of `last`, an applied entry, or a later state is on disk and intact.
   private func keepState(
-    through last: UInt64, _ known: inout ReplicatedState
+    through last: UInt64, applied: UInt64, _ known: inout ReplicatedState
   ) throws(CommitLogError) {
     var state: ReplicatedState?
     if try !isIntact(last) {
+      if let later = standIn, later >= last {
+        try checkpoints.pass(engine.firstIndex - 1, onTo: last)
+        return stateSizes.withLock { $0.standIn = (last, later) }
+      }
       let computed = try knownState(through: last, known)
-      if mutant != .segmentsRemovedWithoutState { try save(computed, using: engine.reserve) }
-      state = computed
+      state =
+        mutant == .segmentsRemovedWithoutState
+        ? computed : try saveForRemoval(computed, through: last, applied: applied)
     } else if known.position.index < last {
       state = try checkpoints[last].read()
     }
@@ -119,20 +128,76 @@ extension ReplicaDisk {
   package func keep(_ state: ReplicatedState) throws(CommitLogError) -> Bool {
     try checkpointed.withLock { (known) throws(CommitLogError) in
       guard !state.members.isEmpty, try engine.contains(state.position) else { return false }
-      try save(state, using: engine.reserve)
+      try save(state.serialized(), as: state.position.index, using: engine.reserve)
       if state.position > known.position { known = state }
       return true
     }
   }
 
-  /// - Parameter reserve: only for a checkpoint that lets a segment go.
-  private func save(_ state: ReplicatedState, using reserve: Reserve<D>?) throws(CommitLogError) {
-    let body = state.serialized()
-    checkpointBytes.store(CheckpointFile<D>.size(ofBody: body.count), ordering: .relaxed)
-    try checkpoints[state.position.index].write(serialized: body, using: reserve)
+  /// The entry whose state the oldest checkpoint has, if that is in the log and not before it.
+  var standIn: UInt64? {
+    guard let (name, index) = stateSizes.withLock({ $0.standIn }), name + 1 == engine.firstIndex,
+      index > name
+    else { return nil }
+    return index
   }
 
-  /// Whether both copies of the checkpoint as of the entry `index` are intact on disk.
+  /// Saves the checkpoint that lets the segment up to the entry `last` go, and returns its state.
+  ///
+  /// The reserve covers one checkpoint of the current state. Earlier states may be larger, and a row of growing ones would use it
+  /// up. So a disk without other space gets the current state, which does for all closed segments.
+  private func saveForRemoval(
+    _ state: ReplicatedState, through last: UInt64, applied: UInt64
+  ) throws(CommitLogError) -> ReplicatedState {
+    let body: [UInt8] = state.serialized()
+    let most: UInt64 = max(CheckpointFile<D>.size(ofBody: body.count), checkpointBytes)
+    let space: DiskSpace = engine.disk.space(of: engine.folder)
+    let freed: UInt64 = max(
+      checkpoints[engine.firstIndex - 1].bytes, CheckpointFile<D>.size(ofBody: 0))
+    if engine.featureLevel >= FeatureLevel.laterCheckpoints, space.total > 0, space.free < 2 * most,
+      most > min(checkpointBytes, freed)
+    {
+      do throws(CommitLogError) {
+        var current: ReplicatedState = state
+        try engine.advance(&current, through: applied)
+        try save(current.serialized(), as: last, using: engine.reserve)
+        stateSizes.withLock { $0.standIn = (last, current.position.index) }
+        return current
+      } catch {
+        // The earlier state may still fit, and needs no later entry.
+        guard error.isRetryable || error.damagedSegment != nil else { throw error }
+      }
+    }
+    try save(body, as: state.position.index, using: engine.reserve)
+    return state
+  }
+
+  /// Saves a checkpoint that only shortens the next start, unless records need its space.
+  private func saveIfAfforded(_ state: ReplicatedState) throws(CommitLogError) -> Bool {
+    let body: [UInt8] = state.serialized()
+    let bytes: UInt64 = CheckpointFile<D>.size(ofBody: body.count)
+    guard affords(checkpoint: bytes) else {
+      stateSizes.withLock { $0.skipped = bytes }
+      return false
+    }
+    try save(body, as: state.position.index, using: nil)
+    return true
+  }
+
+  /// - Parameter reserve: only for a checkpoint that lets a segment go.
+  private func save(_ body: [UInt8], as index: UInt64, using reserve: Reserve<D>?)
+    throws(CommitLogError)
+  {
+    stateSizes.withLock { if $0.standIn?.name == index { $0.standIn = nil } }
+    try checkpoints[index].write(serialized: body, using: reserve)
+    noteSaved(bodyBytes: body.count)
+  }
+
+  func noteSaved(bodyBytes: Int) {
+    stateSizes.withLock { ($0.saved, $0.skipped) = (CheckpointFile<D>.size(ofBody: bodyBytes), 0) }
+  }
+
+  /// Whether both copies of the checkpoint for the entry `index` are intact on disk.
   private func isIntact(_ index: UInt64) throws(CommitLogError) -> Bool {
     do throws(CommitLogError) {
       guard let position = try checkpoints[index].positionIfIntact() else { return false }

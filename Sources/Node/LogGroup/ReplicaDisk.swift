@@ -24,8 +24,8 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   let groupHolds: Mutex<[UInt64: (index: UInt64, offset: UInt64)]> = Mutex([:])
   /// The bytes of all entries that this process has written.
   let writtenBytes = Atomic<UInt64>(0)
-  /// The size of the last checkpoint that was written, or that did not fit.
-  let checkpointBytes: Atomic<UInt64>
+  /// Never held during other work, so the event loop may take it.
+  let stateSizes: Mutex<StateSizes>
   /// As in `Replica.Settings`.
   let marks: FreeSpace
   let packs: Bool
@@ -40,10 +40,15 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
 
   init(
     _ engine: LogEngine<D>, _ hardState: HardStateFile<D.File>, initialMembers: [Member],
-    checkpointed: ReplicatedState, settings: Replica<D>.Settings, mutant: RaftMutant? = nil
+    checkpointed: ReplicatedState, applied: ReplicatedState, settings: Replica<D>.Settings,
+    mutant: RaftMutant? = nil
   ) {
     (featureLevel, marks, packs) = (settings.featureLevel, settings.freeSpace, settings.packs)
-    checkpointBytes = Atomic(CheckpointFile<D>.size(ofBody: checkpointed.serialized().count))
+    let floor: UInt64 = engine.firstIndex - 1
+    stateSizes = Mutex(
+      StateSizes(
+        current: StateSize(applied, growth: 0), saved: engine.checkpoints.sizes.last ?? 0,
+        standIn: (try? engine.checkpoints[floor].positionIfIntact()).map { (floor, $0.index) }))
     self.engine = engine
     self.hardState = hardState
     self.initialMembers = initialMembers
@@ -150,7 +155,10 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
       if mutant == .snapshotInstalledBeforeDurable { try engine.restart(state.restart) }
       do throws(CommitLogError) {
         try engine.raiseFeatureLevel(to: state.featureLevel)
-        try engine.checkpoints.snapshot.write(serialized: snapshot.bytes)
+        // A small one would take the file that the new log needs.
+        let isLarge: Bool = snapshot.bytes.count > CheckpointFile<D>.size(ofBody: 0)
+        try engine.checkpoints.snapshot.write(
+          serialized: snapshot.bytes, using: isLarge ? engine.reserve : nil)
       } catch {
         guard error.isRetryable else { throw error }
         return .notInstalled
@@ -158,6 +166,7 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
       try engine.restart(state.restart)
       try engine.checkpoints.adoptSnapshot(state)
       known = state
+      noteSaved(bodyBytes: snapshot.bytes.count)
       return .installed(state)
     }
   }

@@ -94,6 +94,12 @@ struct Verify: ParsableCommand {
 
   /// Why the folder must stay as it is; nil if it may be repaired.
   private func refusal(_ inspection: Inspection) throws(CommitLogError) -> String? {
+    guard !inspection.cutsOldestCheckpoint(in: folder) else {
+      return """
+        a full disk has left no checkpoint from before the damage, so the log cannot end there. In a cluster, start this server: \
+        it gets the records from the others. Otherwise save the readable records with `distlogd dump`, and restore a backup.
+        """
+    }
     let cluster = ClusterFolder(folder)
     guard inspection.mayLoseReplicatedEntries || cluster.hasUnfinishedRepair else { return nil }
     guard try cluster.file.read() != nil else {

@@ -153,6 +153,8 @@ package enum Fault: Codable, Equatable, Sendable {
   case takeSpace(Target, more: Int)
   /// An operator deletes all named logs but the one that is kept long, and this percentage of the default log.
   case makeSpace(percent: Int)
+  /// Clients add to one table of the replicated state.
+  case growState(StateKind)
   /// Makes a node's wall clock differ from the true time by `by` nanoseconds.
   case clock(Target, by: Int64)
   /// Makes a node's wall clock gain this many nanoseconds per millisecond.

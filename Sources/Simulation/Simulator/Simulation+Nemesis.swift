@@ -56,6 +56,7 @@ extension Simulation {
     case .takeSpace(let target, let more):
       if let node = resolve(target) { takeSpace(node, more: more) }
     case .makeSpace(let percent): makeSpace(percent: percent)
+    case .growState(let kind): growState(kind)
     case .rot(let target): if let node = resolve(target) { rot(node) }
     case .backUp(let target): if let node = resolve(target) { backUp(node) }
     case .wipe(let target, let time): if let node = resolve(target) { wipe(node, time) }

@@ -33,7 +33,11 @@ extension PlanWriter {
       case 6:
         add(.isolate(anyTarget()))
         add(.heal, after: short)
-      default: break
+      default:
+        let kind: StateKind = StateKind.allCases[random.below(StateKind.allCases.count)]
+        for step: UInt64 in 0...random.below(16 as UInt64) {
+          add(.growState(kind), after: step * short / 16)
+        }
       }
     }
   }
@@ -41,7 +45,7 @@ extension PlanWriter {
 
 /// Finite disks, and the invariants of docs/disk-space.md. That only entries delete records is checked in all runs.
 extension Simulation {
-  private static let fullBytes = 192 << 10
+  static let fullBytes = 192 << 10
   /// The other program leaves this much of a disk: enough for the reserve and a few segments.
   static let leastDiskBytes = 360 << 10
 
@@ -70,7 +74,7 @@ extension Simulation {
   /// - Parameter keepsOne: false to delete all named logs.
   mutating func makeSpace(percent: Int, keepsOne: Bool = true) {
     trim(percent: percent)
-    for name in NamedClients.names.dropLast(keepsOne ? 1 : 0) {
+    for name in NamedClients.names.dropLast(keepsOne ? 1 : 0) + (keepsOne ? [] : StateKind.logs) {
       guard let leader, let replica = nodes[leader].replica, replica.latest.logs[name] != nil else {
         continue
       }
@@ -127,6 +131,7 @@ extension Simulation {
 
   /// Checks that a disk with space to spare has its reserve in files, where the other program cannot take it.
   mutating func checkReserve(_ node: Int, _ replica: Replica<SimulatedDisk>) {
+    checkStateIsCovered(node, replica)
     let (disk, folder) = (nodes[node].disk, replica.engine.folder)
     guard hasFiniteDisks, disk.space(of: folder).free > Self.fullBytes else { return }
     let bytes = ReserveSlot.allCases.compactMap {

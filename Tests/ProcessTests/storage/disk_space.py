@@ -21,6 +21,7 @@ import grpc
 
 import checks
 import ext4
+import kafkas
 import stubs
 from checks import equal, true, within
 from logclient import Client, request
@@ -126,6 +127,44 @@ def a_deletion_frees_disks_whose_last_byte_another_program_has_taken(options):
         disks.cluster.client("produce", "--log", "busy", "one", "--timeout", "2s", code=75, says="full")
         resumes_after(disks, "delete", "busy")
         within(LONG, lambda: all(disks.stored(node) < 2 for node in disks.nodes), "its space comes back")
+        disks.expect_everywhere("quiet", [b"first"])
+
+
+@check
+def a_folder_that_has_no_room_for_another_name_is_cleaned(options):
+    with started(options, 8) as disks:
+        with_old_record(disks)
+        disks.write("quiet", 1.1)
+        disks.write("busy", 2.5)
+        disks.ballast[0].fill()
+        # On ext4, names run out when the folder needs another block.
+        folder = next(disks.nodes[0].data.glob("logs/*"))
+        with contextlib.suppress(OSError):
+            for number in range(1000):
+                (folder / str(number)).hardlink_to(disks.ballast[0].path)
+        resumes_after(disks, "delete", "busy")
+        within(LONG, lambda: disks.stored(disks.nodes[0]) < 3.2, "its space comes back")
+
+
+@check
+def kafka_offsets_that_fill_the_disk_go_with_their_topic(options):
+    with small_disks(options.disk, options.segment_mib * MIB, (16,), make=kafkas.Cluster) as disks:
+        disks.start()
+        with_old_record(disks)
+        disks.cluster.await_brokers().create("wide", 20 * options.segment_mib)
+        offsets = [{"partition_index": index, "committed_offset": 0, "committed_metadata": "m" * 2000}
+                   for index in range(20 * options.segment_mib)]
+        with disks.cluster.raw() as raw:
+            for group in range(100):
+                answer = raw.ask("OffsetCommit", group_id=f"g{group}", generation_id_or_member_epoch=-1,
+                                 topics=[{"name": "wide", "partitions": offsets}])
+                true(group > 10 or answer.topics[0].partitions[0].error_code == 0, "offsets are stored while there is room")
+                for _ in range(8):
+                    disks.accepts("busy", disks.value)
+        within(LONG, lambda: not disks.accepts("busy", disks.value) and disks.alarms("DISK_FULL"), "the disk is full")
+        disks.client.delete("wide")
+        resumes_after(disks, "delete", "busy")
+        within(LONG, lambda: disks.stored(disks.nodes[0]) < 3, "their space comes back")
         disks.expect_everywhere("quiet", [b"first"])
 
 

@@ -28,8 +28,8 @@ package struct Checkpoint: ProtobufMessage {
 
   package init() {}
 
-  /// Maximum serialized size in bytes. A larger checkpoint from another server is rejected.
-  package static let maxBytes = 512 << 20
+  /// Maximum serialized size in bytes. A larger checkpoint from another server is rejected. All tables at their limits must fit.
+  package static let maxBytes = 2 << 30
 
   package static let descriptorName = "raft.v1.Checkpoint"
   package static let fields = [

@@ -80,8 +80,9 @@ extension ReplicaDisk {
     if found == nil, !result.goesOn, closed.count == engine.segmentCount - 1 {
       packing.isSweeping = false
     }
-    var isDue = found?.file.kind == .segment
-    if found == nil, let oldest = closed.first {
+    let renews: Bool = found == nil && needsNewCheckpoint(pressure, run)
+    var isDue = found?.file.kind == .segment || renews
+    if found == nil, !isDue, let oldest = closed.first {
       isDue = try self.isDue(oldest, pressure, run, live: live)
     }
     do throws(CommitLogError) {
@@ -90,20 +91,37 @@ extension ReplicaDisk {
       guard case .diskFull = error else { throw error }
       result.failure = error
     }
-    // If the packs have changed, the next run lists them again.
-    guard result.removed == nil, engine.lastPacked == lastPacked else { return }
+    // If the packs have changed, the next run lists them again. After a failure it would only fail again before it got here.
+    guard result.removed == nil, engine.lastPacked == lastPacked || result.failure != nil else {
+      return
+    }
     // A segment that cannot go now must not keep the packs from making the space for that.
     if found?.file.kind == .segment { found = try choose(packs, pressure, run, &result) }
     if let pack = found?.file {
       try copy(pack, run)
       result.goesOn = true
-    } else if !result.goesOn,
-      try choose(segments.filter { $0.kind == .openSegment }, pressure, run, &result) != nil
-    {
+    } else if !result.goesOn {
+      let open: [Candidate] = segments.filter { $0.kind == .openSegment }
+      if !(renews && engine.segmentSizes.first?.isOpen == true),
+        try choose(open, pressure, run, &result) == nil
+      {
+        return
+      }
       let count = engine.segmentCount
       try engine.roll()
       result.goesOn = engine.segmentCount > count
     }
+  }
+
+  /// Whether the floor moves to replace the oldest checkpoint: because much of its state is deleted, or because it is a stand-in,
+  /// before which a repair cannot cut the log.
+  private func needsNewCheckpoint(_ pressure: CleaningPressure, _ run: PackingRun) -> Bool {
+    guard run.mayPack, run.mayKeepSegments else { return false }
+    guard pressure >= .high else {
+      return standIn != nil && affords(checkpoint: 2 * checkpointBytes)
+    }
+    return engine.checkpoints[engine.firstIndex - 1].bytes > checkpointBytes * 3 / 2
+      + run.leastGainOfRoll
   }
 
   /// The segments that may pass below the floor now, the oldest first.
@@ -205,7 +223,7 @@ extension ReplicaDisk {
     guard pressure == .none else {
       // Its checkpoint goes with it, which is large if there are very many logs.
       return pressure == .full && run.mayKeepSegments
-        && checkpointBytes.load(ordering: .relaxed) >= oldest.bytes / 16
+        && engine.checkpoints.sizes.dropFirst().contains { $0 >= oldest.bytes / 16 }
     }
     // While there is enough space, a long copy waits: it would slow down appends, and its records may die meanwhile.
     let canWait = !exceeds(twice: live, andSegments: Self.spareSegments - 1)

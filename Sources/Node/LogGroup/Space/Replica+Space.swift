@@ -7,6 +7,7 @@ package import Raft
 extension Replica {
   /// Fills the reserve and measures the disk. Call before the first event.
   package func prepareSpace() {
+    for entry in states.pending { space.budget.add(stored: entry, logs: latest.logs.count) }
     disk.refillReserve()
     measured(disk.measureSpace())
   }
@@ -55,6 +56,20 @@ extension Replica {
     guard space.admitsCommand(own: room, core) else { throw .diskFull }
   }
 
+  /// Throws unless there is room for what a command may add to the replicated state.
+  func requireRoom(forStateOf command: Command) throws(CommandRefusal) {
+    guard core.role == .leader, case let bytes = command.stateBytes(in: latest.logs), bytes > 0
+    else { return }
+    if logQueue.isEmpty, !kafkaCoordinator.hasRequests { space.queuesEmptied() }
+    let own: Room = room
+    guard
+      space.admit(state: bytes, expires: command.addsKafkaMember, own: own)
+        || command.onlyMovesOffsets(in: latest)
+    else {
+      throw .diskFull
+    }
+  }
+
   func maySend(to node: NodeID) -> Bool {
     space.maySend(to: node, pending: states.pending, waited: commitWatch.waited(at: now))
   }
@@ -63,6 +78,10 @@ extension Replica {
 
   /// Called at the end of each turn.
   func checkSpace() {
+    if let asked = space.budget.askForStateSize(states, at: now) {
+      disk.measureNext(applied, growth: asked.growth)
+      if asked.isUrgent { retention.runNow(now) }
+    }
     if core.role == .leader {
       if !room.takes(records: waitingBytes) { handOver() }
     } else if room.commands == 0 || packing.awaitsSpace {

@@ -1,23 +1,68 @@
 import CommitLog
+import LogState
 import Raft
 import Synchronization
 
+/// What the reserve for checkpoints is sized by.
+struct StateSizes: Sendable {
+  var current: StateSize
+  /// The size of the newest checkpoint on disk.
+  var saved: UInt64
+  /// The size of the checkpoint after it, if that was left out for lack of space; otherwise 0.
+  var skipped: UInt64 = 0
+  /// The entry after which a checkpoint is named, and the later one whose state it has.
+  var standIn: (name: UInt64, index: UInt64)?
+  /// The state that the next `measureSpace` measures.
+  var next: (state: ReplicatedState, growth: UInt64)?
+}
+
 /// The reserve and the free space of a replica's disk. For the thread that applies retention.
 extension ReplicaDisk {
+  /// Any thread may call this.
+  func measureNext(_ state: ReplicatedState, growth: UInt64) {
+    stateSizes.withLock { $0.next = (state, growth) }
+  }
+
+  /// The size that a checkpoint of the last measured state would have.
+  var checkpointBytes: UInt64 {
+    CheckpointFile<D>.size(ofBody: Int(stateSizes.withLock { $0.current.bytes }))
+  }
+
   private func plan(total: UInt64) -> SpacePlan {
-    SpacePlan(
+    let (most, saved): (UInt64, UInt64) = stateSizes.withLock {
+      ($0.current.withAllowance, max($0.saved, CheckpointFile<D>.size(ofBody: 0)))
+    }
+    let follows: Bool = mutant != .reserveIgnoresState
+    return SpacePlan(
       marks, total: total, segmentBytes: UInt64(engine.options.segmentBytes),
-      checkpointBytes: checkpointBytes.load(ordering: .relaxed), packs: packs)
+      checkpointBytes: follows ? CheckpointFile<D>.size(ofBody: Int(most)) : saved,
+      unsavedBytes: follows ? max(checkpointBytes, saved) - saved : 0, packs: packs)
   }
 
   /// Errors are ignored: the next run tries again, and the measurement shows what is missing.
   package func refillReserve() {
     let wanted = plan(total: engine.disk.space(of: engine.folder).total).reserve
-    try? engine.reserve.refill(to: mutant == .reserveIsFreeSpace ? [:] : wanted)
+    try? engine.reserve.refill(
+      to: mutant == .reserveIsFreeSpace ? [:] : wanted, checkpointBytes: checkpointBytes)
   }
 
-  /// Nil if the disk reports no size.
+  /// Whether a checkpoint of this size leaves room for records. One of the least size is too small to matter.
+  func affords(checkpoint bytes: UInt64) -> Bool {
+    guard bytes > CheckpointFile<D>.size(ofBody: 0), let space = freeSpace() else { return true }
+    return space.free >= space.plan.resume + bytes
+  }
+
+  /// Fits the reserve to the state, and measures what is left. Nil if the disk reports no size.
   package func measureSpace() -> SpaceMeasurement? {
+    if let next = stateSizes.withLock({ $0.next.take() }) {
+      let size: StateSize = StateSize(next.state, growth: next.growth)
+      stateSizes.withLock { $0.current = size }
+      refillReserve()
+    }
+    return freeSpace()
+  }
+
+  private func freeSpace() -> SpaceMeasurement? {
     // In this order, a write in between makes the result too small, never too large.
     let (written, uses) = (writtenBytes.load(ordering: .relaxed), engine.reserve.timesUsed)
     let (unwritten, held) = (engine.unwrittenBytes, engine.reserve.held)
@@ -27,6 +72,10 @@ extension ReplicaDisk {
     var free = space.free + unwritten + held.values.reduce(0, +)
     // A quota does not show in the free space, but keeps the reserve from being refilled.
     if uses > 0, held[.entries] == nil, plan.reserve[.entries] != nil { free -= space.free }
-    return SpaceMeasurement(free: free, plan: plan, written: written, reserveUses: uses)
+    // Only entries can use what the open segment has taken ahead. They must not grow a state that has no room for its checkpoint.
+    if space.free + (held[.checkpoint] ?? 0) < checkpointBytes { free -= unwritten }
+    return SpaceMeasurement(
+      free: free, plan: plan, written: written, reserveUses: uses,
+      state: stateSizes.withLock { $0.current })
   }
 }

@@ -1,3 +1,7 @@
+import CommitLog
+import LogState
+import Raft
+
 /// How many more bytes of entries a disk takes. Deletions, elections and changes of members are not limited by this.
 package struct Room: Sendable, Equatable {
   package static let unlimited = Room(records: 1 << 60, commands: 1 << 60)
@@ -28,6 +32,8 @@ package struct SpaceMeasurement: Sendable {
   let written: UInt64
   /// As in `Reserve`.
   let reserveUses: Int
+  /// The size for which `plan` is made.
+  let state: StateSize
 }
 
 /// Turns the last measurement, and the entries added since, into what a server may still store (rule 39).
@@ -40,8 +46,19 @@ package struct SpaceBudget: Sendable {
   /// The room when `last` was taken.
   private var measuredRoom = Room.unlimited
   private var written: UInt64 = 0
+  private var growth: StateGrowth = StateGrowth()
+  /// Parts of `last`, which is slow to copy.
+  private var covered: (state: StateSize, headroom: UInt64)?
 
-  package var room: Room { measuredRoom.less(appended - min(appended, written)) }
+  package var room: Room { measuredRoom.less(appended - min(appended, written) + debt) }
+  /// The most that the state at the log's end takes when it is serialized; nil if the disk reports no size.
+  package var mostStateBytes: UInt64? { covered.map { $0.state.withAllowance + unmeasuredState } }
+  var unmeasuredState: UInt64 { covered.map { growth.unmeasured(since: $0.state) } ?? 0 }
+  /// The free space that is kept for state which the reserve may not cover yet.
+  package var debt: UInt64 {
+    let bytes: UInt64 = unmeasuredState
+    return (bytes - min(bytes, covered?.headroom ?? 0)) * SpacePlan.costOfState
+  }
   package var level: FreeSpace.Level { room.records == 0 ? .full : measuredLevel }
   private(set) var window = Room.unlimited.records
 
@@ -55,17 +72,37 @@ package struct SpaceBudget: Sendable {
   mutating func measured(_ new: SpaceMeasurement?) {
     guard let new else { return }
     (last, written, window) = (new, new.written, new.plan.window)
+    covered = (new.state, new.plan.headroom)
     measuredLevel = new.plan.level(free: new.free, before: measuredLevel)
     measuredRoom = Room(
       records: measuredLevel == .full ? 0 : new.free - new.plan.full,
       commands: new.free - min(new.free, new.plan.full - new.plan.allowance))
   }
 
-  /// Returns whether to measure again, because half of the room is gone: indexes and checkpoints are not counted here.
-  mutating func add(_ bytes: UInt64) -> Bool {
-    let (before, half) = (room.commands, measuredRoom.commands / 2)
-    appended += bytes
-    return before > half && room.commands <= half
+  /// Returns whether to measure again: the reserve has to grow, or half of the room is gone, in which indexes and checkpoints are not counted.
+  /// - Parameter logs: the number of named logs after the entry.
+  mutating func add(_ entry: PendingEntry, logs: Int) -> Bool {
+    let (before, half, wasCovered) = (room.commands, measuredRoom.commands / 2, debt == 0)
+    appended += UInt64(entry.header.frameBytes)
+    growth.add(entry, logs: logs)
+    return before > half && room.commands <= half || wasCovered && debt > 0
+  }
+
+  /// Counts an entry that was on disk, but not applied, when this process started.
+  mutating func add(stored entry: PendingEntry, logs: Int) { growth.add(entry, logs: logs) }
+
+  mutating func stateReplaced(logs: Int) { growth.replaced(logs: logs) }
+
+  /// As `StateGrowth.ask`. The measurement `isUrgent` if requests may be refused until it is done.
+  mutating func askForStateSize(_ states: borrowing ReplicaStates, at now: Instant)
+    -> (growth: UInt64, isUrgent: Bool)?
+  {
+    guard let covered, growth.total > covered.state.growth else { return nil }
+    let lacksSpace: Bool = pressure >= .high
+    let asked: UInt64? = growth.ask(
+      after: covered.state, headroom: covered.headroom, lacksSpace: lacksSpace,
+      states, at: now)
+    return asked.map { ($0, debt > 0) }
   }
 
   mutating func withdraw(_ bytes: UInt64) { appended -= bytes }

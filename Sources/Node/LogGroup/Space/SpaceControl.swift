@@ -11,10 +11,12 @@ struct SpaceControl {
     case transfer(to: NodeID)
   }
 
-  private(set) var budget = SpaceBudget()
+  var budget = SpaceBudget()
   /// On the leader: the names of the members with other defaults for retention.
   private(set) var otherDefaults: [String] = []
   private var cluster = ClusterSpace()
+  /// What the commands that are admitted, but not yet in the log, may add to the state.
+  private var queuedState: UInt64 = 0
   /// Until then, this leader does not try again to hand over because its disk is full.
   private var nextHandOver = Instant.zero
   private let defaults: UInt32
@@ -34,10 +36,17 @@ struct SpaceControl {
 
   // MARK: This server's disk
 
-  mutating func measured(_ measurement: SpaceMeasurement?) { budget.measured(measurement) }
+  mutating func measured(_ measurement: SpaceMeasurement?) {
+    budget.measured(measurement)
+    // Commands that have changed nothing are still counted.
+    queuedState /= 2
+  }
 
   /// Returns whether to measure again.
-  mutating func add(_ entry: PendingEntry) -> Bool { budget.add(UInt64(entry.header.frameBytes)) }
+  mutating func add(_ entry: PendingEntry, logs: Int) -> Bool {
+    queuedState -= min(queuedState, StateGrowth.most(by: entry))
+    return budget.add(entry, logs: logs)
+  }
 
   mutating func withdraw(_ entry: PendingEntry) { budget.withdraw(UInt64(entry.header.frameBytes)) }
 
@@ -102,6 +111,19 @@ struct SpaceControl {
       && (!core.hasCommittedInTerm
         || !needsLaggingVoter({ core.hasCommitted($0) }, { $0.commands > 0 }))
   }
+
+  /// Admits a command if the reserves can grow by what it may add to the state.
+  /// - Parameter expires: whether only a timer removes that state. Timers need room, so some is left for them.
+  mutating func admit(state bytes: UInt64, expires: Bool, own: Room) -> Bool {
+    let margin: UInt64 = expires ? (budget.last?.plan.allowance ?? 0) / 2 : 0
+    // Of `unmeasuredState`, entries that only add have added about half.
+    let cost: UInt64 = (bytes + queuedState + budget.unmeasuredState / 2) * SpacePlan.costOfState
+    guard admits(own, { $0.commands > cost + bytes + margin }) else { return false }
+    queuedState += bytes
+    return true
+  }
+
+  mutating func queuesEmptied() { queuedState = 0 }
 
   /// Whether a write has to wait: for the commit of earlier ones, or until a majority with room has caught up.
   func delays(records bytes: UInt64, uncommitted: UInt64, isCurrent: (NodeID) -> Bool) -> Bool {

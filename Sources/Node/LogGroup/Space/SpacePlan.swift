@@ -2,6 +2,9 @@ package import CommitLog
 
 /// How a server divides the last free space of its disk (docs/disk-space.md).
 package struct SpacePlan: Sendable {
+  /// By how much a byte of replicated state raises `full`: a checkpoint has two copies, and the reserve takes over two checkpoints.
+  static let costOfState: UInt64 = 6
+
   /// Records stop at this much free space, with the reserve counted as free.
   package let full: UInt64
   package let low: UInt64
@@ -10,19 +13,29 @@ package struct SpacePlan: Sendable {
   package let allowance: UInt64
   /// The most bytes of records that may wait for their commit. The reserve can store them, and then a deletion.
   package let window: UInt64
+  /// By how much the replicated state may grow before the reserve has to.
+  let headroom: UInt64
 
   /// - Parameters:
   ///   - total: the size of the disk; 0 if it is unknown.
-  ///   - checkpointBytes: the size of the latest checkpoint.
+  ///   - checkpointBytes: the size that a checkpoint of the current state would have.
+  ///   - unsavedBytes: by how much it exceeds the newest one on disk. So much of the reserve does not come back when one replaces the other.
   init(
-    _ marks: FreeSpace, total: UInt64, segmentBytes: UInt64, checkpointBytes: UInt64, packs: Bool
+    _ marks: FreeSpace, total: UInt64, segmentBytes: UInt64, checkpointBytes: UInt64,
+    unsavedBytes: UInt64 = 0, packs: Bool
   ) {
-    let step: UInt64 = 8 << 10
-    var sizes: [ReserveSlot: UInt64] = [
-      .checkpoint: (checkpointBytes * 5 / 4 / step + 1) * step, .small: step,
-    ]
     let mark = marks.full.bytes(of: total)
     let share = min(total / 2, max(mark, min(mark == 0 ? 1 << 20 : 128 << 10, total / 32)))
+    let smallest: UInt64 = 8 << 10
+    // In steps, so that the file seldom changes its size.
+    let step: UInt64 = max(1, min(share / 128, 8 << 20) / smallest) * smallest
+    let spare: UInt64 = max(checkpointBytes / 4, step)
+    var sizes: [ReserveSlot: UInt64] = [
+      .checkpoint: (checkpointBytes + unsavedBytes + spare + step - 1) / step * step,
+      .small: smallest,
+    ]
+    headroom = spare / 2
+    if share >= 1 << 20 { sizes[.names] = 32 << 10 }
     let entries = min(share / 4, 32 << 20, max(segmentBytes, 4 << 20))
     if entries >= 1 << 10 {
       // An entry takes at least 96 bytes in the store, and 12 in the index.

@@ -1,0 +1,65 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+import Protobuf
+import Raft
+import SimulatedDisk
+import Testing
+
+@testable import LogGroup
+
+/// Rule 39 for the replicated state: the reserve covers its checkpoint.
+@Suite struct StateSpaceTests {
+  private func commit(_ number: Int, on group: Group) -> CommandOutcome? {
+    let offset = KafkaOffset("gone", next: 0, metadata: String(repeating: "m", count: 2_000))
+    return group.request(
+      .kafkaGroup(KafkaGroupRequest("g\(number)", subject: "", .commit([offset]))), of: 1)
+  }
+
+  @Test(arguments: [false, true])
+  func `offsets stop while the reserve covers them, and a deletion frees the disk`(
+    isBesieged: Bool
+  ) throws {
+    let (group, _) = try Group.withLogs(1)
+    group.append(to: ["kept"])
+    group.limit(1, room: 200_000)
+    var count = 0
+    while commit(count, on: group) != .refused(.diskFull) {
+      count += 1
+      try #require(count < 100)
+      for _ in 0..<4 { group.append(to: ["gone"]) }
+      try group.maintain(rounds: 1)
+      let bytes = 2 * group[1].applied.serialized().count
+      #expect(group[1].engine.reserve.held[.checkpoint] ?? 0 >= bytes)
+    }
+    #expect(count > 5)
+    if isBesieged { group.besiege(1) }
+    #expect(group.changeLog("gone", .delete) == .done)
+    try group.maintain(rounds: 8)
+    #expect(group[1].engine.sizeBytes < 16_000)
+    #expect(isBesieged || group.append(to: ["kept"]))
+    group.cutPower(1)
+    try group.start(1)
+    group.run(milliseconds: 500)
+    #expect(group[1].applied.logs["gone"] == nil)
+    #expect(try group.readable("kept", on: 1) == (isBesieged ? 1 : 2))
+  }
+
+  @Test func `a request is refused if its partitions multiply it beyond the room`() throws {
+    let (group, _) = try Group.withLogs(1)
+    var settings = LogSettings()
+    settings.partitions = 20
+    group.changeLog("topic", .create(settings, ifNotExists: false))
+    group.limit(1, room: 50_000)
+    settings.partitions = 1_000
+    #expect(group.changeLog("wide", .create(settings, ifNotExists: false)) == .refused(.diskFull))
+    var labels = LogSettings()
+    labels.labels["note"] = String(repeating: "x", count: 1_000)
+    #expect(group.changeLog("topic", .update(labels)) == .refused(.diskFull))
+    group.changeLog("kept", .update(labels))
+    #expect(group[1].applied.logs["kept"]?.settings.labels.count == 1)
+    group.limit(1, room: -100_000)
+    group.changeLog("topic", .update(LogSettings(retentionBytes: 1, retentionMs: 1)))
+    #expect(group[1].applied.logs["topic"]?.settings.retentionBytes == 1)
+  }
+}
