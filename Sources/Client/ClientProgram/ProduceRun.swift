@@ -168,6 +168,9 @@ package final class ProduceRun {
         let place: String = name.isEmpty ? "value \(nextNumber)" : "\(unit) \(line) of \(name)"
         notes.warn("\(place): \(warning)")
       }
+      if line == 1, key != nil, settings.framing == .lines, value.contains(0x0D) {
+        notes.warn("line 1 of \(name): carriage returns end no line, and stay in the values")
+      }
       if let key {
         batch.append(value: value, key: key, timestamp: settings.timestamp, headers: headers)
       } else {

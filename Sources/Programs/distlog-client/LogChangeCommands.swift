@@ -35,7 +35,8 @@ struct LogSetCommand: Verb {
   func run(_ context: VerbContext) async throws {
     let log = try target.name(context)
     let goesOn = try await confirmation.permits(context, on: log) {
-      try await effect(context.client(), settings.options, on: log)
+      try LogName.refusePartition(log)
+      return try await effect(context.client(), settings.options, on: log)
     }
     guard goesOn else { return }
     let description = try await context.client().updateLog(log, settings.options)

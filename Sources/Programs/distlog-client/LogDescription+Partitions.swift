@@ -1,5 +1,17 @@
+import ClientProgram
 import DistlogClient
 import LogAPI
+
+extension LogName {
+  /// For a prompt or a dry run, which must not announce what the servers will refuse.
+  static func refusePartition(_ name: String) throws(ProgramFailure) {
+    guard let topic = TopicPartition(name)?.topic, topic != name else { return }
+    throw ProgramFailure(
+      .precondition, code: "LOG_PARTITIONS",
+      "a partition cannot be configured, closed or deleted alone: do that for the log \"\(topic)\" as a whole"
+    )
+  }
+}
 
 extension LogDescription {
   /// The names of the partitions that change together with this log, if it is the first.

@@ -160,6 +160,7 @@ struct LogCloseCommand: Verb {
   func run(_ context: VerbContext) async throws {
     context.namedLog = log
     let goesOn = try await confirmation.permits(context, on: log) {
+      try LogName.refusePartition(log)
       let there = try await context.client().describeLog(log)
       var effect = Confirmation.Effect()
       if !there.isClosed { effect.text = "close log \"\(there.name)\" for good" }
@@ -191,6 +192,7 @@ struct LogDeleteCommand: Verb {
   func run(_ context: VerbContext) async throws {
     context.namedLog = log
     let goesOn = try await confirmation.permits(context, on: log) {
+      try LogName.refusePartition(log)
       let there = try await context.client().preview(log).log
       var effect = Confirmation.Effect()
       effect.text =

@@ -3,6 +3,12 @@ import ClientProgram
 import DistlogClient
 import LogAPI
 
+extension Partitioner: ArgumentValue {
+  static let forms: String = "murmur2 or crc32"
+
+  static func parse(_ text: String) -> Partitioner? { Partitioner(rawValue: text) }
+}
+
 struct ProduceCommand: Verb {
   static let configuration = CommandConfiguration(
     commandName: "produce",
@@ -32,7 +38,8 @@ struct ProduceCommand: Verb {
 
   @Option(
     help:
-      "Write each record to the partition of its key: murmur2 as Kafka's Java client does, crc32 as librdkafka and kcat do."
+      "Write each record to the partition of its key: murmur2 as Kafka's Java client does, crc32 as librdkafka and kcat do.",
+    completion: .list(Partitioner.allCases.map(\.rawValue)), transform: Partitioner.read
   )
   var partitioner: Partitioner?
 

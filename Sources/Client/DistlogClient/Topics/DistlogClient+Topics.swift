@@ -82,6 +82,8 @@ extension DistlogClient {
   ) async throws(DistlogError) -> Cursor {
     var request: CommitCursorRequest = CommitCursorRequest()
     (request.log, request.name, request.position) = (topic, name, position)
+    // Servers that would ignore the position refuse this offset.
+    request.nextOffset = .max
     (request.allowRewind, request.metadata) = (allowsRewind, metadata)
     let cursor: CursorInfo = try await callLeader(
       .commitCursor, request.serialized(), isRepeatable: !allowsRewind)

@@ -244,8 +244,10 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
         return await self._commit_position(name, log, await locate_in_topic(self._cluster, log, start), allow_rewind=True)
 
     async def _commit_position(self, name: str, topic: str, position: bytes, owner: str = "", allow_rewind: bool = False) -> Cursor:
+        # Servers that would ignore the position refuse this offset.
         return _cursor(await self._call("/log.v1.Cursors/CommitCursor", log=topic, name=name, position=position,
-                                        metadata=owner, allow_rewind=allow_rewind, repeats=not allow_rewind))
+                                        next_offset=2**64 - 1, metadata=owner, allow_rewind=allow_rewind,
+                                        repeats=not allow_rewind))
 
     async def cursors(self, prefix: str = "", *, log: str | None = None) -> list[Cursor]:
         """The cursors whose names start with `prefix`. Here `log` may be a prefix, too, such as `orders-*` or `*`."""

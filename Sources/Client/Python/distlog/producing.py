@@ -108,7 +108,8 @@ class Producer:
 
     def __init__(self, client: Client, max_records: int, linger: float, log: str | None = None, name: str = "",
                  max_in_flight: int = 5, partitioner: topics.Partitioner | None = None) -> None:
-        if not 1 <= max_in_flight <= (most := _MAX_KEYED_IN_FLIGHT if partitioner else _MAX_IN_FLIGHT):
+        most: int = _MAX_KEYED_IN_FLIGHT if partitioner else _MAX_IN_FLIGHT
+        if not 1 <= max_in_flight <= most:
             raise ValueError(f"`max_in_flight` is {max_in_flight}, not 1 to {most}")
         if max_records < 1:
             raise ValueError("`max_records` must be 1 or more")

@@ -106,7 +106,8 @@ class Read:
         request = _ConsumeRequest(max_records=self.max_records, max_bytes=self.max_bytes, key_filter=bytes_of(self.key),
                                   heartbeat_ms=500, on_truncated=int(self.on_lost != "fail"), consistency=int(self.linearizable))
         if self.is_of_several:
-            source: dict[str, Any] = {"log": self.name, "whole_topic": True} if self.logs is None else {"logs": names_of(self.logs)}
+            source: dict[str, Any] = ({"log": self.name, "whole_topic": True} if self.logs is None
+                                      else {"logs": names_of(self.logs)})
             source |= {"start": "START_CURSOR", "cursor": self.cursor} if self.cursor else start_fields(self.start)
             # A server that lags has another end, and may have deleted logs under these names.
             request.MergeFrom(_ConsumeRequest(
