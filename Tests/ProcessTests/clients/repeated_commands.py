@@ -8,6 +8,7 @@ import pathlib
 import pty
 import sys
 import threading
+import time
 from concurrent import futures
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
@@ -116,6 +117,29 @@ def python_repeats_a_change_that_is_never_answered(relay):
     with relay.library() as library:
         equal(library.truncate_log("a", before=2).offsets, range(2, 3))
     done.set()
+
+
+@check
+def the_calls_of_one_change_warn_once_that_they_wait(relay):
+    relay.new_log()
+    warned = threading.Event()
+    relay.faults = {"DescribeLog": lambda _: warned.wait(checks.HANG), "TruncateLog": lambda _: time.sleep(2.5)}
+    with running(relay.cluster, "--servers", relay.address, "log", "truncate", "a", "--before", "2", "--yes") as command:
+        true(b"no leader answers" in command.stderr.readline(), "the first call warns")
+        warned.set()
+        equal((command.communicate(timeout=checks.HANG)[1], command.returncode), (b"", 0))
+
+
+@check
+def a_write_by_key_whose_response_is_lost_returns_the_first_places(relay):
+    relay.behind.create("keyed", partitions=3)
+    relay.faults = {"Produce": lambda send: (send(), relay.behind.update("keyed", partitions=5))}
+    keys = [b"k%d" % number for number in range(20)]
+    with relay.library() as library:
+        result = library.produce(*(distlog.Record(key, key) for key in keys), log="keyed", partitioner="murmur2")
+    stored = [relay.behind.read(f"keyed@{partition}") for partition in range(5)]
+    equal((result.is_duplicate, sum(map(len, stored))), (True, 20))
+    equal([stored[place.partition][place] for place in result.places], keys)
 
 
 @check
