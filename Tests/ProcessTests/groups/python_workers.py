@@ -280,7 +280,7 @@ def a_group_is_changed_paused_and_resumed(_, client):
 @check
 def outputs_go_to_the_partition_of_their_key(_, client):
     keys = [f"k{n}" for n in range(30)]
-    prepare(client, "keyed", [Record(key, key=key) for key in keys])
+    prepare(client, "keyed", [Record(key, key=key) for key in keys], max_attempts=1, dead_letter_log="dead-keyed")
     client.create_log("topic", partitions=3)
     client.group("keyed", "keyed", stop="end").run(lambda work: work.produce("topic", work, partitioner="crc32"))
     for part in range(3):
