@@ -20,9 +20,11 @@ extension HTTPFrontend {
     request.after = reply.request.parameter("after") ?? ""
     let places: Range<Int>
     let order: LogOrder?
+    let joinsPartitions: Bool
     do throws(OperationError) {
       places = try reply.request.places()
       order = try reply.request.logOrder()
+      joinsPartitions = try reply.request.isForWholeTopic()
       request.limit = UInt32(places.count)
       guard gate.permits(caller.subject, .listLogs, on: nil) else {
         throw .aclDenied(subject: caller.subject, action: "describe", object: "*")
@@ -35,22 +37,23 @@ extension HTTPFrontend {
       gate.permits(caller.subject, .describeLog, on: log)
     }
     reply.run { [request, eventLoop = reply.eventLoop] () async throws(OperationError) in
-      var (page, total) = (ListLogsResponse(), Int?.none)
+      var object = JSONObject()
       if let order {
         let ranking = try await service.logs(
-          request.prefix, by: order, places: places, for: caller.subject, on: eventLoop,
-          permits: permits)
-        (page.logs, page.more, total) = (
-          ranking.items, places.upperBound < ranking.total, ranking.total
-        )
+          request.prefix, by: order, places: places, joinsPartitions: joinsPartitions,
+          cursorsPerLog: Self.cursorsPerLog,
+          for: caller.subject, on: eventLoop, permits: permits)
+        object.set(
+          "logs", ranking.items.map { JSONObject($0.info, $0.cursors, partitions: $0.partitions) })
+        object.set("more", places.upperBound < ranking.total)
+        object.set("total", ranking.total)
       } else {
-        page = try await service.logs(request, for: caller.subject, on: eventLoop, permits: permits)
+        let page = try await service.logs(
+          request, for: caller.subject, on: eventLoop, permits: permits)
+        let cursors = await service.cursors(of: page.logs, limit: Self.cursorsPerLog)
+        object.set("logs", zip(page.logs, cursors).map { JSONObject($0, $1, partitions: 1) })
+        object.set("more", page.more)
       }
-      let cursors = await service.cursors(of: page.logs, limit: Self.cursorsPerLog)
-      var object = JSONObject()
-      object.set("logs", zip(page.logs, cursors).map(JSONObject.init))
-      object.set("more", page.more)
-      if let total { object.set("total", total) }
       return object.text
     } then: {
       reply.json($0)
@@ -75,9 +78,11 @@ extension HTTPRequest {
         LogOrder($0, isDescending: text.hasPrefix("-"))
       }
     }
-    guard order != nil || parameter("skip") != nil else { return nil }
+    guard order != nil || parameter("skip") != nil || parameter("partitions") != nil else {
+      return nil
+    }
     guard parameter("after") == nil else {
-      throw .badRequest("use after, or sort and skip, not both")
+      throw .badRequest("use after, or sort, skip and partitions, not both")
     }
     return order ?? LogOrder(.name, isDescending: false)
   }
@@ -144,9 +149,10 @@ extension JSONObject {
     set("writeDurations", durations)
   }
 
-  fileprivate init(_ log: LogInfo, _ cursors: [CursorInfo]) {
+  fileprivate init(_ log: LogInfo, _ cursors: [CursorInfo], partitions: Int) {
     self.init()
     set("name", log.name)
+    if partitions > 1 { set("partitionCount", partitions) }
     set("contentType", log.config?.contentType ?? "")
     set("startOffset", log.startOffset)
     set("endOffset", log.endOffset)
@@ -158,7 +164,7 @@ extension JSONObject {
       cursors.map { cursor in
         var entry = JSONObject()
         entry.set("name", cursor.name)
-        entry.set("nextOffset", cursor.nextOffset)
+        if partitions == 1 { entry.set("nextOffset", cursor.nextOffset) }
         entry.set("lag", cursor.lag)
         entry.set("lost", cursor.lost)
         return entry

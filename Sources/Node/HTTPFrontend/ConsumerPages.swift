@@ -10,11 +10,17 @@ extension HTTPFrontend {
   func consumers(_ reply: Reply, _ caller: Caller) {
     let (prefix, viewer) = (reply.request.parameter("prefix") ?? "", gate.viewer(caller))
     let places: Range<Int>
-    do { places = try reply.request.places() } catch { return reply.fail(error) }
+    let joinsPartitions: Bool
+    do throws(OperationError) {
+      places = try reply.request.places()
+      joinsPartitions = try reply.request.isForWholeTopic()
+    } catch {
+      return reply.fail(error)
+    }
     guard let service = service(reply) else { return }
     reply.run { [eventLoop = reply.eventLoop] () async throws(OperationError) in
       let (page, seesGroups) = try await service.consumers(
-        prefix, places: places, for: viewer, on: eventLoop)
+        prefix, places: places, joinsPartitions: joinsPartitions, for: viewer, on: eventLoop)
       var object = JSONObject()
       object.set("consumers", page.items.map(JSONObject.init(consumer:)))
       object.set("more", places.upperBound < page.total)
@@ -45,14 +51,19 @@ extension JSONObject {
   fileprivate init(consumer: ConsumerSummary) {
     self.init()
     switch consumer {
-    case .cursor(let cursor):
+    case .cursor(let cursor, let partitions, let begun):
       set("kind", "cursor")
       set("name", cursor.name)
       set("logs", [cursor.log])
       set("lag", cursor.lag)
       set("lost", cursor.lost)
       set("updated", time: cursor.updatedUnixNano)
-      set("nextOffset", cursor.nextOffset)
+      if partitions == 1 {
+        set("nextOffset", cursor.nextOffset)
+      } else {
+        set("partitionCount", partitions)
+        set("committedPartitions", begun)
+      }
     case .group(let group):
       set("kind", "group")
       set("name", group.name)
@@ -68,6 +79,11 @@ extension JSONObject {
       }
       set("blockedSlots", group.blockedSlots)
       set("deadLetters", group.deadLetters)
+      set("deadLettersWaiting", group.deadLettersWaiting)
+      set("redriving", group.redriving)
+      set("paused", group.paused)
+      set("failing", group.failing)
+      set("isolatedSlots", group.isolatedSlots)
       set("deadLetterLog", group.config?.deadLetterLog ?? "")
     }
   }
@@ -98,11 +114,13 @@ extension JSONObject {
         entry.set("slots", member.slots)
         return entry
       })
+    set("notes", group.notes)
     let names = Dictionary(group.members.map { ($0.memberID, $0.name) }, uniquingKeysWith: { $1 })
     set(
       "blocked",
       group.slots.compactMap { slot -> JSONObject? in
-        guard let state = slot.state, state.attempts > 0 else { return nil }
+        guard let state = slot.state, state.attempts > 0 || slot.suspect || slot.retryAtUnixNano > 0
+        else { return nil }
         var entry = JSONObject()
         entry.set("slot", state.slot)
         entry.set("attempts", state.attempts)
@@ -110,6 +128,9 @@ extension JSONObject {
         entry.set("log", slot.log)
         entry.set("offset", slot.offset)
         entry.set("error", slot.error)
+        entry.set("suspect", slot.suspect)
+        entry.set("rejected", slot.rejected)
+        entry.set("retryAt", time: slot.retryAtUnixNano)
         return entry
       })
   }

@@ -22,6 +22,7 @@ struct StaticFile {
     case "/ui/lists.js": (type, bytes) = ("text/javascript", PackageResources.lists_js)
     case "/ui/consumers.js": (type, bytes) = ("text/javascript", PackageResources.consumers_js)
     case "/ui/server.js": (type, bytes) = ("text/javascript", PackageResources.server_js)
+    case "/ui/sources.js": (type, bytes) = ("text/javascript", PackageResources.sources_js)
     case "/ui/view.js": (type, bytes) = ("text/javascript", PackageResources.view_js)
     default: return nil
     }

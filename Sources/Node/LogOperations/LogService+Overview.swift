@@ -25,13 +25,22 @@ extension LogService {
 
   /// The same in any order. Takes time for each log whose name begins with `prefix`.
   package func logs(
-    _ prefix: String, by order: LogOrder, places: Range<Int>, for subject: String,
+    _ prefix: String, by order: LogOrder, places: Range<Int>, joinsPartitions: Bool,
+    cursorsPerLog: Int, for subject: String,
     on eventLoop: any EventLoop, permits: @escaping @Sendable (_ log: String) -> Bool
-  ) async throws(OperationError) -> Ranking<LogInfo> {
-    guard LogName.isLogPrefix(prefix) else { return Ranking(items: [], total: 0) }
+  ) async throws(OperationError) -> Ranking<LogSummary> {
+    guard LogName.isLogPrefix(prefix) || TopicPartition(prefix) != nil else {
+      return Ranking(items: [], total: 0)
+    }
+    guard let tables = await core.runner.kafkaGroups() else { throw .stopping }
     return try await inTurn(of: subject, on: eventLoop) { [core] in
-      let all = core.logs(prefix, after: "", limit: .max, permits: permits)
-      return Ranking(all, by: order, places: places, in: core)
+      let all: [ListedLog] =
+        joinsPartitions
+        ? ListedLog.topics(prefix, in: core, permits: permits)
+        : core.logs(prefix, after: "", limit: .max, permits: permits).map { ListedLog($0) }
+      return Ranking(all, by: order, places: places) {
+        $0.summary(with: tables, limit: cursorsPerLog, in: core)
+      }
     }
   }
 
@@ -47,7 +56,8 @@ extension LogService {
 
   /// The groups and cursors that `caller` may list, the most urgent first. Checks the access rules.
   package func consumers(
-    _ prefix: String, places: Range<Int>, for caller: Requester, on eventLoop: any EventLoop
+    _ prefix: String, places: Range<Int>, joinsPartitions: Bool, for caller: Requester,
+    on eventLoop: any EventLoop
   ) async throws(OperationError) -> (page: Ranking<ConsumerSummary>, seesGroups: Bool) {
     let seesGroups = caller.permits("group", nil)
     // An empty list would tell a caller without rights that nothing is stuck.
@@ -63,16 +73,20 @@ extension LogService {
       guard page.more, let last = page.groups.last else { break }
       request.after = last.name
     }
-    let states = await core.runner.cursors()
+    guard let tables = await core.runner.kafkaGroups() else { throw .stopping }
     return try await inTurn(of: caller.subject, on: eventLoop) { [core, groups] in
-      let cursors = states.compactMap { state -> ConsumerSummary? in
-        // A group's row stands for its offsets.
-        let group = KafkaGroupName.group(ofCursor: state.name)
-        if let group, caller.permits("group", group) { return nil }
-        guard state.name.hasPrefix(prefix), let log = core.log(id: state.log),
-          caller.mayCall(.listCursors, on: log.name)
-        else { return nil }
-        return .cursor(CursorInfo(state, of: log.name, offsets: log.offsets))
+      var topics: Set<String> = []
+      let cursors = Set(tables.cursors.sorted.map(\.log)).sorted().flatMap {
+        id -> [ConsumerSummary] in
+        guard let log = core.log(id: id), caller.mayCall(.listCursors, on: log.name),
+          !joinsPartitions || topics.insert(LogName.split(log.name).topic).inserted
+        else { return [] }
+        let listed: ListedLog = joinsPartitions ? ListedLog(topicOf: log, in: core) : ListedLog(log)
+        return listed.cursors(prefix, limit: .max, in: tables) { state in
+          // A group's row stands for its offsets.
+          KafkaGroupName.group(ofCursor: state.name).map { !caller.permits("group", $0) } ?? true
+        }
+        .map { .cursor($0.sum, partitions: listed.partitions, begun: $0.begun) }
       }
       return (Ranking(groups + cursors, places: places), seesGroups)
     }

@@ -25,19 +25,23 @@ package struct LogOrder: Sendable {
 /// Something that reads logs, and whose position the cluster stores.
 package enum ConsumerSummary: Sendable {
   case group(GroupInfo)
-  case cursor(CursorInfo)
+  /// The sum of a name's cursors in `partitions` logs, of which `begun` have one.
+  case cursor(CursorInfo, partitions: Int, begun: Int)
 
   /// Higher for a consumer that needs attention sooner.
-  fileprivate var urgency: (blocked: UInt32, lag: UInt64, lost: UInt64) {
+  fileprivate var urgency: (trouble: Int, lag: UInt64, lost: UInt64) {
     switch self {
-    case .group(let group): (min(1, group.blockedSlots), group.lag, group.lost)
-    case .cursor(let cursor): (0, cursor.lag, cursor.lost)
+    case .group(let group):
+      let isStuck: Bool = group.blockedSlots > 0 || group.isolatedSlots > 0 || group.failing
+      let awaitsOperator: Bool = group.deadLettersWaiting > 0 || group.paused
+      return (isStuck ? 2 : awaitsOperator ? 1 : 0, group.lag, group.lost)
+    case .cursor(let cursor, _, _): return (0, cursor.lag, cursor.lost)
     }
   }
 }
 
 extension Ranking where Item == ConsumerSummary {
-  /// Blocked groups first, then by lag. Equal ones keep their order.
+  /// Groups in trouble first, then by lag. Equal ones keep their order.
   init(_ all: [ConsumerSummary], places: Range<Int>) {
     let urgencies = all.map(\.urgency)
     let sorted = all.indices.sorted { urgencies[$0] > urgencies[$1] }
@@ -45,25 +49,25 @@ extension Ranking where Item == ConsumerSummary {
   }
 }
 
-extension Ranking where Item == LogInfo {
+extension Ranking where Item == LogSummary {
   /// Describes only the logs at `places`. May wait for the disk.
   /// - Parameter all: in the order of their names.
-  init(_ all: [LogHandle], by order: LogOrder, places: Range<Int>, in core: LogServiceCore) {
-    var info = LogInfo()
+  init(
+    _ all: [ListedLog], by order: LogOrder, places: Range<Int>, describe: (ListedLog) -> LogSummary
+  ) {
     let keys = all.enumerated().map { place, log -> UInt64 in
       switch order.key {
       case .name: return UInt64(place)
-      case .records: return log.offsets.upperBound - log.offsets.lowerBound
-      case .bytes, .written:
-        log.describeStorage(in: &info, folderCreated: 0)
-        return order.key == .bytes ? info.bytes : info.lastTimestampUnixNano
+      case .records: return log.records
+      case .bytes: return log.storage().bytes
+      case .written: return log.storage().written
       }
     }
     let sorted = all.indices.sorted {
       order.isDescending ? keys[$0] > keys[$1] : keys[$0] < keys[$1]
     }
     self.init(
-      items: sorted[places.clamped(to: all.indices)].map { core.describe(all[$0]) },
+      items: sorted[places.clamped(to: all.indices)].map { describe(all[$0]) },
       total: all.count)
   }
 }

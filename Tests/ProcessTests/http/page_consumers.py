@@ -1,4 +1,4 @@
-"""The page /ui in Chromium: stuck consumers, pages of logs, searches, and whole records.
+"""The page /ui in Chromium: stuck consumers, pages of logs, topics, searches, and whole records.
 
 DISTLOG_PAGE_LOGS is the number of logs. DISTLOG_SCREENSHOTS names a folder for pictures.
 """
@@ -6,6 +6,8 @@ DISTLOG_PAGE_LOGS is the number of logs. DISTLOG_SCREENSHOTS names a folder for 
 import json
 import os
 import pathlib
+import re
+import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
@@ -15,6 +17,7 @@ import checks
 import servers
 from checks import equal, true, within
 from logclient import Client, request
+from loneworker import Worker
 from page import Dev, check_contrast, screenshot, until, visit
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
@@ -72,7 +75,7 @@ def finish(page):
 def the_page_names_the_stuck_consumer_and_its_record(dev, context):
     page = visit(dev, context)
     until(page, "#consumers", r"reports\s+cursor\s+orders\s+42\s")
-    equal(column(page, "#consumers"), ["invoices", "reports", "mails", "stock", "archive"])
+    equal(column(page, "#consumers"), ["invoices", "mails", "reports", "stock", "archive"])
     until(page, "#consumers", r"invoices\s+group\s+orders\s+3\s.*1 slot blocked")
     until(page, "#logs", "shop-00001")
     screenshot(page, "consumers")
@@ -194,7 +197,8 @@ def lists_have_only_what_the_viewer_may_see_and_refuse_wrong_parameters(dev, con
     for path, total, names in [
         ("logs?sort=-records&limit=2", 10, ["shop-00077", "shop-00071"]), ("logs?skip=10", 10, []),
         ("consumers", 2, ["invoices", "stock"]), ("consumers?skip=1", 2, ["stock"]), ("consumers?prefix=s", 1, ["stock"]),
-        ("consumers?prefix=%3C", 0, []),
+        ("consumers?prefix=%3C", 0, []), ("consumers?partitions=all", 2, ["invoices", "stock"]),
+        ("logs?partitions=all&limit=1", 10, ["shop-00070"]), ("logs?partitions=all&prefix=orders@", 0, []),
     ]:
         found = get(page, f"/v1/{path}", bob)[1]
         equal((found["total"], [each["name"] for each in found[path.partition("?")[0]]]), (total, names), path)
@@ -203,6 +207,7 @@ def lists_have_only_what_the_viewer_may_see_and_refuse_wrong_parameters(dev, con
         ("group?name=mails", bob, 403, "mails"), ("group?name=absent", bob, 403, "absent"), ("group", bob, 400, "name"),
         ("consumers", eve, 403, "eve"), ("logs?sort=name", eve, 403, "eve"), ("logs?sort=size", bob, 400, "bytes"),
         ("logs?sort=name&after=a", bob, 400, "skip"), ("consumers?skip=-1", bob, 400, "skip"),
+        ("logs?partitions=2", bob, 400, "all"), ("logs?partitions=all&after=a", bob, 400, "partitions"),
     ]:
         found, problem = get(page, f"/v1/{path}", token)
         true(found == status and cause in problem["detail"], f"{path}: {found}, {problem}")
@@ -215,10 +220,189 @@ def lists_have_only_what_the_viewer_may_see_and_refuse_wrong_parameters(dev, con
 @check
 def a_viewer_without_the_right_to_groups_is_told_so(dev, context):
     page = visit(dev, context)
-    until(page, "#consumers-note", "blocked ones first")
+    until(page, "#consumers-note", "those in trouble first")
     rules = dev.folder / "policy.csv"
     rules.write_text(rules.read_text().replace("p, token:dev-viewer, *, group\n", ""))
     until(page, "#consumers-note", "of 3; groups are hidden")
+    with open(rules, "a") as file:
+        file.write("p, token:dev-viewer, *, group\n")
+    finish(page)
+
+
+def submit(page, **fields):
+    for name, text in fields.items():
+        page.fill(f"#{name}", text)
+    page.keyboard.press("Enter")
+
+
+def lists(page, status, labels):
+    until(page, "#following", status)
+    within(10, lambda: column(page, "#records") == labels, f"the records {labels}")
+
+
+@check
+def a_topic_is_one_row_and_its_lag_is_that_of_all_partitions(dev, context):
+    client = Client(dev.nodes[2])
+    client.create("sales", partitions=3)
+    client.create("sales-old")  # its name lies between those of the partitions
+    client.produce_all(request("sales-old", *[b"x"] * 20), *(request(f"sales@{n}", *[b"in %d" % n] * 10) for n in range(3)))
+    for name, partition, offset in ("till", 0, 10), ("tax", 0, 9), ("tax", 1, 10), ("tax", 2, 6), ("third", 2, 3):
+        commit = pb.CommitCursorRequest(log=f"sales@{partition}", name=name, next_offset=offset)
+        client.cursors.CommitCursor(commit, timeout=checks.HANG)
+    page, token = visit(dev, context), dev.link.partition("token=")[2]
+    submit(page, **{"logs-prefix": "sales", "consumers-prefix": "t"})
+    page.click("#logs [value=records]")
+    until(page, "#logs tbody", r"^sales\s+3 partitions\s+30\s.*tax 5, third 27, till 20\s+sales-old\s+0 – 19\s[^@]*$")
+    until(page, "#consumers tbody", r"^third\s.*\s+till\s+cursor\s+sales\s+20\s.*behind, only in 1 of 3 partitions\s+tax\s")
+    screenshot(page, "topic")
+    page.click("#consumers >> text=tax")
+    until(page, "#waiting tbody", r"^sales@2, offset 6\s+in 2\s+sales@0, offset 9\s+in 0$")
+    page.keyboard.press("Escape")
+    apart = get(page, "/v1/logs?prefix=sales&sort=name", token)[1]["logs"]
+    equal([log["name"] for log in apart], ["sales", "sales-old", "sales@1", "sales@2"], "logs without the option")
+    equal([each["lag"] for each in get(page, "/v1/consumers?prefix=tax", token)[1]["consumers"]], [4, 1, 0])
+    equal(get(page, "/v1/logs?prefix=sales&partitions=all", token)[1]["logs"][0]["bytes"], 3 * apart[0]["bytes"])
+    client.update("sales", partitions=4)
+    client.produce("sales@3", *[b"in 3"] * 3)
+    client.truncate("sales@3", 2)
+    until(page, "#consumers", r"tax\s+cursor\s+sales\s+6\s.*2 records lost")
+    page.click("#logs >> text=4 partitions")
+    within(10, lambda: column(page, "#logs") == [f"sales@{n}" for n in range(4)], "the partitions are listed")
+    page.click("#logs >> text=sales@0")
+    lists(page, "Following sales@0,", [str(n) for n in range(9, -1, -1)])
+    finish(page)
+
+
+@check
+def a_kafka_group_has_the_same_lag_in_both_lists(dev, context):
+    client = Client(dev.nodes[2])
+    client.create("clicks", partitions=2)
+    client.produce("clicks@0", b"read")
+    subprocess.run(["kcat", "-F", dev.folder / "kcat.conf", "-Xauto.offset.reset=earliest", "-c1", "-G", "ads", "clicks"],
+                   check=True, capture_output=True, timeout=checks.HANG)
+    client.produce_all(request("clicks@0", b"x"), request("clicks@1", *[b"unread"] * 4))
+    page = visit(dev, context)
+    until(page, "#logs", r"clicks\s+2 partitions\s+6\s.*ads 5\n")
+    until(page, "#consumers", r"ads\s+Kafka group\s+clicks\s+5\s")
+    page.click("#consumers >> text=ads")
+    until(page, "#waiting tbody", r"^clicks@1, offset 0\s+unread")
+    finish(page)
+
+
+@check
+def a_topic_is_followed_paged_and_searched_as_one(dev, context):
+    client, labels = Client(dev.nodes[2]), []
+    client.create("visits", partitions=3)
+    for turn, partition in enumerate([2, 0, 1, 2, 0, 1]):
+        records = [pb.Record(key=f"{'ée'[n % 2]} +&{n % 100}".encode(), value=b"visit %d." % n)
+                   for n in range(40 * turn, 40 * turn + 40)]
+        client.log.Produce(pb.ProduceRequest(log=f"visits@{partition}", records=records), timeout=checks.HANG)
+        labels += [f"@{partition}: {turn // 3 * 40 + n}" for n in range(40)]
+    page = visit(dev, context, "visits")
+    lists(page, r"Following visits \(3 partitions", labels[:-101:-1])
+    with page.expect_request(lambda sent: "live=sse&offset=" in sent.url):
+        page.evaluate("import('/ui/records.js').then(records => records.interrupt())")
+        client.update("visits", partitions=4)
+        client.produce("visits@3", b"visit 240.")
+    labels.append("@3: 0")
+    lists(page, "Following", labels[:-101:-1])
+
+    def copy_prints_the_same():
+        page.click("#copy")
+        until(page, "#following", "distlog-client")
+        printed = dev.client(*page.inner_text("#following").partition("distlog-client ")[2].split()).decode()
+        equal(re.findall(r"visit \d+", printed), re.findall(r"visit \d+", page.inner_text("#records")))
+    page.uncheck("#follow")
+    lists(page, "100 records from all 4 partitions", labels[-100:])
+    copy_prints_the_same()
+    submit(page, key="é +&50")
+    lists(page, "^2 found in 241 records", labels[50::100])
+    submit(page, key="e +&7")
+    lists(page, "^3 found, up to the end of the topic", labels[7::100])
+    screenshot(page, "topic-search")
+    page.click("#records td button")
+    until(page, "#record-title", "visits@2, offset 7")
+    page.keyboard.press("Escape")
+    for fields, status in [({"key": "", "text": "VISIT"}, "^100 found in 100 "),
+                           ({"text": "", "from": "2020-01-01"}, "^100 records")]:
+        submit(page, **fields)
+        lists(page, status, labels[:100])
+        if "from" in fields:
+            copy_prints_the_same()
+        page.click("#more")
+        lists(page, status, labels[100:200])
+        page.click("#more")
+        lists(page, "^41 .*up to the end of the topic", labels[200:])
+    submit(page, **{"from": "78"})
+    lists(page, "each partition has its own offsets: .* visits@0 to visits@3", [])
+    submit(page, log="visits@1")
+    lists(page, "Offsets 78 to 79", ["78", "79"])
+    copy_prints_the_same()
+    finish(page)
+
+
+def has_state(page, group, text, kind):
+    cell = f"#consumers tr:has(button:text-is('{group}')) td:nth-child(6)"
+    until(page, cell, text)
+    equal(page.get_attribute(cell, "class") or "", kind, f"the look of {text}")
+
+
+@check
+def a_group_is_not_well_while_dead_letters_wait_and_their_errors_are_whole(dev, context):
+    node, error = dev.nodes[2], f"Traceback:\n  {MARKUP}\x07\n{'x' * 900}\nKeyError: 'é'"
+    workers = [Worker(node, name, dead_letter_log=f"{name}-dead", max_attempts=1) for name in ("labels", "letters")]
+    for worker in workers:
+        worker.commit(error=error)
+    page = visit(dev, context)
+    has_state(page, "labels", "^1 dead letter waiting$", "bad")
+    page.click("#consumers button:text-is('labels')")
+    until(page, "#consumer-facts", "Members")
+    command = re.search("distlog-client (group redrive .*)", page.inner_text("#consumer-facts"))[1]
+    page.click("#consumer-facts button")
+    until(page, "#records", "the job")
+    cell = page.locator("#records td:last-child")
+    equal(cell.inner_text(), error)
+    true(cell.evaluate("e => e.clientWidth > 0 && e.scrollWidth <= e.clientWidth && e.scrollHeight <= e.clientHeight"),
+         "the error is cut")
+    check_contrast(page)
+    screenshot(page, "error")
+    page.click("#records td button")
+    true(error in page.inner_text("#record-facts"), "the record's dialog lacks the error")
+    page.keyboard.press("Escape")
+    dev.client(*command.split(), "--yes")
+    dev.client("group", "redrive", "letters", "--all", "--discard", "--yes")
+    has_state(page, "labels", "^behind, 1 member, redriving$", "")
+    has_state(page, "letters", "^up to date", "good")
+    finish(page)
+
+
+@check
+def the_page_says_why_a_group_does_not_work(dev, context):
+    node = dev.nodes[2]
+    paused, outage, crashing = Worker(node, "w-paused", partitions=2), Worker(node, "w-outage"), Worker(node, "w-crash")
+    paused.update(pause=True)
+    outage.fail_until_it_backs_off()
+    crashing.crash_until_isolated()
+    Worker(node, "w-later").commit(error="rate limit", retry_after_ms=3_600_000)
+    Worker(node, "w-never").commit(error="no such customer", never_retry=True)
+    page = visit(dev, context)
+    page.fill("#consumers-prefix", "w-")
+    within(10, lambda: column(page, "#consumers") == ["w-crash", "w-never", "w-outage", "w-paused", "w-later"], "the order")
+    until(page, "#consumers", r"w-paused\s+group\s+w-paused\s+1\s")
+    screenshot(page, "groups")
+    for name, state, kind, details in [
+        ("w-paused", "^paused$", "bad", r"Why\s+The group is paused"),
+        ("w-outage", "^backing off", "bad", "(?s)none succeeds.*no database"),
+        ("w-crash", "^1 slot isolated$", "bad", "(?s)Why.*offset 0.*may have killed its worker.*the job"),
+        ("w-later", "^behind", "", r"(?s)put off until \d{4}-.*rate limit"),
+        ("w-never", "^1 slot blocked$", "bad", "(?s)never to be retried.*no such customer"),
+    ]:
+        has_state(page, name, state, kind)
+        page.click(f"#consumers button:text-is('{name}')")
+        until(page, "#consumer", details)
+        equal(len(column(page, "#waiting")), 0 if name == paused.name else 1, "records; a position in a topic is no offset")
+        screenshot(page, name)
+        page.keyboard.press("Escape")
     finish(page)
 
 

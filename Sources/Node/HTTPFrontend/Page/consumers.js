@@ -10,13 +10,22 @@ const PREVIEWS = 20;
 const PREVIEW_BYTES = 200;
 let opening = new AbortController();
 
-function state({ lag, lost, blockedSlots, memberCount }) {
+function state({ lag, lost, memberCount, paused, failing, blockedSlots, isolatedSlots, deadLettersWaiting, redriving, partitionCount, committedPartitions }) {
+  const hasWork = lag || redriving;
   const faults = [
-    blockedSlots && `${plural(blockedSlots, "slot")} blocked`, lag && memberCount === 0 && "no members", lost && `${plural(lost, "record")} lost`,
+    paused && "paused", failing && "backing off", blockedSlots && `${plural(blockedSlots, "slot")} blocked`,
+    isolatedSlots && `${plural(isolatedSlots, "slot")} isolated`, deadLettersWaiting && `${plural(deadLettersWaiting, "dead letter")} waiting`,
+    hasWork && memberCount === 0 && "no members", lost && `${plural(lost, "record")} lost`,
+  ].filter(Boolean);
+  const text = [
+    ...(faults.length ? faults : [hasWork ? "behind" : "up to date", memberCount && plural(memberCount, "member")]), redriving && "redriving",
+    committedPartitions < partitionCount && `only in ${number(committedPartitions)} of ${plural(partitionCount, "partition")}`,
   ].filter(Boolean).join(", ");
-  if (faults) return { text: faults, title: faults, kind: "bad" };
-  return { text: (lag ? "behind" : "up to date") + (memberCount ? `, ${plural(memberCount, "member")}` : ""), kind: lag ? "" : "good" };
+  return { text, title: text, kind: faults.length ? "bad" : hasWork ? "" : "good" };
 }
+
+/** A group's source names a topic twice: as partition 0, and as the others. */
+const reads = ({ logs }) => logs.filter((log) => !log.endsWith("@*") || !logs.includes(log.slice(0, -2))).join(", ");
 
 function deadLetters({ deadLetters: count, deadLetterLog }) {
   if (!count || !deadLetterLog) return count === undefined ? "" : number(count);
@@ -31,8 +40,10 @@ function facts(consumer) {
   const share = consumer.kafkaState ? "partition" : "slot";
   const members = consumer.members?.map((member) => `${member.name || member.id} (${member.subject}): ${plural(member.slots, share)}`);
   return [
-    ["State", state(consumer)], ["Reads", consumer.logs.join(", ")], ["Lag", plural(consumer.lag, "record")], ["Last commit", ago(consumer.updated)],
+    ["State", state(consumer)], ["Why", consumer.notes?.join("\n")],
+    ["Reads", reads(consumer)], ["Lag", plural(consumer.lag, "record")], ["Last commit", ago(consumer.updated)],
     ["Oldest waiting record", ago(consumer.oldestWaiting)], ["Members", members?.join("\n")], ["Dead letters", deadLetters(consumer)],
+    ["To handle them again", consumer.deadLettersWaiting && `distlog-client group redrive --all ${consumer.name.replace(/^-/, "-- -")}`],
     ["State in Kafka", consumer.kafkaState],
     ["Dead-letter log", members && !consumer.kafkaState && (consumer.deadLetterLog || "none: a failing record is retried until it succeeds or is skipped")],
   ].filter(([, text]) => text);
@@ -51,21 +62,39 @@ async function readInto(row, { log, offset }, signal) {
   }
 }
 
+/** Why a slot waits at its record, and who has it. */
+function slotText({ slot, attempts, rejected, suspect, retryAt, member }) {
+  if (slot === undefined) return "";
+  const causes = [
+    attempts && `after ${plural(attempts, "attempt")}`, rejected && "never to be retried", suspect && "may have killed its worker",
+    retryAt && `put off until ${retryAt.slice(0, 19).replace("T", " ")} UTC`,
+  ];
+  return `${[slot, ...causes.filter(Boolean)].join(", ")}\n${member}`;
+}
+
 async function showWaiting(consumer, signal) {
   const next = consumer.lag && consumer.nextOffset !== undefined ? [{ log: consumer.logs[0], offset: consumer.nextOffset + consumer.lost }] : [];
   const behind = consumer.partitions?.filter(({ lag }) => lag).sort((one, other) => other.lag - one.lag).slice(0, PREVIEWS)
-    .map(({ log, endOffset, lag }) => ({ log, offset: endOffset - lag }));
+    .map(({ log, endOffset, nextOffset, lag, lost }) => ({ log, offset: endOffset === undefined ? nextOffset + lost : endOffset - lag }));
   const places = consumer.blocked?.length ? consumer.blocked : behind ?? next;
   fill($("waiting"), places.map((place, row) => {
     const action = () => readInto(row, place, signal).then((record) => record && openRecord(place.log, record));
     return [
       place.log ? { text: `${place.log}, offset ${place.offset}`, action } : "unknown",
-      place.attempts ? `${place.slot}, after ${plural(place.attempts, "attempt")}\n${place.member}` : "", { text: place.error ?? "", kind: "bad" }, "",
+      slotText(place), { text: place.error ?? "", kind: "bad" }, "",
     ];
   }));
   for (const [row, place] of places.slice(0, PREVIEWS).entries()) {
     if (place.log && !signal.aborted) await readInto(row, place, signal);
   }
+}
+
+async function details(listed, signal) {
+  const [name, get] = [encodeURIComponent(listed.name), async (path) => (await ask(path, { signal })).json()];
+  if (listed.kind === "group") return get(`/v1/group?name=${name}`);
+  if (!listed.partitionCount) return listed;
+  const { partitions } = await get(`/v1/cursors/${encodeURIComponent(listed.logs[0])}/${name}?partitions=all`);
+  return { ...listed, partitions: partitions.map((cursor, index) => ({ ...cursor, log: `${listed.logs[0]}@${index}` })) };
 }
 
 async function openConsumer(listed) {
@@ -76,7 +105,7 @@ async function openConsumer(listed) {
   fill($("waiting"), []);
   $("consumer").showModal();
   try {
-    const consumer = listed.kind === "group" ? await (await ask(`/v1/group?name=${encodeURIComponent(listed.name)}`, { signal })).json() : listed;
+    const consumer = await details(listed, signal);
     describe($("consumer-facts"), facts(consumer));
     await showWaiting(consumer, signal);
   } catch (error) {
@@ -86,12 +115,12 @@ async function openConsumer(listed) {
 
 function remark({ total, groupsHidden }) {
   if (groupsHidden) return '; groups are hidden: you need the action "group"';
-  return total ? ": blocked ones first, then by lag" : "";
+  return total ? ": those in trouble first, then by lag" : "";
 }
 
 export function watchConsumers() {
   pagedTable("consumers", {}, (consumers) => consumers.map((consumer) => [
     { text: consumer.name, title: consumer.name, action: () => openConsumer(consumer) }, consumer.kafkaState ? "Kafka group" : consumer.kind,
-    { text: consumer.logs.join(", "), title: consumer.logs.join(", ") }, number(consumer.lag), ago(consumer.updated), state(consumer), deadLetters(consumer),
+    { text: reads(consumer), title: reads(consumer) }, number(consumer.lag), ago(consumer.updated), state(consumer), deadLetters(consumer),
   ]), remark);
 }

@@ -1,7 +1,7 @@
 // Tables that the server sorts and cuts into pages, and that of the logs.
 import { openLog } from "./records.js";
 import { poll } from "./server.js";
-import { $, ago, bytes, fill, number, put, range } from "./view.js";
+import { $, ago, bytes, fill, number, plural, put, range } from "./view.js";
 
 const ROWS = 50;
 const POLL_MS = 1000;
@@ -11,7 +11,7 @@ const PATIENCE_MS = 60000;
 export function pagedTable(name, query, rowsOf, remark = () => "") {
   const part = (suffix) => $(`${name}-${suffix}`);
   let [page, pages] = [1, 1];
-  const path = () => `/v1/${name}?${new URLSearchParams({ ...query, prefix: part("prefix").value.trim(), skip: (page - 1) * ROWS, limit: ROWS })}`;
+  const path = () => `/v1/${name}?${new URLSearchParams({ ...query, partitions: "all", prefix: part("prefix").value.trim(), skip: (page - 1) * ROWS, limit: ROWS })}`;
   const refresh = poll(path, POLL_MS, (response) => {
     const { [name]: items, total } = response;
     pages = Math.max(1, Math.ceil(total / ROWS));
@@ -40,6 +40,17 @@ export function pagedTable(name, query, rowsOf, remark = () => "") {
 /** For each listed log, its end offset at the last polls. */
 let ends = new Map();
 
+/** The offsets of a log. A topic has a button instead, which lists its partitions. */
+function extent(log) {
+  const closed = log.closed ? ", closed" : "";
+  if (!log.partitionCount) return range(log.startOffset, log.endOffset) + closed;
+  const action = () => {
+    $("logs-prefix").value = `${log.name}@`;
+    $("logs-prefix").dispatchEvent(new Event("input"));
+  };
+  return { text: plural(log.partitionCount, "partition") + closed, action };
+}
+
 function logRows(logs) {
   const time = Date.now();
   ends = new Map(logs.map((log) => [log.name, [...(ends.get(log.name) ?? []).slice(-4), { time, end: log.endOffset }]]));
@@ -48,7 +59,7 @@ function logRows(logs) {
     const rate = first.time === time ? "" : number(Math.round((Math.max(0, log.endOffset - first.end) * 1000) / (time - first.time)));
     const cursors = log.cursors.map((cursor) => `${cursor.name} ${number(cursor.lag)}${cursor.lost ? ` (${number(cursor.lost)} lost)` : ""}`).join(", ");
     return [
-      { text: log.name, title: log.name, action: () => openLog(log.name) }, range(log.startOffset, log.endOffset) + (log.closed ? ", closed" : ""),
+      { text: log.name, title: log.name, action: () => openLog(log.name) }, extent(log),
       number(log.endOffset - log.startOffset), bytes(log.bytes), ago(log.lastTimestamp), rate,
       { text: cursors, title: cursors, kind: log.cursors.some((cursor) => cursor.lost) ? "bad" : "" },
     ];

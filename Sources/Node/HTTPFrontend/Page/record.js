@@ -57,6 +57,10 @@ export function preview({ value }, format = "text", limit = 4096) {
   return (text === null ? hex(bytes) : (format === "JSON" && indented(text)) || text) + rest;
 }
 
+export const isError = (header) => header.name === "distlog-error";
+/** An error stays text even with control characters, which a program's standard error may have. */
+export const errorText = (header) => new TextDecoder().decode(bytesOf(header));
+
 export function openRecord(log, record) {
   const bytes = bytesOf(record);
   const text = textOf(bytes);
@@ -69,7 +73,7 @@ export function openRecord(log, record) {
   put($("record-title"), `${log}, offset ${record.offset}`);
   describe($("record-facts"), [
     ["Time", record.time], ["Size", plural(bytes.length, "byte")], ...(record.key ? [["Key", whole(record.key)]] : []),
-    ...(record.headers ?? []).map((header) => [`Header ${header.name}`, whole(header)]),
+    ...(record.headers ?? []).map((header) => [`Header ${header.name}`, isError(header) ? errorText(header) : whole(header)]),
   ]);
   Object.assign($("record-format"), { value: text === null ? "hex" : json ? "JSON" : "text", onchange: draw });
   draw();

@@ -1,18 +1,20 @@
-// The records of one log: following, reading pages, and searching.
-import { bytesOf, openRecord, preview } from "./record.js";
-import { ask, pause, stream } from "./server.js";
+// The records of a log or topic: following, reading pages, and searching.
+import { bytesOf, errorText, isError, openRecord, preview } from "./record.js";
+import { ask, pause } from "./server.js";
+import { PAGE, findSource } from "./sources.js";
 import { $, fill, number, plural, put } from "./view.js";
 
-const PAGE = 100;
 /** Records in one request of a search. */
 const SEARCH_PAGE = 2000;
+/** The server keeps 1,024 bytes of an error, but any producer can write a longer header of that name. */
+const ERROR_LENGTH = 4096;
 /** The last records that were read, oldest first. */
 let records = [];
 let reading = new AbortController();
-/** The log that is shown. The form may already name another. */
-let log = "";
+/** What is shown; null until the server has described it. The form may already name another log. */
+let source = null;
 let connection = null;
-/** The offset at which "Next records" goes on; null at the end of the log. */
+/** The offset or position at which "Next records" goes on; empty for the start that the form names, null at the end. */
 let next = null;
 let isFromTyped = false;
 let isDrawDue = false;
@@ -25,15 +27,20 @@ function decode(field, format) {
   return $("follow").checked ? text.replace(/\s*\n\s*/g, " ") : text;
 }
 
-/** While following, the newest record is first, and each takes one line. */
+/** While following, the newest record is first, and each takes one line, except for a dead letter's error. */
 function draw() {
   isDrawDue = false;
   $("records").classList.toggle("still", !$("follow").checked);
-  const rows = records.map((record) => [
-    { text: String(record.offset), action: () => openRecord(log, record) }, record.time.slice(0, 23).replace("T", " "),
-    [record.key && decode(record.key), ...(record.headers ?? []).map((header) => `${header.name}: ${decode(header)}`)].filter(Boolean).join(", "),
-    decode(record, $("format").value),
-  ]);
+  $("records").classList.toggle("letters", records.some((record) => record.headers?.some(isError)));
+  const rows = records.map((record) => {
+    const [log, headers] = [source.logOf(record), record.headers ?? []];
+    const others = headers.filter((header) => !isError(header)).map((header) => `${header.name}: ${decode(header)}`);
+    return [
+      { text: source.label(record), title: `${log}, offset ${record.offset}`, action: () => openRecord(log, record) },
+      record.time.slice(0, 23).replace("T", " "), [record.key && decode(record.key), ...others].filter(Boolean).join(", "),
+      decode(record, $("format").value), { text: headers.filter(isError).map(errorText).join("\n").slice(0, ERROR_LENGTH), kind: "bad" },
+    ];
+  });
   fill($("records"), $("follow").checked ? rows.reverse() : rows);
 }
 
@@ -43,29 +50,11 @@ function add(more) {
   isDrawDue = true;
 }
 
-/** The response to HEAD has no sentence that explains an error, so a GET asks for it. */
-const head = (signal) => ask(stream(log), { method: "HEAD", signal }).catch(() => ask(`${stream(log)}?offset=now`, { signal }));
-
-/** The query for the first record to show. */
-async function start(signal) {
-  const from = $("from").value.trim();
-  if (/^[\d,]+$/.test(from)) return `offset=${from.replaceAll(",", "")}`;
-  if (from) {
-    const time = new Date(/(Z|[+-]\d\d:\d\d)$/i.test(from) || from.length <= 10 ? from : `${from.replace(" ", "T")}Z`);
-    if (!/^\d{4}-/.test(from) || Number.isNaN(+time)) throw Object.assign(new Error("“From” must be an offset, or a time in UTC like 2030-01-31 12:00"), { isRefusal: true });
-    return `time=${time.toISOString()}`;
-  }
-  if (isSearch()) return "offset=-1";
-  const { headers } = await head(signal);
-  const first = parseInt(headers.get("stream-next-offset")) - PAGE;
-  return `offset=${first > parseInt(headers.get("distlog-start-offset")) ? first : -1}`;
-}
-
 /** Shows records as they arrive. Returns when the log is closed; throws when the connection ends before. */
 async function follow(place, signal) {
-  const response = await ask(`${stream(log)}?view=records&encoding=base64&live=sse&${place.query}`, { signal });
+  const response = await ask(`${source.path}&live=sse&${place.query}`, { signal });
   const reader = (connection = response.body.pipeThrough(new TextDecoderStream()).getReader());
-  say(`Following ${log}, newest first.`, "good");
+  say(`Following ${source.title}, newest first.`, "good");
   for (let rest = ""; ; ) {
     // The server sends something at least every 16 s.
     const timer = setTimeout(interrupt, 20000);
@@ -74,23 +63,32 @@ async function follow(place, signal) {
     if (done || signal.aborted) throw new Error(`the connection to ${location.host} is lost`);
     const events = (rest + value).split("\n\n");
     rest = events.pop();
-    const lastID = events.findLast((event) => /^id: -?\d/m.test(event))?.match(/^id: (.*)/m)[1];
-    if (lastID) place.query = `offset=${parseInt(lastID) + 1}~${lastID.split("~")[1] ?? 0}`;
+    const lastID = events.findLast((event) => /^id: /m.test(event))?.match(/^id: (.*)/m)[1];
+    const after = lastID && source.afterEvent(lastID);
+    if (after) place.query = `offset=${after}`;
     const data = (event) => JSON.parse(event.slice(event.indexOf("data: ") + 6));
-    add(events.filter((event) => event.startsWith("id: ")).slice(-PAGE).map(data));
-    if (events.at(-1)?.startsWith("event: closed")) return say("The log is closed: no more records will come.");
+    add(events.filter((event) => /^id: .*\ndata: /.test(event)).slice(-PAGE).map(data));
+    if (events.at(-1)?.startsWith("event: closed")) return say(`The ${source.kind} is closed: no more records will come.`);
     const problem = events.at(-1)?.startsWith("event: problem") && data(events.at(-1));
     if (problem) throw Object.assign(new Error(problem.detail), { isRefusal: problem.status < 500 });
   }
 }
 
+/** Returns the next records, and moves `place` behind them. A topic may give none before its end. */
+async function readOn(place, parameters, signal) {
+  const response = await ask(`${source.path}&${parameters}&${place.query}`, { signal });
+  const batch = await response.json();
+  signal.throwIfAborted();
+  const after = response.headers.get("stream-next-offset");
+  place.query = `offset=${after}`;
+  next = response.headers.has("stream-up-to-date") ? null : source.kind === "topic" ? after : parseInt(after);
+  return batch;
+}
+
 async function readPage(place, signal) {
-  const response = await ask(`${stream(log)}?view=records&encoding=base64&limit=${PAGE}&${place.query}`, { signal });
-  add(await response.json());
-  const shown = records.length ? `Offsets ${number(records[0].offset)} to ${number(records.at(-1).offset)}` : "No records";
-  const isAtEnd = response.headers.has("stream-up-to-date");
-  next = isAtEnd ? null : parseInt(response.headers.get("stream-next-offset"));
-  say(`${shown}${isAtEnd ? ", up to the end of the log" : ""}. Not following.`);
+  do add(await readOn(place, `limit=${PAGE}`, signal));
+  while (source.kind === "topic" && next !== null && !records.length);
+  say(`${records.length ? source.extent(records) : "No records"}${next === null ? `, up to the end of the ${source.kind}` : ""}. Not following.`);
 }
 
 /** Whether a record has exactly the key of the form, and its text in the value or a header, in whatever case. */
@@ -101,51 +99,63 @@ function matcher() {
   return (record) => (!key || record.key?.value === key) && (!text || [record, ...(record.headers ?? [])].some(hasText));
 }
 
-const found = (place) => `${number(records.length)} found in ${plural(place.searched, "record")}`;
+/** In a topic, the server picks the records of a key that a query can hold: short, and in ASCII. It does not say how many it has passed. */
+const filter = (place) => (source?.kind === "topic" && /^[ -~]{1,1024}$/.test(place.key) ? `&key=${encodeURIComponent(place.key)}` : "");
+const found = (place) => `${number(records.length)} found${filter(place) ? "" : ` in ${plural(place.searched, "record")}`}`;
 
-/** Reads until a page is full of matches, or up to where the log ended when the search began. */
+/** Reads until a page is full of matches, or up to the end. That of one log is where it ended when the search began. */
 async function search(place, signal) {
-  place.end ??= parseInt((await head(signal)).headers.get("stream-next-offset"));
+  if (source.kind === "topic") $("progress").removeAttribute("value");
   do {
-    say(`Searching ${log}: ${found(place)}…`);
-    const response = await ask(`${stream(log)}?view=records&encoding=base64&limit=${SEARCH_PAGE}&${place.query}`, { signal });
-    const batch = await response.json();
-    signal.throwIfAborted();
-    const after = response.headers.get("stream-next-offset");
+    say(`Searching ${source.title}: ${found(place)}…`);
+    const batch = await readOn(place, `limit=${SEARCH_PAGE}${filter(place)}`, signal);
     add(batch.filter(place.matches).slice(0, PAGE - records.length));
-    next = records.length === PAGE ? records.at(-1).offset + 1 : parseInt(after);
-    place.searched += batch.filter((record) => record.offset < next).length;
-    place.query = `offset=${after}`;
-    $("progress").value = next >= place.end ? 1 : place.searched / (place.searched + place.end - next);
-  } while (next < place.end && records.length < PAGE);
-  if (next >= place.end) next = null;
-  say(found(place) + (next === null ? ", up to the end of the log." : ". Next records searches on."));
+    const searched = records.length === PAGE ? batch.indexOf(records.at(-1)) + 1 : batch.length;
+    if (searched < batch.length) next = source.after(records.at(-1));
+    place.searched += searched;
+    if (source.kind === "topic") continue;
+    if (next >= source.end) next = null;
+    $("progress").value = next === null ? 1 : place.searched / (place.searched + source.end - next);
+  } while (next !== null && records.length < PAGE);
+  say(found(place) + (next === null ? `, up to the end of the ${source.kind}.` : ". Next records searches on."));
+}
+
+async function copy(from) {
+  if (!source) return;
+  const command = `${source.command(records, from)} ${$("follow").checked ? "--follow" : `-n ${records.length || PAGE}`}`;
+  await navigator.clipboard.writeText(command).then(() => say(`Copied: ${command}`), () => say(`Copy this: ${command}`));
 }
 
 /** Gives up the connection, because the server does not answer other requests. */
 export const interrupt = () => connection?.cancel().catch(() => {});
 
-/** Shows what the form asks for, and goes on after errors that may pass. */
-export async function show() {
+/** Shows what the form asks for, and goes on after errors that may pass. A position in a topic takes the place of “From”. */
+export async function show(position = "") {
   reading.abort();
   const { signal } = (reading = new AbortController());
-  const place = { searched: 0, matches: matcher() };
+  const [log, from] = [$("log").value.trim(), $("from").value.trim()];
+  const place = { searched: 0, key: $("key").value, matches: matcher() };
   const read = isSearch() ? search : $("follow").checked ? follow : readPage;
   if (isSearch()) $("follow").checked = false;
-  [$("stop").disabled, $("progress").value, next] = [!isSearch(), 0, $("from").value];
-  $("copy").disabled = isSearch(); // its command would print other records
+  [$("stop").disabled, $("progress").value, next] = [!isSearch(), 0, position];
+  $("copy").disabled = isSearch() || position !== ""; // its command would print other records
+  $("copy").onclick = () => copy(from);
   $("stop").onclick = () => {
     reading.abort();
     $("stop").disabled = true;
     say(`Stopped: ${found(place)}. Next records searches on.`);
   };
-  log = $("log").value.trim();
   history.replaceState(null, "", `?log=${encodeURIComponent(log)}`);
-  records = [];
+  [source, records] = [null, []];
   draw();
   while (!signal.aborted) {
     try {
-      place.query ??= await start(signal);
+      if (!place.query) {
+        const described = await findSource(log, signal);
+        signal.throwIfAborted();
+        place.query = position ? `offset=${position}` : from ? described.start(from) : read === search ? "offset=-1" : described.newest;
+        source = described;
+      }
       await read(place, signal);
       break;
     } catch (error) {
@@ -174,24 +184,21 @@ $("search").onsubmit = (event) => {
 };
 $("follow").onchange = () => {
   if ($("follow").checked) $("key").value = $("text").value = "";
-  $("from").value = $("follow").checked ? "" : (records[0]?.offset ?? "");
+  $("from").value = $("follow").checked || source?.kind === "topic" ? "" : (records[0]?.offset ?? "");
   isFromTyped = false;
   show();
 };
 $("more").onclick = () => {
   if ($("follow").checked) return;
   if (next === null) return say("There were no more records. Show looks again.");
+  if (typeof next === "string") return show(next);
   [$("from").value, isFromTyped] = [next, false];
   $("search").requestSubmit();
 };
 // Another search starts over, unless the viewer has typed where.
-$("from").oninput = () => (isFromTyped = true);
+$("from").oninput = () => ([isFromTyped, next] = [true, ""]);
 $("log").oninput = $("key").oninput = $("text").oninput = () => {
+  next = "";
   if (!isFromTyped) $("from").value = "";
 };
 $("format").onchange = draw;
-$("copy").onclick = async () => {
-  const range = $("follow").checked ? "--follow" : `-n ${records.length || PAGE}`;
-  const command = `distlog-client consume --log ${log.replace(/[^\w.-]/g, "")} --from ${records[0]?.offset ?? "earliest"} ${range}`;
-  await navigator.clipboard.writeText(command).then(() => say(`Copied: ${command}`), () => say(`Copy this: ${command}`));
-};
