@@ -22,6 +22,7 @@ import servers
 import web
 from checks import equal, within
 from logclient import Client
+from loneworker import Worker
 from manifests import RULES
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
@@ -162,7 +163,32 @@ def a_record_that_fails_in_a_group(cluster, prometheus):
         failure = pb.GroupProgress(epoch=slot.epoch, from_position=slot.position, to_position=slot.position, error="bad")
         groups.CommitGroup(pb.CommitGroupRequest(group="g", member_id=own.member_id, progress=[failure]), timeout=30)
     prometheus.prove("GroupBlocked", fail, lambda: groups.ResetGroup(pb.ResetGroupRequest(group="g"), timeout=30))
-    prometheus.prove("GroupDeadLetters", lambda: [fail(), fail()])
+    prometheus.prove("GroupDeadLetters GroupDeadLettersWaiting", lambda: [fail(), fail()],
+                     lambda: groups.RedriveGroup(pb.RedriveGroupRequest(group="g", all=True, discard=True), timeout=30))
+
+
+@check
+def groups_that_are_paused_failing_or_isolated(cluster, prometheus):
+    worker = Worker(cluster.leader(), "mails")
+    prometheus.prove("GroupPaused", lambda: worker.update(pause=True), lambda: worker.update(resume=True))
+    prometheus.prove("GroupFailing", worker.fail_until_it_backs_off, worker.succeed)
+    worker = Worker(cluster.leader(), "images")
+    prometheus.prove("GroupIsolated", worker.crash_until_isolated, worker.succeed)
+
+
+@check
+def a_worker_that_passes_lost_records_between_two_scrapes(cluster, prometheus):
+    def lose():
+        prometheus.process.send_signal(signal.SIGSTOP)
+        try:
+            cluster.client("produce", "--log", "jobs", text=b"a\nb\nc\n")
+            cluster.client("log", "truncate", "jobs", "--before", "2", "--yes")
+            with contextlib.suppress(AssertionError):  # its exit code may report the loss
+                cluster.client("consume", "jobs", "--group", "workers")
+        finally:
+            prometheus.process.send_signal(signal.SIGCONT)
+    prometheus.prove("ConsumerLostRecords", lose)
+    equal(prometheus.query('max_over_time(distlog_group_lost_records{group="workers"}[1h]) > 0'), [], "what the gauge has shown")
 
 
 @check
@@ -182,7 +208,7 @@ def main():
         cluster = clusters.Cluster(workspace, flags=[*clusters.CALM, "--raft-slow-disk-timeout", "2s", "--storage-segment-bytes", "1MiB"])
         prometheus = Prometheus(cluster)
         try:
-            return check.run(cluster.start(), prometheus)
+            return check.run(cluster.start(), prometheus, only=sys.argv[1:])
         finally:
             prometheus.process.kill()
 

@@ -123,18 +123,18 @@ tests:
       - {expr: 'count(ALERTS{alertname="DistlogGroupDeadLetters", alertstate="firing"})', eval_time: 3m, exp_samples: [{value: 1}]}
   - interval: 1m
     input_series:
-      - {series: 'distlog_group_lost_records{job="distlog", instance="a", group="g"}', values: 0x2 5x2 0}
+      - {series: 'distlog_group_lost_records{job="distlog", instance="a", group="g"}', values: 0x2 5 0x20}
     alert_rule_test:
       - {alertname: DistlogConsumerLostRecords, eval_time: 3m, exp_alerts: []}
-      - {alertname: DistlogConsumerLostRecords, eval_time: 6m, exp_alerts: []}
+      - {alertname: DistlogConsumerLostRecords, eval_time: 20m, exp_alerts: []}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="DistlogConsumerLostRecords", alertstate="firing"})', eval_time: 4m, exp_samples: [{value: 1}]}
   - interval: 1m
     input_series:
-      - {series: 'distlog_cursor_lost_records{job="distlog", instance="a", cursor="c"}', values: 0x2 5x2 0}
+      - {series: 'distlog_cursor_lost_records{job="distlog", instance="a", cursor="c"}', values: 0x2 5 0x20}
     alert_rule_test:
       - {alertname: DistlogConsumerLostRecords, eval_time: 3m, exp_alerts: []}
-      - {alertname: DistlogConsumerLostRecords, eval_time: 6m, exp_alerts: []}
+      - {alertname: DistlogConsumerLostRecords, eval_time: 20m, exp_alerts: []}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="DistlogConsumerLostRecords", alertstate="firing"})', eval_time: 4m, exp_samples: [{value: 1}]}
   - interval: 1m
@@ -162,3 +162,62 @@ tests:
       - {alertname: DistlogMemberSilent, eval_time: 7m, exp_alerts: []}
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="DistlogMemberSilent", alertstate="firing"})', eval_time: 5m, exp_samples: [{value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_group_missed_records_total{job="distlog", instance="a", group="g"}', values: 0x20 5x20}
+    alert_rule_test:
+      - {alertname: DistlogConsumerLostRecords, eval_time: 21m, exp_alerts: []}
+      - {alertname: DistlogConsumerLostRecords, eval_time: 38m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 22m,
+         exp_samples: [{labels: '{alertname="DistlogConsumerLostRecords"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_group_missed_records_total{job="distlog", instance="a", group="g"}', values: _ 5x20}
+    alert_rule_test:
+      - {alertname: DistlogConsumerLostRecords, eval_time: 1m, exp_alerts: []}
+      - {alertname: DistlogConsumerLostRecords, eval_time: 17m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 2m,
+         exp_samples: [{labels: '{alertname="DistlogConsumerLostRecords"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_group_dead_letters_waiting{job="distlog", instance="a", group="g"}', values: 2x61 0}
+    alert_rule_test:
+      - {alertname: DistlogGroupDeadLettersWaiting, eval_time: 59m, exp_alerts: []}
+      - {alertname: DistlogGroupDeadLettersWaiting, eval_time: 62m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 60m,
+         exp_samples: [{labels: '{alertname="DistlogGroupDeadLettersWaiting"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_alarm{job="distlog", instance="a", kind="GROUP_FAILING"}', values: 1x3 stale}
+    alert_rule_test:
+      - {alertname: DistlogGroupFailing, eval_time: 0m, exp_alerts: []}
+      - {alertname: DistlogGroupFailing, eval_time: 4m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 3m,
+         exp_samples: [{labels: '{alertname="DistlogGroupFailing"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_group_isolated_slots{job="distlog", instance="a", group="g"}', values: 4x9}
+      - {series: 'distlog_group_lag_records{job="distlog", instance="a", group="g"}', values: 3x6 0}
+    alert_rule_test:
+      - {alertname: DistlogGroupIsolated, eval_time: 4m, exp_alerts: []}
+      - {alertname: DistlogGroupIsolated, eval_time: 7m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 5m,
+         exp_samples: [{labels: '{alertname="DistlogGroupIsolated"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_group_paused{job="distlog", instance="a", group="g"}', values: 1x61 0}
+      - {series: 'distlog_group_lag_records{job="distlog", instance="a", group="g"}', values: 3x62}
+      - {series: 'distlog_group_members{job="distlog", instance="a", group="g"}', values: 0x62}
+      - {series: 'distlog_group_blocked_slots{job="distlog", instance="a", group="g"}', values: 1x62}
+      - {series: 'distlog_group_isolated_slots{job="distlog", instance="a", group="g"}', values: 1x62}
+    alert_rule_test:
+      - {alertname: DistlogGroupPaused, eval_time: 59m, exp_alerts: []}
+      - {alertname: DistlogGroupPaused, eval_time: 62m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 60m,
+         exp_samples: [{labels: '{alertname="DistlogGroupPaused"}', value: 1}]}

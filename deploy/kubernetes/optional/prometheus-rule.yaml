@@ -92,7 +92,11 @@ spec:
             runbook: docs/operations.md#certificates
 
         - alert: DistlogConsumerLostRecords
-          expr: max by (namespace, job, log, cursor) (distlog_cursor_lost_records) > 0 or max by (namespace, job, group) (distlog_group_lost_records) > 0
+          # The gauges are 0 again once a consumer has passed the gap. The last part finds a loss before a group's first scrape.
+          expr: max by (namespace, job, log, cursor) (max_over_time(distlog_cursor_lost_records[15m])) > 0
+            or max by (namespace, job, group) (max_over_time(distlog_group_lost_records[15m])) > 0
+            or max by (namespace, job, group) (increase(distlog_group_missed_records_total[15m])) > 0
+            or max by (namespace, job, group) (distlog_group_missed_records_total unless distlog_group_missed_records_total offset 15m) > 0
           for: 1m
           labels: {severity: warning}
           annotations:
@@ -101,6 +105,7 @@ spec:
 
         - alert: DistlogGroupBlocked
           expr: max by (namespace, job, group) (distlog_group_blocked_slots) > 0
+            unless on (namespace, job, group) distlog_group_paused == 1
           for: 5m
           labels: {severity: warning}
           annotations:
@@ -109,6 +114,7 @@ spec:
 
         - alert: DistlogGroupWithoutMembers
           expr: min by (namespace, job, group) (distlog_group_lag_records) > 0 and max by (namespace, job, group) (distlog_group_members) == 0
+            unless on (namespace, job, group) distlog_group_paused == 1
           for: 15m
           labels: {severity: warning}
           annotations:
@@ -122,8 +128,41 @@ spec:
             summary: "The group {{ $labels.group }} has moved records to its dead-letter log."
             runbook: docs/operations.md#a-group-is-blocked
 
+        - alert: DistlogGroupDeadLettersWaiting
+          expr: min by (namespace, job, group) (distlog_group_dead_letters_waiting) > 0
+          for: 1h
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $value }} dead letters of the group {{ $labels.group }} wait to be redriven or discarded."
+            runbook: docs/operations.md#a-group-is-blocked
+
+        - alert: DistlogGroupFailing
+          expr: max by (namespace, job) (distlog_alarm{kind="GROUP_FAILING"}) == 1
+          for: 1m
+          labels: {severity: warning}
+          annotations:
+            summary: "Records of a group keep failing and none succeeds. Repair or pause it: after ten minutes it gives records up."
+            runbook: docs/operations.md#a-group-is-blocked
+
+        - alert: DistlogGroupIsolated
+          expr: max by (namespace, job, group) (distlog_group_isolated_slots) > 0 and min by (namespace, job, group) (distlog_group_lag_records) > 0
+            unless on (namespace, job, group) distlog_group_paused == 1
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "Workers of the group {{ $labels.group }} have died or hung, so {{ $value }} slots take one record at a time."
+            runbook: docs/operations.md#a-group-is-blocked
+
+        - alert: DistlogGroupPaused
+          expr: min by (namespace, job, group) (distlog_group_paused) == 1
+          for: 1h
+          labels: {severity: warning}
+          annotations:
+            summary: "The group {{ $labels.group }} is still paused."
+            runbook: docs/operations.md#a-group-is-blocked
+
         - alert: DistlogAlarm
-          expr: distlog_alarm{kind!~"DISK_LOW|DISK_FULL|STORAGE_FAILED|CERTIFICATE_EXPIRES|GROUP_BLOCKED"} == 1
+          expr: distlog_alarm{kind!~"DISK_LOW|DISK_FULL|STORAGE_FAILED|CERTIFICATE_EXPIRES|GROUP_BLOCKED|GROUP_FAILING"} == 1
           for: 2m
           labels: {severity: warning}
           annotations:
