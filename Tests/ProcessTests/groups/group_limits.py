@@ -139,8 +139,10 @@ def calls_that_end_while_they_wait_do_not_count_for_the_rate(workspace):
     client.truncate("in", 1)
     # Each is worth 4 seconds.
     failures = [step(slot, 0, error="e" * 1000) for slot in group.own.slots]
+    stale = step(group.own.slots[0], 0)
+    # A failure of an old epoch is refused before the wait, and plain progress after it.
+    failures = [stale] + [step(slot, 0, error="e" * 1000) for slot in group.commit(*failures).slots[1:]]
     commit = pb.CommitGroupRequest(group="g", member_id=group.own.member_id, progress=failures)
-    group.stub.CommitGroup(commit, timeout=HANG)
     for _ in range(22):
         with contextlib.suppress(grpc.RpcError):
             group.stub.CommitGroup(commit, timeout=0.3)
