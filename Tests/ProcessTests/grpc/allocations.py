@@ -36,7 +36,7 @@ class Counted:
     def __init__(self, workspace):
         library = faults.compile_library(workspace.path, servers.REPOSITORY / "Tests/Load/allocations.c")
         self.file = workspace.path / "allocations"
-        self.file.write_bytes(bytes(16))
+        self.file.write_bytes(bytes(24))
         server = workspace.server(*clusters.CALM)
         server.wrapper = ["env", f"LD_PRELOAD={library}", f"ALLOCATIONS_FILE={self.file}"]
         self.connection = rawgrpc.Connection(server.start().address, workspace.certificate("root"))

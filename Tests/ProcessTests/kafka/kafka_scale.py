@@ -1,7 +1,7 @@
 """What partitions multiply: members, offsets, producers and the size of requests.
 
-Work is counted as the server's allocations, at one size and at ten times that. An unoptimized server allocates in nearly
-every step of a loop. The long run has the sizes of docs/limits.md.
+Work is counted as the allocations of the server's event loops, at one size and at ten times that. An unoptimized server
+allocates in nearly every step of a loop. The long run has the sizes of docs/limits.md.
 
     kafka_scale.py [CHECK ...]
 """
@@ -35,13 +35,13 @@ class Counted(kafkas.Cluster):
         super().__init__(workspace, 1, rules=RULES)
         library = faults.compile_library(workspace.path, servers.REPOSITORY / "Tests/Load/allocations.c")
         self.file, self.tls = workspace.path / "allocations", functools.cache(self.tls)
-        self.file.write_bytes(bytes(16))
+        self.file.write_bytes(bytes(24))
         self.nodes[0].wrapper = ["env", f"LD_PRELOAD={library}", f"ALLOCATIONS_FILE={self.file}"]
 
     def cost(self, work, *arguments):
-        before = int.from_bytes(self.file.read_bytes()[:8], sys.byteorder)
+        before = int.from_bytes(self.file.read_bytes()[16:], sys.byteorder)
         work(*arguments)
-        return int.from_bytes(self.file.read_bytes()[:8], sys.byteorder) - before
+        return int.from_bytes(self.file.read_bytes()[16:], sys.byteorder) - before
 
     def await_report(self, *words):
         within(10, lambda: any(all(word in line for word in ("has reached a limit", *words))
@@ -109,8 +109,8 @@ def a_rebalance_is_linear(cluster):
 
 
 @check
-def offsets_cost_a_scrape_linear_work_and_a_deletion_none(cluster):
-    raw, partitions, scrapes, deletions = cluster.raw(), scaled(50, 1000), [], []
+def a_scrape_and_a_deletion_cost_the_event_loop_nothing_for_each_offset(cluster):
+    raw, partitions, scrapes, deletions = cluster.raw(), scaled(100, 1000), [], []
 
     def scrape():
         true(b'lag_records{group="g0"}' in web.ask(cluster.nodes[0].http_port, path="/metrics", tls=cluster.tls()).body, "no lag")
@@ -121,18 +121,19 @@ def offsets_cost_a_scrape_linear_work_and_a_deletion_none(cluster):
         if groups * partitions == 100_000:
             equal(commit(raw, "g0", ["default"], 1), ["INVALID_COMMIT_OFFSET_SIZE"])
             cluster.await_report("100000 Kafka offsets")
-        scrapes.append(cluster.cost(scrape))
+        scrapes.append(min(cluster.cost(scrape) for _ in range(2)))
         deletions.append(cluster.cost(delete, raw, "read"))
         equal(raw.ask("OffsetFetch", group_id="g0", topics=None).topics, [])
-    grows("a scrape", scrapes, at_most=15)
+    grows("a scrape", scrapes, at_most=2)
     grows("a deletion", deletions, at_most=3)
 
 
 @check
-def a_commit_beyond_one_entry_is_stored_and_its_wait_is_logged(cluster):
-    raw, topics = cluster.raw(who="greedy"), ["noted"] * 1_030
+def a_large_commit_is_stored_and_the_wait_for_its_rate_is_logged(cluster):
+    raw, topics = cluster.raw(who="greedy"), ["noted"] * scaled(450, 1_030)
     cluster.create("noted")
     equal(commit(raw, "notes", topics, 1, metadata="x" * 4096), [None] * len(topics))
+    equal(commit(raw, "notes", ["noted"], 1), [None])
     cluster.await_report("250 kB a second", "greedy")
     delete(cluster.raw(), "noted")
 
