@@ -46,7 +46,8 @@ def consumers_of_a_topic_read_only_that_topic(server, client):
             member.commit(step(member.own.slots[0], member.show().end_position))
             return member.show().lag == len(member.positions())
         for name, work, expected, passes in [
-                ("a group", lambda member=member: [one.value for batch in member.read().batches for one in batch.records], values, 1),
+                ("a group", lambda member=member: [one.value for batch in member.read().batches for one in batch.records],
+                 values, 1),
                 ("a consumer", lambda topic=topic: read(client, topic), values, 1), ("the lag", lag, True, 2)]:
             found, size = counted(server, "rchar", work)
             print(f"{name} reads {size >> 10} KiB for 20 records among {20 * between * noise.ByteSize() >> 20} MiB")

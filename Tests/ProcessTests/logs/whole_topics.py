@@ -57,11 +57,13 @@ def read(client, topic, **fields):
 
 
 def stored(client, topic):
-    return {(int(log.partition("@")[2] or 0), offset): value for log, offset, value in client.in_order(log=topic, whole_topic=True)[0]}
+    return {(int(log.partition("@")[2] or 0), offset): value
+            for log, offset, value in client.in_order(log=topic, whole_topic=True)[0]}
 
 
 def commit(client, topic, position, **fields):
-    return client.cursors.CommitCursor(pb.CommitCursorRequest(log=topic, name="c", position=position, **fields), timeout=checks.HANG)
+    return client.cursors.CommitCursor(pb.CommitCursorRequest(log=topic, name="c", position=position, **fields),
+                                       timeout=checks.HANG)
 
 
 def cursor(client, topic, whole=True):
@@ -96,7 +98,8 @@ def no_name_is_cut(cluster, client):
         offset = client.produce_all(request(name, b"all"), request("", b"input"))[1].offset
         member.move(offset + 1, request(name, b"group"))
         equal(http(cluster, "POST", f"/v1/records/{name}", b'{"value": "http"}').status, 200)
-        equal(stored(client, topic), {(123, offset): value for offset, value in enumerate(b"unary stream all group http".split())})
+        equal(stored(client, topic),
+              {(123, offset): value for offset, value in enumerate(b"unary stream all group http".split())})
         invalid(lambda name=name: client.produce(name + "4", b"x"), "a log name has")
         client.delete(topic)
 
@@ -105,8 +108,10 @@ def no_name_is_cut(cluster, client):
 def the_plain_name_says_that_it_means_partition_0(cluster, client):
     for topic, count, reported in ("three", 3, 3), ("one", 1, 0), ("plain", 0, 0):
         client.create(topic, partitions=count)
-        answers = [client.produce(topic, b"x"), Client(cluster.leader()).produce(topic, b"y"), *client.produce_all(request(topic, b"z")),
-                   next(client.stream(log=topic)), next(client.stream(logs=[topic])), commit(client, topic, b""), cursor(client, topic, False)]
+        answers = [client.produce(topic, b"x"), Client(cluster.leader()).produce(topic, b"y"),
+                   *client.produce_all(request(topic, b"z")),
+                   next(client.stream(log=topic)), next(client.stream(logs=[topic])), commit(client, topic, b""),
+                   cursor(client, topic, False)]
         equal([answer.partitions for answer in answers], [reported] * 7, topic)
         for method, path, body in [("GET", "stream/{}", None), ("HEAD", "stream/{}", None), ("POST", "stream/{}", b"x"),
                                    ("POST", "records/{}", b'{"value": 1}'), ("GET", "cursors/{}/c", None)]:
@@ -120,7 +125,8 @@ def the_plain_name_says_that_it_means_partition_0(cluster, client):
 def partition_0_has_an_explicit_name(cluster, client):
     client.create("zero", partitions=2)
     client.produce("zero@0", b"a", b"b")
-    equal((client.read("zero@0"), client.describe("zero@0").name, client.truncate("zero@0", 1).start_offset), ([b"a", b"b"], "zero", 1))
+    equal((client.read("zero@0"), client.describe("zero@0").name, client.truncate("zero@0", 1).start_offset),
+          ([b"a", b"b"], "zero", 1))
     equal((client.in_order("zero@0", "zero@1")[0], client.in_order("zero@*")[0]), ([("zero", 1, b"b")], []))
     equal((commit(client, "zero@0", b"", next_offset=2).log, cursor(client, "zero", False).next_offset), ("zero", 2))
     equal(client.read("zero@0", start=pb.START_CURSOR, cursor="c"), [])
@@ -200,7 +206,8 @@ def a_repeat_gets_its_first_offsets_also_after_partitions_were_added(cluster, cl
     stamp = {"producer_id": producer.producer_id, "producer_epoch": producer.producer_epoch}
 
     def send():
-        return [write(client, "again", keys, sequence=sequence, **stamp) for sequence, keys in ((0, [*numbers(0, 19), None]), (20, [b"k"]))]
+        return [write(client, "again", keys, sequence=sequence, **stamp)
+                for sequence, keys in ((0, [*numbers(0, 19), None]), (20, [b"k"]))]
     first = send()
     client.update("again", partitions=5)
     equal([(one.duplicate, places(one)) for one in send()], [(True, places(one)) for one in first])
@@ -246,10 +253,12 @@ def a_read_starts_and_is_committed_after_any_record(cluster, client):
         for done, answer in enumerate(answers, 1):
             rest = values[done:]
             equal(commit(client, topic, answer.position, next_offset=2**64 - 1).lag, len(rest))
-            for start in {"position": answer.position}, {"start": pb.START_CURSOR, "cursor": "c"}, {"start": pb.START_TAIL, "offset": len(rest)}:
+            for start in ({"position": answer.position}, {"start": pb.START_CURSOR, "cursor": "c"},
+                          {"start": pb.START_TAIL, "offset": len(rest)}):
                 equal(read(client, topic, **start), rest, f"{topic} from {start}")
         equal([commit(client, topic, answers[0].position, allow_rewind=back).lag for back in (False, True)], [0, len(values) - 1])
-        equal((read(client, topic, start=pb.START_TAIL, offset=99), read(client, topic, start=pb.START_LATEST)), (values, values[-1:]))
+        equal((read(client, topic, start=pb.START_TAIL, offset=99), read(client, topic, start=pb.START_LATEST)),
+              (values, values[-1:]))
         equal((read(client, topic, key_filter=b"9"), read(client, topic, key_filter=b"9", omit_values=True)), ([b"9"], [b""]))
         client.cursors.DeleteCursor(pb.DeleteCursorRequest(log=topic, name="c", whole_topic=True))
         refused(lambda topic=topic: cursor(client, topic), "CURSOR_NOT_FOUND", Code.NOT_FOUND)

@@ -187,10 +187,13 @@ package struct ForwardedOutcome: ProtobufMessage {
       case .varint(5): partitions = try reader.uint32()
       case .varint(6): recordPartitions.append(try reader.varint())
       case .length(6):
-        try reader.packed { inner throws(ProtobufError) in recordPartitions.append(try inner.varint()) }
+        try reader.packed { inner throws(ProtobufError) in
+          recordPartitions.append(try inner.varint())
+        }
       case .varint(7): recordOffsets.append(try reader.varint())
       case .length(7):
-        try reader.packed { inner throws(ProtobufError) in recordOffsets.append(try inner.varint()) }
+        try reader.packed { inner throws(ProtobufError) in recordOffsets.append(try inner.varint())
+        }
       default: try reader.skip(tag)
       }
     }
