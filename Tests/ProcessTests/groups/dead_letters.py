@@ -82,7 +82,8 @@ def letters_come_back_once_as_they_were_through_a_failover(workspace):
     headers = [{"name": "trace", "value": b"t"}, {"name": "distlog-log", "value": b"its own"}]
     orders = [pb.Record(key=b"k%d" % n if n % 2 else b"", value=b"%d" % n, headers=headers) for n in range(6)]
     client.log.Produce(pb.ProduceRequest(log="in", records=orders), timeout=HANG)
-    one, several = (Taker(client, name).join(source, slots=3, dead_letter_log="dead") for name, source in [("1", "in"), ("2", "i*")])
+    one, several = (Taker(client, name).join(source, slots=3, dead_letter_log="dead")
+                    for name, source in [("1", "in"), ("2", "i*")])
     sent = {}
     for group in one, several:
         sent[group] = records(group.read(wait_ms=60_000))

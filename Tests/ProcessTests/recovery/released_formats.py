@@ -71,6 +71,9 @@ def compare(found, expected, what):
     equal(list(found["logs"]), list(expected["logs"]), f"the logs of {what}")
     equal(found["order"], expected["order"], f"the order of all records of {what}")
     equal(list(found["state"]), list(expected.get("state", {})), f"the groups and topics of {what}")
+    for name, group in expected.get("state", {}).items():
+        if name.endswith("-behind"):  # two of its logs have lost records, which 1.1.0 did not show
+            group["lost"] = "2"
     includes(found["state"], expected.get("state", {}), what)
     for name, log in expected["logs"].items():
         now = found["logs"][name]
