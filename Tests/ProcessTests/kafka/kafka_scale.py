@@ -87,7 +87,8 @@ def cost_of_rebalance(cluster, count):
     leader.enter()
     for member in others:
         member.begin_join(version=3)
-    within(60, lambda: len(leader.connection.ask("DescribeGroups", groups=[f"of{count}"]).groups[0].members) == count, "all wait")
+    within(60, lambda: len(leader.connection.ask("DescribeGroups", groups=[f"of{count}"]).groups[0].members) == count,
+           "all members wait")
     leader.begin_join()
     rebalance(leader, others)
 
@@ -161,7 +162,8 @@ def each_request_may_name_all_partitions(cluster):
     def each(name, index, **fields):
         entries = [{index: number, **fields} for number in range(1000)]
         return [{name: topic, "partitions": entries} for topic in topics]
-    raw.send("Fetch", max_wait_ms=30_000, min_bytes=1, topics=each("topic", "partition", fetch_offset=0, partition_max_bytes=1000))
+    raw.send("Fetch", max_wait_ms=30_000, min_bytes=1,
+             topics=each("topic", "partition", fetch_offset=0, partition_max_bytes=1000))
     equal(error(cluster.raw().produce(topics[-1], batch(b"last"), 999)), None)
     fetched = raw.receive().responses
     equal((outcomes(fetched), [record.value for record in records(fetched[-1].partitions[999])]), (fine, [b"last"]))
@@ -171,10 +173,12 @@ def each_request_may_name_all_partitions(cluster):
         return
     equal(outcomes(raw.ask("OffsetForLeaderEpoch", topics=each("topic", "partition", leader_epoch=0)).topics), fine)
     equal(produce(raw, topics, 1000, batch(b"v")), fine)
-    stored = raw.ask("OffsetFetch", group_id="wide", topics=[{"name": name, "partition_indexes": [*range(1000)]} for name in topics])
+    stored = raw.ask("OffsetFetch", group_id="wide",
+                     topics=[{"name": name, "partition_indexes": [*range(1000)]} for name in topics])
     equal([partition.committed_offset for topic in stored.topics for partition in topic.partitions], [0] * len(fine))
     equal(outcomes(raw.ask("OffsetDelete", group_id="wide", topics=each("name", "partition_index")).topics), fine)
-    equal(outcomes(raw.ask("DeleteRecords", timeout_ms=TIMEOUT_MS, topics=each("name", "partition_index", offset=1)).topics), fine)
+    truncated = raw.ask("DeleteRecords", timeout_ms=TIMEOUT_MS, topics=each("name", "partition_index", offset=1))
+    equal(outcomes(truncated.topics), fine)
 
 
 if __name__ == "__main__":

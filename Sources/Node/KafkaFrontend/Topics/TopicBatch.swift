@@ -16,8 +16,8 @@ struct TopicBatch<Response: KafkaResponse, Value: Sendable> {
     case unchecked(topic: String, partition: Int32?, needs: [LogMethod], Work)
   }
 
-  /// So many items run at once, and may share a write to the disk.
-  private static var width: Int { 8 }
+  /// So many items run at once, and may share a write to the disk. A truncation changes one log, the others up to 1,000.
+  private static var width: Int { Response.self == KafkaDeleteRecordsResponse.self ? 48 : 8 }
 
   private let call: KafkaCall<Response>
   private var items: [Item] = []
