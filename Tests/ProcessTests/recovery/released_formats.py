@@ -74,6 +74,9 @@ def compare(found, expected, what):
     for name, group in expected.get("state", {}).items():
         if name.endswith("-behind"):  # two of its logs have lost records, which 1.1.0 did not show
             group["lost"] = "2"
+        elif name.endswith("-isolated"):  # nor did it name the oldest suspect
+            slot = group["slots"][0]
+            slot.update(log=group["config"]["logs"][0], offset=slot["state"]["position"], suspect=True)
     includes(found["state"], expected.get("state", {}), what)
     for name, log in expected["logs"].items():
         now = found["logs"][name]
