@@ -21,10 +21,9 @@ import faults
 import servers
 import web
 from checks import equal, within
-from logclient import Client
 from loneworker import Worker
 from manifests import RULES
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from stubs import log_pb2 as pb
 
 check = checks.Checks()
 
@@ -152,16 +151,11 @@ def a_consumer_that_is_too_slow(cluster, prometheus):
 
 @check
 def a_record_that_fails_in_a_group(cluster, prometheus):
-    client = Client(cluster.leader())
-    client.produce("", b"bad")
-    groups = rpc.GroupsStub(client.channel)
-    config = pb.GroupConfig(logs=["default"], slots=1, dead_letter_log="dead", max_attempts=2, session_ms=600_000)
+    worker = Worker(cluster.leader(), "g", dead_letter_log="dead", max_attempts=2)
+    groups = worker.groups
 
     def fail():
-        own = groups.JoinGroup(pb.JoinGroupRequest(group="g", config=config, member_name="worker"), timeout=30)
-        slot = own.slots[0]
-        failure = pb.GroupProgress(epoch=slot.epoch, from_position=slot.position, to_position=slot.position, error="bad")
-        groups.CommitGroup(pb.CommitGroupRequest(group="g", member_id=own.member_id, progress=[failure]), timeout=30)
+        worker.commit(error="bad")
     prometheus.prove("GroupBlocked", fail, lambda: groups.ResetGroup(pb.ResetGroupRequest(group="g"), timeout=30))
     prometheus.prove("GroupDeadLetters GroupDeadLettersWaiting", lambda: [fail(), fail()],
                      lambda: groups.RedriveGroup(pb.RedriveGroupRequest(group="g", all=True, discard=True), timeout=30))
@@ -183,8 +177,7 @@ def a_worker_that_passes_lost_records_between_two_scrapes(cluster, prometheus):
         try:
             cluster.client("produce", "--log", "jobs", text=b"a\nb\nc\n")
             cluster.client("log", "truncate", "jobs", "--before", "2", "--yes")
-            with contextlib.suppress(AssertionError):  # its exit code may report the loss
-                cluster.client("consume", "jobs", "--group", "workers")
+            cluster.client("consume", "jobs", "--group", "workers", "--on-lost", "skip")
         finally:
             prometheus.process.send_signal(signal.SIGCONT)
     prometheus.prove("ConsumerLostRecords", lose)

@@ -284,7 +284,7 @@ def a_kafka_group_has_the_same_lag_in_both_lists(dev, context):
     page = visit(dev, context)
     until(page, "#logs", r"clicks\s+2 partitions\s+6\s.*ads 5\n")
     until(page, "#consumers", r"ads\s+Kafka group\s+clicks\s+5\s")
-    page.click("#consumers >> text=ads")
+    page.click("#consumers button:text-is('ads')")
     until(page, "#waiting tbody", r"^clicks@1, offset 0\s+unread")
     finish(page)
 
