@@ -109,8 +109,12 @@ class SmallDisks:
         checks.true(json.loads(self.cluster.client("-o", "json", "cluster", "verify"))["same"], "all have the same records")
 
 
+def plain_cluster(workspace, count, flags):
+    return clusters.Cluster(workspace, count, expected=count, flags=flags)
+
+
 @contextlib.contextmanager
-def small_disks(kind, segment, sizes, *flags, make=lambda workspace, count, flags: clusters.Cluster(workspace, count, count, flags=flags)):
+def small_disks(kind, segment, sizes, *flags, make=plain_cluster):
     """Yields `SmallDisks` that are not started. Afterwards, each server must stop cleanly and have a sound folder."""
     with servers.Workspace() as workspace:
         own = [] if segment == 64 * MIB else ["--storage-segment-bytes", str(segment)]

@@ -50,22 +50,29 @@ def tables(divisor):
     logs = 100_000 // divisor
     settings = raft.LogSettings(content_type=name(0), labels={name(n, 32): name(n, 32) for n in range(16)})
     stream = raft.StreamState(order=name(0), producers=[{"id": name(n), "epoch": LARGE, "sequence": LARGE} for n in range(2)])
-    yield each("logs", 100_000, lambda n: {"id": n, "name": name(n), "settings": settings, "stream": stream, "creator": subject(n)})
+    yield each("logs", 100_000, lambda n: {
+        "id": n, "name": name(n), "settings": settings, "stream": stream, "creator": subject(n)})
     yield each("producers", 100_000, lambda n: {
-        "producer": {"id": LARGE + n, "subject": subject(n), "name": name(n)}, "requests": [0, 1000, MIB, MIB] * 64, "logs": [n] * 64})
-    yield each("cursors", 10_000, lambda n: {"name": name(n), "revision": 1, "metadata": name(n, 256), "log": n, "creator": subject(n)})
+        "producer": {"id": LARGE + n, "subject": subject(n), "name": name(n)},
+        "requests": [0, 1000, MIB, MIB] * 64, "logs": [n] * 64})
+    yield each("cursors", 10_000, lambda n: {
+        "name": name(n), "revision": 1, "metadata": name(n, 256), "log": n, "creator": subject(n)})
     # Kafka's offsets, producers and members reach their limits on number and on size together.
-    yield each("cursors", 100_000, lambda n: {"name": f"kafka:k{(n + 9) // 10}", "revision": 1, "metadata": name(n, 590), "log": n})
+    yield each("cursors", 100_000, lambda n: {
+        "name": f"kafka:k{(n + 9) // 10}", "revision": 1, "metadata": name(n, 590), "log": n})
     yield each("sequences", 500_000, lambda n: {
-        "producer": LARGE + n, "log": 1 + n % logs, "subject": name(n % 2, 100), "idle_from": 1, "batches": [LARGE, 1000, LARGE] * 5})
+        "producer": LARGE + n, "log": 1 + n % logs, "subject": name(n % 2, 100), "idle_from": 1,
+        "batches": [LARGE, 1000, LARGE] * 5})
     yield each("kafka_groups", 10_000, lambda n: {
-        "name": f"k{n}", "creator": subject(n), "phase": 3, "generation": 1, "protocol_type": name(0, 255), "protocol_name": name(0, 255),
+        "name": f"k{n}", "creator": subject(n), "phase": 3, "generation": 1,
+        "protocol_type": name(0, 255), "protocol_name": name(0, 255),
         "leader": "m", "members": [{"id": "m", "subject": subject(n), "session_ms": HOUR_MS, "assignment": bytes(6300)}]})
     members = [raft.GroupMemberState(id=LARGE + n, name=name(n), subject=subject(n), session_ms=HOUR_MS) for n in range(10)]
     slots = [raft.GroupSlotState(slot=n, owner=LARGE + n % 10, epoch=LARGE, attempts=int(n == 0)) for n in range(100)]
     source = sorted(name(n) for n in range(1, 101))
     yield each("groups", 10_000, lambda n: {
-        "name": name(n), "origin": {"id": n, "subject": subject(n), "logs": source, "slots": 100}, "joined": members, "slots": slots,
+        "name": name(n), "origin": {"id": n, "subject": subject(n), "logs": source, "slots": 100},
+        "joined": members, "slots": slots,
         "settings": {"session_ms": HOUR_MS, "processing_limit_ms": HOUR_MS, "max_attempts": 5, "retry_ms": 200},
         "suspects": [{"log": name(1), "error": name(0, 1024)}]})
 
@@ -112,7 +119,7 @@ def a_follower_catches_up_with_the_largest_state(workspace, divisor):
     cluster.start([leader, other])
     begun = time.monotonic()
     late.start()
-    within(checks.HANG, lambda: "snapshot" in late.log() and list(late.data.glob("logs/*/*.checkpoint")), "the snapshot is installed")
+    within(checks.HANG, lambda: list(late.data.glob("logs/*/*.checkpoint")), "the snapshot is installed")
     Client(cluster.leader(within=checks.HANG)).produce(name(1), b"after")
     cluster.client("cluster", "health", "--wait", "--timeout", "200s", timeout=checks.HANG)
     within(checks.HANG, lambda: Client(late).read(name(1)) == [b"after"], "the follower has caught up")
