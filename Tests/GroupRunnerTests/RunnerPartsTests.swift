@@ -96,6 +96,17 @@ import Testing
     #expect(ended == [1, 2, 3])
   }
 
+  @Test func `too many waiting reads are reported once`() async {
+    let requests = PendingRequests()
+    var reports: [Bool] = []
+    _ = await withCheckedContinuation { (reader: PendingRequests.Reader) in
+      _ = requests.add(reader)
+      reports = [1, 0, 0].map { requests.shouldReportReads(over: $0) }
+      requests.abandon(term: 1, index: 1)
+    }
+    #expect(reports == [false, true, false])
+  }
+
   @Test func `a stop leaves a started command unknown, and refuses later requests`() async {
     let requests = PendingRequests()
     var outcomes: [CommandOutcome] = []

@@ -53,7 +53,10 @@ extension GroupRunner {
     case .logDeleted(let name, let offsets, let hasExpired):
       notice(.logDeleted(name, offsets: offsets, hasExpired: hasExpired))
     case .cursorLoss(let loss): notice(.cursorLoss(loss))
-    case .read(let id, let end): requests.resolve(read: id, end: end)
+    case .read(let id, let end):
+      let limit: Int = replica.settings.raft.pendingReads
+      if end == nil, requests.shouldReportReads(over: limit) { notice(.tooManyReads(limit: limit)) }
+      requests.resolve(read: id, end: end)
     case .roleChanged, .withdrawn: break
     case .membershipChanged: connect()
     case .snapshotNeeded(let node): notice(.needsSnapshot(node))

@@ -36,6 +36,8 @@ package enum RaftEvent: Sendable {
   case cursorLoss(CursorLoss)
   /// A follower needs log entries that the leader has removed, so it gets a snapshot.
   case needsSnapshot(NodeID)
+  /// A linearizable read has failed while this many others waited. At most once a minute.
+  case tooManyReads(limit: Int)
   /// A snapshot replaced this server's outdated log. The new log starts after entry `index`, at offset `start`.
   case snapshotInstalled(index: UInt64, start: UInt64)
 }

@@ -112,6 +112,9 @@ package final class ClusterReporter: Sendable {
     case .retentionFailed(let error):
       logger.error(
         "retention failed: retrying every second", metadata: ["error": "\(error)"])
+    case .tooManyReads(let limit):
+      logger.info(
+        "a client has reached a limit", metadata: ["limit": "\(limit) waiting linearizable reads"])
     case .needsSnapshot(let node):
       logger.info(
         "a server needs log entries that were removed: sending it a snapshot",

@@ -44,6 +44,8 @@ def a_follower_creates_a_topic_for_a_client_that_may(cluster):
         equal([topic.error_code for topic in metadata(root, "", "a b", "new@1", creates=True).topics], [17] * 3)
         partitions = within(15, lambda: metadata(root, "new", creates=True).topics[0].partitions, "the topic exists")
         equal([(one.partition_index, sorted(one.replica_nodes)) for one in partitions], [(0, [1, 2, 3]), (1, [1, 2, 3])])
+        metadata(root, *(f"many-{number}" for number in range(17)), creates=True)
+        within(15, lambda: "16 new topics in one Metadata request" in node.log(), "the limit is logged")
 
 
 @check

@@ -20,6 +20,7 @@ final class PendingRequests {
   /// Commands that wait for their turn, by the caller's name in UTF-8.
   private var queued = FairQueue<[UInt8], QueuedCommand>()
   private var reads: [UInt64: Reader] = [:]
+  private var nextReadsReport: ContinuousClock.Instant = .now
   /// Starts at random, so that late responses from before a restart match no new request.
   private var lastID = UInt64.random(in: 1...(1 << 61))
   private var isAbandoned = false
@@ -70,6 +71,13 @@ final class PendingRequests {
 
   func resolve(read id: UInt64, end: UInt64?) {
     reads.removeValue(forKey: id)?.resume(returning: end)
+  }
+
+  /// Whether more than `limit` reads wait. True at most once a minute.
+  func shouldReportReads(over limit: Int) -> Bool {
+    guard reads.count > limit, nextReadsReport <= .now else { return false }
+    nextReadsReport = .now + .seconds(60)
+    return true
   }
 
   /// Ends all requests, and refuses later ones. Commands that have started get the outcome "unknown".

@@ -43,6 +43,10 @@ final class ClusterHandlers {
       func proceed(_ survey: MetadataQuery.Survey) {
         if let denied = survey.firstDenied { _ = call.authorize("describe", on: denied) }
         guard isCurrent, !survey.creatable.isEmpty else { return respond(brokers, isCurrent, [:]) }
+        if survey.creatable.count > Self.maxCreations {
+          loop.core.limitReports.note(
+            "\(Self.maxCreations) new topics in one Metadata request", reachedBy: call.subject)
+        }
         create(survey.creatable.prefix(Self.maxCreations), for: call) { [self] refusals in
           confirmLeader(for: call) { respond($0, $1, refusals) }
         }
