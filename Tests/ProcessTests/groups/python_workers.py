@@ -12,6 +12,7 @@ import subprocess
 import sys
 import textwrap
 import threading
+import unittest
 import zlib
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
@@ -97,6 +98,25 @@ def a_record_that_hangs_becomes_a_dead_letter_and_the_worker_goes_on(server, cli
         equal((state(client, name), value, error.split(":")[0]), (("ac", 3, 0), "b", "HandlerTimeout"), name)
         true(f'group "{name}": offset 1 of "{name}" has become a dead letter' in lines, lines)
     never.set()
+
+
+@check
+def a_job_counts_its_dead_letters_and_logs_one_traceback_for_one_fault(_, client):
+    prepare(client, "outage", "abc", max_attempts=1, dead_letter_log="dead-outage")
+    member = client.group("outage", "outage", stop="end")
+    with unittest.TestCase().assertLogs("distlog") as logged:
+        member.run(lambda work: int(work.value))
+    equal([bool(each.exc_info) for each in logged.records if "ValueError" in each.getMessage()], [True, False, False])
+    equal(member.dead_letters, 3)
+
+
+@check
+def a_job_says_that_it_waits_for_a_record_that_was_put_off(_, client):
+    prepare(client, "later", "a")
+    member = client.group("later", "later", stop="end")
+    with warnings() as lines:
+        member.run(lambda work: (work.retry_after(3600), member.stop()))
+    equal(["were put off" in line for line in lines], [True])
 
 
 @check

@@ -87,6 +87,11 @@ class Member:
         if pool.errors:
             raise pool.errors[0]
 
+    @property
+    def dead_letters(self) -> int:
+        """How many records have become dead letters through this member's commits."""
+        return self._session.dead_letters
+
     def stop(self, *, timeout: float | None = None) -> None:
         """See `aio.Member.stop`. For any thread, and for signal handlers."""
         prepare_stop(self._session, timeout)

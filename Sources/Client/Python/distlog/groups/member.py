@@ -83,6 +83,11 @@ class Member:
             self._is_guarded = True
             guard_event_loop(self._session)
 
+    @property
+    def dead_letters(self) -> int:
+        """How many records have become dead letters through this member's commits."""
+        return self._session.dead_letters
+
     def stop(self, *, timeout: float | None = None) -> None:
         """Ends the loop or `run` after the records that are being handled. The other slots move at once.
 

@@ -19,8 +19,10 @@ import grpc
 from .. import forks
 from ..cluster import is_temporary
 from ..losses import check_has_run
+from ..topics import warn_of_plain_name
 from ..types import DistlogError, Gap, record_of
 from .ledger import MAX_UNCOMMITTED, Commit, Ledger, Slot
+from .tracebacks import Tracebacks
 from .turn import Taker, Turn, is_interruption
 from .watchdog import Watchdog
 from .work import name_of, naming, text_of
@@ -31,6 +33,8 @@ if TYPE_CHECKING:
 _READ_WAIT, _POLL = 2.0, 0.1  # seconds
 _REFUSED_OUTPUT = ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "INVALID_ARGUMENT")
 _LEVEL = 7  # below this feature level, servers would count `retry_after`, `reject` and a `partitioner` as plain failures
+_LONG_WAIT_MS: int = 10_000
+_MAX_CHECKED_LOGS: int = 1000  # a handler with a log for each customer must not cause look-ups for ever
 _log = logging.getLogger("distlog")
 
 
@@ -59,6 +63,10 @@ class Session:
         self.is_stopping = False
         self._sent: tuple[Commit, int] | None = None  # the commit without a response, and its member
         self._failure: BaseException | None = None
+        self.dead_letters: int = 0
+        self._tracebacks: Tracebacks = Tracebacks()
+        self._look_ups: dict[str, asyncio.Task[None]] = {}  # by the log of an output
+        self._has_warned_of_wait: bool = False
 
     async def open(self) -> None:
         if self._closing:
@@ -129,7 +137,7 @@ class Session:
 
     def raised(self, turn: Turn, error: BaseException) -> bool:
         """Takes what a handler has raised. Returns whether that ends the worker."""
-        is_fatal = turn.raised(error, self.group)
+        is_fatal = turn.raised(error, self.group, self._tracebacks)
         if is_fatal and not is_interruption(error):
             self.has_crashed = True
         return is_fatal
@@ -140,7 +148,7 @@ class Session:
         if turn:
             turn.has_returned = True
             if error is not None:
-                turn.raised(error, self.group, is_loop=True)
+                turn.raised(error, self.group, self._tracebacks, is_loop=True)
 
     def take_back(self) -> Turn | None:
         """Ends the turn of a loop that was left. An iterator cannot tell `break` from an exception, which has to count."""
@@ -187,6 +195,7 @@ class Session:
             if self._member and not (self.has_crashed and self._ledger.is_narrowing):
                 with suppress(DistlogError, asyncio.TimeoutError):  # then the session expires
                     await asyncio.wait_for(self._call("LeaveGroup", member_id=self._member), self._duration)
+            await asyncio.gather(*self._look_ups.values(), return_exceptions=True)
         finally:
             self._client._open.discard(self)
 
@@ -332,6 +341,7 @@ class Session:
                     await self._heartbeat(wait=0)
             else:
                 self._report_dead_letters(commit, assignment)
+                self._warn_after(commit)
                 self._ledger.committed(commit)
                 self._adopt(assignment, sent)
             self._sent = None
@@ -349,6 +359,19 @@ class Session:
             causes = commit.steps
         raise naming(error, self.group, causes[0].work) if causes else error
 
+    def _warn_after(self, commit: Commit) -> None:
+        for log in (append["log"] for append in commit.appends):
+            if "@" not in log and log not in self._look_ups and len(self._look_ups) < _MAX_CHECKED_LOGS:
+                self._look_ups[log] = asyncio.create_task(self._warn_if_partitioned(log))
+        if self._stops_at_end and not self._has_warned_of_wait and any(
+                each.get("retry_after_ms", 0) >= _LONG_WAIT_MS for each in commit.progress.values()):
+            self._has_warned_of_wait = True
+            _log.warning('group "%s": waiting for records that were put off; `describe_group` says until when', self.group)
+
+    async def _warn_if_partitioned(self, log: str) -> None:
+        with suppress(DistlogError):  # a member needs no right to describe
+            warn_of_plain_name(self._client._cluster, log, (await self._client.describe_log(log or "default")).partitions)
+
     def _report_dead_letters(self, commit: Commit, assignment: Any) -> None:
         numbers = assignment.dead_letter_slots
         if not assignment.feature_level:  # servers of version 1.1 only move the slot past the record
@@ -357,6 +380,7 @@ class Session:
         for slot in commit.progress if numbers else ():
             if slot.state.slot in numbers and (slot.failed or slot.queue):
                 record = slot.failed.work if slot.failed else record_of(slot.queue[0].message, slot.queue[0].log)
+                self.dead_letters += 1
                 _log.warning('group "%s": %s has become a dead letter', self.group, name_of(record))
 
     async def _read(self) -> None:

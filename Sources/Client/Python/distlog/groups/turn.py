@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from .interrupts import HandlerTimeout
+from .tracebacks import Tracebacks
 from .work import NeverRetry, RetryAfter, Work, name_of
 
 _log: logging.Logger = logging.getLogger("distlog")
@@ -60,7 +61,7 @@ class Turn:
             # Halving would wait for the processing limit again at each step.
             self.narrowed_to = 1 if isinstance(error, HandlerTimeout) else (len(self.works) + 1) // 2
 
-    def raised(self, error: BaseException, group: str, *, is_loop: bool = False) -> bool:
+    def raised(self, error: BaseException, group: str, tracebacks: Tracebacks, *, is_loop: bool = False) -> bool:
         """Takes what the handler has raised. Returns whether that ends the worker."""
         if self.is_abandoned:
             self.has_returned = True
@@ -77,7 +78,8 @@ class Turn:
             elif isinstance(error, NeverRetry):
                 _log.warning('group "%s": %s is rejected: %s', group, self, error)
             elif not isinstance(error, RetryAfter):
-                _log.warning('group "%s": attempt %d at %s has failed', group, self.works[0].attempt, self, exc_info=error)
+                _log.warning('group "%s": attempt %d at %s has failed: %r', group, self.works[0].attempt, self, error,
+                             exc_info=error if tracebacks.is_new(error) else None)
         self.has_returned = True
         return is_fatal
 
