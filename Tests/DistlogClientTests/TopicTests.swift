@@ -15,6 +15,21 @@ extension RealServerTests {
     }
   }
 
+  @Test func `outputs of a group to the plain name of a topic warn once`() async throws {
+    let (server, heard) = (try await RealServer(), Heard())
+    let (_, options) = try await Self.prepare(server, records: 20)
+    let client = try heard.client(of: server)
+    var log = LogOptions()
+    log.partitions = 3
+    for name in ["t", "u"] { try await client.createLog(name, log) }
+    try await client.group("copy", logs: ["in"], options).run { work in
+      for name in ["t", "u@0", "out"] { work.produce(work.record, to: name) }
+    }
+    let warnings = heard.take().map { $0.hasPrefix("\"t\" means only partition 0 of 3") }
+    #expect(warnings == [true])
+    withExtendedLifetime(server) {}
+  }
+
   @Test func `a consumer of all partitions finds each record where its receipt says`() async throws
   {
     let (server, heard) = (try await RealServer(), Heard())

@@ -142,7 +142,7 @@ package final class GroupRun {
       throw ProgramFailure(
         .failure, code: "DEAD_LETTERS",
         "\(RecordsText.count(summary.deadLetters)) went to the dead-letter log",
-        hint: "`distlog-client group redrive` gives dead letters back to their group")
+        hint: await member.redriveHint())
     }
     // The text of a denial is rewritten, which loses the record's name.
     if let error = failure as? DistlogError, AccessDenial(error) != nil,

@@ -64,7 +64,8 @@ struct LogArgument: ParsableArguments {
 
   @MainActor
   func name(_ context: VerbContext) throws -> String {
-    LogName.meant(by: try context.log(given ?? log))
+    let name: String = try context.log(given ?? log)
+    return name.isEmpty ? LogName.default : name
   }
 }
 
@@ -80,7 +81,11 @@ struct LogShowCommand: Verb {
   @MainActor
   func run(_ context: VerbContext) async throws {
     let description = try await context.client().describeLog(target.name(context))
-    try context.show(json: description.json.text, table: description.table)
+    var total: Int?
+    if description.partitions > 1, LogName.isValid(try target.name(context)) {
+      total = try? await description.topicRecords(context.client())
+    }
+    try context.show(json: description.json.text, table: description.text(topicRecords: total))
   }
 }
 
@@ -147,7 +152,9 @@ extension LogDescription {
     return object
   }
 
-  var table: String {
+  var table: String { text(topicRecords: nil) }
+
+  func text(topicRecords: Int?) -> String {
     func time(_ nanoseconds: UInt64) -> String {
       nanoseconds == 0 ? "-" : CalendarTime.format(nanoseconds)
     }
@@ -194,6 +201,9 @@ extension LogDescription {
     }
     if partitions > 0 {
       table.add(["partitions", "\(partitions); this is partition \(LogName.split(name).partition)"])
+    }
+    if let topicRecords {
+      table.add(["records in all partitions", DecimalText.grouped(topicRecords)])
     }
     if !contentType.isEmpty { table.add(["content type", contentType]) }
     for (name, value) in labels.sorted(by: <) {

@@ -18,4 +18,11 @@ extension LogDescription {
   var otherPartitions: [String] {
     (1..<max(1, Int32(clamping: partitions))).compactMap { LogName.partition($0, of: name) }
   }
+
+  /// The number of records in the topic whose first partition this is; nil unless the caller may see all partitions.
+  func topicRecords(_ client: DistlogClient) async throws(DistlogError) -> Int? {
+    let others: [LogDescription] = try await client.logs(prefix: name + "@")
+    guard others.count + 1 >= Int(partitions) else { return nil }
+    return others.reduce(offsets.count) { $0 + $1.offsets.count }
+  }
 }

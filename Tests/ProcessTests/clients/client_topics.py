@@ -76,7 +76,8 @@ def a_plain_name_warns_once_and_partition_0_by_number_does_not(cluster):
     equal(run(cluster, "consume", "plain@0", "-n", "1", "--format", "%l"), (["plain"], []))
     equal([len(run(cluster, "consume", logs)[1]) for logs in ("plain,default", "plain,plain@*")], [1, 0])
     for flag in "--dry-run", "--yes":
-        run(cluster, "log", "delete", "plain@0", flag, code=12)
+        for words in ["delete"], ["close"], ["set", "--retention-age", "1h"]:
+            run(cluster, "log", *words, "plain@0", flag, code=12)
     calls = [lambda python: python.produce("x"), lambda python: list(python.consume(cursor="c", stop="end")),
              lambda python: python.cursor("c"), lambda python: python.cursors()]
     for (name, expected), call in itertools.product([("plain", 1), ("plain@0", 0)], calls):
@@ -84,6 +85,29 @@ def a_plain_name_warns_once_and_partition_0_by_number_does_not(cluster):
             call(python)
             call(python)
         equal(len(warnings), expected, f"warnings of call {calls.index(call)} for {name}")
+
+
+@check
+def one_partition_is_not_taken_for_its_topic(cluster):
+    filled(cluster, "pay")
+    for line, text in [("consume pay@0 --group g", "partition 0 alone"), ("group create g pay@0", "partition 0 alone"),
+                       ("log create new@0", "name"), (f"consume pay@0 {ALL}", "pay@0 is one partition; name pay"),
+                       (f"consume pay@1 {ALL}", "pay@1 is one partition; name pay")]:
+        with running(cluster, *line.split()) as command:
+            output, errors = command.communicate(b"", checks.HANG)
+        true(command.returncode and not output and text in errors.decode(), f"{line}: {errors}")
+    for name, counts in ("pay", ["10", "30"]), ("pay@0", ["10"]):
+        equal([line.split()[-1] for line in run(cluster, "log", "show", name)[0] if line.startswith("records")], counts)
+
+
+@check
+def outputs_of_a_group_to_a_plain_name_warn_once(cluster):
+    filled(cluster, "causes")
+    cluster.create("effects", 3)
+    for target, expected in ("effects", [True]), ("effects@0", []):
+        with library(cluster, "causes") as (python, warnings):
+            python.group(target.replace("@", "-"), "causes", stop="end").run(lambda work, log=target: work.produce(log, "x"))
+        equal(["only partition 0 of 3" in each.getMessage() for each in warnings], expected, target)
 
 
 @check
@@ -126,7 +150,7 @@ def one_option_reads_all_partitions(cluster):
         equal(read(python, position=first.position), numbers(5, 30))
         raises(ValueError, lambda: read(python, 3), "offset")
         raises(ValueError, lambda: python.produce("x", partitioner="java"), "murmur2")
-        raises(ValueError, lambda: python.produce("x", partitioner="crc32", log="whole@1"), "whole topic")
+        raises(ValueError, lambda: python.produce("x", partitioner="crc32", log="whole@1"), "whole@1 is one partition; name whole")
         equal(len(python.produce(bytes(1 << 20), bytes(1 << 20), partitioner="crc32").places), 2)
 
 

@@ -21,6 +21,7 @@ import clusters
 import servers
 import testclock
 from checks import equal, within
+from dead_letters import Taker
 from logclient import Client
 from stubs import log_pb2 as pb
 
@@ -192,7 +193,9 @@ def a_command_puts_records_off_or_rejects_them_and_a_redrive_brings_them_back(cl
     run(cluster, "produce --log picky --key k -H trace-id=$(x)", text=b"1\n2\n3\n")
     run(cluster, "group create picky picky --slots 1 --dead-letter-log rejected")
     run(cluster, "consume --group picky --exec", 'echo later >"$RECORD_OUTCOME"', code=78, says='offset 0 of "picky"')
-    with member(cluster, "--group picky --exec", 'echo retry-after 1h >"$RECORD_OUTCOME"; exit 1') as one:
+    with member(cluster, "--group picky --exec", 'echo retry-after 1h >"$RECORD_OUTCOME"; exit 1',
+                stderr=subprocess.PIPE) as one:
+        equal(any(b"were put off" in line for line in one.stderr), True, "the member says why it waits")
         within(20, lambda: "waits until" in run(cluster, "group show picky"), "the delay is shown")
         one.terminate()
         one.wait(60)
@@ -202,7 +205,8 @@ def a_command_puts_records_off_or_rejects_them_and_a_redrive_brings_them_back(cl
     equal([error[-11:] for error in letter_errors(cluster, "rejected")], ["29999\n30000"] * 3)
     run(cluster, "group redrive picky 0 --discard --yes")
     run(cluster, "group redrive picky 0 1 --yes", code=12)
-    run(cluster, "group redrive picky 2 --yes")
+    for flag in "--dry-run", "--yes":
+        equal(run(cluster, "group redrive picky 2", flag).split(": ")[-1], "letter 2 (offset 3 of picky)\n")
     report = 'echo "$(cat) $RECORD_LOG $RECORD_OFFSET $RECORD_KEY $RECORD_HEADER_TRACE_ID $RECORD_HEADERS"'
     equal(run(cluster, "consume --group picky --exec", report), '3 picky 3 k $(x) [{"name":"trace-id","value":"JCh4KQ=="}]\n')
     with member(cluster, "--group picky --follow -n 1", stdout=subprocess.PIPE) as one:
@@ -213,10 +217,31 @@ def a_command_puts_records_off_or_rejects_them_and_a_redrive_brings_them_back(cl
 
 
 @check
+def a_redrive_makes_a_member_pass_a_failed_record_beyond_its_end(cluster):
+    client, gate = fill(cluster, "beyond", [0, 1]), cluster.workspace.path / "gate"
+    other = Taker(client, "beyond").join("beyond", slots=2, dead_letter_log="beyond-dead")
+    other.reject(0, 0)
+    command = f"echo $RECORD_OFFSET; until [ -e {shlex.quote(str(gate))} ]; do sleep 0.1; done"
+    with member(cluster, "--group beyond --exec", command, stdout=subprocess.PIPE) as one:
+        try:
+            within(30, lambda: any(slot.release for slot in other.beat()), "the member asks for a slot")
+            other.release()
+            equal(one.stdout.readline(), b"1\n")
+            client.produce("beyond", b"2")
+            other.move(2, error="once")
+            other.call("LeaveGroup", member_id=other.own.member_id)
+            run(cluster, "group redrive beyond --all --yes")
+        finally:
+            gate.touch()
+        equal((numbers(one.communicate(timeout=60)[0]), one.returncode), ([2, 0], 0))
+
+
+@check
 def a_failing_batch_is_narrowed_to_its_record(cluster):
     client = fill(cluster, "bulk", range(256), key=lambda value: value % 7)
     command = 'rows=$(cat); echo "$rows" | grep -qx 100 && { echo; exit 1; }; echo $rows'
-    said = run(cluster, "consume bulk --group bulk --batch 64 --max-attempts 1 --dead-letter-log unfit --exec", command, code=1)
+    said = run(cluster, "consume bulk --group bulk --batch 64 --max-attempts 1 --dead-letter-log unfit --exec", command, code=1,
+               says="offsets in the dead-letter log unfit")
     equal((sorted(numbers(said)), client.read("unfit")), ([value for value in range(256) if value != 100], [b"100"]))
     checks.true(len(said.splitlines()) <= 20, f"{len(said.splitlines())} commands have run")
 

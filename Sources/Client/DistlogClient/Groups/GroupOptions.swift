@@ -38,7 +38,7 @@ public struct GroupOptions: Sendable, Equatable {
 
   func config(logs: [String]) throws(DistlogError) -> GroupConfig {
     var config = GroupConfig()
-    config.logs = logs.map(LogName.meant)
+    config.logs = logs.map { $0.isEmpty ? LogName.default : $0 }
     config.byLog = ordersByLog
     config.deadLetterLog = deadLetterLog ?? ""
     config.slots = try Self.field(slots, "the number of slots")

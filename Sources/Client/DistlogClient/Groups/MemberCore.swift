@@ -71,6 +71,8 @@ struct MemberCore {
   private var sourceEnd: UInt64 = 0
   /// The member ends when its whole group has reached this position; nil until a member that does not follow knows it.
   private var goal: UInt64?
+  /// A slot gets redriven letters only after its failed record or its isolation, even if those are beyond the goal.
+  private var beyondGoal: [UInt32: UInt64] = [:]
   /// How long to wait before asking whether the group has reached the goal.
   private var goalDelay = TimeAmount.zero
   private var commit = OwnedSlots.Commit()
@@ -224,6 +226,13 @@ struct MemberCore {
     if goal != nil { goalDelay = min(goalDelay * 2 + .milliseconds(10), .seconds(1)) }
     let end = goal ?? info.endPosition
     goal = end
+    beyondGoal = [:]
+    for slot in info.slots where info.redriving > 0 {
+      guard let state = slot.state else { continue }
+      if state.attempts > 0 || state.isolated || slot.suspect || slot.retryAtUnixNano > 0 {
+        beyondGoal[state.slot] = info.endPosition
+      }
+    }
     guard info.redriving == 0 else { return }
     if info.seemsIdle || info.slots.allSatisfy({ $0.state?.position ?? 0 >= end }) { stop(nil) }
   }
@@ -325,11 +334,12 @@ struct MemberCore {
 
   private mutating func read(at now: NIODeadline) {
     guard let goal else { return }
+    let end: MemberSlot.ReadEnd = MemberSlot.ReadEnd(goal: goal, beyondGoal: beyondGoal)
     let isLeftOut = { [readPlaces] (slot: MemberSlot) in
-      slot.hasUnread(before: goal) && slot.queue.isEmpty && readPlaces[slot.incarnation] == nil
+      slot.hasUnread(before: end) && slot.queue.isEmpty && readPlaces[slot.incarnation] == nil
     }
     if readWaits, owned.slots.contains(where: isLeftOut) { cancel(.read) }
-    guard calls[.read] == nil, case var slots = owned.toRead(before: goal), !slots.isEmpty else {
+    guard calls[.read] == nil, case var slots = owned.toRead(before: end), !slots.isEmpty else {
       return
     }
     readsRedriven = slots.contains(where: \.isRedriven)

@@ -10,6 +10,13 @@ struct MemberSlot {
     var records = 0
   }
 
+  /// The positions in the source up to which slots are read.
+  struct ReadEnd {
+    let goal: UInt64
+    /// By slot, for those that have to go further.
+    let beyondGoal: [UInt32: UInt64]
+  }
+
   /// The slot's waiting records of one response.
   struct Share {
     let batch: GroupBatch
@@ -79,9 +86,10 @@ struct MemberSlot {
     queue.first.flatMap { $0.batch.name(of: $0.batch.entries[$0.indices[$0.indices.startIndex]]) }
   }
 
-  /// - Parameter goal: a position in the source.
-  func hasUnread(before goal: UInt64) -> Bool {
-    isActive && read < (isRedriven ? state.redriveEnd : goal)
+  func hasUnread(before end: ReadEnd) -> Bool {
+    guard isActive else { return false }
+    if isRedriven { return read < state.redriveEnd }
+    return read < end.goal || read < end.beyondGoal[number, default: 0]
   }
 
   /// - Parameter place: of this slot in the request.

@@ -76,7 +76,7 @@ struct OwnedSlots {
   // MARK: - Reading
 
   /// The slots to read now. They are read together, which costs a server one scan, unless a slow one leaves workers idle.
-  func toRead(before end: UInt64) -> [MemberSlot] {
+  func toRead(before end: MemberSlot.ReadEnd) -> [MemberSlot] {
     let isStocked = slots.contains { $0.isActive && $0.queue.count >= Self.prefetch }
     guard !isStocked || (turns < concurrency && !slots.contains(where: isWaiting)) else {
       // A slot that was taken over or is retried has the oldest records, so it does not wait for the others.

@@ -97,7 +97,10 @@ extension DistlogClient {
   }
 
   package static func requireTopic(_ name: String) throws(DistlogError) {
-    guard !LogName.isValid(LogName.meant(by: name)) else { return }
+    guard !name.isEmpty, !LogName.isValid(name) else { return }
+    if let topic = TopicPartition(name)?.topic {
+      throw .badOptions("\(name) is one partition; name \(topic)")
+    }
     throw .badOptions(
       "\"\(name)\" is not the name of one whole topic, which has \(LogName.rule)")
   }
