@@ -6830,7 +6830,7 @@ const ProtobufCMessageDescriptor raft__v1__kafka_member_protocol__descriptor =
   (ProtobufCMessageInit) raft__v1__kafka_member_protocol__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__cursor_state__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raft__v1__cursor_state__field_descriptors[9] =
 {
   {
     "name",
@@ -6916,20 +6916,46 @@ static const ProtobufCFieldDescriptor raft__v1__cursor_state__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "topic_partitions",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__CursorState, topic_partitions),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "further_partition",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__CursorState, further_partition),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__cursor_state__field_indices_by_name[] = {
   6,   /* field[6] = creator */
+  8,   /* field[8] = further_partition */
   5,   /* field[5] = log */
   4,   /* field[4] = metadata */
   0,   /* field[0] = name */
   1,   /* field[1] = next_offset */
   2,   /* field[2] = revision */
+  7,   /* field[7] = topic_partitions */
   3,   /* field[3] = updated */
 };
 static const ProtobufCIntRange raft__v1__cursor_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor raft__v1__cursor_state__descriptor =
 {
@@ -6939,7 +6965,7 @@ const ProtobufCMessageDescriptor raft__v1__cursor_state__descriptor =
   "Raft__V1__CursorState",
   "raft.v1",
   sizeof(Raft__V1__CursorState),
-  7,
+  9,
   raft__v1__cursor_state__field_descriptors,
   raft__v1__cursor_state__field_indices_by_name,
   1,  raft__v1__cursor_state__number_ranges,

@@ -10,7 +10,9 @@ enum AckText {
     switch form {
     case .none: break
     case .offsets where !acknowledgement.places.isEmpty:
-      for place in acknowledgement.places { output.append("\(place.partition)\t\(place.offset)\n") }
+      for place in acknowledgement.places {
+        output.append(place == .unknown ? "-\t-\n" : "\(place.partition)\t\(place.offset)\n")
+      }
     case .offsets:
       for offset in acknowledgement.offsets { output.append("\(offset)\n") }
     case .json:
@@ -34,6 +36,7 @@ enum AckText {
 
   private static func json(_ place: PartitionOffset) -> JSONObject {
     var object: JSONObject = JSONObject()
+    guard place != .unknown else { return object }
     object.set("partition", place.partition)
     object.set("offset", place.offset)
     return object

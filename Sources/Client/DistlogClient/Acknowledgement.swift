@@ -26,8 +26,12 @@ public struct Acknowledgement: Sendable, Equatable {
   ) throws(DistlogError) {
     let (first, end) = (response.offset, batch.isKeyed ? response.offset : response.lastOffset)
     let count: Int = batch.count
-    places = zip(response.recordPartitions, response.recordOffsets).map {
-      PartitionOffset(partition: $0, offset: $1)
+    if batch.isKeyed, response.duplicate, response.recordOffsets.isEmpty {
+      places = Array(repeating: .unknown, count: count)
+    } else {
+      places = zip(response.recordPartitions, response.recordOffsets).map {
+        PartitionOffset(partition: $0, offset: $1)
+      }
     }
     guard response.failure == nil, count > 0, end >= first,
       places.count == (batch.isKeyed ? count : 0),

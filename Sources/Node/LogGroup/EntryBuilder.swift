@@ -243,8 +243,10 @@ struct EntryBuilder {
     let index = producer(stamp.id)?.appended.last {
       $0.sequence == stamp.sequence && $0.count == count
     }?.index
-    let entry = index.flatMap { index in
-      entries.last { $0.header.index == index } ?? earlierEntry(index)
+    let entry = index.flatMap { at in entries.last { $0.header.index == at } ?? earlierEntry(at) }
+    if index != nil, entry == nil, requests.allSatisfy({ $0.route != nil }) {
+      for request in requests { request.route?.forgetPlaces() }
+      return requests.map { _ in .duplicate(firstOffset: 0) }
     }
     let found = zip(requests, targets).compactMap { request, target -> AppendBatch.Placement? in
       entry.flatMap { request.firstOffset(in: $0, of: target.log, logs) }

@@ -79,7 +79,8 @@ extension Replica {
       do throws(LogRefusal) { try new.merge(change) } catch { throw .log(error) }
       propose(.settings, new)
     case .changeCursor(let change):
-      guard supports(.cursors) else { throw .featureLevel }
+      guard supports(.cursors), change.topic == nil || latest.featureLevel >= FeatureLevel.topics
+      else { throw .featureLevel }
       cursorQueue.add(change, id)
       return nil
     case .changeLog(let request):

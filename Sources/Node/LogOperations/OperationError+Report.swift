@@ -403,6 +403,11 @@ extension ErrorReport {
       self.init(
         .resourceExhausted, "the cluster has \(limit) cursors, which is the limit: delete some",
         reason: "TOO_MANY_CURSORS", metadata: [("limit", "\(limit)")])
+    case .tooManyOffsets:
+      self.init(
+        .resourceExhausted,
+        "the cursors of topics and Kafka's groups would have more than \(CursorTable.maxOffsets) offsets, or \(CursorTable.maxOffsetBytes) bytes of them: delete some",
+        reason: "TOO_MANY_CURSORS", metadata: [("limit", "\(CursorTable.maxOffsets)")])
     }
   }
 }

@@ -63,7 +63,7 @@ struct TopicCursor: Sendable {
   func offsets(at token: [UInt8], _ core: LogServiceCore, for subject: String)
     async throws(OperationError) -> [UInt64]
   {
-    let position: OrderPosition = try OrderPosition(token, core.runner.identity)
+    let position: OrderPosition = try OrderPosition(token, core.runner.identity, topic: topic)
     let logs: CommittedLogs = core.runner.logs
     let history: UInt64 = logs.histories.id(ofEntry: position.lastSeen)
     guard position.lastSeen <= logs.index,
@@ -85,12 +85,5 @@ struct TopicCursor: Sendable {
     return zip(partitions, offsets).map {
       unknown.contains($0.log.id) ? $1 : max($1, $0.log.offsets.lowerBound)
     }
-  }
-}
-
-extension LogTable {
-  /// The ids of a topic's partitions, by number; empty if there is no such topic.
-  func ids(ofTopic topic: String) -> [UInt64] {
-    self[topic].map { partitions(of: $0).map(\.id) } ?? id(of: topic).map { [$0] } ?? []
   }
 }

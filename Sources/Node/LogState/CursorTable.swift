@@ -2,7 +2,7 @@ package import ClusterProtocol
 
 /// The positions of consumers, by name. Part of the replicated state.
 package struct CursorTable: Equatable, Sendable {
-  /// Maximum number of cursors, without the offsets of Kafka's groups.
+  /// Maximum number of cursors, without offsets: those of Kafka's groups, and the further partitions of topics' cursors.
   package static let limit = 10_000
   /// Maximum number of those offsets, and of their `bytes`.
   package static let maxOffsets = 100_000
@@ -122,10 +122,15 @@ package struct CursorTable: Equatable, Sendable {
 
   package func hasOffsets(ofGroup name: String) -> Bool { !logs(ofGroup: name, limit: 1).isEmpty }
 
+  /// What `maxOffsets` and `maxOffsetBytes` apply to.
+  package var offsetUse: (count: Int, bytes: Int) {
+    (tally.total.count - count, tally.total.bytes - native.total.bytes)
+  }
+
   package func hasRoom(forOffset cursor: CursorState) -> Bool {
-    let offsetBytes: Int = tally.total.bytes - native.total.bytes
+    let offsetBytes: Int = offsetUse.bytes
     guard let old = self[cursor.name, of: cursor.log] else {
-      return tally.total.count - count < Self.maxOffsets
+      return offsetUse.count < Self.maxOffsets
         && offsetBytes + cursor.bytes <= Self.maxOffsetBytes
     }
     return offsetBytes + cursor.metadata.utf8.count - old.metadata.utf8.count <= Self.maxOffsetBytes
@@ -169,6 +174,8 @@ package struct CursorTable: Equatable, Sendable {
     var item = Item(cursor: cursor)
     if let before = items[item.key]?.cursor {
       item.cursor.creator = before.creator
+      item.cursor.isInFurtherPartition = before.isInFurtherPartition
+      item.cursor.topicPartitions = max(cursor.topicPartitions, before.topicPartitions)
       items.change(item.key) { $0 = item }
       return addToTallies(0, bytes: item.cursor.bytes - before.bytes, for: before)
     }
@@ -187,18 +194,25 @@ package struct CursorTable: Equatable, Sendable {
 
   private mutating func addToTallies(_ count: Int, bytes: Int, for cursor: CursorState) {
     tally.add(count, bytes: bytes, of: cursor.creator, in: cursor.log)
-    if !cursor.isKafkaOffset { native.add(count, bytes: bytes, of: "", in: cursor.log) }
+    if !cursor.isKafkaOffset, !cursor.isInFurtherPartition {
+      native.add(count, bytes: bytes, of: "", in: cursor.log)
+    }
   }
 }
 
 extension CursorState {
   package var isKafkaOffset: Bool { name.hasPrefix(KafkaGroupName.cursorPrefix) }
-  /// At least the serialized size.
-  package var bytes: Int { 64 + name.utf8.count + metadata.utf8.count + creator.utf8.count }
+  /// At least the serialized size. A further partition counts with the longest metadata, so that no move exceeds a limit.
+  package var bytes: Int {
+    let text: Int = isInFurtherPartition ? CursorChange.maxMetadataBytes : metadata.utf8.count
+    return 64 + name.utf8.count + text + creator.utf8.count
+  }
 }
 
 /// A client's request to create, move or delete a cursor.
 package struct CursorChange: Sendable {
+  package static let maxMetadataBytes: Int = 256
+
   package var name: String
   /// Name of a named log; nil for the default log.
   package var log: String?
@@ -212,6 +226,8 @@ package struct CursorChange: Sendable {
   package var metadata = ""
   /// Who asks for the change.
   package var subject = ""
+  /// For a change in all partitions of `log`: the id of the first, and the offsets that take the place of `nextOffset`.
+  package var topic: (id: UInt64, offsets: [UInt64])?
 
   package init(name: String, nextOffset: UInt64? = nil) {
     self.name = name
@@ -227,7 +243,7 @@ package struct CursorChange: Sendable {
   ///   - log: the log's id.
   ///   - end: the end of the log.
   package func applied(
-    to current: CursorState?, revision: UInt64, log: UInt64, end: UInt64, isTableFull: Bool
+    to current: CursorState?, revision: UInt64, log: UInt64, end: UInt64
   ) throws(CursorRefusal) -> CursorState {
     if let expectedRevision, expectedRevision != current?.revision ?? 0 {
       // The client repeats a commit whose response it has not got. `metadata` is its idempotency key.
@@ -247,7 +263,6 @@ package struct CursorChange: Sendable {
     }
     guard nextOffset <= end else { throw .beyondEnd(end) }
     if let current, nextOffset < current.nextOffset, !allowsRewind { throw .rewind(current) }
-    guard current != nil || !isTableFull else { throw .tooMany(limit: CursorTable.limit) }
     new.nextOffset = nextOffset
     new.revision = revision
     new.metadata = metadata
@@ -267,6 +282,8 @@ package enum CursorRefusal: Error, Equatable, Sendable {
   /// The consumer has read records that a restore or a recovery has given up.
   case abandoned
   case tooMany(limit: Int)
+  /// There is no room for the further partitions of a topic's cursor.
+  case tooManyOffsets
   /// This subject has created as many cursors as it may.
   case subjectLimit(String, limit: Int)
 }

@@ -368,6 +368,7 @@ struct  Log__V1__ProduceResponse
   Log__V1__Failure *failure;
   /*
    * With a partitioner, one of each for each record. `offset` and `last_offset` are the first and the last of record_offsets.
+   * Both are empty in a duplicate whose entry has been packed or removed; `offset` and `last_offset` then mean nothing.
    */
   size_t n_record_partitions;
   uint32_t *record_partitions;
@@ -742,8 +743,9 @@ struct  Log__V1__CommitCursorRequest
    */
   char *metadata;
   /*
-   * Instead of next_offset, expected_revision and history: the position of a read with whole_topic. Moves the cursor of this
-   * name in each partition of `log`. Without allow_rewind, those that are further stay. Repeat the request after a failure.
+   * Instead of next_offset and history: the position of a read of `log` with whole_topic. Moves the cursor of this
+   * name in all partitions, or in none. Without allow_rewind, those that are further stay. expected_revision is the
+   * highest of their revisions; later commits with the same, non-empty metadata do not count.
    * Servers before 1.2 ignore this field; set next_offset to 2^64 - 1, and they refuse the request instead.
    */
   ProtobufCBinaryData position;

@@ -1390,10 +1390,21 @@ struct  Raft__V1__CursorState
    * subject that has created it; needs feature level 6
    */
   char *creator;
+  /*
+   * Both need feature level 7, and stay if a later entry lacks them.
+   */
+  /*
+   * in partition 0: the count at the last commit of the whole topic; 0 = there was none
+   */
+  uint32_t topic_partitions;
+  /*
+   * such a commit has created it in another partition
+   */
+  protobuf_c_boolean further_partition;
 };
 #define RAFT__V1__CURSOR_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__cursor_state__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Raft__V1__ProducerState

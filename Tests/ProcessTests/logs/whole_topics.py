@@ -10,6 +10,7 @@ import sys
 import zlib
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources/Client/Python"))
 
 import checks
 import kafka
@@ -19,6 +20,7 @@ import servers
 import web
 from checks import equal, true
 from consumer_groups import Group, invalid, refused
+from distlog.types import acknowledgement_of
 from grpc import StatusCode as Code
 from logclient import Client, request
 from packing import files
@@ -319,6 +321,54 @@ def a_cursor_keeps_the_records_of_added_partitions(cluster, client):
 
 
 @check
+def only_a_topics_cursor_holds_a_partition_that_is_added_during_its_commit(cluster, client):
+    leader, topics = Client(cluster.leader()), ["race0", "race1", "race2", "single"]
+    for topic in topics:
+        client.create(topic, partitions=1, retention_records=1, retain_for_cursors=pb.TOGGLE_ON)
+        position = b"" if topic == "single" else responses(client, topic)[-1].position
+        pending = leader.cursors.CommitCursor.future(pb.CommitCursorRequest(log=topic, name="c", position=position))
+        leader.update(topic, partitions=2)
+        pending.result(checks.HANG)
+    commit(client, "race0@0", b"")
+    client.produce_all(*(request(f"{topic}@1", *numbers(0, 5)) for topic in topics))
+    checks.within(30, lambda: client.offsets("single@1") == (4, 5), "retention runs")
+    equal([read(client, topic, start=pb.START_CURSOR, cursor="c") for topic in topics[:3]], [numbers(0, 5)] * 3)
+
+
+@check
+def a_commit_changes_all_partitions_or_none(cluster, client):
+    client.create("atomic", partitions=1000)
+    position = responses(client, "atomic")[-1].position
+    calls = {name: client.cursors.CommitCursor.future(pb.CommitCursorRequest(log="atomic", name=name, position=position))
+             for name in "abcdefghijkl"}
+    failed = [name for name, call in calls.items() if call.exception(checks.HANG)]
+    equal(len(failed), 1)
+    refused(calls.pop(failed[0]).result, "SUBJECT_LIMIT", Code.RESOURCE_EXHAUSTED)
+    refused(lambda: client.cursors.GetCursor(pb.GetCursorRequest(log="atomic", name=failed[0], whole_topic=True)),
+            "CURSOR_NOT_FOUND", Code.NOT_FOUND)
+    for call in calls.values():
+        equal([one.revision for one in call.result().partition_cursors], [call.result().revision] * 1000)
+    client.delete("atomic")
+
+
+@check
+def a_commit_checks_its_revision_and_its_topic(cluster, client):
+    for topic in "mine", "other":
+        client.create(topic, partitions=2)
+        write(client, topic, numbers(0, 8))
+    start, *_, end = (one.position for one in responses(client, "mine"))
+    first, repeat = (commit(client, "mine", start, expected_revision=0, metadata="a").revision for _ in range(2))
+    equal(repeat, first)
+    moved = commit(client, "mine@1", b"", next_offset=1, metadata="b").revision
+    refused(lambda: commit(client, "mine", end, expected_revision=first, metadata="a"),
+            "REVISION_MISMATCH", Code.FAILED_PRECONDITION)
+    for foreign in responses(client, "other")[-1].position, client.in_order("other")[1][-1].position:
+        for call in commit, read:
+            refused(functools.partial(call, client, "mine", position=foreign), "POSITION_MISMATCH", Code.FAILED_PRECONDITION)
+    equal((cursor(client, "mine").lag, commit(client, "mine", end, expected_revision=moved).lag), (7, 0))
+
+
+@check
 def http_reads_a_topic_in_pages(cluster, client):
     client.create("pages", partitions=3)
     write(client, "pages", numbers(0, 30))
@@ -364,6 +414,10 @@ def packed_records_are_read_and_committed_like_others(cluster, client):
     client.create("filler")
     member = Group(client, "packed").join("packed", slots=1)
     segments = [files(node, "*.store")[-1] for node in cluster.nodes]
+    client.create("repeated", partitions=3)
+    producer = rpc.ProducersStub(client.channel).InitProducer(pb.InitProducerRequest())
+    send = functools.partial(write, client, "repeated", numbers(0, 9), producer_id=producer.producer_id)
+    send()
     for turn in range(12):
         write(client, "packed", numbers(4 * turn, 4 * turn + 4))
         for _ in range(turn):
@@ -373,6 +427,9 @@ def packed_records_are_read_and_committed_like_others(cluster, client):
     equal(sorted(values, key=int), numbers(0, 48))
     client.delete("filler")
     checks.within(60, lambda: not any(path.exists() for path in segments), "the first segment of the topic is packed")
+    again = send()
+    equal((again.duplicate, places(again), len(read(client, "repeated"))), (True, [], 9))
+    equal((acknowledgement_of(again), acknowledgement_of(again).offsets), (-1, range(0)))
     equal([record.value for batch in member.read().batches for record in batch.records], values)
     for done in 1, 6, 17, 40:
         equal(commit(client, "packed", answers[done - 1].position).lag, 48 - done)
@@ -389,7 +446,7 @@ def a_request_may_name_all_partitions(cluster, client):
         equal(len(client.produce_all(*(request(name, b"a") for name in names))), count)
         member = Group(client, f"wide{count}").join(topic, slots=1)
         member.move(member.show().end_position, *(request(name, b"b") for name in names))
-        records, answers = client.in_order(*names)
+        records, answers = client.in_order(*names)[0], responses(client, topic, start=pb.START_LATEST)
         equal([value for _, _, value in records], [b"a"] * count + [b"b"] * count)
         equal([one.next_offset for one in commit(client, topic, answers[-1].position).partition_cursors], [2] * count)
     invalid(lambda: client.produce_all(*(request(name, b"x") for name in [*names, "default"])), "1 to 1000")
@@ -398,7 +455,8 @@ def a_request_may_name_all_partitions(cluster, client):
 def main():
     checks.give_up_after(600)
     with servers.Workspace() as workspace:
-        cluster = kafkas.cluster(workspace, "--storage-segment-bytes", "1MiB", rules=RULES)
+        cluster = kafkas.cluster(workspace, "--storage-segment-bytes", "1MiB", "--limits-cursors-per-subject", "11500",
+                                 rules=RULES)
         return check.run(cluster, Client(follower(cluster)), only=sys.argv[1:])
 
 

@@ -78,12 +78,13 @@ extension DistlogClient {
 
   func commit(
     _ position: [UInt8], to name: String, inTopic topic: String, allowsRewind: Bool = false,
-    metadata: String = ""
+    metadata: String = "", expectedRevision: UInt64? = nil
   ) async throws(DistlogError) -> Cursor {
     var request: CommitCursorRequest = CommitCursorRequest()
     (request.log, request.name, request.position) = (topic, name, position)
     // Servers that would ignore the position refuse this offset.
     request.nextOffset = .max
+    request.expectedRevision = expectedRevision
     (request.allowRewind, request.metadata) = (allowsRewind, metadata)
     let cursor: CursorInfo = try await callLeader(
       .commitCursor, request.serialized(), isRepeatable: !allowsRewind)

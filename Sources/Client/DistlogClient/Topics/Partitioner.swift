@@ -18,4 +18,7 @@ public struct PartitionOffset: Hashable, Sendable {
   public let partition: UInt32
   /// The record's offset in that partition.
   public let offset: UInt64
+
+  /// The record was written once, by an earlier attempt, but the servers no longer know where. Both numbers are `.max`.
+  public static let unknown: PartitionOffset = PartitionOffset(partition: .max, offset: .max)
 }

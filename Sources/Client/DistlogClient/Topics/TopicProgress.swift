@@ -11,7 +11,7 @@ struct TopicProgress: Sendable {
 
   /// Moves the cursor forward in each partition. May be repeated.
   ///
-  /// A commit of a position has no expected revision. So another consumer is recognized beforehand, by its `owner`.
+  /// Another consumer is recognized by its `owner`, also when there is nothing to commit.
   func commit(with client: DistlogClient, as owner: String) async throws(DistlogError) {
     let (name, topic): (String, String) = (opened.name, LogName.meant(by: opened.log))
     guard let now = try await client.cursor(name, inTopic: topic), isOwn(now, owner) else {
@@ -24,7 +24,8 @@ struct TopicProgress: Sendable {
     guard now.lag > 0 || now.lost > 0 || now.partitions.contains(where: { $0.revision == 0 })
     else { return }
     if !position.isEmpty {
-      _ = try await client.commit(position, to: name, inTopic: topic, metadata: owner)
+      _ = try await client.commit(
+        position, to: name, inTopic: topic, metadata: owner, expectedRevision: now.revision)
     }
     guard let (log, offset, history) = inBatch else { return }
     _ = try await client.commit(

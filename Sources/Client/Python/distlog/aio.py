@@ -243,11 +243,12 @@ class Client(LogCalls, GroupCalls, AdministrationCalls):
             return await self.commit(name, await self.offset(start, log=log), log=log, allow_rewind=True)
         return await self._commit_position(name, log, await locate_in_topic(self._cluster, log, start), allow_rewind=True)
 
-    async def _commit_position(self, name: str, topic: str, position: bytes, owner: str = "", allow_rewind: bool = False) -> Cursor:
+    async def _commit_position(self, name: str, topic: str, position: bytes, owner: str = "", allow_rewind: bool = False,
+                               revision: int | None = None) -> Cursor:
         # Servers that would ignore the position refuse this offset.
         return _cursor(await self._call("/log.v1.Cursors/CommitCursor", log=topic, name=name, position=position,
                                         next_offset=2**64 - 1, metadata=owner, allow_rewind=allow_rewind,
-                                        repeats=not allow_rewind))
+                                        expected_revision=revision, repeats=not allow_rewind))
 
     async def cursors(self, prefix: str = "", *, log: str | None = None) -> list[Cursor]:
         """The cursors whose names start with `prefix`. Here `log` may be a prefix, too, such as `orders-*` or `*`."""
@@ -374,7 +375,7 @@ class TopicKeeper(CursorKeeper):
             # Every entry moves the position, also a commit. An idle consumer must not commit for ever.
             if now.lag or now.lost or not all(each.revision for each in now.partitions):
                 if position:
-                    await self._client._commit_position(now.name, self._log, position, self._owner)
+                    await self._client._commit_position(now.name, self._log, position, self._owner, revision=now.revision)
                 if inside:
                     log, offset, history = inside
                     await self._client.commit(now.name, offset, log=log if "@" in log else f"{log}@0", metadata=self._owner,
@@ -382,7 +383,7 @@ class TopicKeeper(CursorKeeper):
             self._committed = progress
 
     async def _own_cursor(self) -> Cursor:
-        """A commit of a position has no expected revision. So another consumer is recognized beforehand, by its metadata."""
+        """Recognizes another consumer by its metadata, also when there is nothing to commit."""
         now: Cursor | None = await self._client.cursor(self.cursor.name, log=self._log, all_partitions=True)
         found: dict[str, int] = {each.log: each.revision for each in self.cursor.partitions}
         if now and all(each.revision == found.get(each.log, 0) or each.metadata == self._owner for each in now.partitions):

@@ -18,7 +18,7 @@ from .cluster import Cluster, in_doubt
 from .futures import AsyncOffsetFuture
 from .messages import message
 from .pipeline import Pending, Pipeline
-from .types import Acknowledgement, DistlogError, Record, acknowledgement_of
+from .types import Acknowledgement, DistlogError, PartitionOffset, Record, acknowledgement_of
 
 if TYPE_CHECKING:
     from .aio import Client
@@ -294,7 +294,8 @@ class Producer:
     def _acknowledge(self, first: Acknowledgement) -> None:
         batch = self._batches.pop(0)
         count, self._accepted_size = len(batch.records), max(self._accepted_size, batch.size or 0)
-        for offset, (_, future) in zip(first.places or itertools.count(int(first)), self._waiting[:count], strict=False):
+        places: list[PartitionOffset] = [PartitionOffset(-1)] * count if first < 0 else first.places
+        for offset, (_, future) in zip(places or itertools.count(int(first)), self._waiting[:count], strict=False):
             if not future.done():
                 future.set_result(offset)
         self._end(count)

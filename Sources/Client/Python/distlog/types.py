@@ -85,9 +85,9 @@ class Append:
 
 
 class PartitionOffset(int):
-    """The offset of a record that was written with a partitioner."""
+    """The offset of a record that was written with a partitioner. Both numbers are -1 if the servers no longer know them."""
 
-    partition: int
+    partition: int = -1
 
 
 class Acknowledgement(int):
@@ -185,14 +185,15 @@ def _error(kind: type[DistlogError], *args: object) -> DistlogError:
 
 
 def acknowledgement_of(response: Any) -> Acknowledgement:
-    result = Acknowledgement(response.offset)
+    is_unknown: bool = response.duplicate and response.partitions > 0 and not response.record_offsets
+    result = Acknowledgement(-1 if is_unknown else response.offset)
     result.offsets, result.timestamp = range(response.offset, response.last_offset + 1), response.timestamp_unix_nano
     result.term, result.is_duplicate = response.term, response.duplicate
     result.is_quorum_synced = response.durability == _QUORUM_SYNCED
     result.places = [PartitionOffset(offset) for offset in response.record_offsets]
     for place, partition in zip(result.places, response.record_partitions, strict=True):
         place.partition = partition
-    if result.places:
+    if result.places or is_unknown:
         result.offsets = range(0)
     return result
 

@@ -14,6 +14,10 @@ package struct CursorState: ProtobufMessage, Equatable {
   package var log: UInt64 = 0
   /// The subject that has created it; empty below feature level 6. In an entry, set only if it creates the cursor.
   package var creator = ""
+  /// In partition 0: the number of partitions at the last commit of the whole topic; 0 if there was none. No entry lowers it.
+  package var topicPartitions: UInt32 = 0
+  /// Whether such a commit has created it in another partition. In an entry, set only if it creates the cursor.
+  package var isInFurtherPartition: Bool = false
 
   package init() {}
 
@@ -32,7 +36,8 @@ package struct CursorState: ProtobufMessage, Equatable {
     FieldDescription(1, "name", .string), FieldDescription(2, "next_offset", .uint64),
     FieldDescription(3, "revision", .uint64), FieldDescription(4, "updated", .fixed64),
     FieldDescription(5, "metadata", .string), FieldDescription(6, "log", .uint64),
-    FieldDescription(7, "creator", .string),
+    FieldDescription(7, "creator", .string), FieldDescription(8, "topic_partitions", .uint32),
+    FieldDescription(9, "further_partition", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -45,6 +50,8 @@ package struct CursorState: ProtobufMessage, Equatable {
       case .length(5): metadata = try reader.string(field: 5)
       case .varint(6): log = try reader.varint()
       case .length(7): creator = try reader.string(field: 7)
+      case .varint(8): topicPartitions = UInt32(truncatingIfNeeded: try reader.varint())
+      case .varint(9): isInFurtherPartition = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -58,6 +65,8 @@ package struct CursorState: ProtobufMessage, Equatable {
     writer.string(5, metadata)
     writer.varint(6, log)
     writer.string(7, creator)
+    writer.varint(8, UInt64(topicPartitions))
+    writer.bool(9, isInFurtherPartition)
   }
 }
 

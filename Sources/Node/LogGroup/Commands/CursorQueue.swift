@@ -4,9 +4,13 @@ import LogState
 
 /// Changes of cursors that are not in the log yet. Those that arrive during a disk write share the entry after it.
 struct CursorQueue {
+  /// An entry takes no further whole topic once it has so many partitions of them.
+  private static let partitionsPerEntry: Int = 1_000
+
   private var changes: [(id: UInt64, change: CursorChange)] = []
 
   var isEmpty: Bool { changes.isEmpty }
+  var hasTopics: Bool { changes.contains { $0.change.topic != nil } }
 
   mutating func add(_ change: CursorChange, _ id: UInt64) { changes.append((id, change)) }
 
@@ -25,11 +29,11 @@ struct CursorQueue {
     let revision = latest.histories.number(of: latest.tail.nextIndex)
     var entry = CursorsEntry()
     let limits = limits.at(featureLevel: latest.featureLevel)
-    var (created, creators) = (0, table.creators)
+    var budget: CursorBudget = CursorBudget(table, limits)
     var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
-    for (id, change) in takeFirstOfEachName() {
+    for (id, change) in takeFirstOfEachName(in: latest.logs) {
       let log = change.log.flatMap { latest.logs[$0] }
-      if let name = change.log, log == nil {
+      if let name = change.log, log == nil || (change.topic != nil && change.topic?.id != log?.id) {
         outcomes.append((id, .refused(.log(.notFound(name)))))
         continue
       }
@@ -40,19 +44,23 @@ struct CursorQueue {
         continue
       }
       do throws(CursorRefusal) {
+        if change.topic != nil {
+          var all: [CursorState] = try change.applied(
+            toPartitions: change.partitions(in: latest.logs), in: table, revision: revision)
+          var rest: CursorBudget = budget
+          for place in all.indices where table[change.name, of: all[place].log] == nil {
+            all[place] = try rest.admit(all[place], by: change.subject)
+          }
+          budget = rest
+          entry.cursors += all
+          outcomes.append((id, .done))
+          continue
+        }
         let current = table[change.name, of: log?.id ?? 0]
         var new = try change.applied(
           to: current, revision: revision, log: log?.id ?? 0,
-          end: log?.offsets.upperBound ?? latest.tail.nextOffset,
-          isTableFull: table.count + created >= CursorTable.limit)
-        if current == nil {
-          guard limits.cursors == 0 || creators[change.subject] < limits.cursors else {
-            throw .subjectLimit(change.subject, limit: limits.cursors)
-          }
-          new.creator = limits.creator(change.subject)
-          creators.add(1, to: new.creator)
-          created += 1
-        }
+          end: log?.offsets.upperBound ?? latest.tail.nextOffset)
+        if current == nil { new = try budget.admit(new, by: change.subject) }
         if new != current { entry.cursors.append(new) }
         outcomes.append((id, change.nextOffset == nil ? .done : .cursor(new)))
       } catch {
@@ -63,12 +71,24 @@ struct CursorQueue {
   }
 
   /// Removes and returns the first change of each cursor. A second one has to see the revision of the first.
-  private mutating func takeFirstOfEachName() -> [(id: UInt64, change: CursorChange)] {
+  private mutating func takeFirstOfEachName(in logs: LogTable) -> [(
+    id: UInt64, change: CursorChange
+  )] {
     var names: Set<String> = []
+    // By topic and name: whether a change of the whole topic is among those so far.
+    var topics: [String: Bool] = [:]
+    var partitions: Int = 0
     var taken: [(id: UInt64, change: CursorChange)] = []
     var rest: [(id: UInt64, change: CursorChange)] = []
     for next in changes {
-      if names.insert("\(next.change.log ?? "")/\(next.change.name)").inserted {
+      let (log, isWhole): (String, Bool) = (next.change.log ?? "", next.change.topic != nil)
+      let topic: String = "\(LogTable.topic(ofPartition: log) ?? log)/\(next.change.name)"
+      let earlier: Bool? = topics[topic]
+      topics[topic] = isWhole || earlier == true
+      if isWhole, earlier == nil, partitions < Self.partitionsPerEntry {
+        partitions += max(1, Int(logs[log]?.partitions ?? 0))
+        taken.append(next)
+      } else if !isWhole, earlier != true, names.insert("\(log)/\(next.change.name)").inserted {
         taken.append(next)
       } else {
         rest.append(next)

@@ -21,6 +21,9 @@ package final class KeyRoute {
     parts = min(hashes.count, Int(count))
   }
 
+  /// For a duplicate whose entry has been packed or removed.
+  func forgetPlaces() { (count, partitions, offsets) = (max(1, count), [], []) }
+
   /// Chooses the partitions for the entry `index`. Returns the numbers of the records of each that has any, in order.
   func divide(among count: UInt32, in index: UInt64) -> [(partition: UInt32, records: [Int])] {
     // Mixed, so that a producer that gets every n-th entry still reaches all partitions.

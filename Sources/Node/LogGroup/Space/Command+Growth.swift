@@ -8,12 +8,17 @@ extension Command {
     switch self {
     case .changeLog(let request): UInt64(request.stateBytes(of: logs[request.name]))
     case .kafkaGroup(let request): UInt64(request.stateBytes)
+    case .changeCursor(let change): UInt64(change.stateBytes)
     default: 0
     }
   }
 
   /// Whether it is a commit that adds nothing after all. Such a commit may let retention free space.
   func onlyMovesOffsets(in state: borrowing ReplicatedState) -> Bool {
+    if case .changeCursor(let change) = self {
+      let cursors: CursorTable = state.cursors
+      return change.partitions(in: state.logs).allSatisfy { cursors[change.name, of: $0] != nil }
+    }
     guard case .kafkaGroup(let request) = self, case .commit(let offsets) = request.action else {
       return false
     }
@@ -51,6 +56,13 @@ extension LogRequest {
       return max(1, Int(settings.partitions)) * (Int(StateSize.bytesOfLog) + names + labels)
     }
     return max(0, bytes(new) - (old.map { bytes($0.settings) } ?? 0))
+  }
+}
+
+extension CursorChange {
+  fileprivate var stateBytes: Int {
+    let each: Int = 40 + name.utf8.count + subject.utf8.count + metadata.utf8.count
+    return each * (topic?.offsets.count ?? 0)
   }
 }
 

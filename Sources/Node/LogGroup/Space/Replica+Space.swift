@@ -60,7 +60,10 @@ extension Replica {
   func requireRoom(forStateOf command: Command) throws(CommandRefusal) {
     guard core.role == .leader, case let bytes = command.stateBytes(in: latest.logs), bytes > 0
     else { return }
-    if logQueue.isEmpty, !kafkaCoordinator.hasRequests { space.queuesEmptied() }
+    if case .changeCursor = command, command.onlyMovesOffsets(in: latest) { return }
+    if logQueue.isEmpty, !cursorQueue.hasTopics, !kafkaCoordinator.hasRequests {
+      space.queuesEmptied()
+    }
     let own: Room = room
     guard
       space.admit(state: bytes, expires: command.addsKafkaMember, own: own)

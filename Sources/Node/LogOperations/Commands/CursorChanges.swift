@@ -11,15 +11,14 @@ import Raft
 extension CommitCursorRequest: LogCommand {
   package static var method: LogMethod { .commitCursor }
   package var object: String? { log }
-  private static let maxMetadataBytes = 256
 
   package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
     -> CursorInfo
   {
     try Cursors.check(log, name)
     let bytes = metadata.utf8.count
-    guard bytes <= Self.maxMetadataBytes else {
-      throw .invalid("metadata", "\(bytes) bytes, the limit is \(Self.maxMetadataBytes)")
+    guard bytes <= CursorChange.maxMetadataBytes else {
+      throw .invalid("metadata", "\(bytes) bytes, the limit is \(CursorChange.maxMetadataBytes)")
     }
     guard position.isEmpty else { return try await commitPosition(on: core, by: rights) }
     var change = CursorChange(name: name, nextOffset: nextOffset)
@@ -62,14 +61,17 @@ extension DeleteCursorRequest: LogCommand {
 extension LogServiceCore {
   /// Changes a cursor. A refusal depends on this server's state, which is old if another server leads by now: so it is
   /// returned only if this server still leads afterwards.
-  func change(_ change: CursorChange, by rights: CallRights) async -> CommandOutcome {
+  /// - Parameter partitions: in about how many the cursor changes.
+  func change(_ change: CursorChange, partitions: Int = 1, by rights: CallRights) async
+    -> CommandOutcome
+  {
     await cursorRate.wait(rights.subject)
     let term = runner.status.term
     let outcome = await runner.request(.changeCursor(change), by: rights)
     guard case .refused(let refusal) = outcome else {
       let entry: UInt64? = if case .cursor(let cursor) = outcome { cursor.revision } else { nil }
       let bytes = change.name.utf8.count + change.metadata.utf8.count
-      cursorRate.count(rights.subject, textBytes: bytes, entry: entry)
+      cursorRate.count(rights.subject, textBytes: bytes, entry: entry, times: partitions)
       return outcome
     }
     switch refusal {

@@ -36,13 +36,13 @@ final class CursorRateLimit: Sendable {
   }
 
   /// Counts a change with `textBytes` of name and metadata. `entry` is the index of its entry, if that is known.
-  func count(_ subject: String, textBytes: Int, entry: UInt64?) {
+  func count(_ subject: String, textBytes: Int, entry: UInt64?, times: Int = 1) {
     let now = ContinuousClock.now
     buckets.withLock { buckets in
       let before = buckets[subject]
       if before == nil { buckets = buckets.filter { $0.value.fullAt > now } }
       let header = entry != nil && entry == before?.entry ? 0 : FrameHeader.size
-      let cost = Self.timePerByte * (header + Self.changeBytes + textBytes)
+      let cost = Self.timePerByte * (header + times * (Self.changeBytes + textBytes))
       buckets[subject] = Bucket(fullAt: max(before?.fullAt ?? now, now) + cost, entry: entry)
     }
   }

@@ -6,8 +6,7 @@ import LogGroup
 import LogState
 import Raft
 
-// The commands that change a cursor in all partitions of a topic. Each partition's change stands alone: after a failure some
-// may have been made, and a repeat makes the rest.
+// The commands that change a cursor in all partitions of a topic. Each is one entry.
 
 extension CommitCursorRequest {
   func commitPosition(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
@@ -15,7 +14,6 @@ extension CommitCursorRequest {
   {
     let excluded: [(field: String, isSet: Bool)] = [
       ("next_offset", nextOffset != 0 && nextOffset != .max),
-      ("expected_revision", expectedRevision != nil),
       ("history", history != nil),
     ]
     for (field, isSet) in excluded where isSet {
@@ -23,28 +21,19 @@ extension CommitCursorRequest {
     }
     let current: TopicCursor = try await core.cursorToChange(name, of: log)
     let offsets: [UInt64] = try await current.offsets(at: position, core, for: rights.subject)
-    var changes: [CursorChange] = []
-    for ((log, old), wanted) in zip(current.partitions, offsets) {
-      let offset: UInt64 = allowRewind ? wanted : max(wanted, old?.nextOffset ?? 0)
-      guard offset != old?.nextOffset else { continue }
-      changes.append(change(of: log, to: offset, by: rights))
-    }
-    // The newest cursor has the metadata and the time of the whole.
-    if changes.isEmpty, let (log, old) = current.partitions.first, let old {
-      changes = [change(of: log, to: old.nextOffset, by: rights)]
-    }
-    try await core.change(all: changes, mayRepeat: isIdempotent, by: rights)
+    var change: CursorChange = CursorChange(name: name, nextOffset: offsets[0])
+    (change.log, change.subject) = (LogName.stored(log), rights.subject)
+    (change.allowsRewind, change.metadata) = (allowRewind, metadata)
+    change.expectedRevision = expectedRevision
+    change.topic = (current.partitions[0].log.id, offsets)
+    let moved: Int = zip(current.partitions, offsets).filter { $0.0.cursor?.nextOffset != $0.1 }
+      .count
+    let outcome: CommandOutcome = await core.change(change, partitions: max(1, moved), by: rights)
+    guard outcome == .done else { throw core.failure(of: outcome, name, mayRepeat: isIdempotent) }
     guard let changed = await TopicCursor(name, of: LogName.meant(by: log), core) else {
       throw .stopping
     }
     return try changed.info()
-  }
-
-  private func change(of log: LogHandle, to offset: UInt64, by rights: CallRights) -> CursorChange {
-    var change: CursorChange = CursorChange(name: name, nextOffset: offset)
-    (change.log, change.subject) = (LogName.stored(log.name), rights.subject)
-    (change.allowsRewind, change.metadata) = (allowRewind, metadata)
-    return change
   }
 }
 
@@ -53,13 +42,12 @@ extension DeleteCursorRequest {
     async throws(OperationError)
   {
     let current: TopicCursor = try await core.cursorToChange(name, of: log)
-    let changes: [CursorChange] = current.partitions.filter { $0.cursor != nil }.map {
-      var change: CursorChange = CursorChange(name: name)
-      change.log = LogName.stored($0.log.name)
-      return change
-    }
-    guard !changes.isEmpty else { throw .noSuchCursor(name) }
-    try await core.change(all: changes, mayRepeat: false, by: rights)
+    var change: CursorChange = CursorChange(name: name)
+    change.log = LogName.stored(log)
+    change.topic = (current.partitions[0].log.id, [])
+    let outcome: CommandOutcome = await core.change(
+      change, partitions: current.partitions.count, by: rights)
+    guard outcome == .done else { throw core.failure(of: outcome, name, mayRepeat: false) }
   }
 }
 
@@ -71,26 +59,5 @@ extension LogServiceCore {
     try await requireLevel(FeatureLevel.topics, for: "cursors of whole topics")
     guard runner.isLeader else { throw OperationError(runner.changeRefusal) }
     return try await TopicCursor.newest(name, of: log, self)
-  }
-
-  /// Submits the changes together, so that they share entries.
-  fileprivate func change(all changes: [CursorChange], mayRepeat: Bool, by rights: CallRights)
-    async throws(OperationError)
-  {
-    let failures: [OperationError] = await withTaskGroup(of: OperationError?.self) { tasks in
-      for change in changes {
-        tasks.addTask {
-          switch await self.change(change, by: rights) {
-          // Another commit has moved the cursor further meanwhile.
-          case .cursor, .done, .refused(.cursor(.rewind)): nil
-          case let outcome: self.failure(of: outcome, change.name, mayRepeat: mayRepeat)
-          }
-        }
-      }
-      var failures: [OperationError] = []
-      for await case let failure? in tasks { failures.append(failure) }
-      return failures
-    }
-    if let failure = failures.first { throw failure }
   }
 }

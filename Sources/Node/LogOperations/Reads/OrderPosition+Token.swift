@@ -16,7 +16,16 @@ extension OrderPosition {
   /// The last entry on which the position depends.
   var lastSeen: UInt64 { max(record > 0 ? index : index - 1, deletedAsOf) }
 
-  func token(_ runner: any GroupAccess) -> [UInt8] {
+  /// Mixed into the identity in a position of a whole topic, so that no other read accepts it. A hash (FNV-1a) of the name
+  /// and not the id, because a read reports a topic that was created again as deleted.
+  private static func mark(of topic: String?) -> UInt64 {
+    guard let topic else { return 0 }
+    var hash: UInt64 = 0xCBF2_9CE4_8422_2325
+    for byte in topic.utf8 { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
+    return hash
+  }
+
+  func token(_ runner: any GroupAccess, topic: String?) -> [UInt8] {
     // Servers that do not know packs do not know format 2.
     let knowsPacks = runner.log.engine.featureLevel >= FeatureLevel.packs
     let part = knowsPacks ? part : 0
@@ -25,7 +34,8 @@ extension OrderPosition {
     var writer = LittleEndianWriter()
     writer.bytes.reserveCapacity(Self.tokenBytes + 20)
     writer.add(format)
-    writer.add(knowsPacks ? runner.identity.history : runner.identity.logInstanceID.high)
+    let instance: UInt64 = knowsPacks ? runner.identity.history : runner.identity.logInstanceID.high
+    writer.add(instance ^ Self.mark(of: topic))
     writer.add(index)
     writer.add(record)
     writer.add(index > excusedThrough ? 0 : excusedThrough)
@@ -53,10 +63,10 @@ extension OrderPosition {
     return token.first == historyMark ? reader.number() : 0
   }
 
-  init(_ token: [UInt8], _ identity: LogIdentity) throws(OperationError) {
+  init(_ token: [UInt8], _ identity: LogIdentity, topic: String? = nil) throws(OperationError) {
     let token = token.first == Self.historyMark ? Array(token.dropFirst(9)) : token
     var reader = LittleEndianReader(token.dropFirst())
-    let instance: UInt64 = reader.number()
+    let instance: UInt64 = (reader.number() as UInt64) ^ Self.mark(of: topic)
     self.init(index: reader.number())
     record = reader.number()
     excusedThrough = reader.number()
@@ -80,14 +90,17 @@ extension OrderPosition {
       reader.number() == CRC32C.checksum(Array(token.dropLast(4)))
     else { throw .invalid("position", "it is damaged, or not the `position` of a response") }
     guard instance == identity.history || instance == identity.logInstanceID.high else {
-      throw .foreignPosition
+      guard let topic else { throw .foreignPosition }
+      throw .positionMismatch(
+        "the position is not from a read of the whole topic \"\(topic)\" in this cluster, or is from before a restore or a recovery: start without it"
+      )
     }
   }
 }
 
 extension OperationError {
   static let foreignPosition = OperationError.positionMismatch(
-    "the position is from another cluster, or from before a restore or a recovery: start without it"
+    "the position is from another cluster or kind of read, or from before a restore or a recovery: start without it"
   )
 }
 

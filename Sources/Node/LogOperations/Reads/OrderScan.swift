@@ -94,7 +94,7 @@ struct OrderScan: Sendable {
     step.position.cursors = cursors
     // Only the last report has a position, so a consumer that is interrupted before it begins anew.
     if let last = step.batches.indices.last {
-      step.batches[last].position = step.position.token(core.runner)
+      step.batches[last].position = step.position.token(core.runner, topic: selection.topic)
     }
     return step
   }
@@ -149,7 +149,8 @@ struct OrderScan: Sendable {
           return step
         }
         // The records in removed segments cannot be counted.
-        step.batches.append(OrderBatch(lost: 1, position: position.token(core.runner)))
+        step.batches.append(
+          OrderBatch(lost: 1, position: position.token(core.runner, topic: selection.topic)))
       }
       try reader.read(&position, through: last, logs, isWanted, only: topics) { found in
         guard bytes < Self.stepBytes else { return nil }
@@ -181,7 +182,7 @@ struct OrderScan: Sendable {
     step.position = position
     // Past the records of other logs: their segment may be gone when the consumer comes back.
     if let last = step.batches.indices.last {
-      step.batches[last].position = position.token(core.runner)
+      step.batches[last].position = position.token(core.runner, topic: selection.topic)
     }
     return step
   }
@@ -197,7 +198,8 @@ struct OrderScan: Sendable {
     }
     var step = Step(position: new)
     for (number, gap) in gaps.enumerated() {
-      let position = (number == gaps.count - 1 ? new : old).token(core.runner)
+      let position = (number == gaps.count - 1 ? new : old).token(
+        core.runner, topic: selection.topic)
       step.batches.append(
         OrderBatch(
           log: gap.log, logID: gap.logID, lost: gap.isLoss ? 1 : 0, gap: gap.cause,
@@ -227,6 +229,7 @@ struct OrderScan: Sendable {
       records: records, log: name, logID: found.log.id, offsets: found.offsets,
       nextOffset: run.firstOffset + UInt64(run.count),
       partitions: found.partitions > 1 ? found.partitions : 0, lost: lost,
-      position: found.position(after: before + run.count).token(core.runner))
+      position: found.position(after: before + run.count).token(core.runner, topic: selection.topic)
+    )
   }
 }

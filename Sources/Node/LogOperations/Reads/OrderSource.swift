@@ -33,13 +33,15 @@ package final class OrderSource: ReadSource {
       core: core, request: request, limits: limits, subject: context.subject,
       address: context.address)
     guard !request.position.isEmpty else { return }
-    scan.resumed = try OrderPosition(request.position, core.runner.identity)
+    scan.resumed = try OrderPosition(
+      request.position, core.runner.identity, topic: request.selection.topic)
     uncheckedHistory = OrderPosition.history(in: request.position)
   }
 
   /// Where a client resumes that has got all batches.
   package var token: [UInt8] {
-    uncheckedHistory == nil && !hasLossAtStart ? position.token(core.runner) : scan.request.position
+    uncheckedHistory == nil && !hasLossAtStart
+      ? position.token(core.runner, topic: scan.selection.topic) : scan.request.position
   }
 
   /// The first partition of a whole topic, as this server has it now; nil for other selections.
