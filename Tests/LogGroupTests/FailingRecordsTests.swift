@@ -64,7 +64,9 @@ import Testing
 
   private func commit(_ number: Int, _ adjust: (inout SlotStep) -> Void) throws {
     var commit = GroupCommit(member: slots[number].owner, steps: [step(number, adjust)])
-    commit.hasSuccess = commit.steps[0].to > commit.steps[0].from
+    if commit.steps[0].to > commit.steps[0].from {
+      commit.steps[0].lastHandled = commit.steps[0].from
+    }
     try turn(.commit(commit))
   }
 
@@ -111,11 +113,43 @@ import Testing
     try join()
     for _ in 0..<4 {
       for _ in 0..<3 { try commit(0) { $0.error = "bad" } }
-      try commit(1) { $0.to += 1 }
+      for _ in 0..<2 { try commit(1) { $0.to += 1 } }
     }
     #expect(group.deadLetters == 0)
     try commit(0) { $0.error = "bad" }
     #expect(group.deadLetters == 1)
+  }
+
+  @Test func `ten minutes need five attempts`() throws {
+    try join()
+    for _ in 0..<5 {
+      #expect(group.deadLetters == 0)
+      milliseconds += 300_000
+      try commit(0) { $0.error = "slow" }
+    }
+    #expect(group.deadLetters == 1)
+  }
+
+  @Test func `time without an owner is no time of failing`() throws {
+    for _ in 0..<8 {
+      try join()
+      milliseconds += 1_000
+      try commit(0) { $0.error = "down" }
+      try turn(.leave(member: slots[0].owner))
+      milliseconds += 3_600_000
+    }
+    #expect(group.deadLetters == 0 && slots[0].failingMs == 7_000)
+  }
+
+  @Test func `the successes of any member count against a record that kills its workers`() throws {
+    for _ in 0..<3 { try join() }
+    try commit(0) { $0.isAttempt = true }
+    try join()
+    try join(name: "other")
+    for slot in 1..<4 where slots[slot].mustRelease { try commit(slot) { $0.releases = true } }
+    let owner = slots[0].owner
+    try commit(try #require(slots.firstIndex { $0.owner != owner })) { $0.to += 1 }
+    #expect(slots[0].followsSuccess)
   }
 
   @Test func `a record that is put off uses no attempt, and a new leader keeps its time`() throws {

@@ -17,9 +17,12 @@ struct SubjectRulesTests {
     return rules.permitsLetters(from: "app-secret", in: group)
   }
 
-  @Test func `a dead-letter log of an older group gets nothing that a possible owner is denied`() {
+  @Test func `a dead-letter log of an older group gets nothing that one of its readers is denied`()
+  {
     #expect(permitsLetters(namedBy: "", lacking: []))
     #expect(!permitsLetters(namedBy: "", lacking: ["consume app-secret"]))
+    #expect(
+      !permitsLetters(namedBy: "", lacking: ["consume app-secret", "cursor", "group", "produce"]))
     #expect(permitsLetters(namedBy: "", lacking: ["consume app-secret", "consume dead"]))
   }
 

@@ -58,7 +58,7 @@ package enum GroupHealth {
     guard let name = failing.first?.name else { return nil }
     return ServerAlarm(
       "GROUP_FAILING",
-      "records of the group \"\(name)\" keep failing and none succeeds, so it backs off"
+      "records of the group \"\(name)\" keep failing and none succeeds on their worker, so it backs off"
         + (failing.count > 1 ? "; \(failing.count) groups fail in all" : "")
         + ": see \"distlog-client group show \(name)\", then repair what its workers depend on")
   }
@@ -95,11 +95,15 @@ package enum GroupHealth {
     let record =
       group.suspects[slot.slot].map { "offset \($0.offset) of the log \"\($0.log)\"" }
       ?? "position \(slot.position)"
+    let remedy: String =
+      group.settings.deadLetterLog.isEmpty
+      ? ""
+      : "; if access rules keep it from the dead-letter log, run \"distlog-client group set \(group.name) --dead-letter-log \(group.settings.deadLetterLog)\" as a subject that may consume it"
     return ServerAlarm(
       "GROUP_BLOCKED",
       "the record at \(record) has failed \(slot.attempts) times, and blocks slot \(slot.slot) of the group \"\(group.name)\""
         + (blocked.count > 1 ? "; \(blocked.count) slots are blocked in all" : "")
-        + ": see \"distlog-client group show \(group.name)\", then repair the worker or skip the record"
+        + ": see \"distlog-client group show \(group.name)\", then repair the worker or skip the record\(remedy)"
     )
   }
 }

@@ -281,6 +281,12 @@ package struct GroupSlotState: ProtobufMessage, Equatable {
   package var redriven: UInt64 = 0
   /// Not 0: the slot works on that queue up to here, and attempts and isolation refer to it.
   package var redriveEnd: UInt64 = 0
+  /// Number of the entry with the last strike; 0 if the record has killed its worker.
+  package var struckIn: UInt64 = 0
+  /// The end of the source at that entry.
+  package var struckEnd: UInt64 = 0
+  /// Number of the last entry that has noted a success in this slot.
+  package var succeededIn: UInt64 = 0
 
   package init() {}
 
@@ -304,6 +310,9 @@ package struct GroupSlotState: ProtobufMessage, Equatable {
     FieldDescription(16, "retry_at", .fixed64),
     FieldDescription(17, "redriven", .uint64),
     FieldDescription(18, "redrive_end", .uint64),
+    FieldDescription(19, "struck_in", .uint64),
+    FieldDescription(20, "struck_end", .uint64),
+    FieldDescription(21, "succeeded_in", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -327,6 +336,9 @@ package struct GroupSlotState: ProtobufMessage, Equatable {
       case .fixed64(16): retryAt = try reader.fixed64()
       case .varint(17): redriven = try reader.varint()
       case .varint(18): redriveEnd = try reader.varint()
+      case .varint(19): struckIn = try reader.varint()
+      case .varint(20): struckEnd = try reader.varint()
+      case .varint(21): succeededIn = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -351,6 +363,9 @@ package struct GroupSlotState: ProtobufMessage, Equatable {
     writer.fixed64(16, retryAt)
     writer.varint(17, redriven)
     writer.varint(18, redriveEnd)
+    writer.varint(19, struckIn)
+    writer.varint(20, struckEnd)
+    writer.varint(21, succeededIn)
   }
 }
 

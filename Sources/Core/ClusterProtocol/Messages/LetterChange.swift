@@ -6,7 +6,7 @@ package struct LetterChange: ProtobufMessage, Equatable {
   /// Sorted.
   package var removed: [UInt64] = []
   package var queued: [UInt64] = []
-  /// All slots have passed the queue's letters before this place; 0 leaves it as it is.
+  /// No slot needs the queue's letters before this place; 0 leaves it as it is.
   package var queueStart: UInt64 = 0
   /// How many more letters were removed for lack of room.
   package var forgotten: UInt64 = 0

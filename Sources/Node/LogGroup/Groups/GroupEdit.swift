@@ -19,6 +19,8 @@ struct GroupEdit {
   private var needsBalance = false
   /// Whether the entry only moves positions, which members need not learn of.
   private var isPlainCommit: Bool = false
+  /// The redriven letters before this place are handled, even if other slots have not passed them.
+  private var handledUntil: UInt64 = 0
   /// Whether the cluster has `FeatureLevel.redrive`.
   var supportsRedrive: Bool = false
   /// Whether the table has room for more `ConsumerGroup.suspects`.
@@ -40,14 +42,18 @@ struct GroupEdit {
       let takers: [UInt64] = isPaused ? [] : group.members.filter { !$0.isLeaving }.map(\.id)
       SlotBalance.balance(&group.slots, among: takers, epoch: number)
     }
-    if !group.letters.queue.isEmpty {
-      SlotRedrive.steer(&group, epoch: number)
+    if group.hasRedrive {
       trimQueue()
+      SlotRedrive.steer(&group, epoch: number)
     }
     if group.members != before.members || group.settings != before.settings {
       group.generation = number
     }
     for (new, old) in zip(group.slots, before.slots) {
+      // Time without an owner is no time of failing.
+      if old.owner == 0, new.owner != 0, new.failedAt != 0 {
+        group.slots[Int(new.slot)].failedAt = time
+      }
       if new.position != old.position { group.updated = time }
       if new.assignment != old.assignment { group.generation = number }
     }
@@ -61,7 +67,7 @@ struct GroupEdit {
 
   private mutating func trimQueue() {
     var trim: LetterChange = LetterChange()
-    trim.queueStart = group.slots.reduce(.max) { min($0, $1.redriven) }
+    trim.queueStart = max(handledUntil, group.slots.reduce(UInt64.max) { min($0, $1.redriven) })
     guard trim.queueStart > group.letters.places.lowerBound else { return }
     group.letters.apply(trim)
     letterChange = letterChange ?? trim
@@ -125,6 +131,7 @@ struct GroupEdit {
     if var slot = own.first(where: \.isAttempting) {
       if slot.attempts == 0 || slot.isolatedUntil > slot.workPosition + 1 { clearOtherSuspects() }
       slot.countFailure(group.settings, at: time)
+      (slot.struckIn, slot.struckEnd) = (0, 0)
       (slot.held, slot.isolatedUntil) = (1, slot.workPosition + 1)
       group.slots[Int(slot.slot)] = slot
       group.suspects[slot.slot]?.error = Self.deathError
@@ -153,7 +160,7 @@ struct GroupEdit {
   /// Returns false, and changes nothing, if the commit is stored already.
   mutating func commit(_ commit: GroupCommit) throws(GroupRefusal) -> Bool {
     var (moved, isStored) = (GroupSlotState?.none, true)
-    var isPlain: Bool = group.letters.queue.isEmpty
+    var isPlain: Bool = !group.hasRedrive
     for step in commit.steps {
       let slot = try slot(step.slot)
       guard (slot.owner, slot.epoch) == (commit.member, step.epoch) || mutant == .groupIgnoresEpoch
@@ -176,17 +183,31 @@ struct GroupEdit {
     for slot in group.slots where slot.isAttempting && slot.owner == commit.member {
       group.slots[Int(slot.slot)].isAttempting = false
     }
-    if commit.hasSuccess, group.settings.maxAttempts == 0 {
-      for slot in group.slots where slot.attempts > 0 {
-        group.slots[Int(slot.slot)].followsSuccess = true
-      }
-    }
+    noteSuccesses(of: commit)
     if !isPlain, commit.steps.contains(where: endsOutage) {
       for slot in group.slots where slot.suggestsOutage(group.settings) { resume(slot.slot) }
     }
     for step in commit.steps { take(step) }
+    handledUntil = commit.queueHead.start
+    for slot in commit.queueHead.slots {
+      guard group.slots[Int(slot)].redriven > handledUntil else { break }
+      handledUntil += 1
+    }
     isPlainCommit = isPlain
     return true
+  }
+
+  private mutating func noteSuccesses(of commit: GroupCommit) {
+    guard group.awaitsSuccess(of: commit.member) else { return }
+    let failed: [GroupSlotState] = group.slots.filter { $0.awaitsSuccess(of: commit.member) }
+    for step in commit.steps {
+      guard let position = step.lastHandled else { continue }
+      for slot in failed
+      where slot.failedBefore(position, in: before.slots[Int(step.slot)], before.settings) {
+        group.slots[Int(slot.slot)].followsSuccess = true
+      }
+      group.slots[Int(step.slot)].succeededIn = number
+    }
   }
 
   private func endsOutage(_ step: SlotStep) -> Bool {
@@ -197,6 +218,9 @@ struct GroupEdit {
     var slot = group.slots[Int(step.slot)]
     if step.to != slot.workPosition { group.updated = time }
     slot.advance(to: step.to, pastRecord: before.slots[Int(step.slot)].isAttempting)
+    if step.onlyApproaches, !before.slots[Int(step.slot)].isIsolated {
+      slot.held = before.slots[Int(step.slot)].held
+    }
     if step.error != nil || step.isAttempt {
       if let record = step.record { note(step, of: record, in: &slot) }
       // The new epoch makes the owner read the slot again, and keeps a repeat from counting twice.
@@ -221,6 +245,9 @@ struct GroupEdit {
       slot.retryAt = time + UInt64(step.retryAfterMs) * 1_000_000
       (slot.isPaused, slot.failedAt, slot.isRejected) = (true, 0, false)
     } else if error != nil {
+      if group.settings.maxAttempts == 0, slot.struckIn == 0 || slot.followsSuccess {
+        (slot.struckIn, slot.struckEnd) = (number, end)
+      }
       slot.countFailure(group.settings, at: time)
       slot.isRejected = step.isRejected
     }
@@ -275,6 +302,16 @@ struct GroupEdit {
     }
     group.startedAsOf = index
     needsBalance = true
+  }
+
+  /// Follows `reset`.
+  mutating func forget(_ replayed: ReplayedLetters, within plan: LetterPlan) throws(GroupRefusal) {
+    guard replayed.total == group.deadLetters else { throw .newLetters }
+    guard !replayed.isEmpty else { return }
+    let removal: (change: LetterChange, places: [UInt64]) = replayed.removal(from: group)
+    try plan.admit(removal.change)
+    changeLetters(removal.change)
+    for (slot, place) in removal.places.enumerated() { group.slots[slot].redriven = place }
   }
 
   mutating func skip(in place: UInt32, from: UInt64, to: UInt64, isRedriving: Bool)

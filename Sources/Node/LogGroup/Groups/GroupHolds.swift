@@ -30,13 +30,16 @@ struct GroupHolds: Sendable {
 }
 
 extension ReplicatedState {
-  /// The offset of the first record that a cursor, a group of one log, or a redrive has not passed; by the id of the log.
+  /// The offset of the first record that a cursor or a group of one log has not passed, or that waits as a dead letter; by the id of the log.
   var firstNeeded: [UInt64: UInt64] {
     var needed = cursors.firstNeeded
     for id in cursors.laterPartitions(ofLogs: needed.keys, in: logs) { needed[id] = 0 }
     for group in groups.all {
       if let log = group.source.log { needed[log] = min(group.lowestPosition, needed[log] ?? .max) }
-      for run in group.letters.queue {
+      let waiting: [LetterRun] = group.letters.live {
+        $0 == 0 ? start.offset : logs[id: $0]?.offsets.lowerBound
+      }
+      for run in group.letters.queue + waiting {
         needed[run.log] = min(run.offsets.lowerBound, needed[run.log] ?? .max)
       }
     }

@@ -13,7 +13,7 @@ package struct GroupRequest: Sendable {
     case commit(GroupCommit)
     case leave(member: UInt64)
     /// - Parameter asOf: as in `GroupDefinition`.
-    case reset(position: UInt64, asOf: UInt64 = 0)
+    case reset(position: UInt64, asOf: UInt64 = 0, replayed: ReplayedLetters? = nil)
     /// Moves a slot past one record.
     case skip(slot: UInt32, from: UInt64, to: UInt64, isRedriving: Bool = false)
     case update(GroupUpdate)
@@ -145,8 +145,8 @@ package struct GroupCommit: Sendable {
   /// Each for another slot. If there are outputs, one must advance: otherwise a repeat could not be recognized.
   package var steps: [SlotStep]
   package var outputs: GroupOutputs?
-  /// Whether a slot passes a record of its own. Needed only while `ConsumerGroup.awaitsSuccess`.
-  package var hasSuccess: Bool = false
+  /// The slots of the first redriven letters, from the place `start` on.
+  package var queueHead: (start: UInt64, slots: [UInt32]) = (0, [])
 
   package init(member: UInt64, steps: [SlotStep], outputs: GroupOutputs? = nil) {
     self.member = member
@@ -170,6 +170,10 @@ package struct SlotStep: Sendable {
   package var retryAfterMs: UInt32 = 0
   /// With `error` or `isAttempt`: the record at `to`; nil if it has been deleted.
   package var record: StepRecord?
+  /// The position of the last record of its own that the slot passes. Needed only while `ConsumerGroup.awaitsSuccess`.
+  package var lastHandled: UInt64?
+  /// Whether the slot only moves up to its next record, past those of others. Needed only after it has lost an owner.
+  package var onlyApproaches: Bool = false
 
   package init(slot: UInt32, epoch: UInt64, from: UInt64, to: UInt64) {
     (self.slot, self.epoch, self.from, self.to) = (slot, epoch, from, to)
@@ -218,6 +222,8 @@ package enum GroupRefusal: Error, Equatable, Sendable {
   case noSuchSlot(UInt32, count: Int)
   case beyondEnd(UInt64)
   case notALetter(offset: UInt64)
+  /// The group has made dead letters that a reset has not examined.
+  case newLetters
   case tooManyRuns(limit: Int)
   case entryTooLarge(bytes: Int)
   case tooMany(Resource, limit: Int)

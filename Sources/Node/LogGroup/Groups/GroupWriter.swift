@@ -72,7 +72,12 @@ struct GroupWriter {
       guard isMember || builder.mutant == .groupIgnoresEpoch else { throw .fenced(nil) }
       if try edit.commit(commit) { outputs = commit.outputs } else { outcome.isDuplicate = true }
     case .leave(let member): edit.remove(member)
-    case .reset(let position, let asOf): try edit.reset(to: position, asOf: entry(asOf))
+    case .reset(let position, let asOf, let replayed):
+      try edit.reset(to: position, asOf: entry(asOf))
+      if let replayed, supportsRedrive {
+        let plan: LetterPlan = letterPlan(of: edit.group)
+        try edit.forget(replayed, within: plan)
+      }
     case .skip(let slot, let from, let to, let isRedriving):
       try edit.skip(in: slot, from: from, to: to, isRedriving: isRedriving)
     case .update(let update):

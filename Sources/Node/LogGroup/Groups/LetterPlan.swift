@@ -28,6 +28,13 @@ struct LetterPlan {
     return change
   }
 
+  /// Refuses a change that splits the letters into too many runs.
+  func admit(_ change: LetterChange) throws(GroupRefusal) {
+    var changed: GroupLetters = letters
+    changed.apply(change)
+    guard changed.runCount <= max(limit, letters.runCount) else { throw .tooManyRuns(limit: limit) }
+  }
+
   /// Returns the change, and the number of letters that it takes.
   func taking(_ redrive: GroupRedrive) throws(GroupRefusal) -> (LetterChange, UInt64) {
     var taken: [LetterRun] = []

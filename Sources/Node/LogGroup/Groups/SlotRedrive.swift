@@ -15,9 +15,10 @@ enum SlotRedrive {
         slot.forgetFailures()
         (slot.redriveEnd, slot.held, slot.isolatedUntil, slot.epoch) = (0, 0, 0, epoch)
       }
-      if isTaken, !slot.isRedriving, slot.redriven < end, !slot.hasSuspect, !slot.isIsolated {
+      let next: UInt64 = max(slot.redriven, group.letters.places.lowerBound)
+      if isTaken, !slot.isRedriving, next < end, !slot.hasSuspect, !slot.isIsolated {
         if slot.epoch == epoch {
-          (slot.redriveEnd, slot.held) = (end, 0)
+          (slot.redriven, slot.redriveEnd, slot.held) = (next, end, 0)
         } else {
           // A new epoch would make the owner drop what it has handled.
           slot.mustRelease = true

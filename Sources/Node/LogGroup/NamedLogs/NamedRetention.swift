@@ -30,7 +30,8 @@ extension ReplicaDisk {
     let limited: [NamedLog] = run.logs.limited
     // Membership is stored as a read, so that a log has its whole idle time after the last member.
     let used: Set<UInt64> = run.basis.members.used(
-      of: limited.filter { run.mayExpireIdleLogs && run.now.map($0.needsReport) == true })
+      of: limited.filter { run.mayExpireIdleLogs && run.now.map($0.needsReport) == true },
+      retainsForCursors: run.retainsForCursors)
     func needsChange(_ log: NamedLog) -> Bool { isDue(log, run) || used.contains(log.id) }
     var due =
       ofServer.bytes > 0 || ofServer.age > 0

@@ -27,10 +27,11 @@ struct MemberHolds: Sendable {
     }
   }
 
-  /// The ids of those of `logs` that a live member keeps from expiring when idle.
+  /// The ids of those of `logs` that a live member or a dead letter keeps from expiring when idle.
   ///
   /// A prefix keeps a log only until the group has passed its records. Otherwise no log under that prefix would ever expire.
-  func used(of logs: [NamedLog]) -> Set<UInt64> {
+  /// - Parameter retainsForCursors: as in `ReplicaSettings`.
+  func used(of logs: [NamedLog], retainsForCursors: Bool = false) -> Set<UInt64> {
     guard !logs.isEmpty else { return [] }
     var names: Set<String> = []
     // The lowest position of each.
@@ -50,7 +51,28 @@ struct MemberHolds: Sendable {
     }
     return Set(
       logs.filter { names.contains($0.name) || isUnfinished($0) || hasKafkaMember($0.name) }.map(
-        \.id))
+        \.id)
+    ).union(withLetters(of: logs, retainsForCursors: retainsForCursors))
+  }
+
+  /// Redriven letters keep their log. Waiting ones do so if it retains for cursors.
+  private func withLetters(of logs: [NamedLog], retainsForCursors: Bool) -> [UInt64] {
+    // The offset after the last letter in each log.
+    var queued: [UInt64: UInt64] = [:]
+    var waiting: [UInt64: UInt64] = [:]
+    for group in groups.all {
+      for run in group.letters.queue {
+        queued[run.log] = max(run.offsets.upperBound, queued[run.log] ?? 0)
+      }
+      for run in group.letters.waiting {
+        waiting[run.log] = max(run.offsets.upperBound, waiting[run.log] ?? 0)
+      }
+    }
+    return logs.compactMap { log -> UInt64? in
+      let retains: Bool = log.settings.retainsForCursors(orElse: retainsForCursors)
+      let end: UInt64 = max(queued[log.id] ?? 0, retains ? waiting[log.id] ?? 0 : 0)
+      return end > log.offsets.lowerBound ? log.id : nil
+    }
   }
 
   private func hasKafkaMember(_ topic: String) -> Bool {

@@ -69,7 +69,8 @@ package struct RetentionBasis: Sendable {
     let (needed, holds) = (latest.firstNeeded, GroupHolds(latest.groups))
     let current: MemberHolds = MemberHolds(latest, mutant: mutant)
     let used: Set<UInt64> = current.used(
-      of: trims.compactMap { $0.lastUse == nil ? nil : latest.logs[id: $0.change.log] })
+      of: trims.compactMap { $0.lastUse == nil ? nil : latest.logs[id: $0.change.log] },
+      retainsForCursors: retainsForCursors)
     // A run that has passed a cursor did so because it may hold no more. That applies to newer positions, too.
     func isNewlyHeld(_ log: UInt64, _ settings: LogSettings, before start: UInt64?) -> Bool {
       guard let start, settings.retainsForCursors(orElse: retainsForCursors) else { return false }

@@ -8,7 +8,7 @@ import LogState
 struct CommitLookup {
   /// The letters of one entry, unless a single one is larger. With the most outputs and errors, the entry stays below 11 MiB.
   private static let maxLetterBytes: Int = 4 << 20
-  /// How many records are searched for one that a commit has handled.
+  /// How many records are searched for those that a commit has handled.
   private static let maxScanned: Int = 4_096
 
   let changes: GroupChanges
@@ -17,17 +17,51 @@ struct CommitLookup {
   private var core: LogServiceCore { changes.core }
   private var caller: Requester { changes.caller }
 
-  /// Whether a slot passes a record of its own. Its position also moves past those of other slots.
-  func hasSuccess(_ commit: GroupCommit) async -> Bool {
-    guard commit.outputs == nil else { return true }
-    var passed: [UInt32: Range<UInt64>] = [:]
-    for step in commit.steps where step.from < step.to { passed[step.slot] = step.from..<step.to }
-    guard !passed.isEmpty else { return false }
-    let found: SourceLookup.Found? = try? await core.lookUp(in: group.source, for: caller.subject) {
-      [group, passed] (lookup) throws(CommitLogError) in
-      try lookup.first(in: passed, of: group, limit: Self.maxScanned)
+  /// Adds which records of their own the slots pass, where that matters. Positions also move past those of other slots.
+  func addProgress(to commit: inout GroupCommit) async {
+    let awaitsSuccess: Bool = group.awaitsSuccess(of: commit.member)
+    // Each includes the position at which its slot stops.
+    var ranges: [UInt32: Range<UInt64>] = [:]
+    for step in commit.steps
+    where step.from < step.to && step.to < UInt64.max && step.slot < group.slots.count {
+      let slot: GroupSlotState = group.slots[Int(step.slot)]
+      if awaitsSuccess || slot.held > 0 && !slot.isIsolated {
+        ranges[step.slot] = step.from..<step.to + 1
+      }
     }
-    return found != nil
+    guard !ranges.isEmpty else { return }
+    let own: [UInt32: [UInt64]]? = try? await core.lookUp(in: group.source, for: caller.subject) {
+      [group, ranges] (lookup) throws(CommitLogError) -> [UInt32: [UInt64]] in
+      var positions: [UInt32: [UInt64]] = [:]
+      _ = try lookup.first(in: ranges, of: group, limit: Self.maxScanned) { found in
+        positions[found.slot, default: []].append(found.position)
+        return false
+      }
+      return positions
+    }
+    for (place, step) in commit.steps.enumerated() {
+      guard let positions = own?[step.slot] else { continue }
+      commit.steps[place].lastHandled = positions.last { $0 < step.to }
+      commit.steps[place].onlyApproaches = positions.first == step.to
+    }
+  }
+
+  /// Adds the slots of the first redriven letters, so that handled ones leave the queue while another slot is held up.
+  func addQueueHead(to commit: inout GroupCommit) async {
+    guard !group.letters.queue.isEmpty else { return }
+    var places: [UInt64] = group.slots.map(\.redriven)
+    var isRedriving: Bool = false
+    for step in commit.steps
+    where step.slot < places.count && group.slots[Int(step.slot)].isRedriving {
+      (places[Int(step.slot)], isRedriving) = (step.to, true)
+    }
+    guard isRedriving else { return }
+    let slots: [UInt32]? = try? await core.lookUp(in: group.source, for: caller.subject) {
+      [group, places] (lookup) throws(CommitLogError) -> [UInt32] in
+      var queue: QueueLookup = QueueLookup(group.letters, from: 0, lookup)
+      return try queue.slots(passedBy: places)
+    }
+    commit.queueHead = (group.letters.places.lowerBound, slots ?? [])
   }
 
   /// Adds the records that have failed or are attempted, and the rights that these need.

@@ -10,6 +10,7 @@ import Protobuf
 /// submits the command.
 package struct GroupChanges {
   private static let maxChosenLetters: Int = 10_000
+  private static let maxResetTries: Int = 20
 
   let core: LogServiceCore
   /// A valid name, for which the caller has the action `group`.
@@ -170,9 +171,9 @@ package struct GroupChanges {
     let group = try await group(of: commit.member)
     let needed = needs(toMove: group.source) + parsed.logs.map { ("produce", $0) }
     let rights = try caller.require(needed, in: name)
-    if group.awaitsSuccess {
-      commit.hasSuccess = await CommitLookup(changes: self, group: group).hasSuccess(commit)
-    }
+    let lookup: CommitLookup = CommitLookup(changes: self, group: group)
+    await lookup.addProgress(to: &commit)
+    await lookup.addQueueHead(to: &commit)
     guard commit.steps.contains(where: { $0.error != nil || $0.isAttempt }) else {
       return try await assignment(submit(.commit(commit), to: group, by: rights))
     }
@@ -270,7 +271,19 @@ package struct GroupChanges {
     let group = try await existing()
     let rights = try caller.require(needs(toMove: group.source), in: name)
     let (position, asOf) = try await position(of: request.start, in: group.source)
-    return try await info(submit(.reset(position: position, asOf: asOf), to: group, by: rights))
+    var search: ReplaySearch = ReplaySearch(from: position, self)
+    let outdated: OperationError = OperationError(GroupRefusal.newLetters, of: name)
+    for _ in 0..<Self.maxResetTries {
+      let replayed: ReplayedLetters = try await search.letters(
+        of: core.runner.logs.groups[name] ?? group)
+      do throws(OperationError) {
+        return try await info(
+          submit(.reset(position: position, asOf: asOf, replayed: replayed), to: group, by: rights))
+      } catch {
+        guard error.reason == outdated.reason else { throw error }
+      }
+    }
+    throw outdated
   }
 
   func skip(_ request: SkipGroupRecordRequest) async throws(OperationError) -> GroupInfo {

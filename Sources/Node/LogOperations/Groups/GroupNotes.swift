@@ -11,7 +11,7 @@ enum GroupNotes {
     }
     if info.failing {
       notes.append(
-        "Records keep failing and none succeeds, as in an outage. The group backs off, and gives a record up only "
+        "Records keep failing and none succeeds on their worker, as in an outage. The group backs off, and gives a record up only "
           + "after ten minutes of failing, or after five failures with others succeeding between them."
       )
     }
@@ -40,6 +40,7 @@ enum GroupNotes {
       $0.state?.isolated == true && $0.state?.attempts != 0 && !$0.log.isEmpty
     }) {
       note += " The record at \(name(found)) has failed alone."
+      note += " To go on without it, use \"group skip\" on slot \(found.state?.slot ?? 0)."
     }
     if let next = info.slots.first(where: \.suspect) {
       note += " The oldest suspect is \(name(next))."
@@ -54,10 +55,10 @@ enum GroupNotes {
     else { return nil }
     let who: String =
       settings.deadLetterSubject.isEmpty
-      ? "every subject that could have named that log"
+      ? "every subject that may consume that log"
       : "\"\(settings.deadLetterSubject)\", who has named that log,"
     return
       "A record has had its attempts. The next one moves it to \"\(settings.deadLetterLog)\" only if "
-      + "\(who) may consume the record. Otherwise set the dead-letter log as a subject that may."
+      + "\(who) may consume the record. Otherwise name the dead-letter log with \"group set\", as a subject that may."
   }
 }

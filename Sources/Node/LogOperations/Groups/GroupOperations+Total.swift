@@ -31,6 +31,7 @@ extension GroupOperations {
       total.blockedSlots += UInt32(group.slots.count { $0.attempts > 0 })
       total.deadLetters += group.deadLetters
       total.deadLettersWaiting += waitingLetters(of: group)
+      total.lag += group.letters.queue.letterCount
       total.isolatedSlots += UInt32(group.slots.count(where: \.isIsolated))
       guard let id = group.source.log, let offsets = core.log(id: id)?.offsets else { continue }
       let lowest = group.lowestPosition

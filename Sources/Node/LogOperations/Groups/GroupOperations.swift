@@ -246,6 +246,16 @@ package struct GroupOperations: Sendable {
     (info.lag, info.oldestWaitingUnixNano) =
       found?.backlog ?? (isOneLog ? max(lowest, info.endPosition) - lowest : 1, 0)
     info.lost = found?.lost ?? 0
+    guard info.redriving > 0 else { return info }
+    info.lag += info.redriving
+    let oldest: UInt64? = try? await core.lookUp(in: group.source, for: subject) {
+      (lookup) throws(CommitLogError) -> UInt64 in
+      var queue: QueueLookup = QueueLookup(group.letters, from: 0, lookup)
+      let letters: [SourceLookup.Found]? = try queue.next(limit: 1)
+      return letters?.first?.record.timestamp ?? 0
+    }
+    let times: [UInt64] = [info.oldestWaitingUnixNano, oldest ?? 0]
+    info.oldestWaitingUnixNano = times.filter { $0 > 0 }.min() ?? 0
     return info
   }
 

@@ -52,6 +52,11 @@ extension OperationError {
         "offset \(offset) is no waiting dead letter of \(group): it was redriven, discarded or deleted, "
           + "or written by someone else, or before feature level 7. Nothing was changed",
         reason: "NOT_A_DEAD_LETTER", metadata: [("offset", "\(offset)")])
+    case .newLetters:
+      self.init(
+        .failedPrecondition,
+        "\(group) makes dead letters faster than a reset can examine them: pause it first",
+        reason: "SLOT_MOVED")
     case .tooManyRuns(let limit):
       self.init(
         .failedPrecondition,

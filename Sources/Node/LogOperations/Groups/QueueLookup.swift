@@ -6,6 +6,10 @@ import LogState
 
 /// Reads a group's redriven letters as the records that they were. Positions are places in the queue. May wait for the disk.
 struct QueueLookup {
+  /// Limits of `slots`.
+  private static let lettersPerRead: Int = 256
+  private static let maxReads: Int = 256
+
   private let lookup: SourceLookup
   private var runs: ArraySlice<LetterRun>
   /// The place of the next letter.
@@ -15,6 +19,33 @@ struct QueueLookup {
     self.lookup = lookup
     self.place = max(place, letters.places.lowerBound)
     runs = letters.queued(from: place)[...]
+  }
+
+  /// Reads one run. Its offsets serve as places.
+  init(_ run: LetterRun, _ lookup: SourceLookup) {
+    self.lookup = lookup
+    place = run.offsets.lowerBound
+    runs = [run]
+  }
+
+  /// The slots of the next letters, as far as these have passed them, and of some more, which they may be passing.
+  /// - Parameter places: of each slot.
+  mutating func slots(passedBy places: [UInt64]) throws(CommitLogError) -> [UInt32] {
+    var slots: [UInt32] = []
+    var unhandled: Int = 0
+    for _ in 0..<Self.maxReads where unhandled < Self.lettersPerRead {
+      let first: UInt64 = place
+      guard let letters = try next(limit: Self.lettersPerRead),
+        UInt64(letters.count) == place - first
+      else { break }
+      for letter in letters {
+        slots.append(letter.slot)
+        if unhandled > 0 || places[Int(letter.slot)] <= letter.position {
+          unhandled += 1 + letter.record.value.count / 4_096
+        }
+      }
+    }
+    return slots
   }
 
   /// Passes at least one place, and returns its letters. They are none if they were deleted, and nil at the queue's end.

@@ -13,9 +13,10 @@ extension SourceLookup {
     return try queue.next(limit: 1)?.first { $0.position == position }
   }
 
-  /// The oldest record that lies in the range of its slot. Gives up after `limit` others, or 1 KiB for each of them.
+  /// The oldest record that lies in the range of its slot and `matches`. Gives up after `limit` others, or 1 KiB for each of them.
   func first(
-    in ranges: [UInt32: Range<UInt64>], of group: ConsumerGroup, limit: Int
+    in ranges: [UInt32: Range<UInt64>], of group: ConsumerGroup, limit: Int,
+    matches: (Found) -> Bool = { _ in true }
   ) throws(CommitLogError) -> Found? {
     for isQueue in [true, false] {
       let own: [UInt32: Range<UInt64>] = ranges.filter {
@@ -30,7 +31,9 @@ extension SourceLookup {
         while position < range.upperBound, left > 0,
           let found = try read(&position, inQueueOf: isQueue ? group : nil)
         {
-          if let hit = found.first(where: { own[$0.slot]?.contains($0.position) == true }) {
+          if let hit = found.first(where: {
+            own[$0.slot]?.contains($0.position) == true && matches($0)
+          }) {
             return hit
           }
           if !isQueue { position = skip(position) }

@@ -28,11 +28,9 @@ package struct SubjectRules: Sendable {
       return permits(subject, "consume", log)
         || !permits(subject, "consume", nil) && !permits(subject, "group", group.name)
     }
-    // It was named before feature level 7, so it may have been anyone with the rights for that.
+    // It was named before feature level 7, by anyone, who may since have lost the rights for that.
     return !subjects().contains { subject in
-      !permits(subject, "consume", log) && permits(subject, "group", group.name)
-        && ["produce", "consume"].allSatisfy { permits(subject, $0, settings.deadLetterLog) }
-        && group.source.patterns.allSatisfy { permits(subject, "cursor", $0) }
+      permits(subject, "consume", settings.deadLetterLog) && !permits(subject, "consume", log)
     }
   }
 }

@@ -38,6 +38,7 @@ package struct ConsumerGroup: Keyed, Equatable, Sendable {
   var key: String { name }
   package var id: UInt64 { source.origin.id }
   package var lowestPosition: UInt64 { slots.reduce(.max) { min($0, $1.position) } }
+  package var hasRedrive: Bool { !letters.queue.isEmpty || slots.contains { $0.isRedriving } }
 
   package func member(_ id: UInt64) -> GroupMemberState? { members.first { $0.id == id } }
 

@@ -9,7 +9,7 @@ package struct GroupLetters: Equatable, Sendable {
 
   /// Sorted. May include deleted records.
   package private(set) var waiting: [LetterRun] = []
-  /// The redriven letters that some slot has not passed. Each slot goes through all of them, as it does through the source.
+  /// The redriven letters from the first that may be unhandled. Each slot goes through all of them, as it does through the source.
   package private(set) var queue: [LetterRun] = []
   /// Invariant: has one place for each letter of `queue`.
   package private(set) var places: Range<UInt64> = 0..<0

@@ -1,0 +1,80 @@
+import CommitLog
+import GroupAccess
+import LogGroup
+import LogState
+
+/// Finds the dead letters whose records a reset delivers again.
+struct ReplaySearch {
+  private typealias Page = (offsets: [UInt64], next: UInt64)
+
+  /// Other reads get the disk after so many letters.
+  private static let lettersPerRead: Int = 1_000
+
+  private let changes: GroupChanges
+  private let position: UInt64
+  private var examined: [LetterRun] = []
+  private var replayed: [LetterRun] = []
+
+  init(from position: UInt64, _ changes: GroupChanges) {
+    self.position = position
+    self.changes = changes
+  }
+
+  /// A further call reads only the letters that are new.
+  mutating func letters(of group: ConsumerGroup) async throws(OperationError) -> ReplayedLetters {
+    let all: [LetterRun] = (group.letters.waiting + group.letters.queue).sorted()
+    for var run in all.subtracting(examined) {
+      while !run.offsets.isEmpty {
+        guard !Task.isCancelled else { throw .deadlineExceeded }
+        let page: Page = try await changes.core.lookUp(
+          in: group.source, for: changes.caller.subject
+        ) {
+          [run, position] (lookup) throws(CommitLogError) -> Page in
+          try Self.read(run, from: position, lookup)
+        }
+        guard page.next > run.offsets.lowerBound else { throw .notReady }
+        for offset in page.offsets {
+          replayed.join(LetterRun(log: run.log, offsets: offset..<offset + 1), at: replayed.count)
+        }
+        run.offsets = page.next..<run.offsets.upperBound
+      }
+    }
+    examined = all
+    return ReplayedLetters(replayed, total: group.deadLetters)
+  }
+
+  private static func read(_ run: LetterRun, from position: UInt64, _ lookup: SourceLookup)
+    throws(CommitLogError) -> Page
+  {
+    var queue: QueueLookup = QueueLookup(run, lookup)
+    guard let letters = try queue.next(limit: lettersPerRead) else { return ([], queue.place) }
+    var offsets: [UInt64] = []
+    for letter in letters {
+      if try isReplayed(letter, from: position, lookup) { offsets.append(letter.position) }
+    }
+    return (offsets, queue.place)
+  }
+
+  private static func isReplayed(
+    _ letter: SourceLookup.Found, from position: UInt64, _ lookup: SourceLookup
+  ) throws(CommitLogError) -> Bool {
+    let offset: UInt64 = letter.record.offset
+    guard let id = lookup.source.log ?? lookup.state.named.id(of: letter.log),
+      let log = LogHandle(id: id, asOf: lookup.state, in: lookup.runner),
+      log.offsets.contains(offset)
+    else { return false }
+    guard lookup.source.log == nil else { return offset >= position }
+    guard let first = try log.first(fromEntry: GroupPosition.index(position)),
+      offset >= first.offset
+    else { return false }
+    // The letter may be from a deleted log of the same name.
+    var cursor: LogCursor = LogCursor(nextOffset: offset)
+    var records: [Record] = []
+    _ = try LogReader(log: lookup.runner.log).read(
+      &cursor, of: log.parts, limit: log.offsets.upperBound, maxRecords: 1, maxBytes: 1 << 20,
+      mayBlock: true
+    ) { records += $0.decoded }
+    return records.first?.timestamp == letter.record.timestamp
+      && records.first?.value == letter.record.value
+  }
+}
