@@ -7977,7 +7977,7 @@ const ProtobufCMessageDescriptor raft__v1__group_member_state__descriptor =
   (ProtobufCMessageInit) raft__v1__group_member_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__group_slot_state__field_descriptors[18] =
+static const ProtobufCFieldDescriptor raft__v1__group_slot_state__field_descriptors[21] =
 {
   {
     "owner",
@@ -8195,6 +8195,42 @@ static const ProtobufCFieldDescriptor raft__v1__group_slot_state__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "struck_in",
+    19,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, struck_in),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "struck_end",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, struck_end),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "succeeded_in",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__GroupSlotState, succeeded_in),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__group_slot_state__field_indices_by_name[] = {
   5,   /* field[5] = attempts */
@@ -8215,11 +8251,14 @@ static const unsigned raft__v1__group_slot_state__field_indices_by_name[] = {
   15,   /* field[15] = retry_at */
   4,   /* field[4] = slot */
   12,   /* field[12] = strikes */
+  19,   /* field[19] = struck_end */
+  18,   /* field[18] = struck_in */
+  20,   /* field[20] = succeeded_in */
 };
 static const ProtobufCIntRange raft__v1__group_slot_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 18 }
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor raft__v1__group_slot_state__descriptor =
 {
@@ -8229,7 +8268,7 @@ const ProtobufCMessageDescriptor raft__v1__group_slot_state__descriptor =
   "Raft__V1__GroupSlotState",
   "raft.v1",
   sizeof(Raft__V1__GroupSlotState),
-  18,
+  21,
   raft__v1__group_slot_state__field_descriptors,
   raft__v1__group_slot_state__field_indices_by_name,
   1,  raft__v1__group_slot_state__number_ranges,

@@ -2037,7 +2037,7 @@ struct  Log__V1__GroupInfo
    */
   uint64_t dead_letters_waiting;
   /*
-   * redriven letters that some slot has not passed
+   * redriven letters from the first unhandled one on; part of `lag`
    */
   uint64_t redriving;
   uint32_t isolated_slots;

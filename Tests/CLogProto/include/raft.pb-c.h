@@ -1731,10 +1731,22 @@ struct  Raft__V1__GroupSlotState
    * not 0: the slot works on that queue up to here, and attempts and isolation refer to it
    */
   uint64_t redrive_end;
+  /*
+   * number of the entry with the last strike; 0 if the record has killed its worker
+   */
+  uint64_t struck_in;
+  /*
+   * the end of the source at that entry
+   */
+  uint64_t struck_end;
+  /*
+   * number of the last entry that has noted a success in this slot
+   */
+  uint64_t succeeded_in;
 };
 #define RAFT__V1__GROUP_SLOT_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__group_slot_state__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
 
 
 /*

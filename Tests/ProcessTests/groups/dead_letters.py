@@ -178,6 +178,7 @@ def a_dead_letter_log_reveals_no_denied_record(workspace):
     equal(user.read("mine"), [b"app-open"])
     true('"nobody", who has named that log' in worker.show().notes[0], worker.show().notes)
     alarm(root, "GROUP_BLOCKED", "app-secret")
+    alarm(root, "GROUP_BLOCKED", "group set g --dead-letter-log mine")
     worker.call("UpdateGroup", config={"dead_letter_log": "safe"})
     worker.reject(0, positions[2])
     denied(lambda: spy.call("RedriveGroup", all=True), "consume", "safe")
@@ -210,7 +211,7 @@ def outages_and_hanging_workers_raise_alarms(workspace):
     group.commit(step(group.own.slots[1], 1))
     true(group.show().failing, "passing the records of another slot is no success")
     alarm(client, "GROUP_FAILING", '"g"')
-    for position in 2, 4, 6, 8:
+    for position in 2, 4, 6, 8, 10, 12, 14, 16:
         group.commit(step(group.own.slots[1], position))
         equal((group.show().failing, group.show().dead_letters), (False, 0))
         group.move(0, error="bad")
@@ -256,6 +257,103 @@ def a_live_member_keeps_an_idle_log(workspace):
     equal(group.show().lag, 1)
     group.call("LeaveGroup", member_id=group.own.member_id)
     within(HANG, lambda: "in" not in client.names()[0], "the log expires after its last member")
+
+
+@check
+def only_successes_that_the_owner_began_after_a_failure_count(workspace):
+    _, _, client = single(workspace, *CREATING)
+    client.produce("in", *[b"x"] * 32)
+    onset = Taker(client, "onset").join("in", slots=8, dead_letter_log="dead")
+    onset.move(0, error="down")
+    for slot in range(1, 8):
+        onset.commit(step(onset.own.slots[slot], 32))
+        onset.move(0, error="down")
+    client.produce("in", b"x")
+    for slot in range(1, 5):
+        equal(onset.show().dead_letters, 0)
+        client.produce("in", b"new")
+        onset.commit(step(onset.own.slots[slot], 33 + slot))
+        onset.move(0, error="bad")
+    equal(onset.show().dead_letters, 1)
+    sick, well = (Taker(client, "sick").join("in", slots=2, dead_letter_log="dead") for _ in range(2))
+    sick.release()
+    well.beat()
+    for position in range(2, 32, 2):
+        sick.move(0, error="down")
+        well.move(position)
+    equal((sick.show().dead_letters, sick.show().failing), (0, True))
+
+
+@check
+def a_reset_takes_back_the_letters_whose_records_come_again(workspace):
+    _, _, client = single(workspace, *CREATING)
+    client.produce("in", *(b"%d" % n for n in range(6)))
+    groups = [Taker(client, name).join(source, slots=1, dead_letter_log=name) for name, source in [("1", "in"), ("2", "i*")]]
+    for group in groups:
+        for position in group.positions():
+            group.reject(0, position)
+        for offsets in [4], [1, 2]:
+            group.call("RedriveGroup", offsets=offsets)
+    info = groups[0].call("ResetGroup", start={"offset": 4})
+    equal((info.dead_letters_waiting, info.redriving), (2, 2))
+    client.truncate("in", 2)
+    for group in groups:
+        equal(group.call("ResetGroup", start={"start": pb.START_EARLIEST}).lag, 5)
+        group.call("RedriveGroup", all=True)
+        equal([record[2] for record in group.drain() + records(group.read())], [1, 0, 2, 3, 4, 5])
+
+
+@check
+def a_handled_letter_does_not_wait_for_other_slots(workspace):
+    _, node, client = single(workspace, *CREATING, *HEALTH)
+    client.produce("in", b"0", b"1")
+    group = Taker(client).join("in", slots=2, dead_letter_log="dead")
+    group.reject(0, 0)
+    group.commit(step(group.own.slots[1], 1, error="later", retry_after_ms=600_000))
+    equal(group.call("RedriveGroup", all=True).group.lag, 2)
+    equal(value(samples(node), "distlog_group_lag_records", group="g"), 2)
+    equal((len(group.drain()), group.show().redriving, group.show().lag), (1, 0, 1))
+    client.truncate("dead", 1)
+    group.call("UpdateGroup", resume=True)
+    group.take()
+    equal(([slot.redrive_end for slot in group.own.slots], list(group.letters().losses)), ([0, 0], []))
+
+
+@check
+def passing_the_records_of_others_leaves_a_slot_suspect(workspace):
+    _, _, client = single(workspace, *CREATING)
+    client.produce("in", *[b"x"] * 9)
+    group = Taker(client)
+
+    def restart():
+        group.own = group.call("JoinGroup", member_name="w", config={"logs": ["in"], "slots": 3})
+
+    restart()
+    restart()
+    group.commit(step(group.own.slots[0], 3), step(group.own.slots[1], 1))
+    restart()
+    equal([slot.isolated for slot in group.own.slots], [False, True, True])
+    true('The oldest suspect is offset 1 of "in"' in group.show().notes[0], group.show().notes)
+    group.commit(step(group.own.slots[1], 1, attempt=True))
+    restart()
+    true('"group skip" on slot 1' in group.show().notes[0], group.show().notes)
+
+
+@check
+def letters_hold_their_log(workspace):
+    _, _, client = single(workspace, *CREATING)
+    client.produce("in", b"0", b"1", b"2")
+    for name in "queued", "held", "free":
+        group = Taker(client, name).join("in", slots=1, dead_letter_log=name)
+        for position in range(3):
+            group.reject(0, position)
+        group.call("RedriveGroup", offsets=[0], discard=name != "queued")
+        group.call("LeaveGroup", member_id=group.own.member_id)
+    client.update("queued", expire_idle_ms=1_000)
+    client.update("held", expire_idle_ms=1_000, retention_records=1, retain_for_cursors=pb.TOGGLE_ON)
+    client.update("free", expire_idle_ms=2_000)
+    within(HANG, lambda: "free" not in client.names()[0], "a log whose letters only wait expires")
+    equal((client.offsets("queued"), client.offsets("held")), ((0, 3), (1, 3)))
 
 
 if __name__ == "__main__":
