@@ -36,7 +36,7 @@ public struct Acknowledgement: Sendable, Equatable {
     guard response.failure == nil, count > 0, end >= first,
       places.count == (batch.isKeyed ? count : 0),
       batch.isKeyed || end - first == UInt64(count) - 1,
-      last.map({ first > $0 }) ?? true
+      places.first == .unknown || (last.map({ first > $0 }) ?? true)
     else {
       let before = last.map { " after offset \($0)" } ?? ""
       var error = DistlogError.unexpectedResponse(

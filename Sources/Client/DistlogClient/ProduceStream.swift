@@ -317,7 +317,8 @@ extension ProduceStream: ClientCallHandler {
       let acknowledgement = try Acknowledgement(
         ProduceResponse(reading: message), to: next.batch, after: lastOffset,
         warnings: seeds.warnings)
-      lastOffset = next.batch.isForDefaultLog ? acknowledgement.offsets.upperBound : nil
+      let isOrdered: Bool = next.batch.isForDefaultLog && acknowledgement.places.first != .unknown
+      lastOffset = isOrdered ? acknowledgement.offsets.upperBound : nil
       dueSince = .now()
       hasReported = false
       hedgeDelay = Self.minTimeout

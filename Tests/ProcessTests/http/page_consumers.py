@@ -262,6 +262,8 @@ def a_topic_is_one_row_and_its_lag_is_that_of_all_partitions(dev, context):
     equal([log["name"] for log in apart], ["sales", "sales-old", "sales@1", "sales@2"], "logs without the option")
     equal([each["lag"] for each in get(page, "/v1/consumers?prefix=tax", token)[1]["consumers"]], [4, 1, 0])
     equal(get(page, "/v1/logs?prefix=sales&partitions=all", token)[1]["logs"][0]["bytes"], 3 * apart[0]["bytes"])
+    start = client.in_order(log="sales", whole_topic=True, heartbeat_ms=60_000)[1][0].position
+    client.cursors.CommitCursor(pb.CommitCursorRequest(log="sales", name="tax", position=start), timeout=checks.HANG)
     client.update("sales", partitions=4)
     client.produce("sales@3", *[b"in 3"] * 3)
     client.truncate("sales@3", 2)

@@ -1,0 +1,17 @@
+import LogAPI
+import Testing
+
+@testable import DistlogClient
+
+@Suite struct AcknowledgementTests {
+  @Test func `a routed duplicate may lack its places`() throws {
+    let batch = ProduceBatch(log: "", partitioner: .crc32)
+    let empty = UnsafeRawBufferPointer(start: nil, count: 0)
+    batch.append(value: empty, key: empty, timestamp: 0, headers: [])
+    var response = ProduceResponse()
+    response.duplicate = true
+    let warnings = Warnings(ClientConfiguration(servers: [], tls: .init(ca: "ca.pem")))
+    let found = try Acknowledgement(response, to: batch, after: 7, warnings: warnings)
+    #expect(found.places == [.unknown])
+  }
+}
