@@ -91,7 +91,7 @@ def a_plain_name_warns_once_and_partition_0_by_number_does_not(cluster):
 def one_partition_is_not_taken_for_its_topic(cluster):
     filled(cluster, "pay")
     for line, text in [("consume pay@0 --group g", "partition 0 alone"), ("group create g pay@0", "partition 0 alone"),
-                       ("log create new@0", "name"), (f"consume pay@0 {ALL}", "pay@0 is one partition; name pay"),
+                       ("log create new@0", "cannot be created"), (f"consume pay@0 {ALL}", "pay@0 is one partition; name pay"),
                        (f"consume pay@1 {ALL}", "pay@1 is one partition; name pay")]:
         with running(cluster, *line.split()) as command:
             output, errors = command.communicate(b"", checks.HANG)
@@ -150,7 +150,7 @@ def one_option_reads_all_partitions(cluster):
         equal(read(python, position=first.position), numbers(5, 30))
         raises(ValueError, lambda: read(python, 3), "offset")
         raises(ValueError, lambda: python.produce("x", partitioner="java"), "murmur2")
-        raises(ValueError, lambda: python.produce("x", partitioner="crc32", log="whole@1"), "whole@1 is one partition; name whole")
+        raises(ValueError, lambda: python.produce("x", partitioner="crc32", log="whole@1"), "one partition; name whole")
         equal(len(python.produce(bytes(1 << 20), bytes(1 << 20), partitioner="crc32").places), 2)
 
 
