@@ -340,7 +340,7 @@ def a_commit_changes_all_partitions_or_none(cluster, client):
     client.create("atomic", partitions=1000)
     position = responses(client, "atomic")[-1].position
     calls = {name: client.cursors.CommitCursor.future(pb.CommitCursorRequest(log="atomic", name=name, position=position))
-             for name in "abcdefghijkl"}
+             for name in "abcd"}
     failed = [name for name, call in calls.items() if call.exception(checks.HANG)]
     equal(len(failed), 1)
     refused(calls.pop(failed[0]).result, "SUBJECT_LIMIT", Code.RESOURCE_EXHAUSTED)
@@ -455,7 +455,7 @@ def a_request_may_name_all_partitions(cluster, client):
 def main():
     checks.give_up_after(600)
     with servers.Workspace() as workspace:
-        cluster = kafkas.cluster(workspace, "--storage-segment-bytes", "1MiB", "--limits-cursors-per-subject", "11500",
+        cluster = kafkas.cluster(workspace, "--storage-segment-bytes", "1MiB", "--limits-cursors-per-subject", "3500",
                                  rules=RULES)
         return check.run(cluster, Client(follower(cluster)), only=sys.argv[1:])
 
