@@ -145,5 +145,68 @@ def the_oldest_suspect_is_tried_first():
     equal(tried, [0, 1, 2, 3])
 
 
+def read_backlog(ledger):
+    """Answers reads until the ledger wants none, and returns their sizes. Offset n is in slot n mod SLOTS."""
+    sizes = []
+    while slots := ledger.to_read(False):
+        start, limit = min(slot.read for slot in slots), ledger.read_limits(slots).get("max_records", 1000)
+        own = sorted(at for slot in slots for at in range(slot.read, start + SLOTS * limit)
+                     if at % SLOTS == slot.state.slot)[:limit]
+        batch = {"slots": [at % SLOTS for at in own], "positions": own, "records": [{"offset": at} for at in own]}
+        ledger.add(slots, Response(batches=[batch], positions=[max(slot.read, own[-1] + 1) for slot in slots]))
+        sizes.append(len(own))
+    return sizes
+
+
+@check
+def a_retry_does_not_wait_for_the_backlog():
+    ledger, others = Ledger(message_of), [GroupSlot(slot=number, epoch=1) for number in range(1, SLOTS)]
+    for attempt in range(1, 5):
+        ledger.assign([GroupSlot(slot=0, epoch=attempt, attempts=attempt - 1), *others])
+        equal(read_backlog(ledger), [1000 if attempt == 1 else 64])
+        turn = ledger.take(0)
+        equal((turn.works[0].offset, turn.works[0].attempt), (0, attempt))
+        turn.works[0].fail("again")
+        ledger.finish(turn)
+        ledger.assign([GroupSlot(slot=0, epoch=attempt + 1, attempts=attempt, paused=True), *others])
+        equal(read_backlog(ledger), [], "reads during the back-off")
+
+
+@check
+def a_backlog_without_failures_takes_only_full_reads():
+    ledger, sizes = Ledger(message_of), []
+    for _ in range(30):
+        ledger.assign([GroupSlot(slot=number, epoch=1) for number in range(SLOTS)])
+        sizes += read_backlog(ledger)
+        turn = ledger.take(0, 100)
+        turn.done()
+        ledger.finish(turn)
+        ledger.committed(ledger.next_commit())
+    equal(sizes, [1000] * 4)
+
+
+@check
+def gained_slots_are_read_until_a_response_reaches_them_or_the_end():
+    ledger, states = Ledger(message_of), [GroupSlot(slot=number, epoch=1, position=10_000 * number) for number in range(SLOTS)]
+    ledger.assign(states[:1])
+    read_backlog(ledger)
+    ledger.assign(states[:3])
+    equal(read_backlog(ledger), [64, 64])
+    ledger.assign(states)
+    ledger.add(ledger.to_read(False), Response(positions=[30_000]))
+    equal(read_backlog(ledger), [])
+
+
+@check
+def gained_slots_are_not_read_beyond_the_memory_limit():
+    ledger = Ledger(message_of)
+    for number in range(40):
+        ledger.assign([GroupSlot(slot=each, epoch=1) for each in range(number + 1)])
+        if slots := ledger.to_read(False):
+            batch = {"slots": [number], "positions": [number], "records": [{"value": bytes(2 << 20)}]}
+            ledger.add(slots, Response(batches=[batch], positions=[number + 1]))
+    equal(sum(len(slot.queue) for slot in ledger.slots.values()), 32)
+
+
 if __name__ == "__main__":
     sys.exit(check.run())

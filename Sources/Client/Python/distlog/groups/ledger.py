@@ -20,6 +20,7 @@ MAX_UNCOMMITTED = 100  # records of one slot; after two crashes, so many are han
 _MAX_STEPS = 2000
 _LOW_RECORDS, _LOW_BYTES = 500, 2 << 20  # below these, all slots are read ahead
 _MAX_QUEUED_RECORDS, _MAX_QUEUED_BYTES = 100_000, 64 << 20
+_SMALL_READ: dict[str, Any] = {"max_records": 64, "max_bytes": 64 << 10}
 
 
 class _Queued(NamedTuple):
@@ -36,6 +37,7 @@ class Slot:
     state: Any  # the newest GroupSlot; its position may be older than `committed`
     committed: int
     read: int
+    was_read: bool = False
     queue: collections.deque[_Queued] = field(default_factory=collections.deque)
     queued_bytes: int = 0
     uncommitted: int = 0
@@ -82,6 +84,7 @@ class Ledger:
         self._busy: set[int] = set()  # the slots of `running`, also of former epochs: a slot never has two handlers
         self.active: list[Slot] = []
         self._readable: list[Slot] = []
+        self._unread: list[Slot] = []
         self.is_commit_due = False
         self._steps: list[Step] = []  # handled and not committed, in that order
         self._step_limit = _MAX_STEPS  # of one commit; lower during the search for refused outputs
@@ -109,6 +112,7 @@ class Ledger:
         self.active = [slot for slot in self.slots.values() if slot.is_active]
         self._ready = sorted((slot.handled, slot.state.slot) for slot in self.active if self._may_start(slot))
         self._readable = [slot for slot in self.active if not 0 < slot.state.redrive_end <= slot.read]
+        self._unread = [slot for slot in self._readable if not slot.was_read]
         self._suspect = min((slot for slot in self.active if slot.queue and slot.state.isolated),
                             key=lambda slot: slot.handled, default=None)
         self._queued = sum(len(slot.queue) for slot in self.active)
@@ -126,14 +130,24 @@ class Ledger:
     def is_drained(self) -> bool:
         return not self._queued
 
+    @property
+    def _is_low(self) -> bool:
+        return self._queued < _LOW_RECORDS and self._queued_bytes < _LOW_BYTES
+
     def to_read(self, has_idle_handler: bool) -> list[Slot]:
-        if self._queued < _LOW_RECORDS and self._queued_bytes < _LOW_BYTES:
+        if self._is_low:
             return self._readable
+        if self._queued >= _MAX_QUEUED_RECORDS or self._queued_bytes >= _MAX_QUEUED_BYTES:
+            return []
         # The records that wait behind a slow handler must not hold up the other slots.
         if has_idle_handler and self.running and not self._ready:
-            if self._queued < _MAX_QUEUED_RECORDS and self._queued_bytes < _MAX_QUEUED_BYTES:
-                return [slot for slot in self._readable if not slot.queue]
-        return []
+            return [slot for slot in self._readable if not slot.queue]
+        # A slot that is retried or was taken over has the oldest records, so it does not wait for the others.
+        return self._unread
+
+    def read_limits(self, slots: list[Slot]) -> dict[str, Any]:
+        """Fields for a read of `slots`. With full responses, slots that come back one by one would fill the queues."""
+        return {} if self._is_low or any(slot.was_read for slot in slots) else _SMALL_READ
 
     def add(self, slots: list[Slot], response: Any) -> None:
         """Takes the response to a read of `slots`. What goes to a slot of a former epoch is dropped with it."""
@@ -143,7 +157,9 @@ class Ledger:
                 slot, size = asked[number], message.ByteSize()
                 slot.queue.append(_Queued(position, batch.log, message, size))
                 slot.queued_bytes += size
+        is_at_end: bool = list(response.positions) == [slot.read for slot in slots]
         for slot, position in zip(slots, response.positions, strict=True):
+            slot.was_read |= is_at_end or position > slot.read  # a response may be full before it reaches a slot
             # Commits move the end of a source of several logs, so a new position alone must not cause another.
             self.is_commit_due |= slot.state.isolated and position > slot.read
             slot.read = position

@@ -411,7 +411,7 @@ class Session:
         wait = 0 if known - self._known or not may_wait else _READ_WAIT if len(slots) == len(known) else _POLL
         self._known = known
         call = asyncio.create_task(self._call(
-            "ReadGroup", wait, group_id=self._group_id,
+            "ReadGroup", wait, group_id=self._group_id, **self._ledger.read_limits(slots),
             slots=[slot.state.slot for slot in slots], positions=[slot.read for slot in slots]))
         call.add_done_callback(lambda _: call.cancelled() or call.exception())
         call.add_done_callback(lambda _: self._changed())
