@@ -33,7 +33,7 @@ struct CursorQueue {
     var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
     for (id, change) in takeFirstOfEachName(in: latest.logs) {
       let log = change.log.flatMap { latest.logs[$0] }
-      if let name = change.log, log == nil || (change.topic != nil && change.topic?.id != log?.id) {
+      if let name = change.log, !Self.concerns(change, log?.id) {
         outcomes.append((id, .refused(.log(.notFound(name)))))
         continue
       }
@@ -68,6 +68,13 @@ struct CursorQueue {
       }
     }
     return (entry, outcomes)
+  }
+
+  /// Whether the change's log exists, and is the topic in which its offsets were looked up. Inlined, it crashes Swift 6.3's optimizer.
+  @inline(never)
+  private static func concerns(_ change: CursorChange, _ id: UInt64?) -> Bool {
+    guard let topic = change.topic else { return id != nil }
+    return topic.id == id
   }
 
   /// Removes and returns the first change of each cursor. A second one has to see the revision of the first.
