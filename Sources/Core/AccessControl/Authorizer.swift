@@ -49,8 +49,13 @@ package struct Authorizer: Sendable {
     decide(subject: subject, action: action, object: object).allowed
   }
 
-  /// All subjects and groups that the policy names, in no particular order.
-  package var subjects: [String] { numbers.keys.map(\.text) }
+  /// The names in the policy, in no particular order. One that has members is left to them, unless it may use consumer groups itself.
+  package var subjects: [String] {
+    let roles: Set<Int> = Set(parents.joined())
+    return numbers.filter {
+      !roles.contains($0.value) || reach(subject: $0.key.text, action: .group) != .none
+    }.map(\.key.text)
+  }
 
   /// For how many logs the action is allowed.
   package enum Reach: Sendable {
