@@ -156,7 +156,8 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
       do throws(CommitLogError) {
         try engine.raiseFeatureLevel(to: state.featureLevel)
         // A small one would take the file that the new log needs.
-        let isLarge: Bool = snapshot.bytes.count > CheckpointFile<D>.size(ofBody: 0)
+        let isLarge: Bool =
+          CheckpointFile<D>.size(ofBody: snapshot.bytes.count) > CheckpointFile<D>.size(ofBody: 0)
         try engine.checkpoints.snapshot.write(
           serialized: snapshot.bytes, using: isLarge ? engine.reserve : nil)
       } catch {

@@ -288,7 +288,7 @@ extension Simulation {
   private mutating func check(_ records: [Record], from offset: UInt64, of log: NamedLog) {
     if SequenceClients.logs.contains(log.name) { return checkSequences(records, of: log.id) }
     if TopicClients.owns(log.name) { return checkTopics(records, of: log.id) }
-    guard !GroupJob.owns(log.name) else { return }
+    guard !GroupJob.owns(log.name), log.name != StateKind.log else { return }
     for (place, record) in records.enumerated() {
       let value = record.value.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
       guard record.offset == offset + UInt64(place),

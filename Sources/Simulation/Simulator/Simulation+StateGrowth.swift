@@ -53,7 +53,8 @@ extension Simulation {
     batch.isSequenced = true
     for id: UInt64 in now..<now + 4 {
       batch.add(
-        [Record(value: [0])], log: StateKind.log, wantsInlineFailure: true,
+        [Record(value: Array(repeating: 0, count: 8))], log: StateKind.log,
+        wantsInlineFailure: true,
         condition: .init(producer: ProducerStamp(id: id, epoch: 0, sequence: 0)), for: Hoarder())
     }
     return batch
@@ -106,7 +107,7 @@ extension Simulation {
       oracle.fail("the state of n\(node + 1) has \(bytes) bytes, but is taken for at most \(most)")
     }
     let held: UInt64 = replica.engine.reserve.held[.checkpoint] ?? 0
-    if nodes[node].disk.space(of: replica.engine.folder).free > Self.fullBytes,
+    if nodes[node].disk.space(of: replica.engine.folder).free > Self.fullBytes, !replica.plansAhead,
       held + replica.budget.debt < 2 * bytes
     {
       oracle.fail("n\(node + 1) has reserved \(held) bytes for a state of \(bytes)")

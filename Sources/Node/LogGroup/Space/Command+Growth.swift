@@ -13,6 +13,16 @@ extension Command {
     }
   }
 
+  /// The size of the entry that changes a topic's settings. It repeats all of them for each partition.
+  func rewrittenBytes(in logs: LogTable) -> UInt64 {
+    guard case .changeLog(let request) = self, let log = logs[request.name] else { return 0 }
+    switch request.action {
+    case .update, .close:
+      return UInt64(log.partitions) * UInt64(16 + log.settings.serialized().count)
+    case .create, .truncate, .delete: return 0
+    }
+  }
+
   /// Whether it is a commit that adds nothing after all. Such a commit may let retention free space.
   func onlyMovesOffsets(in state: borrowing ReplicatedState) -> Bool {
     if case .changeCursor(let change) = self {

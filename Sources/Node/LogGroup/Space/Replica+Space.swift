@@ -20,6 +20,9 @@ extension Replica {
   /// On the leader: the names of the members with other defaults for retention.
   package var otherDefaults: [String] { space.otherDefaults }
 
+  /// Whether the reserve may be sized for the leader's state, and not for this server's.
+  package var plansAhead: Bool { space.plannedAhead != nil }
+
   /// What this server may still store.
   package var room: Room { diskQueue.isBlocked ? .nothing : space.budget.room }
 
@@ -58,8 +61,12 @@ extension Replica {
 
   /// Throws unless there is room for what a command may add to the replicated state.
   func requireRoom(forStateOf command: Command) throws(CommandRefusal) {
-    guard core.role == .leader, case let bytes = command.stateBytes(in: latest.logs), bytes > 0
-    else { return }
+    guard core.role == .leader else { return }
+    let added: UInt64 = command.stateBytes(in: latest.logs)
+    let rewritten: UInt64 = command.rewrittenBytes(in: latest.logs)
+    // Settings may use the reserve, but must leave it room for a deletion.
+    guard added > 0 || rewritten > space.window / 8 else { return }
+    let bytes: UInt64 = added + rewritten / 2
     if case .changeCursor = command, command.onlyMovesOffsets(in: latest) { return }
     if logQueue.isEmpty, !cursorQueue.hasTopics, !kafkaCoordinator.hasRequests {
       space.queuesEmptied()
@@ -81,6 +88,13 @@ extension Replica {
 
   /// Called at the end of each turn.
   func checkSpace() {
+    // Cleaning comes first: it needs the reserve for this server's own state.
+    if case let index = ahead.state?.position.index, index != space.plannedAhead,
+      index == nil || packing.isExhausted || packing.awaitsSpace || !mayPack
+    {
+      space.plannedAhead = index
+      disk.planAhead(for: ahead.state)
+    }
     if let asked = space.budget.askForStateSize(states, at: now) {
       disk.measureNext(applied, growth: asked.growth)
       if asked.isUrgent { retention.runNow(now) }

@@ -14,6 +14,14 @@ struct StateSizes: Sendable {
   var standIn: (name: UInt64, index: UInt64)?
   /// The state that the next `measureSpace` measures.
   var next: (state: ReplicatedState, growth: UInt64)?
+  /// A `StateAhead`, before and after it is measured.
+  var nextAhead: ReplicatedState?
+  var ahead: StateSize?
+
+  /// A full follower must not keep space for state that is deleted: it needs that space to reach the deletion.
+  var planned: StateSize {
+    ahead.flatMap { $0.withAllowance < current.withAllowance ? $0 : nil } ?? current
+  }
 }
 
 /// The reserve and the free space of a replica's disk. For the thread that applies retention.
@@ -23,20 +31,26 @@ extension ReplicaDisk {
     stateSizes.withLock { $0.next = (state, growth) }
   }
 
+  /// Any thread may call this.
+  func planAhead(for state: ReplicatedState?) {
+    stateSizes.withLock { ($0.nextAhead, $0.ahead) = (state, state == nil ? nil : $0.ahead) }
+  }
+
   /// The size that a checkpoint of the last measured state would have.
   var checkpointBytes: UInt64 {
     CheckpointFile<D>.size(ofBody: Int(stateSizes.withLock { $0.current.bytes }))
   }
 
   private func plan(total: UInt64) -> SpacePlan {
-    let (most, saved): (UInt64, UInt64) = stateSizes.withLock {
-      ($0.current.withAllowance, max($0.saved, CheckpointFile<D>.size(ofBody: 0)))
+    let (state, saved): (StateSize, UInt64) = stateSizes.withLock {
+      ($0.planned, max($0.saved, CheckpointFile<D>.size(ofBody: 0)))
     }
+    let bytes: UInt64 = CheckpointFile<D>.size(ofBody: Int(state.bytes))
     let follows: Bool = mutant != .reserveIgnoresState
     return SpacePlan(
       marks, total: total, segmentBytes: UInt64(engine.options.segmentBytes),
-      checkpointBytes: follows ? CheckpointFile<D>.size(ofBody: Int(most)) : saved,
-      unsavedBytes: follows ? max(checkpointBytes, saved) - saved : 0, packs: packs)
+      checkpointBytes: follows ? CheckpointFile<D>.size(ofBody: Int(state.withAllowance)) : saved,
+      unsavedBytes: follows ? max(bytes, saved) - saved : 0, packs: packs)
   }
 
   /// Errors are ignored: the next run tries again, and the measurement shows what is missing.
@@ -59,6 +73,13 @@ extension ReplicaDisk {
       stateSizes.withLock { $0.current = size }
       refillReserve()
     }
+    if let ahead = stateSizes.withLock({ $0.nextAhead }) {
+      let size: StateSize = StateSize(ahead, growth: 0)
+      stateSizes.withLock {
+        if $0.nextAhead?.position == ahead.position { ($0.nextAhead, $0.ahead) = (nil, size) }
+      }
+      refillReserve()
+    }
     return freeSpace()
   }
 
@@ -73,7 +94,8 @@ extension ReplicaDisk {
     // A quota does not show in the free space, but keeps the reserve from being refilled.
     if uses > 0, held[.entries] == nil, plan.reserve[.entries] != nil { free -= space.free }
     // Only entries can use what the open segment has taken ahead. They must not grow a state that has no room for its checkpoint.
-    if space.free + (held[.checkpoint] ?? 0) < checkpointBytes { free -= unwritten }
+    let needed: UInt64 = 2 * stateSizes.withLock { $0.planned.bytes }
+    if space.free + (held[.checkpoint] ?? 0) < needed { free -= unwritten }
     return SpaceMeasurement(
       free: free, plan: plan, written: written, reserveUses: uses,
       state: stateSizes.withLock { $0.current })

@@ -14,6 +14,8 @@ struct SpaceControl {
   var budget = SpaceBudget()
   /// On the leader: the names of the members with other defaults for retention.
   private(set) var otherDefaults: [String] = []
+  /// The entry of the `StateAhead` for which the reserve is planned.
+  var plannedAhead: UInt64?
   private var cluster = ClusterSpace()
   /// What the commands that are admitted, but not yet in the log, may add to the state.
   private var queuedState: UInt64 = 0
