@@ -139,9 +139,10 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   /// Replaces the log with a snapshot. If a crash interrupts this, either the old log is still intact, or the next
   /// start of the server completes the replacement.
   private func install(_ snapshot: StateSnapshot) throws(CommitLogError) -> DiskResult {
+    let bytes: [UInt8] = snapshot.bytes
     // If the leader's snapshot is invalid, ignore it, as if it had been lost on the network. It may have no members: a log
     // that the library has written names them after its records, and a leader that has joined later knows none before.
-    guard let state = try? ReplicatedState(serialized: snapshot.bytes),
+    guard let state = try? ReplicatedState(serialized: bytes),
       state.position == snapshot.position
     else { return .notInstalled }
     guard state.featureLevel <= featureLevel else {
@@ -157,9 +158,9 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
         try engine.raiseFeatureLevel(to: state.featureLevel)
         // A small one would take the file that the new log needs.
         let isLarge: Bool =
-          CheckpointFile<D>.size(ofBody: snapshot.bytes.count) > CheckpointFile<D>.size(ofBody: 0)
+          CheckpointFile<D>.size(ofBody: bytes.count) > CheckpointFile<D>.size(ofBody: 0)
         try engine.checkpoints.snapshot.write(
-          serialized: snapshot.bytes, using: isLarge ? engine.reserve : nil)
+          serialized: bytes, using: isLarge ? engine.reserve : nil)
       } catch {
         guard error.isRetryable else { throw error }
         return .notInstalled
@@ -167,7 +168,7 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
       try engine.restart(state.restart)
       try engine.checkpoints.adoptSnapshot(state)
       known = state
-      noteSaved(bodyBytes: snapshot.bytes.count)
+      noteSaved(bodyBytes: bytes.count)
       return .installed(state)
     }
   }

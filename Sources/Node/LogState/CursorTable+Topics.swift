@@ -12,10 +12,8 @@ extension CursorTable {
   }
 
   /// The ids of the partitions in which some consumer stands at offset 0 without a cursor.
-  /// - Parameter ids: of the logs that have cursors.
-  package func laterPartitions(ofLogs ids: some Sequence<UInt64>, in logs: LogTable) -> [UInt64] {
-    guard count > 0 else { return [] }
-    return ids.flatMap { (id: UInt64) -> [UInt64] in
+  package func laterPartitions(in logs: LogTable) -> [UInt64] {
+    wholeTopics.flatMap { (id: UInt64) -> [UInt64] in
       guard let first = logs[id: id], first.partitions > 1,
         LogTable.topic(ofPartition: first.name) == nil
       else { return [] }

@@ -95,6 +95,16 @@ package struct CursorTable: Equatable, Sendable {
     return hiddenCount == 0 ? needed : needed.filter { !tally.hides($0.key) }
   }
 
+  /// The ids of the topics that have a cursor of the whole.
+  var wholeTopics: [UInt64] {
+    var ids: [UInt64] = []
+    items.scan {
+      let log: UInt64 = $0.pointee.cursor.log
+      if $0.pointee.cursor.topicPartitions > 0, log != ids.last { ids.append(log) }
+    }
+    return ids
+  }
+
   /// The cursors whose next offset is in the range for their log's id.
   package func within(_ ranges: [UInt64: Range<UInt64>]) -> [CursorState] {
     var found: [CursorState] = []

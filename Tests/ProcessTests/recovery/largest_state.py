@@ -32,6 +32,7 @@ MAX_STATE_BYTES = 2 << 30
 MIB = 1 << 20
 HOUR_MS = 3_600_000
 LARGE = 1 << 40
+PATIENCE = 600  # seconds; a server needs a while to load the whole state
 
 
 def name(number, length=128):
@@ -109,20 +110,23 @@ def a_follower_catches_up_with_the_largest_state(workspace, divisor):
         Client(leader).produce("", bytes(700_000))
     Client(leader).truncate("", 3)
     for node in leader, other:
-        within(checks.HANG, lambda node=node: len(list(node.data.glob("logs/*/*.store"))) == 1, "segments are removed")
+        within(PATIENCE, lambda node=node: len(list(node.data.glob("logs/*/*.store"))) == 1, "segments are removed")
     more = b"".join(tables(divisor))
     # The rest is for what has no fixed limit, and is small: links to records, deleted logs, waiting dead letters.
     true(len(more) * divisor < MAX_STATE_BYTES / 2, f"the state takes {len(more) * divisor // MIB} MiB")
     for node in other, leader:
         equal(node.terminate(), 0, "exit code")
         add_to_checkpoint(node, more)
-    cluster.start([leader, other])
+    for node in leader, other:
+        node.begin()
+    for node in leader, other:
+        node.await_ready(PATIENCE)
     begun = time.monotonic()
-    late.start()
-    within(checks.HANG, lambda: list(late.data.glob("logs/*/*.checkpoint")), "the snapshot is installed")
-    Client(cluster.leader(within=checks.HANG)).produce(name(1), b"after")
-    cluster.client("cluster", "health", "--wait", "--timeout", "200s", timeout=checks.HANG)
-    within(checks.HANG, lambda: Client(late).read(name(1)) == [b"after"], "the follower has caught up")
+    late.start(PATIENCE)
+    within(PATIENCE, lambda: list(late.data.glob("logs/*/*.checkpoint")), "the snapshot is installed")
+    Client(cluster.leader(within=PATIENCE)).produce(name(1), b"after")
+    cluster.client("cluster", "health", "--wait", "--timeout", "200s", timeout=PATIENCE)
+    within(PATIENCE, lambda: Client(late).read(name(1)) == [b"after"], "the follower has caught up")
     print(f"  {len(more) // MIB} MiB of state; caught up after {time.monotonic() - begun:.0f} s", file=sys.stderr)
     for node in cluster.nodes:
         node.kill()

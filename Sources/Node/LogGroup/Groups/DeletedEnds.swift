@@ -42,7 +42,7 @@ extension ReplicaDisk {
     if let offset = start?.offset, offset > run.start.offset, offset <= run.end {
       start?.deletedEnd = end(before: offset, of: nil)
     }
-    for place in trims.indices where !run.basis.groups.isEmpty {
+    for place in run.basis.groups.isEmpty ? 0..<0 : trims.indices {
       let change = trims[place].change
       guard let offset = change.start?.offset, let log = run.logs[id: change.log] else { continue }
       trims[place].change.deletedEnd = end(before: offset, of: log)

@@ -4,28 +4,57 @@ package import LogState
 import Synchronization
 
 /// Where the groups with several logs stand. Retention treats each like a cursor on all of its logs.
-struct GroupHolds: Sendable {
+final class GroupHolds: Sendable {
   /// The entry of the lowest position, by the names and the prefixes in the sources.
-  private var names: [String: UInt64] = [:]
-  private var prefixes: [String: UInt64] = [:]
-  private var prefixLengths: Set<Int> = []
-
-  init(_ groups: GroupTable) {
-    for group in groups.all where group.source.log == nil {
-      let index = GroupPosition.index(group.lowestPosition)
-      for name in group.source.names { names[name] = min(index, names[name] ?? .max) }
-      for prefix in group.source.prefixes {
-        prefixes[prefix] = min(index, prefixes[prefix] ?? .max)
-        prefixLengths.insert(prefix.count)
-      }
-    }
+  private struct Entries {
+    var names: [String: UInt64] = [:]
+    var prefixes: [String: UInt64] = [:]
+    var prefixLengths: Set<Int> = []
   }
 
-  var isEmpty: Bool { names.isEmpty && prefixes.isEmpty }
+  private let groups: GroupTable
+  private let earlier: GroupTable?
+  /// Made at the first use, and so not on Raft's loop: sources can have a million names.
+  private let entries: Mutex<Entries?> = Mutex(nil)
+
+  /// - Parameter earlier: leaves out the groups that hold no more than they did then.
+  init(_ groups: GroupTable, since earlier: GroupHolds? = nil) {
+    self.groups = groups
+    self.earlier = earlier?.groups
+  }
+
+  var isEmpty: Bool { !groups.all.contains { $0.source.log == nil } }
 
   /// The first entry of which a group still needs a log's records; `.max` if none reads the log.
   func firstEntry(of log: String) -> UInt64 {
-    prefixLengths.reduce(names[log] ?? .max) { min($0, prefixes[String(log.prefix($1))] ?? .max) }
+    let found: Entries = entries.withLock {
+      let made: Entries = $0 ?? makeEntries()
+      $0 = made
+      return made
+    }
+    return found.prefixLengths.reduce(found.names[log] ?? .max) {
+      min($0, found.prefixes[String(log.prefix($1))] ?? .max)
+    }
+  }
+
+  private func makeEntries() -> Entries {
+    var made: Entries = Entries()
+    for group in groups.all where group.source.log == nil {
+      if let old = earlier?[group.name], group.hasOnlyAdvanced(since: old) { continue }
+      let index = GroupPosition.index(group.lowestPosition)
+      for name in group.source.names { made.names[name] = min(index, made.names[name] ?? .max) }
+      for prefix in group.source.prefixes {
+        made.prefixes[prefix] = min(index, made.prefixes[prefix] ?? .max)
+        made.prefixLengths.insert(prefix.count)
+      }
+    }
+    return made
+  }
+}
+
+extension ConsumerGroup {
+  func hasOnlyAdvanced(since old: ConsumerGroup) -> Bool {
+    id == old.id && lowestPosition >= old.lowestPosition
   }
 }
 
@@ -33,7 +62,7 @@ extension ReplicatedState {
   /// The offset of the first record that a cursor or a group of one log has not passed, or that waits as a dead letter; by the id of the log.
   var firstNeeded: [UInt64: UInt64] {
     var needed = cursors.firstNeeded
-    for id in cursors.laterPartitions(ofLogs: needed.keys, in: logs) { needed[id] = 0 }
+    for id in cursors.laterPartitions(in: logs) { needed[id] = 0 }
     for group in groups.all {
       if let log = group.source.log { needed[log] = min(group.lowestPosition, needed[log] ?? .max) }
       let waiting: [LetterRun] = group.letters.live {

@@ -21,10 +21,10 @@ struct SnapshotReceiver {
       partial = StateSnapshot(session: chunk.session, position: chunk.position)
     }
     guard partial?.session == chunk.session, partial?.position == chunk.position,
-      partial?.bytes.count == Int(clamping: chunk.start),
+      partial?.count == Int(clamping: chunk.start),
       bytes.count <= Checkpoint.maxBytes - Int(chunk.start)
     else { return .ignore }
-    partial?.bytes += bytes
+    partial?.append(bytes)
     if chunk.isLast, let snapshot = partial.take() { return .install(snapshot) }
     return .acknowledge(session: chunk.session, received: chunk.start + UInt64(bytes.count))
   }
@@ -37,7 +37,7 @@ struct SnapshotReceiver {
   mutating func resume(mayInstall: Bool) -> Step {
     guard let snapshot = postponed else { return .ignore }
     guard mayInstall else {
-      return .acknowledge(session: snapshot.session, received: UInt64(snapshot.bytes.count))
+      return .acknowledge(session: snapshot.session, received: UInt64(snapshot.count))
     }
     postponed = nil
     return .install(snapshot)

@@ -5,9 +5,29 @@ package struct StateSnapshot: CustomStringConvertible {
   var session: UInt64
   /// The last entry that the snapshot includes.
   var position: LogPosition
-  var bytes: [UInt8] = []
+  /// Kept as they arrive. Growing one array of them would stall Raft's loop.
+  private var chunks: [[UInt8]]
+  private(set) var count: Int
 
-  package var description: String { "snapshot up to \(position), \(bytes.count) bytes" }
+  init(session: UInt64, position: LogPosition, bytes: [UInt8] = []) {
+    (self.session, self.position, chunks, count) = (session, position, [bytes], bytes.count)
+  }
+
+  /// Copies the chunks of a received snapshot.
+  var bytes: [UInt8] {
+    guard chunks.count > 1 else { return chunks[0] }
+    var all: [UInt8] = []
+    all.reserveCapacity(count)
+    for chunk in chunks { all += chunk }
+    return all
+  }
+
+  mutating func append(_ chunk: ArraySlice<UInt8>) {
+    chunks.append(Array(chunk))
+    count += chunk.count
+  }
+
+  package var description: String { "snapshot up to \(position), \(count) bytes" }
 }
 
 /// The snapshots that a leader sends, in chunks, to followers that need entries which were removed from its log (rule 21).

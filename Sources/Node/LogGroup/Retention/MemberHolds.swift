@@ -31,14 +31,22 @@ struct MemberHolds: Sendable {
   ///
   /// A prefix keeps a log only until the group has passed its records. Otherwise no log under that prefix would ever expire.
   /// - Parameter retainsForCursors: as in `ReplicaSettings`.
-  func used(of logs: [NamedLog], retainsForCursors: Bool = false) -> Set<UInt64> {
+  /// - Parameter earlier: holds that kept none of `logs`. Groups that hold no more than they did then are passed over.
+  func used(of logs: [NamedLog], retainsForCursors: Bool = false, since earlier: MemberHolds? = nil)
+    -> Set<UInt64>
+  {
     guard !logs.isEmpty else { return [] }
     var names: Set<String> = []
     // The lowest position of each.
     var prefixes: [String: UInt64] = [:]
     for group in groups.all where !group.members.isEmpty {
-      names.formUnion(group.source.names)
       names.insert(group.settings.deadLetterLog)
+      if let old = earlier?.groups[group.name], !old.members.isEmpty,
+        group.hasOnlyAdvanced(since: old)
+      {
+        continue
+      }
+      names.formUnion(group.source.names)
       let position: UInt64 = group.lowestPosition
       for prefix in group.source.prefixes {
         prefixes[prefix] = min(position, prefixes[prefix] ?? .max)

@@ -66,11 +66,11 @@ package struct RetentionBasis: Sendable {
     _ start: LogStart?, _ trims: [LogTrim], in latest: ReplicatedState, retainsForCursors: Bool,
     mutant: RaftMutant? = nil
   ) -> (start: LogStart?, changes: [LogChange]) {
-    let (needed, holds) = (latest.firstNeeded, GroupHolds(latest.groups))
+    let (needed, holds) = (latest.firstNeeded, GroupHolds(latest.groups, since: groups))
     let current: MemberHolds = MemberHolds(latest, mutant: mutant)
     let used: Set<UInt64> = current.used(
       of: trims.compactMap { $0.lastUse == nil ? nil : latest.logs[id: $0.change.log] },
-      retainsForCursors: retainsForCursors)
+      retainsForCursors: retainsForCursors, since: members)
     // A run that has passed a cursor did so because it may hold no more. That applies to newer positions, too.
     func isNewlyHeld(_ log: UInt64, _ settings: LogSettings, before start: UInt64?) -> Bool {
       guard let start, settings.retainsForCursors(orElse: retainsForCursors) else { return false }
