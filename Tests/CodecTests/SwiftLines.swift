@@ -1,13 +1,26 @@
+import ClusterProtocol
 import Protobuf
 
 /// Fields whose Swift property has another name, in lower case.
-private let renamed = ["founding": "initialcluster"]
+private let renamed = ["founding": "initialcluster", "further_partition": "isinfurtherpartition"]
+
+/// The computed properties, which a `Mirror` does not show.
+private func computed(of message: any ProtobufMessage) -> [String: Any] {
+  guard let slot = message as? GroupSlotState else { return [:] }
+  return [
+    "isrejected": slot.isRejected, "followssuccess": slot.followsSuccess, "strikes": slot.strikes,
+    "failingms": slot.failingMs, "failedat": slot.failedAt, "retryat": slot.retryAt,
+    "redriven": slot.redriven, "redriveend": slot.redriveEnd, "struckin": slot.struckIn,
+    "struckend": slot.struckEnd, "succeededin": slot.succeededIn,
+  ]
+}
 
 /// The same lines as `CMessage.lines`, from the properties of a Swift message.
 /// Properties are found by field name. This detects a property that is read and written with
 /// the number of another field.
 func lines(of message: any ProtobufMessage, path: String = "") -> [String] {
-  let properties = Mirror(reflecting: message).children.reduce(into: [:]) { found, child in
+  let stored = Mirror(reflecting: message).children
+  let properties = stored.reduce(into: computed(of: message)) { found, child in
     found[(child.label ?? "").lowercased()] = child.value
   }
   return type(of: message).fields.flatMap { field -> [String] in
