@@ -305,7 +305,8 @@ final class ServerConnection: ChannelDuplexHandler {
   /// Closes the connection of a client that has exceeded a limit or broken the protocol, and logs that for operators.
   func cutOff(_ reason: String) {
     if !isClosing { loop.logRefusal(self, reason) }
-    close(nil)
+    // That line is left out in a flood. The one at level debug is not.
+    close(reason)
   }
 
   /// Closes the connection after pending output was sent, such as a GOAWAY or a TLS alert.
