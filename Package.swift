@@ -121,8 +121,8 @@ let node: [Target] = [
     products: nio + logging),
   layer(
     "Node", "Ports",
-    uses: "CommitLog", "TLS", "Serving", "RPC", "HTTP1", "GroupRunner", "LogOperations", "Settings",
-    "AccessGate", "KafkaFrontend",
+    uses: "CommitLog", "TLS", "Serving", "RPC", "HTTP1", "LogGroup", "GroupRunner", "LogOperations",
+    "Settings", "AccessGate", "KafkaFrontend",
     products: nio + logging),
   layer(
     "Node", "Administration",

@@ -106,8 +106,8 @@ import Testing
     #expect(error?.line == 0)
   }
 
-  @Test func `object names in rules have at most 128 characters`() throws {
-    let longest = String(repeating: "a", count: 128)
+  @Test func `object names in rules have at most 249 characters`() throws {
+    let longest = String(repeating: "a", count: 249)
     #expect(try Policy(parsing: "p, r, \(longest), produce", file: "f").rules.count == 1)
     #expect(throws: PolicyError.self) {
       try Policy(parsing: "p, r, \(longest)a, produce", file: "f")

@@ -51,7 +51,7 @@ GROUPS = {f"/log.v1.Groups/{method.name}" for method in log_pb2.DESCRIPTOR.servi
 ACTIONS = sorted({one for action in RULES.values() if action for one in (action if isinstance(action, tuple) else (action,))})
 ODD_NAMES = ["other", "Default", "DEFAULT", "default ", " default", "default.", ".default", "default\0", "default/", "/default",
              "../default", "..", ".", "*", "def*", "d\u0435fault", "\uff44efault", "default\u200b", "defaul\u0074\u0301", "log:default",
-             "default\n", "default\x1b[31m", "/etc/passwd", "a" * 129, "x" * 65_000]
+             "default\n", "default\x1b[31m", "/etc/passwd", "a" * 250, "x" * 65_000]
 check = checks.Checks()
 
 
@@ -160,7 +160,7 @@ def access_decisions_agree_with_a_second_implementation(target):
                             right = right if expected else {PERMISSION_DENIED}
                         elif path == LIST_CURSORS and name.endswith("*"):  # a prefix; the right for any log is enough
                             right = {OK} if expected else {OK, PERMISSION_DENIED}
-                        elif not re.fullmatch(r"[\w.-]{1,128}", name, re.ASCII) or name in (".", ".."):
+                        elif not re.fullmatch(r"[\w.-]{1,249}", name, re.ASCII) or name in (".", ".."):
                             right.add(PERMISSION_DENIED)
                         elif not allows(name):
                             right = {PERMISSION_DENIED}

@@ -6108,7 +6108,7 @@ const ProtobufCMessageDescriptor raft__v1__deleted_log__descriptor =
   (ProtobufCMessageInit) raft__v1__deleted_log__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descriptors[13] =
+static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descriptors[14] =
 {
   {
     "id",
@@ -6266,6 +6266,18 @@ static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "root_timestamps",
+    14,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__NamedLogState, n_root_timestamps),
+    offsetof(Raft__V1__NamedLogState, root_timestamps),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__named_log_state__field_indices_by_name[] = {
   5,   /* field[5] = bytes */
@@ -6277,6 +6289,7 @@ static const unsigned raft__v1__named_log_state__field_indices_by_name[] = {
   8,   /* field[8] = max_timestamp */
   1,   /* field[1] = name */
   6,   /* field[6] = parts */
+  13,   /* field[13] = root_timestamps */
   9,   /* field[9] = roots */
   2,   /* field[2] = settings */
   4,   /* field[4] = start */
@@ -6285,7 +6298,7 @@ static const unsigned raft__v1__named_log_state__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__named_log_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 13 }
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor =
 {
@@ -6295,7 +6308,7 @@ const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor =
   "Raft__V1__NamedLogState",
   "raft.v1",
   sizeof(Raft__V1__NamedLogState),
-  13,
+  14,
   raft__v1__named_log_state__field_descriptors,
   raft__v1__named_log_state__field_indices_by_name,
   1,  raft__v1__named_log_state__number_ranges,

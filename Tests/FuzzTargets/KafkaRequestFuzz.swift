@@ -2,7 +2,7 @@ package import KafkaWire
 
 /// Decodes the input as a request of Kafka's protocol, and as a consumer's metadata.
 package enum KafkaRequestFuzz {
-  private static let types: [any KafkaRequest.Type] = [
+  package static let types: [any KafkaRequest.Type] = [
     KafkaApiVersionsRequest.self, KafkaMetadataRequest.self, KafkaSaslHandshakeRequest.self,
     KafkaSaslAuthenticateRequest.self, KafkaProduceRequest.self, KafkaFetchRequest.self,
     KafkaListOffsetsRequest.self, KafkaInitProducerIdRequest.self, KafkaOffsetCommitRequest.self,
@@ -12,29 +12,38 @@ package enum KafkaRequestFuzz {
     KafkaDeleteGroupsRequest.self, KafkaCreateTopicsRequest.self, KafkaDeleteTopicsRequest.self,
     KafkaDeleteRecordsRequest.self, KafkaDescribeConfigsRequest.self, KafkaAlterConfigsRequest.self,
     KafkaCreatePartitionsRequest.self, KafkaIncrementalAlterConfigsRequest.self,
-    KafkaOffsetForLeaderEpochRequest.self,
+    KafkaOffsetForLeaderEpochRequest.self, KafkaDescribeClusterRequest.self,
+    KafkaDescribeLogDirsRequest.self, KafkaDescribeAclsRequest.self,
   ]
 
   /// Zeros are a valid body: all strings and arrays are empty.
   static let seeds: [[UInt8]] =
-    APIKey.allCases.map { [0, UInt8($0.rawValue)] + [UInt8](repeating: 0, count: 48) } + [
-      flexibleSeed
-    ]
+    APIKey.allCases.flatMap { api -> [[UInt8]] in
+      let (key, newest): (UInt8, UInt8) = (UInt8(api.rawValue), UInt8(api.versions.upperBound))
+      return [
+        [0, key] + [UInt8](repeating: 0, count: 48),
+        [0, key, 0, newest] + [UInt8](repeating: 0, count: 7) + [2, 2, 0x74]
+          + [UInt8](repeating: 1, count: 48),
+      ]
+    } + [flexibleSeed]
 
   /// Metadata 9 for the topic "t", which has a tagged field.
   private static let flexibleSeed: [UInt8] =
     [0, 3, 0, 9, 0, 0, 0, 7, 0, 0, 0] + [2, 2, 0x74, 1, 5, 1, 0xff, 0, 0, 0, 0]
 
-  /// Nil for an unsupported request or version.
+  /// A request with its header; for one that is declined, the response. Nil for an unsupported request or version.
   package static func decode(_ reader: inout KafkaReader) throws(KafkaWireError) -> (
-    any KafkaRequest
+    header: RequestHeader, body: any KafkaStruct
   )? {
     let header = try RequestHeader(from: &reader)
-    guard header.isSupported else { return nil }
-    for type in types where type.api == header.api {
-      return try type.init(from: &reader, version: header.apiVersion)
+    guard header.isSupported, let api = header.api else { return nil }
+    for type in types where type.api == api {
+      return (header, try reader.read(type, version: header.apiVersion))
     }
-    preconditionFailure("no type is listed for request \(header.apiKey)")
+    guard let response = try DeclinedResponse.to(api, version: header.apiVersion, &reader) else {
+      preconditionFailure("\(api.name) is neither listed nor declined")
+    }
+    return (header, response)
   }
 
   static func run(_ input: FuzzInput) throws(FuzzFinding) {
@@ -42,20 +51,23 @@ package enum KafkaRequestFuzz {
     _ = try? ConsumerSubscription(bytes)
     _ = try? ConsumerAssignment(bytes)
     var reader = KafkaReader(bytes)
-    guard let request = try? decode(&reader) else { return }
+    guard let first = encoded(try? decode(&reader)) else { return }
     let used = bytes.dropLast(reader.remaining)
     try require(
-      2 * reader.elementCount <= used.count,
-      "\(reader.elementCount) elements in \(used.count) bytes")
+      reader.elementCount <= bytes.count,
+      "\(reader.elementCount) elements in \(bytes.count) bytes")
+    // The counts of a declined request are checked against bytes that it does not read.
+    guard types.contains(where: { $0.api.rawValue == Int16(bytes[1]) }) else { return }
     reader = KafkaReader(([0xff] + used).dropFirst())
-    try require(isSame(request, try? decode(&reader)), "bytes around a request change it")
+    try require(first == encoded(try? decode(&reader)), "bytes around a request change it")
     reader = KafkaReader(used.dropLast())
     try require((try? decode(&reader)) == nil, "a truncated request is accepted")
   }
 
-  private static func isSame<Request: KafkaRequest>(_ first: Request, _ second: (any KafkaRequest)?)
-    -> Bool
+  private static func encoded(_ message: (header: RequestHeader, body: any KafkaStruct)?)
+    -> [[UInt8]]?
   {
-    first == second as? Request
+    guard let (header, body) = message, let api = header.api else { return nil }
+    return body.frame(api, correlationId: 0, version: header.apiVersion)
   }
 }

@@ -1,12 +1,12 @@
 """Writes vectors.txt: requests, responses, batches and compressed data as kafka-python encodes them.
 
-Each line has a kind, a name, a version and bytes in base64. A request's fields follow. A field's value depends on its name;
-ResponseSamples.swift has the same values.
+Each line has a kind, a name, a version and bytes in base64. A message's fields follow. A field's value depends on its name.
 """
 
 import base64
 import pathlib
 import sys
+import uuid
 import zlib
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
@@ -28,33 +28,37 @@ def scalar(name, kind):
     if kind.startswith("[]"):
         return [scalar(name, kind[2:])]
     return {"string": f"é{number}", "bytes": bytes([number]), "records": bytes([number]), "bitfield": {number % 8},
+            "uuid": uuid.UUID(int=number),
             "bool": name in ("include_topic_authorized_operations", "include_authorized_operations", "include_synonyms",
                              "validate_only", "read_only", "is_internal")}.get(kind, number)
 
 
-def sample(kind, version, leaves, path=""):
-    """A message with one element in each array. Adds `path=value` to `leaves` for each field."""
+def sample(kind, version, leaves):
+    """A message with one element in each array. Adds `name=value` to `leaves` for each field."""
     values = {}
     for name, field in kind.fields.items():
         if not field.for_version_q(version) or field.tag is not None:
             continue
-        place = f"{path}.{name.replace('_', '')}"
         if field.is_struct_array():
-            values[name] = [sample(field.data_class, version, leaves, place)]
+            values[name] = [sample(field.data_class, version, leaves)]
+        elif field.is_struct():
+            values[name] = sample(field.data_class, version, leaves)
         else:
             values[name] = value = scalar(name, field.type_str)
-            leaves.append(f"{place}={value[0] if isinstance(value, list | bytes) else value}".lower())
+            value = value[0] if isinstance(value, list | bytes) else 1 << min(value) if isinstance(value, set) else value
+            leaves.append(f"{name.replace('_', '')}={getattr(value, 'int', value)}".lower())
     return kind(version=version, **values)
 
 
 def vectors():
-    for api, newest in rawkafka.VERSIONS.items():
+    for api, newest in rawkafka.NEWEST.items():
         for version in range(newest + 1):
             leaves = []
             request = sample(kind_of(f"{api}Request"), version, leaves)
             request.with_header(7, "tests")
             yield "request", api, version, request.encode(header=True), *leaves
-            yield "response", api, version, sample(kind_of(f"{api}Response"), version, []).encode()
+            leaves = []
+            yield "response", api, version, sample(kind_of(f"{api}Response"), version, leaves).encode(), *leaves
     records = [Record(b"v" * 300, b"k", [("é", b"1"), ("é", None), ("", b"")], 1_700_000_000_000),
                Record(None, b"", timestamp=1_700_000_000_900), Record(b"", None, timestamp=5)]
     yield "fetched", "none", 2, rawkafka.batch(*records)

@@ -1,10 +1,11 @@
-"""Short calls of confluent-kafka, and what gRPC shows of a topic."""
+"""Short calls of confluent-kafka, fetch sessions, and what gRPC shows of a topic."""
 
 import contextlib
 
 import confluent_kafka as confluent
 
 import checks
+import rawkafka
 from logclient import Client
 from stubs import log_pb2 as pb
 
@@ -59,3 +60,33 @@ def values(cluster, topic, partitions=1):
     """The values of all partitions, one partition after the other."""
     leader = cluster.leader()
     return [record.value for partition in range(partitions) for record in stored(leader, topic, partition)]
+
+
+class Session:
+    """A fetch session for partitions of one topic, on a `rawkafka.Connection`."""
+
+    def __init__(self, connection, topic, version):
+        self.connection, self.version, self.id, self.epoch = connection, version, 0, 0
+        self.topic = {"topic": topic}
+        if version >= 13:
+            self.topic = {"topic_id": connection.ask("Metadata", topics=[{"name": topic}]).topics[0].topic_id}
+
+    def send(self, offsets=None, forget=(), wait=False, min_bytes=1):
+        partitions = [{"partition": number, "fetch_offset": offset, "partition_max_bytes": 1 << 20}
+                      for number, offset in (offsets or {}).items()]
+        self.connection.send(
+            "Fetch", self.version, session_id=self.id, session_epoch=self.epoch, max_wait_ms=3_600_000 * wait, min_bytes=min_bytes,
+            topics=[{**self.topic, "partitions": partitions}] if partitions else [],
+            forgotten_topics_data=[{**self.topic, "partitions": list(forget)}] if forget else [])
+
+    def receive(self):
+        """The error or else the values of each partition in the response."""
+        answer = self.connection.receive()
+        checks.equal(answer.error_code, 0, "the error of the session")
+        self.id, self.epoch = answer.session_id, self.epoch + 1
+        return {one.partition_index: rawkafka.error(one) or [record.value for record in rawkafka.records(one)]
+                for topic in answer.responses for one in topic.partitions}
+
+    def ask(self, *arguments, **options):
+        self.send(*arguments, **options)
+        return self.receive()

@@ -12,13 +12,16 @@ from kafka.record.default_records import DefaultRecordBatchBuilder
 import checks
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
-# The newest version of each request that the server accepts.
-VERSIONS = {
-    "ApiVersions": 4, "Metadata": 9, "SaslHandshake": 1, "SaslAuthenticate": 1, "Produce": 8, "Fetch": 11, "ListOffsets": 5,
-    "InitProducerId": 1, "OffsetCommit": 7, "OffsetFetch": 5, "OffsetDelete": 0, "FindCoordinator": 2, "JoinGroup": 5,
-    "Heartbeat": 3, "LeaveGroup": 3, "SyncGroup": 3, "DescribeGroups": 4, "ListGroups": 2, "DeleteGroups": 1, "CreateTopics": 4,
-    "DeleteTopics": 3, "DeleteRecords": 1, "DescribeConfigs": 3, "AlterConfigs": 1, "CreatePartitions": 1,
-    "IncrementalAlterConfigs": 0, "OffsetForLeaderEpoch": 3}
+# The newest version of each request that the server serves.
+NEWEST = {
+    "AlterConfigs": 2, "ApiVersions": 4, "CreatePartitions": 3, "CreateTopics": 7, "DeleteGroups": 2, "DeleteRecords": 2,
+    "DeleteTopics": 6, "DescribeAcls": 3, "DescribeCluster": 1, "DescribeConfigs": 4, "DescribeGroups": 5,
+    "DescribeLogDirs": 4, "Fetch": 17, "FindCoordinator": 6, "Heartbeat": 4, "IncrementalAlterConfigs": 1,
+    "InitProducerId": 5, "JoinGroup": 9, "LeaveGroup": 5, "ListGroups": 5, "ListOffsets": 9, "Metadata": 12,
+    "OffsetCommit": 9, "OffsetDelete": 0, "OffsetFetch": 9, "OffsetForLeaderEpoch": 4, "Produce": 11, "SaslAuthenticate": 2,
+    "SaslHandshake": 1, "SyncGroup": 5}
+# The default: the last one that names topics by name, and asks about one group.
+VERSIONS = {**NEWEST, "Fetch": 12, "DeleteTopics": 5, "OffsetFetch": 7, "FindCoordinator": 3}
 TIMEOUT_MS = int(checks.HANG * 1000)
 
 Record = collections.namedtuple("Record", "value key headers timestamp", defaults=[None, (), None])

@@ -104,7 +104,7 @@ extension DistlogClient {
   /// Creates a log. Throws an error with the reason LOG_EXISTS if it exists, unless `ifNotExists` is true.
   ///
   /// - Parameters:
-  ///   - name: 1 to 128 characters of A-Z a-z 0-9 . _ -
+  ///   - name: 1 to 249 characters of A-Z a-z 0-9 . _ -
   ///   - options: the log's settings.
   ///   - contentType: what the records' values are, for their readers. It cannot be changed later.
   ///   - ifNotExists: whether an existing log counts as success. It keeps its settings.

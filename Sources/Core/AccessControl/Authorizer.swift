@@ -111,7 +111,7 @@ package struct Authorizer: Sendable {
   }
 
   /// The rules about an action that apply to a subject, in no particular order.
-  func rules(of subject: String, _ action: Action) -> [PolicyRule] {
+  package func rules(of subject: String, _ action: Action) -> [PolicyRule] {
     guard !subject.isEmpty, let number = numbers[ExactName(subject)] else { return [] }
     return subjectAndGroups(of: number).flatMap { name -> [PolicyRule] in
       let scope = Scope(name: name, action: action)

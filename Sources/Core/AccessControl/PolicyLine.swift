@@ -7,7 +7,7 @@ struct PolicyLine {
   }
 
   /// Maximum length of a log name in bytes. A rule for a longer name could never match.
-  static let maxObjectBytes = 128
+  static let maxObjectBytes = 249
 
   private let bytes: ArraySlice<UInt8>
   private let number: Int

@@ -47,10 +47,13 @@ package enum KafkaErrorCode: Int16, Error, Sendable {
   case duplicateSequenceNumber = 46
   case invalidProducerEpoch = 47
   case transactionalIdAuthorizationFailed = 53
+  case securityDisabled = 54
   case operationNotAttempted = 55
   case kafkaStorageError = 56
+  case logDirNotFound = 57
   case saslAuthenticationFailed = 58
   case unknownProducerId = 59
+  case delegationTokenAuthDisabled = 61
   case nonEmptyGroup = 68
   case groupIdNotFound = 69
   case fetchSessionIdNotFound = 70
@@ -62,8 +65,14 @@ package enum KafkaErrorCode: Int16, Error, Sendable {
   case memberIdRequired = 79
   case groupMaxSizeReached = 81
   case fencedInstanceId = 82
+  case electionNotNeeded = 84
   case groupSubscribedToTopic = 86
   case invalidRecord = 87
   case throttlingQuotaExceeded = 89
   case producerFenced = 90
+  case resourceNotFound = 91
+  case unknownTopicId = 100
+  case transactionalIdNotFound = 105
+  case fetchSessionTopicIdError = 106
+  case mismatchedEndpointType = 114
 }

@@ -22,22 +22,23 @@ package struct KafkaReader: Sendable {
 
   package var remaining: Int { frame.endIndex - position }
 
-  package mutating func bool() throws(KafkaWireError) -> Bool { try int8() != 0 }
   package mutating func int8() throws(KafkaWireError) -> Int8 { try integer() }
   package mutating func int16() throws(KafkaWireError) -> Int16 { try integer() }
   package mutating func int32() throws(KafkaWireError) -> Int32 { try integer() }
   package mutating func int64() throws(KafkaWireError) -> Int64 { try integer() }
 
-  package mutating func string() throws(KafkaWireError) -> String { try text(stringLength()) }
-
-  package mutating func nullableString() throws(KafkaWireError) -> String? {
-    let length = try stringLength()
-    return length == -1 ? nil : try text(length)
+  package mutating func read<Value: KafkaValue>(_: Value.Type = Value.self, version: Int16 = 0)
+    throws(KafkaWireError) -> Value
+  {
+    try KafkaCoder.read(from: &self, version: version)
   }
 
-  /// A copy, so that keeping it does not keep the request.
-  package mutating func bytes() throws(KafkaWireError) -> [UInt8] {
-    Array(try take(length()))
+  mutating func nullableString() throws(KafkaWireError) -> String? {
+    let length: Int = try isFlexible ? unsignedVarint() - 1 : Int(int16())
+    guard length != -1 else { return nil }
+    guard length <= Int16.max else { throw .stringTooLong(length) }
+    guard let text = String(validating: try take(length), as: UTF8.self) else { throw .invalidUTF8 }
+    return text
   }
 
   /// Shares the storage of the request.
@@ -46,17 +47,12 @@ package struct KafkaReader: Sendable {
     return count == -1 ? nil : try take(count)
   }
 
-  package mutating func array<Element: KafkaDecodable>(version: Int16) throws(KafkaWireError)
-    -> [Element]
-  {
-    try elements(length(), version: version)
-  }
-
-  package mutating func nullableArray<Element: KafkaDecodable>(version: Int16)
-    throws(KafkaWireError) -> [Element]?
-  {
-    let count = try length()
-    return count == -1 ? nil : try elements(count, version: version)
+  /// Nil for a null array.
+  mutating func arrayLength() throws(KafkaWireError) -> Int? {
+    let count: Int = try length()
+    guard count != -1 else { return nil }
+    try admit(elements: count)
+    return count
   }
 
   mutating func skipTaggedFields() throws(KafkaWireError) {
@@ -75,10 +71,6 @@ package struct KafkaReader: Sendable {
     return frame[position..<position + length]
   }
 
-  private mutating func stringLength() throws(KafkaWireError) -> Int {
-    try isFlexible ? unsignedVarint() - 1 : Int(int16())
-  }
-
   /// Of bytes or an array.
   private mutating func length() throws(KafkaWireError) -> Int {
     try isFlexible ? unsignedVarint() - 1 : Int(int32())
@@ -95,21 +87,7 @@ package struct KafkaReader: Sendable {
     guard elementCount <= Self.maxElements else { throw .tooManyElements(limit: Self.maxElements) }
   }
 
-  private mutating func elements<Element: KafkaDecodable>(_ count: Int, version: Int16)
-    throws(KafkaWireError) -> [Element]
-  {
-    try admit(elements: count)
-    var elements: [Element] = []
-    for _ in 0..<count { elements.append(try Element(from: &self, version: version)) }
-    return elements
-  }
-
-  private mutating func text(_ length: Int) throws(KafkaWireError) -> String {
-    guard let text = String(validating: try take(length), as: UTF8.self) else { throw .invalidUTF8 }
-    return text
-  }
-
-  private mutating func integer<Value: FixedWidthInteger & BitwiseCopyable>() throws(KafkaWireError)
+  mutating func integer<Value: FixedWidthInteger & BitwiseCopyable>() throws(KafkaWireError)
     -> Value
   {
     let bytes = try take(MemoryLayout<Value>.size)

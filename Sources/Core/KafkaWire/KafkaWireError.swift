@@ -4,6 +4,7 @@ package enum KafkaWireError: Error, Equatable, CustomStringConvertible {
   case negativeLength(Int)
   case invalidVarint
   case invalidUTF8
+  case stringTooLong(Int)
   case tooManyElements(limit: Int)
   case unsupportedMagic(Int8)
   case unsupportedCodec(Int16)
@@ -17,7 +18,8 @@ package enum KafkaWireError: Error, Equatable, CustomStringConvertible {
     case .wrongChecksum: .corruptMessage
     case .unsupportedMagic: .unsupportedForMessageFormat
     case .unsupportedCodec: .unsupportedCompressionType
-    case .truncated, .negativeLength, .invalidVarint, .invalidUTF8, .tooManyElements,
+    case .truncated, .negativeLength, .invalidVarint, .invalidUTF8, .stringTooLong,
+      .tooManyElements,
       .invalidBatch, .invalidRecord:
       .invalidRecord
     }
@@ -30,6 +32,7 @@ package enum KafkaWireError: Error, Equatable, CustomStringConvertible {
     case .negativeLength(let length): "a field has the length \(length)"
     case .invalidVarint: "a variable-length integer is too long"
     case .invalidUTF8: "a string is not UTF-8"
+    case .stringTooLong(let length): "a string has \(length) bytes; the limit is \(Int16.max)"
     case .tooManyElements(let limit): "the request has more than \(limit) array elements"
     case .unsupportedMagic(let magic):
       "record format \(magic) is not supported; use format 2 (Kafka 0.11 or later)"

@@ -3,6 +3,8 @@ package struct KafkaWriter: Sendable {
   /// From this size a field of bytes becomes a chunk of its own, and is not copied.
   private static let minSharedBytes = 4096
   private static let prefixBytes = 4
+  /// For a `KafkaCoder` that reads. It allocates nothing.
+  static let unused: KafkaWriter = KafkaWriter(chunks: [])
 
   /// Whether lengths are compact, and structures end with tagged fields.
   private let isFlexible: Bool
@@ -12,14 +14,10 @@ package struct KafkaWriter: Sendable {
   package init(isFlexible: Bool = false) {
     self.isFlexible = isFlexible
     current.reserveCapacity(128)
-    int32(0)
+    integer(Int32(0))
   }
 
-  package mutating func bool(_ value: Bool) { current.append(value ? 1 : 0) }
-  package mutating func int8(_ value: Int8) { integer(value) }
-  package mutating func int16(_ value: Int16) { integer(value) }
-  package mutating func int32(_ value: Int32) { integer(value) }
-  package mutating func int64(_ value: Int64) { integer(value) }
+  private init(chunks: [[UInt8]]) { (isFlexible, self.chunks) = (false, chunks) }
 
   /// Cuts text at the format's 32,767 bytes, which an error message that quotes a name can exceed.
   package mutating func string(_ value: String) {
@@ -31,11 +29,11 @@ package struct KafkaWriter: Sendable {
     current.append(contentsOf: utf8)
   }
 
-  package mutating func nullableString(_ value: String?) {
+  mutating func nullableString(_ value: String?) {
     if let value { string(value) } else { stringLength(-1) }
   }
 
-  package mutating func bytes(_ value: [UInt8]) {
+  mutating func bytes(_ value: [UInt8]) {
     length(value.count)
     if value.count < Self.minSharedBytes {
       current += value
@@ -43,11 +41,6 @@ package struct KafkaWriter: Sendable {
       chunks += [current, value]
       current = []
     }
-  }
-
-  package mutating func array(_ elements: [some KafkaEncodable], version: Int16) {
-    length(elements.count)
-    for element in elements { element.encode(to: &self, version: version) }
   }
 
   /// The frame, as chunks to send in order.
@@ -61,12 +54,12 @@ package struct KafkaWriter: Sendable {
   mutating func noTaggedFields() { if isFlexible { current.append(0) } }
 
   /// Of bytes or an array.
-  private mutating func length(_ length: Int) {
-    if isFlexible { compactLength(length) } else { int32(Int32(length)) }
+  mutating func length(_ length: Int) {
+    if isFlexible { compactLength(length) } else { integer(Int32(length)) }
   }
 
   private mutating func stringLength(_ length: Int) {
-    if isFlexible { compactLength(length) } else { int16(Int16(length)) }
+    if isFlexible { compactLength(length) } else { integer(Int16(length)) }
   }
 
   private mutating func compactLength(_ length: Int) {
@@ -78,7 +71,7 @@ package struct KafkaWriter: Sendable {
     current.append(UInt8(rest))
   }
 
-  private mutating func integer(_ value: some FixedWidthInteger) {
+  mutating func integer(_ value: some FixedWidthInteger) {
     withUnsafeBytes(of: value.bigEndian) { current.append(contentsOf: $0) }
   }
 }

@@ -4,8 +4,10 @@ import Protobuf
 package enum LogName {
   package static let `default` = "default"
 
+  /// As in Kafka.
+  package static let maxBytes: Int = 249
   /// What `isValid` accepts.
-  package static let rule = "1 to 128 characters of A-Z a-z 0-9 . _ -, and is not . or .."
+  package static let rule = "1 to 249 characters of A-Z a-z 0-9 . _ -, and is not . or .."
 
   /// An empty name means the default log, as in proglog.
   package static func isDefault(_ name: String) -> Bool {
@@ -38,13 +40,17 @@ package enum LogName {
 
   /// Whether valid names can begin with `text`, which may be empty.
   package static func isPrefix(_ text: String) -> Bool {
-    text.utf8.count <= 128
+    text.utf8.count <= maxBytes
       && text.utf8.allSatisfy { byte in
         (0x61...0x7A).contains(byte | 0x20) || (0x30...0x39).contains(byte) || byte == 0x2E
           || byte == 0x5F || byte == 0x2D
       }
   }
 
-  /// Whether the valid name `name` is kept for logs of distlog itself.
-  package static func isReserved(_ name: String) -> Bool { name.hasPrefix("__") }
+  /// Whether no log may be created with the valid name `name`: distlog keeps it for itself, or Kafka's tools would take the log
+  /// for one of Kafka's internal topics.
+  package static func isReserved(_ name: String) -> Bool {
+    name.hasPrefix("__distlog")
+      || ["__ds", "__consumer_offsets", "__transaction_state", "__cluster_metadata"].contains(name)
+  }
 }

@@ -105,3 +105,8 @@ package struct Header: ProtobufMessage {
     writer.bool(3, hasNullValue)
   }
 }
+
+extension Record {
+  /// The largest value, key and headers that every port can deliver.
+  package static let maxBytes: Int = 3 << 20
+}

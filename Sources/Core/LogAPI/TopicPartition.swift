@@ -27,7 +27,7 @@ package struct TopicPartition: Hashable, Sendable {
   }
 
   /// The longest topic, and "@999".
-  package static let maxNameBytes: Int = 132
+  package static let maxNameBytes: Int = LogName.maxBytes + 4
 
   /// The name of its log in the cluster and in responses. That of partition 0 has no suffix.
   package var logName: String { index == 0 ? topic : explicitName }

@@ -30,4 +30,12 @@ package enum FeatureLevel {
   package static let subscriptions: UInt32 = 7
   /// The level from which groups can pause, wait out an outage, and take their dead letters back.
   package static let redrive: UInt32 = 7
+  /// The level from which the name of a log may have more than 128 characters, or begin with `__`.
+  package static let longNames: UInt32 = 7
+  /// The level from which the settings of Kafka's topics have labels of their own.
+  package static let topicSettings: UInt32 = 7
+  /// The level from which records may be stamped far ahead, and a part's highest timestamp may cover only its links.
+  package static let futureTimestamps: UInt32 = 7
+  /// The level from which a Kafka offset may be beyond the end of its log.
+  package static let offsetsAhead: UInt32 = 7
 }

@@ -19,6 +19,7 @@ package final class PartReader<D: Disk> {
 
   /// A part up to this size is read at once. Of a larger one only the links are read, until its records are needed.
   private static var firstReadBytes: Int { 4096 }
+  private static var maxSearchBytes: Int { 32 << 20 }
 
   private let engine: LogEngine<D>
   private let slots = (0..<8).map { _ in Slot() }
@@ -143,24 +144,37 @@ package final class PartReader<D: Disk> {
     return nil
   }
 
-  /// Like `LogEngine.offset(at:from:below:)`, for the records of a named log from the offset `start` on.
+  /// The first record of a named log from the offset `start` on with this timestamp or a later one. May wait for the disk.
+  ///
+  /// A part's highest timestamp covers at least the parts that it links to. It may be that of a deleted record, and then the
+  /// search reads parts in vain. After `maxSearchBytes` of those, the result is the next record.
   package func offset(
     at timestamp: UInt64, of tree: PartTree, from start: UInt64
   ) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)? {
-    guard start < tree.endOffset,
-      let part = try first(
-        of: tree, from: start, where: { part, _ in part.maxTimestamp >= timestamp })
-    else { return nil }
-    var cursor = LogCursor(nextOffset: max(start, part.header.baseOffset))
-    var found: Record?
-    _ = try read(
-      &cursor, of: tree, limit: .max, maxRecords: .max, maxBytes: .max, mayBlock: true
-    ) { run in
-      let records = run.decoded
-      // If the record that reached the time first was removed, the result is the first one that is left.
-      found = records.first { $0.timestamp >= timestamp } ?? records.first
+    let view = engine.currentView
+    // The next one is last. A part comes again, with its first offset, after those that it links to.
+    var steps: [(link: PartLink, first: UInt64?)] = tree.roots.reversed().map { ($0, nil) }
+    var budget: Int = Self.maxSearchBytes
+    while let (link, first) = steps.popLast() {
+      guard let first else {
+        guard link.endOffset > start, let slot = try loadIfKept(link, of: tree.log, view),
+          slot.header.maxTimestamp >= timestamp
+        else { continue }
+        steps.append((link, max(start, slot.header.baseOffset)))
+        steps += (0..<Int(slot.header.linkCount)).reversed().map { (slot[link: $0], nil) }
+        continue
+      }
+      var cursor = LogCursor(nextOffset: first)
+      cursor.upcoming = [link]
+      var found: Record?
+      _ = try read(&cursor, of: tree, limit: .max, maxRecords: .max, maxBytes: .max, mayBlock: true)
+      {
+        found = $0.decoded.first { $0.timestamp >= timestamp || budget <= 0 }
+      }
+      if let found { return (found.offset, found.timestamp) }
+      budget -= max(Self.firstReadBytes, Int(link.length))
     }
-    return found.map { ($0.offset, $0.timestamp) }
+    return nil
   }
 
   /// The links in a part; nil if it is not on this disk. May wait for the disk.

@@ -218,6 +218,18 @@ package final class AccessGate: Sendable {
 
   @Sendable package func subjects() -> [String] { currentRules.subjects }
 
+  /// Returns a function that lists the rules about an action which apply to a client, as they are now. An object is a name, or a
+  /// prefix with its star.
+  package var ruleListing:
+    (_ subject: String, _ action: String) -> [(object: String, isDenial: Bool)]
+  {
+    { [rules = currentRules] subject, action in
+      (Action(exactly: action).map { rules.rules(of: subject, $0) } ?? []).map {
+        ($0.object.text, $0.effect == .deny)
+      }
+    }
+  }
+
   /// Whether a client may create a log by appending to it.
   @Sendable package func mayCreate(_ subject: String, _ log: String) -> Bool {
     LogName.isValid(log) && !LogName.isReserved(log) && permits(subject, .create, on: log)

@@ -239,7 +239,7 @@ extension LogMethod {
     switch self {
     case .produce, .produceStream, .produceAll: nil
     // The longest names of all partitions of a topic.
-    case .consumeStream: 160 << 10
+    case .consumeStream: 288 << 10
     default: 64 << 10
     }
   }

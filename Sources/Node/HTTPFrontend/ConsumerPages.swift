@@ -36,7 +36,7 @@ extension HTTPFrontend {
     var request = DescribeGroupRequest()
     request.group = reply.request.parameter("name") ?? ""
     guard KafkaGroupName.isValid(request.group) else {
-      return reply.fail(.badRequest("name must be that of a group, which has \(LogName.rule)"))
+      return reply.fail(.badRequest("name must be that of a group, which has \(ShortName.rule)"))
     }
     guard let service = service(reply) else { return }
     reply.run { [request, viewer = gate.viewer(caller)] () async throws(OperationError) in

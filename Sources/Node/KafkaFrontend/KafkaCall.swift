@@ -1,9 +1,11 @@
 import AccessGate
+import GRPCWire
 import KafkaWire
 import LogAPI
 import LogOperations
 import NIOCore
 import RPC
+import Serving
 
 /// A request from its start to its answer. Confined to the event loop of its connection.
 ///
@@ -14,6 +16,11 @@ final class KafkaCall<Response: KafkaResponse>: AnyKafkaCall {
     if !isOver {
       finish(response.frame(api, correlationId: header.correlationId, version: version))
     }
+  }
+
+  /// Encodes the response on another thread if it has many elements.
+  func respond(_ response: Response, elements: Int) {
+    if elements > 2_000 { respond(inBackground: { response }) } else { respond(response) }
   }
 
   /// Computes and encodes the response in a task.
@@ -40,6 +47,8 @@ class AnyKafkaCall {
   let loop: KafkaLoop
   /// The caller's name in the access rules.
   let subject: String
+  /// Nil unless the call is traced.
+  private(set) var span: Span?
   /// Called if the connection closes before the call has ended.
   var onCancel: (() -> Void)?
   /// Called when the server begins to stop. A call that only waits should answer then.
@@ -61,6 +70,14 @@ class AnyKafkaCall {
     self.loop = loop
     self.connection = connection
     subject = connection.session.caller?.subject ?? ""
+    guard let tracer = loop.core.tracer, let parent = tracer.sample(nil, of: subject) else {
+      return
+    }
+    span = tracer.span("kafka/\(api.name)", .server, under: parent, from: started.uptimeNanoseconds)
+    span?.set("rpc.system.name", "kafka")
+    span?.set("rpc.method", api.name)
+    span?.set("messaging.client.id", clientId)
+    span?.set(subject: subject, address: connection.address)
   }
 
   var version: Int16 { header.apiVersion }
@@ -70,6 +87,9 @@ class AnyKafkaCall {
   var callerName: String { connection.callerName }
   /// The port on which the request arrived.
   var localPort: Int { connection.localPort }
+
+  /// For what outlasts the call.
+  var connectionMemory: ConnectionMemory { connection.memory }
 
   /// The connection's only object of this class.
   func connectionState<State: KafkaConnectionState>(_: State.Type, _ make: () -> State) -> State {
@@ -201,6 +221,7 @@ class AnyKafkaCall {
     output = []
     guard !isOver else { return }
     let notify = onCancel
+    span?.fail("CANCELLED", "the connection has closed")
     end()
     notify?()
   }
@@ -208,6 +229,8 @@ class AnyKafkaCall {
   private func end() {
     (isOver, holdsLaterRequests, onCancel, onDrain) = (true, false, nil, nil)
     release(reservedBytes)
+    if wasDenied { span?.set("distlog.reason", "ACL_DENIED") }
+    span?.end(at: Tracer.now)
     for cancel in exchange(&cancellations, with: []) { cancel() }
   }
 }

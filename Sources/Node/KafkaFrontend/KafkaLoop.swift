@@ -1,9 +1,12 @@
 import ClusterProtocol
+import CommitLog
 import GroupAccess
+import LogGroup
 import LogOperations
 import LogState
 import Logging
 import NIOCore
+import Raft
 
 /// What the handlers of one event loop share. Exists once this server has opened its log.
 final class KafkaLoop {
@@ -21,6 +24,7 @@ final class KafkaLoop {
   /// For topics that are created without a partition count.
   var defaultPartitions: Int32 { configuration.defaultPartitions }
   var brokerCount: Int { core.runner.status.members.count }
+  var ownID: NodeID { NodeID(core.runner.identity.storageID) }
   /// Changes with a restore or a recovery.
   var history: UInt64 { core.runner.histories.current }
 

@@ -21,7 +21,7 @@ struct KafkaRoutes {
     GroupHandlers(loop).add(to: &self)
   }
 
-  subscript(api: APIKey) -> Route? { routes[api] }
+  subscript(api: APIKey) -> Route { routes[api] ?? decline }
 
   mutating func add<Request: KafkaRequest>(
     _ handler: @escaping (Request, KafkaCall<Request.Response>) -> Void
@@ -32,7 +32,7 @@ struct KafkaRoutes {
       throws(KafkaWireError)
     {
       let size = reader.remaining
-      let request = try Request(from: &reader, version: header.apiVersion)
+      let request = try reader.read(Request.self, version: header.apiVersion)
       let call = KafkaCall<Request.Response>(Request.api, header, loop, connection)
       connection.opened(call)
       guard call.reserve(size + reader.elementCount * Self.elementBytes) else {
@@ -41,5 +41,33 @@ struct KafkaRoutes {
       handler(request, call)
     }
     routes[Request.api] = route
+  }
+
+  /// The response may repeat each element of the request, so another thread builds it.
+  private func decline(
+    _ header: RequestHeader, _ reader: inout KafkaReader, _ connection: KafkaConnection
+  ) {
+    guard let api = header.api else { preconditionFailure("the key \(header.apiKey) has a route") }
+    let call: KafkaCall<DeclinedResponse> = KafkaCall(api, header, loop, connection)
+    connection.opened(call)
+    let elements: Int = min(reader.remaining, KafkaReader.maxElements)
+    guard call.reserve(2 * reader.remaining + 2 * elements * Self.elementBytes) else {
+      return connection.close(.outOfMemory)
+    }
+    call.inBackground { [reader] () -> Result<DeclinedResponse?, KafkaWireError> in
+      var body: KafkaReader = reader
+      do throws(KafkaWireError) {
+        return .success(try DeclinedResponse.to(api, version: header.apiVersion, &body))
+      } catch {
+        return .failure(error)
+      }
+    } then: { result in
+      switch result {
+      case .success(let response?): call.respond(inBackground: { response })
+      case .success(nil): preconditionFailure("\(api.name) is neither served nor declined")
+      case .failure(let error):
+        connection.close(CloseReason(.malformed, "a \(api.name) request is malformed: \(error)"))
+      }
+    }
   }
 }

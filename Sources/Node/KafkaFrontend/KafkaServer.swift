@@ -25,6 +25,9 @@ package final class KafkaServer: Sendable {
     package var defaultPartitions: Int32 = 1
     /// For how long a client may leave a response unread.
     package var responseStall = TimeAmount.minutes(10)
+    /// These two are only reported to clients.
+    package var dataFolder: String = ""
+    package var offsetRetention: TimeAmount = .zero
 
     package init(
       host: String, port: Int, _ gate: AccessGate, _ slot: LogServiceSlot, _ memory: MemoryBudget,

@@ -87,7 +87,11 @@ extension Replica {
     var builder = EntryBuilder(
       frames, after: latest, term: core.hard.term, committed: committedIndex,
       clock: time(at: now) ?? 0)
-    if let mayCreate = settings.mayCreate, supports(.logs) { builder.mayCreate = mayCreate }
+    if let mayCreate = settings.mayCreate {
+      builder.mayCreate = { [level = latest.featureLevel] in
+        level >= LogTable.level(ofName: $1) && mayCreate($0, $1)
+      }
+    }
     builder.limits = settings.subjectLimits.at(featureLevel: latest.featureLevel)
     builder.earlierEntry = entry
     builder.mutant = core.mutant
@@ -107,7 +111,7 @@ extension Replica {
           let table =
             core.mutant == .sequencesJudgedByApplied ? applied.sequences : latest.sequences
           let idleTime = idleClock.time(at: now, after: latest, settings.sequenceLimits)
-          sequenced = SequenceWriter(table, settings.sequenceLimits, at: idleTime)
+          sequenced = SequenceWriter(table, latest.histories, settings.sequenceLimits, at: idleTime)
         }
         sequenced?.place(batch, in: &builder)
       } else {

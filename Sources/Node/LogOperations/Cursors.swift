@@ -10,7 +10,7 @@ package struct Cursors: Sendable {
   /// Maximum number of cursors in a response about one log, and about several.
   private static let perPage = (one: 100, several: 1_000)
   /// The same as for logs. Shells and file systems give these characters no meaning.
-  private static let nameRule = "a cursor name has \(LogName.rule)"
+  private static let nameRule = "a cursor name has \(ShortName.rule)"
 
   let core: LogServiceCore
 
@@ -19,7 +19,7 @@ package struct Cursors: Sendable {
     throws(OperationError)
   {
     guard LogName.isLog(LogName.meant(by: log)) else { throw .noSuchLog(log) }
-    guard LogName.isValid(name) else { throw .invalid(field, nameRule) }
+    guard ShortName.isValid(name) else { throw .invalid(field, nameRule) }
   }
 
   /// Asks the leader first how far the log is committed: an older position would make the consumer repeat records.
@@ -86,7 +86,7 @@ package struct Cursors: Sendable {
   private func checkNames(in request: ListCursorsRequest) throws(OperationError) {
     for (field, name) in [("prefix", request.prefix), ("after", request.after)] {
       if Self.isOffset(name) { continue }
-      guard name.isEmpty || LogName.isValid(name) else { throw .invalid(field, Self.nameRule) }
+      guard name.isEmpty || ShortName.isValid(name) else { throw .invalid(field, Self.nameRule) }
     }
   }
 

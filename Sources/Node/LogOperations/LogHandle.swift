@@ -60,6 +60,10 @@ package struct LogHandle: Sendable {
   }
   /// According to this server's committed state.
   package var leaderEpochs: LeaderEpochs { group.histories.leaderEpochs(of: named) }
+  /// In nanoseconds since 1970; 0 for the default log.
+  package var created: UInt64 { named?.created ?? 0 }
+  /// The size of its records on one server.
+  package var bytes: UInt64 { named?.bytes ?? group.defaultBytes }
   /// What `LogReader` needs to find the log's records.
   package var parts: PartTree? { named?.parts }
 
@@ -84,6 +88,24 @@ package struct LogHandle: Sendable {
         try engine.offset(at: time, from: offsets.lowerBound, below: offsets.upperBound)
       }
     return (found?.offset ?? offsets.upperBound, found?.timestamp)
+  }
+
+  /// The first record with the highest timestamp, in whole milliseconds; nil if there is no record. May wait for the disk.
+  func latestRecord() throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)? {
+    let unit: UInt64 = 1_000_000
+    var (times, best): (Range<UInt64>, (offset: UInt64, timestamp: UInt64)?) = (
+      0..<UInt64.max / unit, nil
+    )
+    while !times.isEmpty {
+      let middle: UInt64 = times.lowerBound + (times.upperBound - times.lowerBound) / 2
+      if case (let offset, let time?) = try offset(at: middle * unit), time >= middle * unit {
+        best = (offset, time)
+        times = min(time / unit + 1, times.upperBound)..<times.upperBound
+      } else {
+        times = times.lowerBound..<middle
+      }
+    }
+    return best
   }
 
   /// The first record in the entry `index` or a later one, and its entry; nil if there is none. May wait for the disk.

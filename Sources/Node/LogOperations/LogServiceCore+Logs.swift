@@ -24,6 +24,20 @@ extension LogServiceCore {
     }
   }
 
+  /// Finds the first record with the highest timestamp.
+  @Sendable package func findLatest(in name: String) throws(OperationError) -> FindOffsetResponse {
+    let log: LogHandle = try log(named: name)
+    do throws(CommitLogError) {
+      var response: FindOffsetResponse = FindOffsetResponse()
+      let found = try log.latestRecord()
+      (response.offset, response.timestampUnixNano) = found ?? (log.offsets.upperBound, 0)
+      response.atEnd = found == nil
+      return response
+    } catch {
+      throw failure(of: error)
+    }
+  }
+
   // MARK: - Descriptions
 
   @Sendable package func describeLog(_ request: DescribeLogRequest) throws(OperationError)

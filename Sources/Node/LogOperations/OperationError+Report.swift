@@ -250,7 +250,8 @@ extension ErrorReport {
     case .tooManyLabels:
       self = .invalid(
         "config.labels",
-        "a log can have \(LogSettings.maxLabels) labels, with \(LogSettings.maxLabelBytes) bytes in all"
+        "a log can have \(LogSettings.maxLabels) labels, with \(LogSettings.maxLabelBytes) bytes in all, "
+          + "and \(LogSettings.maxTopicSettingBytes) bytes of Kafka's topic settings"
       )
     }
   }

@@ -9,7 +9,7 @@ package import NIOCore
 package final class ServiceLoop: @unchecked Sendable {
   package let eventLoop: any EventLoop
 
-  let logWaiters: LogWaiters
+  package let logWaiters: LogWaiters
   private(set) lazy var readReports = ReadReports(self, core)
   package var sharedRecords = SharedRecords()
   package let appender: Appender

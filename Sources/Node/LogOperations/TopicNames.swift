@@ -1,6 +1,8 @@
+import CommitLog
 import GroupAccess
 package import LogAPI
 import LogGroup
+import LogState
 
 extension LogName {
   /// Refuses "orders@0" in a request that would change all of "orders". The leader refuses the other partitions.
@@ -65,4 +67,12 @@ extension LogServiceCore {
     guard await runner.linearizableEnd() != nil else { throw OperationError(.noLeader) }
     if runner.logs.featureLevel < level { throw needsLevel(level, for: what) }
   }
+
+  /// Throws unless all servers know a log with this name.
+  func requireLevel(forName name: String) async throws(OperationError) {
+    guard LogTable.level(ofName: name) == FeatureLevel.longNames else { return }
+    try await requireLevel(FeatureLevel.longNames, for: Self.longNames)
+  }
+
+  static let longNames: String = "names of over 128 characters, and those that begin with __,"
 }

@@ -39,6 +39,11 @@ package struct LeaderEpochs: Sendable {
     epoch > current || offset > firstLost(since: epoch) ?? .max
   }
 
+  /// Whether a consumer with this epoch, or with -1 for none, may have got its position before records were given up.
+  package func mayPrecedeLoss(_ epoch: Int32) -> Bool {
+    histories.last.map { epoch < $0.firstEpoch } ?? false
+  }
+
   /// - Parameter time: in nanoseconds since 1970.
   static func epoch(at time: UInt64) -> Int32 {
     let seconds: UInt64 = max(origin, time / 1_000_000_000) - origin

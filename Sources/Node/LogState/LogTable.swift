@@ -6,6 +6,11 @@ package struct LogTable: Sendable, Equatable {
   /// Maximum number of named logs.
   package static let limit = 100_000
 
+  /// The feature level from which a log may be created with this valid name.
+  package static func level(ofName name: String) -> UInt32 {
+    name.utf8.count > 128 || name.hasPrefix("__") ? FeatureLevel.longNames : FeatureLevel.namedLogs
+  }
+
   private struct Name: Keyed {
     let key: String
     let id: UInt64
@@ -133,10 +138,12 @@ package struct LogTable: Sendable, Equatable {
   }
 
   /// Applies a part of the entry `index`.
-  package mutating func add(_ part: PartHeader, in index: UInt64, lastRecord: UInt32 = 0) {
+  package mutating func add(
+    _ part: PartHeader, in index: UInt64, lastRecord: UInt32 = 0, mayBeAhead: Bool = false
+  ) {
     if part.log != lastAdded { settle() } else if busy == nil { busy = logs[part.log] }
     lastAdded = part.log
-    update(part.log) { $0.add(part, in: index, lastRecord: lastRecord) }
+    update(part.log) { $0.add(part, in: index, lastRecord: lastRecord, mayBeAhead: mayBeAhead) }
   }
 
   /// Changes a log, if it exists, and the sums over all logs.

@@ -48,7 +48,8 @@ package struct NamedLog: Keyed, Equatable {
   package private(set) var totalBytes: UInt64 = 0
   /// Log time of the last part, in nanoseconds since 1970; 0 if there was none.
   package private(set) var lastTime: UInt64 = 0
-  package private(set) var maxTimestamp: UInt64 = 0
+  private var maxTimestamp: UInt64 = 0
+  private var subtreeTimes: SubtreeTimes = SubtreeTimes()
 
   init(id: UInt64, name: String, settings: LogSettings, at time: UInt64, creator: String = "") {
     facts = Facts(name, time, creator, settings)
@@ -71,6 +72,8 @@ package struct NamedLog: Keyed, Equatable {
   /// As in `settings`, which are slow to copy.
   package var idleMs: Int64 { facts.settings.idleMs }
   package var partitions: UInt32 { facts.settings.partitions }
+  /// The timestamp from which the highest one of the next part counts.
+  package var timestampOfNextPart: UInt64 { subtreeTimes.ofNextLinks(in: parts) ?? maxTimestamp }
   /// Size of the parts with records that are not deleted.
   package var bytes: UInt64 { totalBytes - start.bytes }
   /// Whether the log has limits of its own, or a start to look up.
@@ -104,14 +107,18 @@ package struct NamedLog: Keyed, Equatable {
   }
 
   /// Adds the log's next part, which is in the entry `index`.
-  package mutating func add(_ part: PartHeader, in index: UInt64, lastRecord: UInt32 = 0) {
+  /// - Parameter mayBeAhead: whether the cluster has `FeatureLevel.futureTimestamps`.
+  package mutating func add(
+    _ part: PartHeader, in index: UInt64, lastRecord: UInt32 = 0, mayBeAhead: Bool = false
+  ) {
     self.lastRecord = lastRecord
     if offsets.isEmpty { start = NamedLogStart(part.baseOffset, in: part, of: index) }
+    subtreeTimes.add(part, to: parts, highest: maxTimestamp, mayBegin: mayBeAhead)
     parts.add(part, in: index)
     // `bytesBefore` also counts a change that precedes the part in its entry.
     totalBytes = max(totalBytes, part.bytesBefore) + part.bytes
     lastTime = part.logTime
-    maxTimestamp = part.maxTimestamp
+    maxTimestamp = max(maxTimestamp, part.maxTimestamp)
   }
 
   /// Moves the start forward, never back.
@@ -175,6 +182,9 @@ extension NamedLog {
     lastTime = state.lastTime
     lastRecord = state.lastRecord
     maxTimestamp = state.maxTimestamp
+    if state.rootTimestamps.count == parts.roots.count {
+      subtreeTimes = SubtreeTimes(state.rootTimestamps)
+    }
     streamBox = state.stream.map(StreamBox.init)
   }
 
@@ -202,5 +212,6 @@ extension NamedLog {
     if let streamBox { writer.message(11, streamBox.state) }
     writer.string(12, facts.creator)
     writer.varint(13, lastRecord)
+    writer.packed(14, subtreeTimes.ofRoots) { $0.rawVarint($1) }
   }
 }

@@ -79,7 +79,8 @@ package struct ReplicatedState: Sendable {
         for part in entry.parts {
           records &+= UInt32(part.recordCount)
           logs.add(
-            part, in: header.index, lastRecord: featureLevel >= FeatureLevel.groups ? records : 0)
+            part, in: header.index, lastRecord: featureLevel >= FeatureLevel.groups ? records : 0,
+            mayBeAhead: featureLevel >= FeatureLevel.futureTimestamps)
         }
       }
       guard header.producerID != 0 else { return }

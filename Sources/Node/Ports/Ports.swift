@@ -2,6 +2,7 @@ package import AccessGate
 package import GroupRunner
 package import HTTP1
 import KafkaFrontend
+import LogGroup
 package import LogOperations
 package import Logging
 package import NIOCore
@@ -105,6 +106,8 @@ package final class Ports: Sendable {
     port.createsTopics = configuration.createsLogs
     port.defaultPartitions = Int32(settings.partitions)
     port.responseStall = TimeAmount(configuration.consumerStall)
+    port.dataFolder = configuration.dataFolder
+    port.offsetRetention = .nanoseconds(Int64(clamping: configuration.groupLimits.offsetRetention))
     do {
       let server = try await KafkaServer(port, tls: certificates.kafka, on: group)
       open.withLock { $0.kafka = server }

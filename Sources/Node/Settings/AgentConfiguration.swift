@@ -195,7 +195,7 @@ package struct AgentConfiguration: Sendable {
     retainsWhenFull = try read.choice("logs.retainWhenFull", Switch.self) == .on
     maxBytesForCursors = try read.size("logs.retainForCursorsBytes", 0...(1 << 60))
     createsLogs = try read.choice("logs.autoCreate", Switch.self) == .on
-    recordBytes = try read.size("logs.maxRecordBytes", 1...(3 << 20))
+    recordBytes = try read.size("logs.maxRecordBytes", 1...LogAPI.Record.maxBytes)
     memoryBytes =
       values["limits.memoryBytes"].text.isEmpty
       ? MachineMemory.share : try read.size("limits.memoryBytes", (64 << 20)...(1 << 40))

@@ -118,7 +118,7 @@ struct LogCreateCommand: Verb {
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @Argument(help: "The log's name: 1 to 128 characters of A-Z a-z 0-9 . _ -")
+  @Argument(help: "The log's name: 1 to 249 characters of A-Z a-z 0-9 . _ -")
   var log: String
 
   @OptionGroup var settings: LogSettingOptions

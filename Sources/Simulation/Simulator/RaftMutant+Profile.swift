@@ -65,7 +65,7 @@ extension MutantName {
       .space
     case .forwardsAgain: .net
     case .sequencesJudgedByApplied, .snapshotWithoutSequences, .sequencesForgottenEarly,
-      .refusesRememberedRepeat, .sequenceErrorAfterRefusal:
+      .refusesRememberedRepeat, .sequenceErrorAfterRefusal, .anyBatchSetsSequence:
       .producers
     case .groupIgnoresEpoch, .groupIgnoresStart, .groupRepeatAppends, .groupSkipsOnTakeover: .groups
     case .groupRedrivesTwice, .groupIgnoresPause: .groups

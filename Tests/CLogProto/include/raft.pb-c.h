@@ -1206,10 +1206,15 @@ struct  Raft__V1__NamedLogState
    * number of records in the last part's entry, up to the end of that part; 0 if unknown
    */
   uint32_t last_record;
+  /*
+   * the highest below each root, once a record was from the future; needs feature level 7
+   */
+  size_t n_root_timestamps;
+  uint64_t *root_timestamps;
 };
 #define RAFT__V1__NAMED_LOG_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__named_log_state__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, NULL, 0, NULL, 0, 0, 0, 0, 0,NULL, NULL, (char *)protobuf_c_empty_string, 0 }
+    , 0, (char *)protobuf_c_empty_string, NULL, 0, NULL, 0, 0, 0, 0, 0,NULL, NULL, (char *)protobuf_c_empty_string, 0, 0,NULL }
 
 
 /*

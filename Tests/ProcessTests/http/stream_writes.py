@@ -221,7 +221,7 @@ def the_access_rules_apply_and_no_shared_cache_may_store_a_response(node):
         true(stream.get(query).headers["cache-control"].startswith("private"), "only the client may store it")
     true("sandbox" in stream.get().headers["content-security-policy"], "a browser does not run a stream's content")
     equal(web.ask(stream.port, path=stream.path()).status, 400, "the status without TLS")
-    for name in ["", "a/b", "..%2Fdefault", "x" * 129, "__reserved"]:
+    for name in ["", "a/b", "..%2Fdefault", "x" * 250, "__distlog"]:
         equal(web.ask(stream.port, "PUT", f"/v1/stream/{name}", tls=stream.tls).status, 400, f"the status for {name!r}")
 
 

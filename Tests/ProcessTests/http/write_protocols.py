@@ -24,6 +24,7 @@ from stubs import log_pb2 as pb
 check = checks.Checks()
 TOO_LARGE = "a record of 2000 bytes is over the log's limit of 1024"
 NAME_RULE = "name has 1 to 128 characters of A-Z a-z 0-9 . _ -, and is not . or .."
+LOG_RULE = NAME_RULE.replace("128", "249")
 
 
 def invalid(method, message, text):
@@ -41,15 +42,15 @@ def invalid_requests_name_their_field(node):
     client = Client(node)
     produce, logs, commit = client.log.Produce, client.logs, client.cursors.CommitCursor
     invalid(produce, pb.ProduceRequest(), "record: the request has no record: set `record` or `records`")
-    invalid(produce, request("a b", b"x"), f"log: a log {NAME_RULE}")
-    invalid(produce, request("a@00", b"x"), f"log: a log {NAME_RULE}")
+    invalid(produce, request("a b", b"x"), f"log: a log {LOG_RULE}")
+    invalid(produce, request("a@00", b"x"), f"log: a log {LOG_RULE}")
     invalid(log_pb2_grpc.GroupsStub(client.channel).DescribeGroup, pb.DescribeGroupRequest(group="a:1"),
             f"group: a group {NAME_RULE}; for a group of Kafka clients, write a%3A1")
     invalid(produce, pb.ProduceRequest(records=[pb.Record(), pb.Record(headers=[pb.Header()])]),
             "records[1].headers[0].name: must have 1 to 256 bytes of printable characters")
     invalid(client.log.ProduceAll, pb.ProduceAllRequest(requests=[request("", b"x"), request("default", b"x")]),
             "requests[1].log: an earlier request has the same log: join their records")
-    invalid(logs.CreateLog, pb.CreateLogRequest(), f"name: a log {NAME_RULE}")
+    invalid(logs.CreateLog, pb.CreateLogRequest(), f"name: a log {LOG_RULE}")
     invalid(logs.CloseLog, pb.CloseLogRequest(), 'name: the log "default" cannot be closed; make it read-only')
     invalid(logs.DeleteLog, pb.DeleteLogRequest(), 'name: the log "default" cannot be deleted; truncate it')
     invalid(logs.UpdateLog, pb.UpdateLogRequest(config=pb.LogConfig(expire_idle_ms=1)),

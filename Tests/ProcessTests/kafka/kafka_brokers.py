@@ -39,7 +39,7 @@ def await_brokers(cluster, nodes, hosts=None):
 def a_follower_creates_a_topic_for_a_client_that_may(cluster):
     node = follower(cluster)
     with cluster.raw(node) as root, cluster.raw(node, "writer") as writer:
-        for connection, name, creates in (root, "new", False), (writer, "new", True), (root, "__new", True):
+        for connection, name, creates in (root, "new", False), (writer, "new", True), (root, "__consumer_offsets", True):
             equal(error(metadata(connection, name, creates=creates).topics[0]), "UNKNOWN_TOPIC_OR_PARTITION")
         equal([topic.error_code for topic in metadata(root, "", "a b", "new@1", creates=True).topics], [17] * 3)
         partitions = within(15, lambda: metadata(root, "new", creates=True).topics[0].partitions, "the topic exists")

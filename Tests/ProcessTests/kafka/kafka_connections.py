@@ -81,9 +81,10 @@ def closed_for(cluster, reason, connection):
 @check
 def a_client_without_credentials_learns_only_the_versions(cluster):
     with closed_for(cluster, "authentication", cluster.raw(who=None)) as connection:
-        equal(len(connection.ask("ApiVersions").api_keys), len(rawkafka.VERSIONS))
+        count = len(connection.ask("ApiVersions").api_keys)
+        true(count > len(rawkafka.VERSIONS), f"{count} requests are listed")
         connection.socket.sendall(framed(header(18, 99)))
-        equal(struct.unpack_from(">ihi", connection.frame()), (7, 35, len(rawkafka.VERSIONS)), "answer to a future version")
+        equal(struct.unpack_from(">ihi", connection.frame()), (7, 35, count), "answer to a future version")
         connection.send("Metadata", topics=[])
     logs(cluster, "a Kafka connection was closed", "neither sent a certificate nor begun SASL")
     node = cluster.nodes[0]
@@ -221,14 +222,14 @@ def a_bad_request_closes_only_its_connection(cluster):
     with cluster.raw() as other:
         for reason, who, data in [
             ("too_large", None, struct.pack(">i", (32 << 10) + 1)),
-            ("too_large", "root", struct.pack(">i", (16 << 20) + 1)),
+            ("too_large", "root", struct.pack(">i", (100 << 20) + 1)),
             ("too_large", "root", struct.pack(">i", -1)),
             ("malformed", "root", framed(b"")),
             ("malformed", "root", framed(header(3, 8) + struct.pack(">i", 2**31 - 1))),
             ("malformed", "root", framed(header(3, 1) + struct.pack(">ih", 1, 1) + b"\xff")),
             ("malformed", "root", framed(header(3, 9) + b"\0\xff\xff\xff\xff\x07")),
             ("malformed", "root", framed(header(3, 9) + b"\xff" * 6)),
-            ("unsupported", "root", framed(header(3, 10))),
+            ("unsupported", "root", framed(header(3, 13))),
             ("unsupported", "root", framed(header(999, 0))),
         ]:
             with closed_for(cluster, reason, cluster.raw(who=who)) as connection:

@@ -41,7 +41,7 @@ def each_version_returns_the_records(_, client, kafka):
     for log, topic, partition in ("all@1", "all", 1), ("default", "default", 0):
         client.produce(Record(b"a"), Record(b"", key=b"k", headers=[("h", b"1"), ("h", b"")], timestamp=7_000_001),
                        Record(b"c", timestamp=5_000_000), log=log)
-        for version in range(4, 12):
+        for version in range(4, 13):
             answer = kafka.fetch(topic, 1, partition, version)
             equal([(one.offset, one.key, one.value, one.headers, one.timestamp) for one in records(answer)],
                   [(1, b"k", b"", [("h", b"1"), ("h", b"")], 7), (2, None, b"c", [], 5)])

@@ -133,13 +133,14 @@ def offsets_are_checked_one_by_one_and_go_with_their_topic(cluster):
     cluster.create("brief", 2)
     raw, name = cluster.raw(), "é/50%@1"
     cases = [("orders", 0, 10, "m" * 4096, None), ("orders", 1, 1, "m" * 4097, "OFFSET_METADATA_TOO_LARGE"),
-             ("orders", 2, 11, "", "OFFSET_OUT_OF_RANGE"), ("orders", 4, 0, "", "UNKNOWN_TOPIC_OR_PARTITION"),
+             ("orders", 2, 11, "", None), ("orders", 4, 0, "", "UNKNOWN_TOPIC_OR_PARTITION"),
              ("orders@1", 0, 0, "", "UNKNOWN_TOPIC_OR_PARTITION"), ("brief", 1, 0, None, None), ("orders", 3, -1, "", None)]
     answer = raw.ask("OffsetCommit", group_id=name, generation_id_or_member_epoch=-1, topics=[
         {"name": topic, "partitions": [{"partition_index": index, "committed_offset": offset, "committed_metadata": text}]}
         for topic, index, offset, text, _ in cases])
     equal([error(topic.partitions[0]) for topic in answer.topics], [case[-1] for case in cases])
     equal((raw.committed(name, "orders").metadata, raw.committed(name, "orders", 1).committed_offset), ("m" * 4096, -1))
+    equal((raw.committed(name, "orders", 2).committed_offset, error(raw.commit(name, "orders", -1, 2))), (11, None))
     equal((error(raw.commit(name, "orders", 2)), offsets(raw, name)), (None, {("orders", 0): 2, ("brief", 1): 0}))
     raw.ask("DeleteTopics", topic_names=["brief"], timeout_ms=HOUR)
     cluster.create("brief", 2)

@@ -5,7 +5,6 @@ import pathlib
 import shutil
 import struct
 import sys
-import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
@@ -21,6 +20,7 @@ from rawkafka import Record, batch
 
 check = checks.Checks()
 MIB = 1 << 20
+RETRY = "NOT_LEADER_OR_FOLLOWER"
 
 
 def outcome(answer):
@@ -83,8 +83,6 @@ def a_repeat_gets_its_offset_and_a_gap_an_error(cluster):
     for topic in "repeats", "default":
         with cluster.raw() as connection:
             producer = new_id(connection)
-            unknown = connection.produce(topic, numbered(producer, 1))
-            equal((outcome(unknown), unknown.log_start_offset), ("UNKNOWN_PRODUCER_ID", 0))
             equal(write(connection, topic, producer, 0, 0, 1, 2, 3, 4, 5, 1, 7, 0),
                   [0, 0, 1, 2, 3, 4, 5, 1, "OUT_OF_ORDER_SEQUENCE_NUMBER", "REQUEST_TIMED_OUT"])
         # On the same connection, sequence errors behind that timeout would be hidden.
@@ -130,7 +128,30 @@ def a_closed_log_answers_repeats_and_a_deleted_one_forgets_them(cluster):
         equal(write(connection, "ending", producer, 1), ["UNKNOWN_TOPIC_OR_PARTITION"])
     cluster.create("ending")
     with cluster.raw() as connection:
-        equal(write(connection, "ending", producer, 1), ["UNKNOWN_PRODUCER_ID"])
+        equal(write(connection, "ending", producer, 1, 1, 1, 2), [RETRY, 0, 0, 1])
+
+
+@check
+def a_forgotten_producer_sets_its_sequence_once_and_with_its_oldest_batch(cluster):
+    cluster.create("oldest")
+    with cluster.raw() as connection, cluster.raw() as other:
+        producer = new_id(connection)
+        # Batch 7 is still on its way to a former leader.
+        equal(write(connection, "oldest", producer, 8, 9) + write(other, "oldest", producer, 9), [RETRY] * 3)
+        equal(outcome(connection.produce("oldest", numbered(producer, 7)[:-1] + b"!")), "CORRUPT_MESSAGE")
+        equal(write(connection, "oldest", producer, 8, 9, 7, 8, 9, 8), [RETRY, RETRY, 0, 1, 2, 1])
+    with cluster.raw() as connection:
+        equal(write(connection, "oldest", producer, 20, 20), ["OUT_OF_ORDER_SEQUENCE_NUMBER"] * 2)
+    equal(stored(cluster, "oldest"), [b"0.7", b"0.8", b"0.9"])
+
+
+@check
+def a_request_may_have_nearly_100_mib(cluster):
+    cluster.create("huge", 99)
+    with cluster.raw() as connection:
+        send(connection, "huge", *[batch(*[bytes(10_000)] * 104)] * 99)
+        equal(outcomes(connection), [0] * 99)
+        equal(connection.ask("DeleteTopics", topic_names=["huge"]).responses[0].error_code, 0)
 
 
 @check
@@ -160,13 +181,13 @@ def rights_come_first_and_no_subject_can_use_the_state_of_another(cluster):
 
 @check
 def an_invalid_batch_stores_nothing_and_leaves_the_others_alone(cluster):
-    good, now = batch(b"v"), int(time.time() * 1000)
+    good = batch(b"v")
     cases = [
         (None, "INVALID_RECORD"), (good[:-1], "INVALID_RECORD"), (good + good, "INVALID_RECORD"),
         (changed(good, 22, b"\x20"), "INVALID_RECORD"), (changed(good, 22, b"\x04"), "INVALID_RECORD"),
         (changed(good, 22, b"\x07"), "UNSUPPORTED_COMPRESSION_TYPE"), (batch(b"v", producer_id=1), "INVALID_RECORD"),
         (batch(b"v", producer_id=1, epoch=0, sequence=0, transactional=True), "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"),
-        (batch(b"v", Record(b"v", timestamp=now + 86_400_000)), "INVALID_TIMESTAMP"),
+        (batch(b"v", Record(b"v", timestamp=2**63 // 10**6 + 1)), "INVALID_TIMESTAMP"),
         (batch(Record(b"v", timestamp=-2)), "INVALID_TIMESTAMP"), (batch(Record(b"v", timestamp=1 << 62)), "INVALID_TIMESTAMP"),
         (batch(b"v", Record(b"v", headers=[("h", b"")] * 1025)), "INVALID_RECORD"),
         (batch(b"v", Record(bytes(MIB), b"k"), codec="lz4"), "MESSAGE_SIZE_TOO_LARGE")]
@@ -247,6 +268,10 @@ def repeats_are_known_after_a_kill_on_a_full_disk_and_after_a_restore(_):
         distlogd("restore", workspace.path / "backup", "--data", restored.nodes[0].data)
         with restored.start().await_brokers().raw() as connection:
             equal(write(connection, "kept", producer, 1, 2), [1, 2])
+            # The batches 1 to 4 of this log came after the backup.
+            equal(write(connection, "default", producer, 0, 5, 6, 5, 6, 0, 5), [0, RETRY, RETRY, 1, 2, 0, 1])
+            equal(write(connection, "default", producer, 9, 9), ["OUT_OF_ORDER_SEQUENCE_NUMBER"] * 2)
+            equal(rawkafka.error(connection.commit("ahead", "default", 9)), "OFFSET_OUT_OF_RANGE")
             true(new_id(connection) > last_id, "an id from before the restore is used again")
         equal(stored(restored, "kept"), [b"0.0", b"0.1", b"0.2"])
 

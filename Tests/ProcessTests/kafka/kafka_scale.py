@@ -21,6 +21,7 @@ import kafkas
 import servers
 import web
 from checks import equal, scaled, true, within
+from kafkaclients import Session
 from kafkamembers import Member
 from rawkafka import TIMEOUT_MS, batch, error, records
 
@@ -150,6 +151,23 @@ def producers_of_one_subject_fit_on_all_partitions(cluster):
         cluster.await_report("300000 idempotent Kafka producers", "root")
     delete(raw, "written")
     equal(produce(raw, ["default"], 1, data), [None])
+
+
+@check
+def a_record_for_a_waiting_session_costs_nothing_for_each_partition(cluster):
+    raw, writer, costs = cluster.raw(), cluster.raw(), []
+
+    def deliver(session, offset):
+        session.send({0: offset}, wait=True)
+        equal(error(writer.produce("waiting", batch(b"v"))), None)
+        equal(session.receive(), {0: [b"v"]})
+    for count in 100, 1000:
+        cluster.create("waiting", count)
+        session = Session(raw, "waiting", 17)
+        equal(len(session.ask(dict.fromkeys(range(count), 0))), count)
+        costs.append(min(cluster.cost(deliver, session, offset) for offset in range(5)))
+        delete(raw, "waiting")
+    grows("a record", costs, at_most=1.5)
 
 
 @check

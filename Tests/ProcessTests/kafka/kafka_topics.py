@@ -15,6 +15,7 @@ import checks
 import kafkas
 import servers
 from checks import equal, true
+from kafkaclients import stored
 from partitions import connect
 from rawkafka import error
 
@@ -71,14 +72,22 @@ def topics_are_created_grown_truncated_and_deleted(_, client, kafka):
 
 
 @check
+def topics_have_kafkas_names_on_all_ports(cluster, client, kafka):
+    for name in "n" * 249, "__debezium-heartbeat.db":
+        equal(error(kafka.create(name, 11)), None)
+        client.produce("x", log=f"{name}@10")
+        equal((stored(cluster.leader(), name, 10)[0].value, truncate(kafka, name, 0), delete(kafka, name)), (b"x", [0], [None]))
+
+
+@check
 def refused_and_validated_requests_change_nothing(cluster, client, kafka):
     client.create_log("b", partitions=1)
     client.create_log("plain")
     before = client.logs()
-    equal([error(kafka.create(name)) for name in ("", "b@1", "__b", "b" * 129, "é")], ["INVALID_TOPIC"] * 5)
+    equal([error(kafka.create(name)) for name in ("", "b@1", "__consumer_offsets", "b" * 250, "é")], ["INVALID_TOPIC"] * 5)
     equal([error(kafka.create("new", 0)), error(kafka.create("new", 1001)), grow(kafka, "plain", 2)], ["INVALID_PARTITIONS"] * 3)
     for name, value in [("x" * 32_000, "1"), ("retention.ms", "-2"), ("retention.ms", "1 000"), ("retention.ms", None),
-                        ("cleanup.policy", "keep"), ("message.timestamp.type", "LogAppendTime")]:
+                        ("cleanup.policy", "keep"), ("message.timestamp.type", "Now")]:
         answer = kafka.create("new", 1, {name: value})
         equal((error(answer), name[:100] in answer.error_message), ("INVALID_CONFIG", True))
     topics = [{"name": name, "num_partitions": 1, "replication_factor": 3} for name in ("new", "b")]
@@ -137,9 +146,10 @@ def a_description_can_be_sent_back_with_changes(_, client, kafka):
         wanted = {**describe(kafka, topic), "retention.bytes": "9000000", "segment.ms": "5"}
         equal((replace(kafka, topic, wanted), describe(kafka, topic)), (None, wanted))
         equal(client.describe_log(topic).retention_bytes, 9_000_000)
-    equal(client.describe_log("e").labels, {"team": "x", "kafka.segment.ms": "5"})
+    true({"team": "x", "kafka:segment.ms": "5"}.items() <= client.describe_log("e").labels.items(), "the labels differ")
     equal(edit(kafka, "e", "retention.ms", SET, str(2**63 - 1)), None)
-    equal(describe(kafka, "e", keys=["retention.ms", "none"]), {"retention.ms": "-1"})
+    equal(describe(kafka, "e", keys=["retention.ms", "none"]), {"retention.ms": str(2**63 - 1)})
+    equal(client.describe_log("e").retention_seconds, None)
     broker = describe(kafka, "1", BROKER)
     true({"log.retention.ms": f"{DAY}000", "default.replication.factor": "3"}.items() <= broker.items(), f"{broker}")
 

@@ -67,7 +67,7 @@ def logs_are_created_changed_closed_and_deleted(workspace, _):
     first = client.create("orders", content_type="text/plain", labels={"team": "shop"})
     for name in "orders", "default":
         expect(lambda: client.create(name), Code.ALREADY_EXISTS, "LOG_EXISTS")
-    for name in "", "..", "a/b", "__own", "x" * 129, "a*":
+    for name in "", "..", "a/b", "__distlog-own", "x" * 250, "a*":
         expect(lambda: client.create(name), Code.INVALID_ARGUMENT)
     for config in ({"retention_records": -2}, {"expires_unix_nano": int(time.time())}, {"content_type": "a/b"},
                    {"labels": {f"l{number}": "v" for number in range(16)}}, {"labels": {"l": "v" * 1024}},
@@ -195,7 +195,7 @@ def rules_apply_to_each_log(workspace, _):
         root.produce(name, b"secret")
     root.produce("", b"secret")
     equal(guest.produce("mine-1", b"a").offset, 0, "the first record creates the log")
-    expect(lambda: root.produce("__own", b"a"), Code.NOT_FOUND)
+    expect(lambda: root.produce("__distlog-own", b"a"), Code.NOT_FOUND)
     backup = rpc.ClusterStub(guest.channel).Backup
     for name in "theirs", "", "missing":
         for call in (

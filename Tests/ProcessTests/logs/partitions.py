@@ -89,7 +89,7 @@ def no_request_changes_a_partition_alone(cluster, client):
 
 @check
 def http_creates_and_serves_partitions(cluster, client):
-    path = "/v1/stream/" + "c" * 128
+    path = "/v1/stream/" + "c" * 249
     equal([http(cluster, "PUT", path, headers={"Distlog-Partitions": count}).status for count in "223x"], [201, 200, 409, 400])
     equal(http(cluster, "HEAD", path).headers["Distlog-Partitions"], "2")
     equal(http(cluster, "POST", f"{path}%401", b"x").status, 204)

@@ -91,7 +91,7 @@ def http(cluster, method, path, body=None, headers=None, who="root"):
 @check
 def no_name_is_cut(cluster, client):
     member = Group(client, "long").join("default", slots=1)
-    for length in 126, 128:
+    for length in 247, 249:
         topic = "n" * length
         name = f"{topic}@123"
         client.create(topic, partitions=124)
@@ -440,7 +440,7 @@ def packed_records_are_read_and_committed_like_others(cluster, client):
 @check
 def a_request_may_name_all_partitions(cluster, client):
     for count in 100, 1000:
-        topic = f"{count:w>128}"
+        topic = f"{count:w>249}"
         names = [f"{topic}@{number}" for number in range(count)]
         client.create(topic, partitions=count)
         equal(len(client.produce_all(*(request(name, b"a") for name in names))), count)

@@ -25,7 +25,9 @@ from opentelemetry.trace import SpanKind
 import checks
 import clusters
 import faults
+import kafkas
 import rawgrpc
+import rawkafka
 import servers
 import stubs
 import testclock
@@ -316,6 +318,21 @@ def calls_that_are_begun_slowly_and_completed_at_once_are_limited_too(workspace)
         produce(connect(workspace, server), traceparent)
         collector.trace(trace, 6)
         server.kill()
+
+
+@check
+def kafka_requests_and_their_records_are_traced(_):
+    with Collector() as collector, servers.Workspace() as folder:
+        cluster = kafkas.cluster(folder, "--trace-otlp", collector.url, "--trace-ratio", "1", count=1)
+        trace, traceparent = new_trace()
+        with cluster.raw() as kafka:
+            kafka.produce("default", rawkafka.batch(b"x", rawkafka.Record(b"x", headers=[("traceparent", traceparent.encode())])))
+            kafka.fetch("default")
+        spans = collector.trace(trace, len(STAGES) + 1)
+        equal((names(spans), one(spans, "append default").parent), (sorted([*STAGES, "deliver default"]), PARENT))
+        calls = within(15, lambda: [span for span in collector.spans if span.name == "kafka/Produce"], "the request has a span")
+        equal((calls[0].attributes["distlog.subject"], calls[0].attributes["messaging.client.id"]), ("root", "tests"))
+        equal(names(collector.trace(calls[0].trace, len(STAGES) + 1)), sorted([*STAGES, "kafka/Produce"]))
 
 
 @check

@@ -49,10 +49,11 @@ def tables(divisor):
         return b"".join(raft.Checkpoint(**{field: [make(n)]}).SerializeToString() for n in range(1, limit // divisor + 1))
 
     logs = 100_000 // divisor
-    settings = raft.LogSettings(content_type=name(0), labels={name(n, 32): name(n, 32) for n in range(16)})
+    labels = {name(n, 32): name(n, 32) for n in range(16)} | {f"kafka:{name(n, 26)}": name(n, 10) for n in range(48)}
+    settings = raft.LogSettings(content_type=name(0), labels=labels)
     stream = raft.StreamState(order=name(0), producers=[{"id": name(n), "epoch": LARGE, "sequence": LARGE} for n in range(2)])
     yield each("logs", 100_000, lambda n: {
-        "id": n, "name": name(n), "settings": settings, "stream": stream, "creator": subject(n)})
+        "id": n, "name": name(n, 249), "settings": settings, "stream": stream, "creator": subject(n)})
     yield each("producers", 100_000, lambda n: {
         "producer": {"id": LARGE + n, "subject": subject(n), "name": name(n)},
         "requests": [0, 1000, MIB, MIB] * 64, "logs": [n] * 64})
@@ -70,7 +71,7 @@ def tables(divisor):
         "leader": "m", "members": [{"id": "m", "subject": subject(n), "session_ms": HOUR_MS, "assignment": bytes(6300)}]})
     members = [raft.GroupMemberState(id=LARGE + n, name=name(n), subject=subject(n), session_ms=HOUR_MS) for n in range(10)]
     slots = [raft.GroupSlotState(slot=n, owner=LARGE + n % 10, epoch=LARGE, attempts=int(n == 0)) for n in range(100)]
-    source = sorted(name(n) for n in range(1, 101))
+    source = sorted(name(n, 163) for n in range(1, 101))
     yield each("groups", 10_000, lambda n: {
         "name": name(n), "origin": {"id": n, "subject": subject(n), "logs": source, "slots": 100},
         "joined": members, "slots": slots,

@@ -67,7 +67,7 @@ final class MemberDriver: Sendable {
     gethostname(&bytes, bytes.count)
     let host = String(validating: bytes.prefix { $0 != 0 }, as: UTF8.self) ?? ""
     let random = String(UInt32.random(in: 0 ... .max), radix: 16)
-    return "\(LogName.isValid(host) ? host : "host")-\(getpid())-\(random)"
+    return "\(ShortName.isValid(host) ? host : "host")-\(getpid())-\(random)"
   }
 
   var lostRecords: UInt64 { state.read { $0.lostRecords } }

@@ -41,8 +41,8 @@ def names_only(log: str, names: list[str]) -> bool:
 def topic_of(name: str) -> str:
     if partition := re.fullmatch(r"([A-Za-z0-9._-]+)@[0-9]+", name):
         raise ValueError(f"{name} is one partition; name {partition[1]}")
-    if not re.fullmatch(r"[A-Za-z0-9._-]{1,128}", name) or name in (".", ".."):
-        raise ValueError(f"{name!r} is not the name of one whole topic, which has 1 to 128 characters of A-Z a-z 0-9 . _ -")
+    if not re.fullmatch(r"[A-Za-z0-9._-]{1,249}", name) or name in (".", ".."):
+        raise ValueError(f"{name!r} is not the name of one whole topic, which has 1 to 249 characters of A-Z a-z 0-9 . _ -")
     return name
 
 

@@ -175,6 +175,8 @@ package struct NamedLogState: ProtobufMessage, Equatable {
   package var creator = ""
   /// Number of records in the last part's entry, up to the end of that part; 0 if unknown.
   package var lastRecord: UInt32 = 0
+  /// The highest timestamp below each root; empty unless the log has had a record from the future. Needs feature level 7.
+  package var rootTimestamps: [UInt64] = []
 
   package init() {}
 
@@ -193,6 +195,7 @@ package struct NamedLogState: ProtobufMessage, Equatable {
     FieldDescription(11, "stream", .message, of: "raft.v1.StreamState"),
     FieldDescription(12, "creator", .string),
     FieldDescription(13, "last_record", .uint32),
+    FieldDescription(14, "root_timestamps", .uint64, repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -213,6 +216,11 @@ package struct NamedLogState: ProtobufMessage, Equatable {
         try reader.packed { number throws(ProtobufError) in roots.append(try number.varint()) }
       case .length(12): creator = try reader.string(field: 12)
       case .varint(13): lastRecord = try reader.uint32()
+      case .varint(14): rootTimestamps.append(try reader.varint())
+      case .length(14):
+        try reader.packed { number throws(ProtobufError) in
+          rootTimestamps.append(try number.varint())
+        }
       default: try reader.skip(tag)
       }
     }
@@ -232,5 +240,6 @@ package struct NamedLogState: ProtobufMessage, Equatable {
     writer.message(11, stream)
     writer.string(12, creator)
     writer.varint(13, lastRecord)
+    writer.packed(14, rootTimestamps) { $0.rawVarint($1) }
   }
 }

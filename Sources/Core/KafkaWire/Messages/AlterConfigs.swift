@@ -2,74 +2,57 @@
 package struct KafkaAlterConfigsRequest: KafkaRequest {
   package typealias Response = KafkaAlterConfigsResponse
 
-  package struct Resource: KafkaDecodable {
-    package var resourceType: Int8
-    package var resourceName: String
-    package var configs: [Config]
+  package struct Resource: KafkaStruct {
+    package var resourceType: Int8 = 0
+    package var resourceName: String = ""
+    package var configs: [KafkaSetting] = []
 
-    package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-      resourceType = try reader.int8()
-      resourceName = try reader.string()
-      configs = try reader.array(version: version)
-    }
-  }
+    package init() {}
 
-  package struct Config: KafkaDecodable {
-    package var name: String
-    package var value: String?
-
-    package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-      name = try reader.string()
-      value = try reader.nullableString()
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&resourceType)
+      field(&resourceName)
+      field(&configs)
     }
   }
 
   package static let api: APIKey = .alterConfigs
 
-  package var resources: [Resource]
-  package var validateOnly: Bool
+  package var resources: [Resource] = []
+  package var validateOnly: Bool = false
 
-  package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-    resources = try reader.array(version: version)
-    validateOnly = try reader.bool()
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&resources)
+    field(&validateOnly)
   }
 }
 
 package struct KafkaAlterConfigsResponse: KafkaResponse {
-  package struct Resource: KafkaEncodable {
-    package var errorCode: KafkaErrorCode
+  package struct Resource: KafkaStruct {
+    package var errorCode: KafkaErrorCode = .none
     package var errorMessage: String?
-    package var resourceType: Int8
-    package var resourceName: String
+    package var resourceType: Int8 = 0
+    package var resourceName: String = ""
 
-    package init(
-      errorCode: KafkaErrorCode = .none, errorMessage: String? = nil, resourceType: Int8,
-      resourceName: String
-    ) {
-      self.errorCode = errorCode
-      self.errorMessage = errorMessage
-      self.resourceType = resourceType
-      self.resourceName = resourceName
-    }
+    package init() {}
 
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.int16(errorCode.rawValue)
-      writer.nullableString(errorMessage)
-      writer.int8(resourceType)
-      writer.string(resourceName)
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&errorCode)
+      field(&errorMessage)
+      field(&resourceType)
+      field(&resourceName)
     }
   }
 
-  package var throttleTimeMs: Int32
-  package var responses: [Resource]
+  package var throttleTimeMs: Int32 = 0
+  package var responses: [Resource] = []
 
-  package init(throttleTimeMs: Int32 = 0, responses: [Resource] = []) {
-    self.throttleTimeMs = throttleTimeMs
-    self.responses = responses
-  }
+  package init() {}
 
-  package func encode(to writer: inout KafkaWriter, version: Int16) {
-    writer.int32(throttleTimeMs)
-    writer.array(responses, version: version)
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&throttleTimeMs)
+    field(&responses)
   }
 }

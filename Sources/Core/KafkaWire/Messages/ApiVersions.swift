@@ -4,52 +4,41 @@ package struct KafkaApiVersionsRequest: KafkaRequest {
 
   package static let api: APIKey = .apiVersions
 
-  package var clientSoftwareName: String
-  package var clientSoftwareVersion: String
+  package var clientSoftwareName: String = ""
+  package var clientSoftwareVersion: String = ""
 
-  package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-    clientSoftwareName = try version >= 3 ? reader.string() : ""
-    clientSoftwareVersion = try version >= 3 ? reader.string() : ""
-    try reader.skipTaggedFields()
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&clientSoftwareName, 3...)
+    field(&clientSoftwareVersion, 3...)
   }
 }
 
 package struct KafkaApiVersionsResponse: KafkaResponse {
-  package struct VersionRange: KafkaEncodable {
-    package var apiKey: Int16
-    package var minVersion: Int16
-    package var maxVersion: Int16
+  package struct VersionRange: KafkaStruct {
+    package var apiKey: Int16 = 0
+    package var minVersion: Int16 = 0
+    package var maxVersion: Int16 = 0
 
-    package init(apiKey: Int16, minVersion: Int16, maxVersion: Int16) {
-      self.apiKey = apiKey
-      self.minVersion = minVersion
-      self.maxVersion = maxVersion
-    }
+    package init() {}
 
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.int16(apiKey)
-      writer.int16(minVersion)
-      writer.int16(maxVersion)
-      writer.noTaggedFields()
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&apiKey)
+      field(&minVersion)
+      field(&maxVersion)
     }
   }
 
-  package var errorCode: KafkaErrorCode
-  package var apiKeys: [VersionRange]
-  package var throttleTimeMs: Int32
+  package var errorCode: KafkaErrorCode = .none
+  package var apiKeys: [VersionRange] = []
+  package var throttleTimeMs: Int32 = 0
 
-  package init(
-    errorCode: KafkaErrorCode = .none, apiKeys: [VersionRange] = [], throttleTimeMs: Int32 = 0
-  ) {
-    self.errorCode = errorCode
-    self.apiKeys = apiKeys
-    self.throttleTimeMs = throttleTimeMs
-  }
+  package init() {}
 
-  package func encode(to writer: inout KafkaWriter, version: Int16) {
-    writer.int16(errorCode.rawValue)
-    writer.array(apiKeys, version: version)
-    if version >= 1 { writer.int32(throttleTimeMs) }
-    writer.noTaggedFields()
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&errorCode)
+    field(&apiKeys)
+    field(&throttleTimeMs, 1...)
   }
 }

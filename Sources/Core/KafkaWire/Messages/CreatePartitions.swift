@@ -2,68 +2,67 @@
 package struct KafkaCreatePartitionsRequest: KafkaRequest {
   package typealias Response = KafkaCreatePartitionsResponse
 
-  package struct Topic: KafkaDecodable {
-    package var name: String
-    package var count: Int32
+  package struct Topic: KafkaStruct {
+    package var name: String = ""
+    package var count: Int32 = 0
     package var assignments: [Assignment]?
 
-    package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-      name = try reader.string()
-      count = try reader.int32()
-      assignments = try reader.nullableArray(version: version)
+    package init() {}
+
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&name)
+      field(&count)
+      field(&assignments)
     }
   }
 
-  package struct Assignment: KafkaDecodable {
-    package var brokerIds: [Int32]
+  package struct Assignment: KafkaStruct {
+    package var brokerIds: [Int32] = []
 
-    package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-      brokerIds = try reader.array(version: version)
+    package init() {}
+
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&brokerIds)
     }
   }
 
   package static let api: APIKey = .createPartitions
 
-  package var topics: [Topic]
-  package var timeoutMs: Int32
-  package var validateOnly: Bool
+  package var topics: [Topic] = []
+  package var timeoutMs: Int32 = 0
+  package var validateOnly: Bool = false
 
-  package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-    topics = try reader.array(version: version)
-    timeoutMs = try reader.int32()
-    validateOnly = try reader.bool()
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&topics)
+    field(&timeoutMs)
+    field(&validateOnly)
   }
 }
 
 package struct KafkaCreatePartitionsResponse: KafkaResponse {
-  package struct Topic: KafkaEncodable {
-    package var name: String
-    package var errorCode: KafkaErrorCode
+  package struct Topic: KafkaStruct {
+    package var name: String = ""
+    package var errorCode: KafkaErrorCode = .none
     package var errorMessage: String?
 
-    package init(name: String, errorCode: KafkaErrorCode = .none, errorMessage: String? = nil) {
-      self.name = name
-      self.errorCode = errorCode
-      self.errorMessage = errorMessage
-    }
+    package init() {}
 
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.string(name)
-      writer.int16(errorCode.rawValue)
-      writer.nullableString(errorMessage)
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&name)
+      field(&errorCode)
+      field(&errorMessage)
     }
   }
 
-  package var throttleTimeMs: Int32
-  package var results: [Topic]
+  package var throttleTimeMs: Int32 = 0
+  package var results: [Topic] = []
 
-  package init(throttleTimeMs: Int32 = 0, results: [Topic] = []) {
-    self.throttleTimeMs = throttleTimeMs
-    self.results = results
-  }
+  package init() {}
 
-  package func encode(to writer: inout KafkaWriter, version: Int16) {
-    writer.int32(throttleTimeMs)
-    writer.array(results, version: version)
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&throttleTimeMs)
+    field(&results)
   }
 }

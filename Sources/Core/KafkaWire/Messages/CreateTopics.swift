@@ -2,84 +2,99 @@
 package struct KafkaCreateTopicsRequest: KafkaRequest {
   package typealias Response = KafkaCreateTopicsResponse
 
-  package struct Topic: KafkaDecodable {
-    package var name: String
-    package var numPartitions: Int32
-    package var replicationFactor: Int16
-    package var assignments: [Assignment]
-    package var configs: [Config]
+  package struct Topic: KafkaStruct {
+    package var name: String = ""
+    package var numPartitions: Int32 = 0
+    package var replicationFactor: Int16 = 0
+    package var assignments: [Assignment] = []
+    package var configs: [KafkaSetting] = []
 
-    package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-      name = try reader.string()
-      numPartitions = try reader.int32()
-      replicationFactor = try reader.int16()
-      assignments = try reader.array(version: version)
-      configs = try reader.array(version: version)
+    package init() {}
+
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&name)
+      field(&numPartitions)
+      field(&replicationFactor)
+      field(&assignments)
+      field(&configs)
     }
   }
 
-  package struct Assignment: KafkaDecodable {
-    package var partitionIndex: Int32
-    package var brokerIds: [Int32]
+  package struct Assignment: KafkaStruct {
+    package var partitionIndex: Int32 = 0
+    package var brokerIds: [Int32] = []
 
-    package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-      partitionIndex = try reader.int32()
-      brokerIds = try reader.array(version: version)
-    }
-  }
+    package init() {}
 
-  package struct Config: KafkaDecodable {
-    package var name: String
-    package var value: String?
-
-    package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-      name = try reader.string()
-      value = try reader.nullableString()
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&partitionIndex)
+      field(&brokerIds)
     }
   }
 
   package static let api: APIKey = .createTopics
 
-  package var topics: [Topic]
-  package var timeoutMs: Int32
-  package var validateOnly: Bool
+  package var topics: [Topic] = []
+  package var timeoutMs: Int32 = 60_000
+  package var validateOnly: Bool = false
 
-  package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-    topics = try reader.array(version: version)
-    timeoutMs = try reader.int32()
-    validateOnly = try version >= 1 ? reader.bool() : false
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&topics)
+    field(&timeoutMs)
+    field(&validateOnly, 1...)
   }
 }
 
 package struct KafkaCreateTopicsResponse: KafkaResponse {
-  package struct Topic: KafkaEncodable {
-    package var name: String
-    package var errorCode: KafkaErrorCode
+  package struct Topic: KafkaStruct {
+    package var name: String = ""
+    package var topicId: KafkaUUID = .zero
+    package var errorCode: KafkaErrorCode = .none
     package var errorMessage: String?
+    package var numPartitions: Int32 = -1
+    package var replicationFactor: Int16 = -1
+    package var configs: [Config] = []
 
-    package init(name: String, errorCode: KafkaErrorCode = .none, errorMessage: String? = nil) {
-      self.name = name
-      self.errorCode = errorCode
-      self.errorMessage = errorMessage
-    }
+    package init() {}
 
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.string(name)
-      writer.int16(errorCode.rawValue)
-      if version >= 1 { writer.nullableString(errorMessage) }
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&name)
+      field(&topicId, 7...)
+      field(&errorCode)
+      field(&errorMessage, 1...)
+      field(&numPartitions, 5...)
+      field(&replicationFactor, 5...)
+      field(&configs, 5...)
     }
   }
 
-  package var throttleTimeMs: Int32
-  package var topics: [Topic]
+  package struct Config: KafkaStruct {
+    package var name: String = ""
+    package var value: String?
+    package var readOnly: Bool = false
+    package var configSource: Int8 = -1
+    package var isSensitive: Bool = false
 
-  package init(throttleTimeMs: Int32 = 0, topics: [Topic] = []) {
-    self.throttleTimeMs = throttleTimeMs
-    self.topics = topics
+    package init() {}
+
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&name)
+      field(&value)
+      field(&readOnly)
+      field(&configSource)
+      field(&isSensitive)
+    }
   }
 
-  package func encode(to writer: inout KafkaWriter, version: Int16) {
-    if version >= 2 { writer.int32(throttleTimeMs) }
-    writer.array(topics, version: version)
+  package var throttleTimeMs: Int32 = 0
+  package var topics: [Topic] = []
+
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&throttleTimeMs, 2...)
+    field(&topics)
   }
 }

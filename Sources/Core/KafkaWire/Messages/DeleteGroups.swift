@@ -4,39 +4,35 @@ package struct KafkaDeleteGroupsRequest: KafkaRequest {
 
   package static let api: APIKey = .deleteGroups
 
-  package var groupsNames: [String]
+  package var groupsNames: [String] = []
 
-  package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-    groupsNames = try reader.array(version: version)
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&groupsNames)
   }
 }
 
 package struct KafkaDeleteGroupsResponse: KafkaResponse {
-  package struct Group: KafkaEncodable {
-    package var groupId: String
-    package var errorCode: KafkaErrorCode
+  package struct Group: KafkaStruct {
+    package var groupId: String = ""
+    package var errorCode: KafkaErrorCode = .none
 
-    package init(groupId: String, errorCode: KafkaErrorCode = .none) {
-      self.groupId = groupId
-      self.errorCode = errorCode
-    }
+    package init() {}
 
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.string(groupId)
-      writer.int16(errorCode.rawValue)
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&groupId)
+      field(&errorCode)
     }
   }
 
-  package var throttleTimeMs: Int32
-  package var results: [Group]
+  package var throttleTimeMs: Int32 = 0
+  package var results: [Group] = []
 
-  package init(throttleTimeMs: Int32 = 0, results: [Group] = []) {
-    self.throttleTimeMs = throttleTimeMs
-    self.results = results
-  }
+  package init() {}
 
-  package func encode(to writer: inout KafkaWriter, version: Int16) {
-    writer.int32(throttleTimeMs)
-    writer.array(results, version: version)
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&throttleTimeMs)
+    field(&results)
   }
 }

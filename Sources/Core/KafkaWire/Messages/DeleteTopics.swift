@@ -2,43 +2,57 @@
 package struct KafkaDeleteTopicsRequest: KafkaRequest {
   package typealias Response = KafkaDeleteTopicsResponse
 
+  package struct Topic: KafkaStruct {
+    package var name: String?
+    package var topicId: KafkaUUID = .zero
+
+    package init() {}
+
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&name)
+      field(&topicId)
+    }
+  }
+
   package static let api: APIKey = .deleteTopics
 
-  package var topicNames: [String]
-  package var timeoutMs: Int32
+  package var topics: [Topic] = []
+  package var topicNames: [String] = []
+  package var timeoutMs: Int32 = 0
 
-  package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-    topicNames = try reader.array(version: version)
-    timeoutMs = try reader.int32()
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&topics, 6...)
+    field(&topicNames, 0...5)
+    field(&timeoutMs)
   }
 }
 
 package struct KafkaDeleteTopicsResponse: KafkaResponse {
-  package struct Topic: KafkaEncodable {
-    package var name: String
-    package var errorCode: KafkaErrorCode
+  package struct Topic: KafkaStruct {
+    package var name: String?
+    package var topicId: KafkaUUID = .zero
+    package var errorCode: KafkaErrorCode = .none
+    package var errorMessage: String?
 
-    package init(name: String, errorCode: KafkaErrorCode = .none) {
-      self.name = name
-      self.errorCode = errorCode
-    }
+    package init() {}
 
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.string(name)
-      writer.int16(errorCode.rawValue)
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&name)
+      field(&topicId, 6...)
+      field(&errorCode)
+      field(&errorMessage, 5...)
     }
   }
 
-  package var throttleTimeMs: Int32
-  package var responses: [Topic]
+  package var throttleTimeMs: Int32 = 0
+  package var responses: [Topic] = []
 
-  package init(throttleTimeMs: Int32 = 0, responses: [Topic] = []) {
-    self.throttleTimeMs = throttleTimeMs
-    self.responses = responses
-  }
+  package init() {}
 
-  package func encode(to writer: inout KafkaWriter, version: Int16) {
-    if version >= 1 { writer.int32(throttleTimeMs) }
-    writer.array(responses, version: version)
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&throttleTimeMs, 1...)
+    field(&responses)
   }
 }

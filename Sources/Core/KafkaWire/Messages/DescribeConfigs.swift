@@ -2,127 +2,101 @@
 package struct KafkaDescribeConfigsRequest: KafkaRequest {
   package typealias Response = KafkaDescribeConfigsResponse
 
-  package struct Resource: KafkaDecodable {
-    package var resourceType: Int8
-    package var resourceName: String
+  package struct Resource: KafkaStruct {
+    package var resourceType: Int8 = 0
+    package var resourceName: String = ""
     package var configurationKeys: [String]?
 
-    package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-      resourceType = try reader.int8()
-      resourceName = try reader.string()
-      configurationKeys = try reader.nullableArray(version: version)
+    package init() {}
+
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&resourceType)
+      field(&resourceName)
+      field(&configurationKeys)
     }
   }
 
   package static let api: APIKey = .describeConfigs
 
-  package var resources: [Resource]
-  package var includeSynonyms: Bool
-  package var includeDocumentation: Bool
+  package var resources: [Resource] = []
+  package var includeSynonyms: Bool = false
+  package var includeDocumentation: Bool = false
 
-  package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-    resources = try reader.array(version: version)
-    includeSynonyms = try version >= 1 ? reader.bool() : false
-    includeDocumentation = try version >= 3 ? reader.bool() : false
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&resources)
+    field(&includeSynonyms, 1...)
+    field(&includeDocumentation, 3...)
   }
 }
 
 package struct KafkaDescribeConfigsResponse: KafkaResponse {
-  package struct Resource: KafkaEncodable {
-    package var errorCode: KafkaErrorCode
+  package struct Resource: KafkaStruct {
+    package var errorCode: KafkaErrorCode = .none
     package var errorMessage: String?
-    package var resourceType: Int8
-    package var resourceName: String
-    package var configs: [Config]
+    package var resourceType: Int8 = 0
+    package var resourceName: String = ""
+    package var configs: [Config] = []
 
-    package init(
-      errorCode: KafkaErrorCode = .none, errorMessage: String? = nil, resourceType: Int8,
-      resourceName: String, configs: [Config] = []
-    ) {
-      self.errorCode = errorCode
-      self.errorMessage = errorMessage
-      self.resourceType = resourceType
-      self.resourceName = resourceName
-      self.configs = configs
-    }
+    package init() {}
 
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.int16(errorCode.rawValue)
-      writer.nullableString(errorMessage)
-      writer.int8(resourceType)
-      writer.string(resourceName)
-      writer.array(configs, version: version)
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&errorCode)
+      field(&errorMessage)
+      field(&resourceType)
+      field(&resourceName)
+      field(&configs)
     }
   }
 
-  package struct Config: KafkaEncodable {
-    package var name: String
+  package struct Config: KafkaStruct {
+    package var name: String = ""
     package var value: String?
-    package var readOnly: Bool
-    package var isDefault: Bool
-    package var configSource: Int8
-    package var isSensitive: Bool
-    package var synonyms: [Synonym]
-    package var configType: Int8
+    package var readOnly: Bool = false
+    package var isDefault: Bool = false
+    package var configSource: Int8 = -1
+    package var isSensitive: Bool = false
+    package var synonyms: [Synonym] = []
+    package var configType: Int8 = 0
     package var documentation: String?
 
-    package init(
-      name: String, value: String? = nil, readOnly: Bool = false, isDefault: Bool = false,
-      configSource: Int8 = -1, isSensitive: Bool = false, synonyms: [Synonym] = [],
-      configType: Int8 = 0, documentation: String? = nil
-    ) {
-      self.name = name
-      self.value = value
-      self.readOnly = readOnly
-      self.isDefault = isDefault
-      self.configSource = configSource
-      self.isSensitive = isSensitive
-      self.synonyms = synonyms
-      self.configType = configType
-      self.documentation = documentation
-    }
+    package init() {}
 
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.string(name)
-      writer.nullableString(value)
-      writer.bool(readOnly)
-      if version == 0 { writer.bool(isDefault) }
-      if version >= 1 { writer.int8(configSource) }
-      writer.bool(isSensitive)
-      if version >= 1 { writer.array(synonyms, version: version) }
-      if version >= 3 { writer.int8(configType) }
-      if version >= 3 { writer.nullableString(documentation) }
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&name)
+      field(&value)
+      field(&readOnly)
+      field(&isDefault, 0...0)
+      field(&configSource, 1...)
+      field(&isSensitive)
+      field(&synonyms, 1...)
+      field(&configType, 3...)
+      field(&documentation, 3...)
     }
   }
 
-  package struct Synonym: KafkaEncodable {
-    package var name: String
+  package struct Synonym: KafkaStruct {
+    package var name: String = ""
     package var value: String?
-    package var source: Int8
+    package var source: Int8 = 0
 
-    package init(name: String, value: String? = nil, source: Int8) {
-      self.name = name
-      self.value = value
-      self.source = source
-    }
+    package init() {}
 
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.string(name)
-      writer.nullableString(value)
-      writer.int8(source)
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&name)
+      field(&value)
+      field(&source)
     }
   }
 
-  package var throttleTimeMs: Int32
-  package var results: [Resource]
+  package var throttleTimeMs: Int32 = 0
+  package var results: [Resource] = []
 
-  package init(throttleTimeMs: Int32 = 0, results: [Resource] = []) {
-    self.throttleTimeMs = throttleTimeMs
-    self.results = results
-  }
+  package init() {}
 
-  package func encode(to writer: inout KafkaWriter, version: Int16) {
-    writer.int32(throttleTimeMs)
-    writer.array(results, version: version)
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&throttleTimeMs)
+    field(&results)
   }
 }

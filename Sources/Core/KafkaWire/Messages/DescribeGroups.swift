@@ -4,90 +4,67 @@ package struct KafkaDescribeGroupsRequest: KafkaRequest {
 
   package static let api: APIKey = .describeGroups
 
-  package var groups: [String]
-  package var includeAuthorizedOperations: Bool
+  package var groups: [String] = []
+  package var includeAuthorizedOperations: Bool = false
 
-  package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-    groups = try reader.array(version: version)
-    includeAuthorizedOperations = try version >= 3 ? reader.bool() : false
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&groups)
+    field(&includeAuthorizedOperations, 3...)
   }
 }
 
 package struct KafkaDescribeGroupsResponse: KafkaResponse {
-  package struct Group: KafkaEncodable {
-    package var errorCode: KafkaErrorCode
-    package var groupId: String
-    package var groupState: String
-    package var protocolType: String
-    package var protocolData: String
-    package var members: [Member]
-    package var authorizedOperations: Int32
+  package struct Group: KafkaStruct {
+    package var errorCode: KafkaErrorCode = .none
+    package var groupId: String = ""
+    package var groupState: String = ""
+    package var protocolType: String = ""
+    package var protocolData: String = ""
+    package var members: [Member] = []
+    package var authorizedOperations: Int32 = .min
 
-    package init(
-      errorCode: KafkaErrorCode = .none, groupId: String, groupState: String = "",
-      protocolType: String = "", protocolData: String = "", members: [Member] = [],
-      authorizedOperations: Int32 = .min
-    ) {
-      self.errorCode = errorCode
-      self.groupId = groupId
-      self.groupState = groupState
-      self.protocolType = protocolType
-      self.protocolData = protocolData
-      self.members = members
-      self.authorizedOperations = authorizedOperations
-    }
+    package init() {}
 
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.int16(errorCode.rawValue)
-      writer.string(groupId)
-      writer.string(groupState)
-      writer.string(protocolType)
-      writer.string(protocolData)
-      writer.array(members, version: version)
-      if version >= 3 { writer.int32(authorizedOperations) }
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&errorCode)
+      field(&groupId)
+      field(&groupState)
+      field(&protocolType)
+      field(&protocolData)
+      field(&members)
+      field(&authorizedOperations, 3...)
     }
   }
 
-  package struct Member: KafkaEncodable {
-    package var memberId: String
+  package struct Member: KafkaStruct {
+    package var memberId: String = ""
     package var groupInstanceId: String?
-    package var clientId: String
-    package var clientHost: String
-    package var memberMetadata: [UInt8]
-    package var memberAssignment: [UInt8]
+    package var clientId: String = ""
+    package var clientHost: String = ""
+    package var memberMetadata: [UInt8] = []
+    package var memberAssignment: [UInt8] = []
 
-    package init(
-      memberId: String, groupInstanceId: String? = nil, clientId: String, clientHost: String,
-      memberMetadata: [UInt8] = [], memberAssignment: [UInt8] = []
-    ) {
-      self.memberId = memberId
-      self.groupInstanceId = groupInstanceId
-      self.clientId = clientId
-      self.clientHost = clientHost
-      self.memberMetadata = memberMetadata
-      self.memberAssignment = memberAssignment
-    }
+    package init() {}
 
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.string(memberId)
-      if version >= 4 { writer.nullableString(groupInstanceId) }
-      writer.string(clientId)
-      writer.string(clientHost)
-      writer.bytes(memberMetadata)
-      writer.bytes(memberAssignment)
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&memberId)
+      field(&groupInstanceId, 4...)
+      field(&clientId)
+      field(&clientHost)
+      field(&memberMetadata)
+      field(&memberAssignment)
     }
   }
 
-  package var throttleTimeMs: Int32
-  package var groups: [Group]
+  package var throttleTimeMs: Int32 = 0
+  package var groups: [Group] = []
 
-  package init(throttleTimeMs: Int32 = 0, groups: [Group] = []) {
-    self.throttleTimeMs = throttleTimeMs
-    self.groups = groups
-  }
+  package init() {}
 
-  package func encode(to writer: inout KafkaWriter, version: Int16) {
-    if version >= 1 { writer.int32(throttleTimeMs) }
-    writer.array(groups, version: version)
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&throttleTimeMs, 1...)
+    field(&groups)
   }
 }

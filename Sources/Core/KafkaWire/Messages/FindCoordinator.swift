@@ -1,44 +1,60 @@
-/// Asks which broker coordinates a group (key type 0) or a transactional id (1).
+/// Asks which broker coordinates groups (key type 0) or transactional ids (1).
 package struct KafkaFindCoordinatorRequest: KafkaRequest {
   package typealias Response = KafkaFindCoordinatorResponse
 
   package static let api: APIKey = .findCoordinator
 
-  package var key: String
-  package var keyType: Int8
+  package var key: String = ""
+  package var keyType: Int8 = 0
+  package var coordinatorKeys: [String] = []
 
-  package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-    key = try reader.string()
-    keyType = try version >= 1 ? reader.int8() : 0
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&key, 0...3)
+    field(&keyType, 1...)
+    field(&coordinatorKeys, 4...)
   }
 }
 
 package struct KafkaFindCoordinatorResponse: KafkaResponse {
-  package var throttleTimeMs: Int32
-  package var errorCode: KafkaErrorCode
-  package var errorMessage: String?
-  package var nodeId: Int32
-  package var host: String
-  package var port: Int32
+  package struct Coordinator: KafkaStruct {
+    package var key: String = ""
+    package var nodeId: Int32 = -1
+    package var host: String = ""
+    package var port: Int32 = -1
+    package var errorCode: KafkaErrorCode = .none
+    package var errorMessage: String?
 
-  package init(
-    throttleTimeMs: Int32 = 0, errorCode: KafkaErrorCode = .none, errorMessage: String? = nil,
-    nodeId: Int32 = -1, host: String = "", port: Int32 = -1
-  ) {
-    self.throttleTimeMs = throttleTimeMs
-    self.errorCode = errorCode
-    self.errorMessage = errorMessage
-    self.nodeId = nodeId
-    self.host = host
-    self.port = port
+    package init() {}
+
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&key)
+      field(&nodeId)
+      field(&host)
+      field(&port)
+      field(&errorCode)
+      field(&errorMessage)
+    }
   }
 
-  package func encode(to writer: inout KafkaWriter, version: Int16) {
-    if version >= 1 { writer.int32(throttleTimeMs) }
-    writer.int16(errorCode.rawValue)
-    if version >= 1 { writer.nullableString(errorMessage) }
-    writer.int32(nodeId)
-    writer.string(host)
-    writer.int32(port)
+  package var throttleTimeMs: Int32 = 0
+  package var errorCode: KafkaErrorCode = .none
+  package var errorMessage: String?
+  package var nodeId: Int32 = -1
+  package var host: String = ""
+  package var port: Int32 = -1
+  package var coordinators: [Coordinator] = []
+
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&throttleTimeMs, 1...)
+    field(&errorCode, 0...3)
+    field(&errorMessage, 1...3)
+    field(&nodeId, 0...3)
+    field(&host, 0...3)
+    field(&port, 0...3)
+    field(&coordinators, 4...)
   }
 }

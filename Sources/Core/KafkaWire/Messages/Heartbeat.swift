@@ -4,30 +4,29 @@ package struct KafkaHeartbeatRequest: KafkaRequest {
 
   package static let api: APIKey = .heartbeat
 
-  package var groupId: String
-  package var generationId: Int32
-  package var memberId: String
+  package var groupId: String = ""
+  package var generationId: Int32 = 0
+  package var memberId: String = ""
   package var groupInstanceId: String?
 
-  package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-    groupId = try reader.string()
-    generationId = try reader.int32()
-    memberId = try reader.string()
-    groupInstanceId = try version >= 3 ? reader.nullableString() : nil
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&groupId)
+    field(&generationId)
+    field(&memberId)
+    field(&groupInstanceId, 3...)
   }
 }
 
 package struct KafkaHeartbeatResponse: KafkaResponse {
-  package var throttleTimeMs: Int32
-  package var errorCode: KafkaErrorCode
+  package var throttleTimeMs: Int32 = 0
+  package var errorCode: KafkaErrorCode = .none
 
-  package init(throttleTimeMs: Int32 = 0, errorCode: KafkaErrorCode = .none) {
-    self.throttleTimeMs = throttleTimeMs
-    self.errorCode = errorCode
-  }
+  package init() {}
 
-  package func encode(to writer: inout KafkaWriter, version: Int16) {
-    if version >= 1 { writer.int32(throttleTimeMs) }
-    writer.int16(errorCode.rawValue)
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&throttleTimeMs, 1...)
+    field(&errorCode)
   }
 }

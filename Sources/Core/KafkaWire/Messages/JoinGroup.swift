@@ -2,84 +2,79 @@
 package struct KafkaJoinGroupRequest: KafkaRequest {
   package typealias Response = KafkaJoinGroupResponse
 
-  package struct GroupProtocol: KafkaDecodable {
-    package var name: String
-    package var metadata: [UInt8]
+  package struct GroupProtocol: KafkaStruct {
+    package var name: String = ""
+    package var metadata: [UInt8] = []
 
-    package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-      name = try reader.string()
-      metadata = try reader.bytes()
+    package init() {}
+
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&name)
+      field(&metadata)
     }
   }
 
   package static let api: APIKey = .joinGroup
 
-  package var groupId: String
-  package var sessionTimeoutMs: Int32
-  package var rebalanceTimeoutMs: Int32
-  package var memberId: String
+  package var groupId: String = ""
+  package var sessionTimeoutMs: Int32 = 0
+  package var rebalanceTimeoutMs: Int32 = -1
+  package var memberId: String = ""
   package var groupInstanceId: String?
-  package var protocolType: String
-  package var protocols: [GroupProtocol]
+  package var protocolType: String = ""
+  package var protocols: [GroupProtocol] = []
+  package var reason: String?
 
-  package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-    groupId = try reader.string()
-    sessionTimeoutMs = try reader.int32()
-    rebalanceTimeoutMs = try version >= 1 ? reader.int32() : -1
-    memberId = try reader.string()
-    groupInstanceId = try version >= 5 ? reader.nullableString() : nil
-    protocolType = try reader.string()
-    protocols = try reader.array(version: version)
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&groupId)
+    field(&sessionTimeoutMs)
+    field(&rebalanceTimeoutMs, 1...)
+    field(&memberId)
+    field(&groupInstanceId, 5...)
+    field(&protocolType)
+    field(&protocols)
+    field(&reason, 8...)
   }
 }
 
 package struct KafkaJoinGroupResponse: KafkaResponse {
-  package struct Member: KafkaEncodable {
-    package var memberId: String
+  package struct Member: KafkaStruct {
+    package var memberId: String = ""
     package var groupInstanceId: String?
-    package var metadata: [UInt8]
+    package var metadata: [UInt8] = []
 
-    package init(memberId: String, groupInstanceId: String? = nil, metadata: [UInt8] = []) {
-      self.memberId = memberId
-      self.groupInstanceId = groupInstanceId
-      self.metadata = metadata
-    }
+    package init() {}
 
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.string(memberId)
-      if version >= 5 { writer.nullableString(groupInstanceId) }
-      writer.bytes(metadata)
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&memberId)
+      field(&groupInstanceId, 5...)
+      field(&metadata)
     }
   }
 
-  package var throttleTimeMs: Int32
-  package var errorCode: KafkaErrorCode
-  package var generationId: Int32
-  package var protocolName: String
-  package var leader: String
-  package var memberId: String
-  package var members: [Member]
+  package var throttleTimeMs: Int32 = 0
+  package var errorCode: KafkaErrorCode = .none
+  package var generationId: Int32 = -1
+  package var protocolType: String?
+  package var protocolName: String = ""
+  package var leader: String = ""
+  package var skipAssignment: Bool = false
+  package var memberId: String = ""
+  package var members: [Member] = []
 
-  package init(
-    throttleTimeMs: Int32 = 0, errorCode: KafkaErrorCode = .none, generationId: Int32 = -1,
-    protocolName: String = "", leader: String = "", memberId: String = "", members: [Member] = []
-  ) {
-    self.throttleTimeMs = throttleTimeMs
-    self.errorCode = errorCode
-    self.generationId = generationId
-    self.protocolName = protocolName
-    self.leader = leader
-    self.memberId = memberId
-    self.members = members
-  }
+  package init() {}
 
-  package func encode(to writer: inout KafkaWriter, version: Int16) {
-    if version >= 2 { writer.int32(throttleTimeMs) }
-    writer.int16(errorCode.rawValue)
-    writer.int32(generationId)
-    writer.string(protocolName)
-    writer.string(leader)
-    writer.string(memberId)
-    writer.array(members, version: version)
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&throttleTimeMs, 2...)
+    field(&errorCode)
+    field(&generationId)
+    field(&protocolType, 7...)
+    field(&protocolName)
+    field(&leader)
+    field(&skipAssignment, 9...)
+    field(&memberId)
+    field(&members)
   }
 }

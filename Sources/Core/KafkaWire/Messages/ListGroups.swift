@@ -1,41 +1,46 @@
-/// Asks for the groups that a broker coordinates.
+/// Asks for the groups that a broker coordinates. An empty filter lets all pass.
 package struct KafkaListGroupsRequest: KafkaRequest {
   package typealias Response = KafkaListGroupsResponse
 
   package static let api: APIKey = .listGroups
 
-  package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {}
+  package var statesFilter: [String] = []
+  package var typesFilter: [String] = []
+
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&statesFilter, 4...)
+    field(&typesFilter, 5...)
+  }
 }
 
 package struct KafkaListGroupsResponse: KafkaResponse {
-  package struct Group: KafkaEncodable {
-    package var groupId: String
-    package var protocolType: String
+  package struct Group: KafkaStruct {
+    package var groupId: String = ""
+    package var protocolType: String = ""
+    package var groupState: String = ""
+    package var groupType: String = ""
 
-    package init(groupId: String, protocolType: String = "") {
-      self.groupId = groupId
-      self.protocolType = protocolType
-    }
+    package init() {}
 
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.string(groupId)
-      writer.string(protocolType)
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&groupId)
+      field(&protocolType)
+      field(&groupState, 4...)
+      field(&groupType, 5...)
     }
   }
 
-  package var throttleTimeMs: Int32
-  package var errorCode: KafkaErrorCode
-  package var groups: [Group]
+  package var throttleTimeMs: Int32 = 0
+  package var errorCode: KafkaErrorCode = .none
+  package var groups: [Group] = []
 
-  package init(throttleTimeMs: Int32 = 0, errorCode: KafkaErrorCode = .none, groups: [Group] = []) {
-    self.throttleTimeMs = throttleTimeMs
-    self.errorCode = errorCode
-    self.groups = groups
-  }
+  package init() {}
 
-  package func encode(to writer: inout KafkaWriter, version: Int16) {
-    if version >= 1 { writer.int32(throttleTimeMs) }
-    writer.int16(errorCode.rawValue)
-    writer.array(groups, version: version)
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&throttleTimeMs, 1...)
+    field(&errorCode)
+    field(&groups)
   }
 }

@@ -1,100 +1,66 @@
-/// Finds the offset for a timestamp; -1 means the log end and -2 the log start.
+/// Finds the offset for a timestamp. Negative ones name an end of the log, or its highest timestamp.
 package struct KafkaListOffsetsRequest: KafkaRequest {
   package typealias Response = KafkaListOffsetsResponse
 
-  package struct Topic: KafkaDecodable {
-    package var name: String
-    package var partitions: [Partition]
+  package struct Partition: KafkaStruct {
+    package var partitionIndex: Int32 = 0
+    package var currentLeaderEpoch: Int32 = -1
+    package var timestamp: Int64 = 0
+    package var maxNumOffsets: Int32 = 1
 
-    package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-      name = try reader.string()
-      partitions = try reader.array(version: version)
-    }
-  }
+    package init() {}
 
-  package struct Partition: KafkaDecodable {
-    package var partitionIndex: Int32
-    package var currentLeaderEpoch: Int32
-    package var timestamp: Int64
-    package var maxNumOffsets: Int32
-
-    package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-      partitionIndex = try reader.int32()
-      currentLeaderEpoch = try version >= 4 ? reader.int32() : -1
-      timestamp = try reader.int64()
-      maxNumOffsets = try version == 0 ? reader.int32() : 1
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&partitionIndex)
+      field(&currentLeaderEpoch, 4...)
+      field(&timestamp)
+      field(&maxNumOffsets, 0...0)
     }
   }
 
   package static let api: APIKey = .listOffsets
 
-  package var replicaId: Int32
-  package var isolationLevel: Int8
-  package var topics: [Topic]
+  package var replicaId: Int32 = 0
+  package var isolationLevel: Int8 = 0
+  package var topics: [KafkaTopic<Partition>] = []
 
-  package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-    replicaId = try reader.int32()
-    isolationLevel = try version >= 2 ? reader.int8() : 0
-    topics = try reader.array(version: version)
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&replicaId)
+    field(&isolationLevel, 2...)
+    field(&topics)
   }
 }
 
 package struct KafkaListOffsetsResponse: KafkaResponse {
-  package struct Topic: KafkaEncodable {
-    package var name: String
-    package var partitions: [Partition]
+  package struct Partition: KafkaStruct {
+    package var partitionIndex: Int32 = 0
+    package var errorCode: KafkaErrorCode = .none
+    package var oldStyleOffsets: [Int64] = []
+    package var timestamp: Int64 = -1
+    package var offset: Int64 = -1
+    package var leaderEpoch: Int32 = -1
 
-    package init(name: String, partitions: [Partition] = []) {
-      self.name = name
-      self.partitions = partitions
-    }
+    package init() {}
 
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.string(name)
-      writer.array(partitions, version: version)
-    }
-  }
-
-  package struct Partition: KafkaEncodable {
-    package var partitionIndex: Int32
-    package var errorCode: KafkaErrorCode
-    package var oldStyleOffsets: [Int64]
-    package var timestamp: Int64
-    package var offset: Int64
-    package var leaderEpoch: Int32
-
-    package init(
-      partitionIndex: Int32, errorCode: KafkaErrorCode = .none, oldStyleOffsets: [Int64] = [],
-      timestamp: Int64 = -1, offset: Int64 = -1, leaderEpoch: Int32 = -1
-    ) {
-      self.partitionIndex = partitionIndex
-      self.errorCode = errorCode
-      self.oldStyleOffsets = oldStyleOffsets
-      self.timestamp = timestamp
-      self.offset = offset
-      self.leaderEpoch = leaderEpoch
-    }
-
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.int32(partitionIndex)
-      writer.int16(errorCode.rawValue)
-      if version == 0 { writer.array(oldStyleOffsets, version: version) }
-      if version >= 1 { writer.int64(timestamp) }
-      if version >= 1 { writer.int64(offset) }
-      if version >= 4 { writer.int32(leaderEpoch) }
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&partitionIndex)
+      field(&errorCode)
+      field(&oldStyleOffsets, 0...0)
+      field(&timestamp, 1...)
+      field(&offset, 1...)
+      field(&leaderEpoch, 4...)
     }
   }
 
-  package var throttleTimeMs: Int32
-  package var topics: [Topic]
+  package var throttleTimeMs: Int32 = 0
+  package var topics: [KafkaTopic<Partition>] = []
 
-  package init(throttleTimeMs: Int32 = 0, topics: [Topic] = []) {
-    self.throttleTimeMs = throttleTimeMs
-    self.topics = topics
-  }
+  package init() {}
 
-  package func encode(to writer: inout KafkaWriter, version: Int16) {
-    if version >= 2 { writer.int32(throttleTimeMs) }
-    writer.array(topics, version: version)
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&throttleTimeMs, 2...)
+    field(&topics)
   }
 }

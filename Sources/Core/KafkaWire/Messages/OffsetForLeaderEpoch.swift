@@ -2,89 +2,57 @@
 package struct KafkaOffsetForLeaderEpochRequest: KafkaRequest {
   package typealias Response = KafkaOffsetForLeaderEpochResponse
 
-  package struct Topic: KafkaDecodable {
-    package var topic: String
-    package var partitions: [Partition]
+  package struct Partition: KafkaStruct {
+    package var partition: Int32 = 0
+    package var currentLeaderEpoch: Int32 = -1
+    package var leaderEpoch: Int32 = 0
 
-    package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-      topic = try reader.string()
-      partitions = try reader.array(version: version)
-    }
-  }
+    package init() {}
 
-  package struct Partition: KafkaDecodable {
-    package var partition: Int32
-    package var currentLeaderEpoch: Int32
-    package var leaderEpoch: Int32
-
-    package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-      partition = try reader.int32()
-      currentLeaderEpoch = try version >= 2 ? reader.int32() : -1
-      leaderEpoch = try reader.int32()
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&partition)
+      field(&currentLeaderEpoch, 2...)
+      field(&leaderEpoch)
     }
   }
 
   package static let api: APIKey = .offsetForLeaderEpoch
 
-  package var replicaId: Int32
-  package var topics: [Topic]
+  package var replicaId: Int32 = -2
+  package var topics: [KafkaTopic<Partition>] = []
 
-  package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-    replicaId = try version >= 3 ? reader.int32() : -2
-    topics = try reader.array(version: version)
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&replicaId, 3...)
+    field(&topics)
   }
 }
 
 package struct KafkaOffsetForLeaderEpochResponse: KafkaResponse {
-  package struct Topic: KafkaEncodable {
-    package var topic: String
-    package var partitions: [Partition]
+  package struct Partition: KafkaStruct {
+    package var errorCode: KafkaErrorCode = .none
+    package var partition: Int32 = 0
+    package var leaderEpoch: Int32 = -1
+    package var endOffset: Int64 = -1
 
-    package init(topic: String, partitions: [Partition] = []) {
-      self.topic = topic
-      self.partitions = partitions
-    }
+    package init() {}
 
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.string(topic)
-      writer.array(partitions, version: version)
-    }
-  }
-
-  package struct Partition: KafkaEncodable {
-    package var errorCode: KafkaErrorCode
-    package var partition: Int32
-    package var leaderEpoch: Int32
-    package var endOffset: Int64
-
-    package init(
-      errorCode: KafkaErrorCode = .none, partition: Int32, leaderEpoch: Int32 = -1,
-      endOffset: Int64 = -1
-    ) {
-      self.errorCode = errorCode
-      self.partition = partition
-      self.leaderEpoch = leaderEpoch
-      self.endOffset = endOffset
-    }
-
-    package func encode(to writer: inout KafkaWriter, version: Int16) {
-      writer.int16(errorCode.rawValue)
-      writer.int32(partition)
-      if version >= 1 { writer.int32(leaderEpoch) }
-      writer.int64(endOffset)
+    package mutating func fields(_ field: inout KafkaCoder) {
+      field(&errorCode)
+      field(&partition)
+      field(&leaderEpoch, 1...)
+      field(&endOffset)
     }
   }
 
-  package var throttleTimeMs: Int32
-  package var topics: [Topic]
+  package var throttleTimeMs: Int32 = 0
+  package var topics: [KafkaTopic<Partition>] = []
 
-  package init(throttleTimeMs: Int32 = 0, topics: [Topic] = []) {
-    self.throttleTimeMs = throttleTimeMs
-    self.topics = topics
-  }
+  package init() {}
 
-  package func encode(to writer: inout KafkaWriter, version: Int16) {
-    if version >= 2 { writer.int32(throttleTimeMs) }
-    writer.array(topics, version: version)
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&throttleTimeMs, 2...)
+    field(&topics)
   }
 }

@@ -4,33 +4,27 @@ package struct KafkaSaslAuthenticateRequest: KafkaRequest {
 
   package static let api: APIKey = .saslAuthenticate
 
-  package var authBytes: [UInt8]
+  package var authBytes: [UInt8] = []
 
-  package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-    authBytes = try reader.bytes()
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&authBytes)
   }
 }
 
 package struct KafkaSaslAuthenticateResponse: KafkaResponse {
-  package var errorCode: KafkaErrorCode
+  package var errorCode: KafkaErrorCode = .none
   package var errorMessage: String?
-  package var authBytes: [UInt8]
-  package var sessionLifetimeMs: Int64
+  package var authBytes: [UInt8] = []
+  package var sessionLifetimeMs: Int64 = 0
 
-  package init(
-    errorCode: KafkaErrorCode = .none, errorMessage: String? = nil, authBytes: [UInt8] = [],
-    sessionLifetimeMs: Int64 = 0
-  ) {
-    self.errorCode = errorCode
-    self.errorMessage = errorMessage
-    self.authBytes = authBytes
-    self.sessionLifetimeMs = sessionLifetimeMs
-  }
+  package init() {}
 
-  package func encode(to writer: inout KafkaWriter, version: Int16) {
-    writer.int16(errorCode.rawValue)
-    writer.nullableString(errorMessage)
-    writer.bytes(authBytes)
-    if version >= 1 { writer.int64(sessionLifetimeMs) }
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&errorCode)
+    field(&errorMessage)
+    field(&authBytes)
+    field(&sessionLifetimeMs, 1...)
   }
 }

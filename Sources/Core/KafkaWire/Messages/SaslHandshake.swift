@@ -4,24 +4,23 @@ package struct KafkaSaslHandshakeRequest: KafkaRequest {
 
   package static let api: APIKey = .saslHandshake
 
-  package var mechanism: String
+  package var mechanism: String = ""
 
-  package init(from reader: inout KafkaReader, version: Int16) throws(KafkaWireError) {
-    mechanism = try reader.string()
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&mechanism)
   }
 }
 
 package struct KafkaSaslHandshakeResponse: KafkaResponse {
-  package var errorCode: KafkaErrorCode
-  package var mechanisms: [String]
+  package var errorCode: KafkaErrorCode = .none
+  package var mechanisms: [String] = []
 
-  package init(errorCode: KafkaErrorCode = .none, mechanisms: [String] = []) {
-    self.errorCode = errorCode
-    self.mechanisms = mechanisms
-  }
+  package init() {}
 
-  package func encode(to writer: inout KafkaWriter, version: Int16) {
-    writer.int16(errorCode.rawValue)
-    writer.array(mechanisms, version: version)
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&errorCode)
+    field(&mechanisms)
   }
 }

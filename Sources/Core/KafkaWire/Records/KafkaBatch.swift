@@ -9,6 +9,7 @@ package struct KafkaBatch: Sendable {
   /// The byte positions from which the batch's length and its checksum are computed.
   static let lengthStart = 12
   static let checksumStart = 21
+  private static let producerStart: Int = 43
 
   package let baseOffset: Int64
   package let codec: Codec
@@ -61,6 +62,14 @@ package struct KafkaBatch: Sendable {
     guard recordCount > 0, recordCount == offsetCount else {
       throw .invalidBatch("the batch states \(recordCount) records and \(offsetCount) offsets")
     }
+  }
+
+  /// The producer's fields of a batch, before it is validated; nil if it is too short.
+  package static func producer(of bytes: ArraySlice<UInt8>) -> (
+    id: Int64, epoch: Int16, sequence: Int32
+  )? {
+    var reader: KafkaReader = KafkaReader(bytes.dropFirst(producerStart))
+    return try? (reader.int64(), reader.int16(), reader.int32())
   }
 
   /// Iterates over the payload, which the caller has decompressed if necessary.

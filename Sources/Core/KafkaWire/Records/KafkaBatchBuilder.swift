@@ -1,18 +1,33 @@
-/// Builds one uncompressed batch of format 2 for Fetch, copying each record once.
+/// Builds the uncompressed batches of format 2 for one partition of a Fetch, copying each record once.
 package struct KafkaBatchBuilder: Sendable {
-  /// The size of the finished batch: 0 without records.
+  /// What the header of one batch says.
+  private struct Span {
+    /// The byte position of the header.
+    var start: Int = 0
+    var count: Int32 = 0
+    var baseOffset: Int64 = 0
+    var lastOffset: Int64 = 0
+    var baseTimestamp: Int64 = 0
+    var maxTimestamp: Int64 = .min
+  }
+
+  /// The size of the finished batches: 0 without records.
   package private(set) var byteCount = 0
   package private(set) var recordCount = 0
   /// Invariant: byteCount <= storage.count.
   private var storage: [UInt8] = []
   private let capacity: Int
-  private var baseOffset: Int64 = 0
-  private var lastOffset: Int64 = 0
-  private var baseTimestamp: Int64 = 0
-  private var maxTimestamp: Int64 = .min
+  private let hasAppendTimes: Bool
+  private var earlier: [Span] = []
+  private var last: Span = Span()
 
-  /// The first record allocates `capacity` bytes. The batch may grow beyond them.
-  package init(capacity: Int = 0) { self.capacity = capacity }
+  /// - Parameters:
+  ///   - capacity: the bytes that the first record allocates. The batches may grow beyond them.
+  ///   - hasAppendTimes: marks the timestamps as LogAppendTime. Clients then take that of the batch for all its records, so
+  ///     each new timestamp begins a batch. Otherwise there is only one.
+  package init(capacity: Int = 0, hasAppendTimes: Bool = false) {
+    (self.capacity, self.hasAppendTimes) = (capacity, hasAppendTimes)
+  }
 
   /// Adds a record, unless the batch would then exceed `maxBytes`, and returns whether it did.
   ///
@@ -23,14 +38,15 @@ package struct KafkaBatchBuilder: Sendable {
     headers: [KafkaHeader] = [], maxBytes: Int = .max
   ) -> Bool {
     typealias Writer = RecordFieldWriter
-    precondition(recordCount == 0 || offset > lastOffset, "offset \(offset) after \(lastOffset)")
-    if recordCount == 0 { (baseOffset, baseTimestamp) = (offset, timestamp) }
-    let timestampDelta = Int(timestamp &- baseTimestamp)
-    let offsetDelta = Int(offset - baseOffset)
+    precondition(
+      recordCount == 0 || offset > last.lastOffset, "offset \(offset) after \(last.lastOffset)")
+    let begins: Bool = recordCount == 0 || hasAppendTimes && timestamp != last.baseTimestamp
+    let timestampDelta = begins ? 0 : Int(timestamp &- last.baseTimestamp)
+    let offsetDelta = begins ? 0 : Int(offset - last.baseOffset)
     var length = 1 + Writer.size(of: timestampDelta) + Writer.size(of: offsetDelta)
     length += Writer.size(of: key) + Writer.size(of: value) + Writer.size(of: headers.count)
     for header in headers { length += Writer.size(of: header.key) + Writer.size(of: header.value) }
-    let start = max(byteCount, KafkaBatch.headerBytes)
+    let start = byteCount + (begins ? KafkaBatch.headerBytes : 0)
     let end = start + Writer.size(of: length) + length
     guard end <= maxBytes else { return false }
     if end > storage.count { grow(to: min(maxBytes, max(end, capacity, 2 * storage.count))) }
@@ -50,40 +66,58 @@ package struct KafkaBatchBuilder: Sendable {
       }
       precondition(writer.position == end, "a record ends at \(writer.position), not \(end)")
     }
+    if begins {
+      if recordCount > 0 { earlier.append(last) }
+      last = Span(start: byteCount, baseOffset: offset, baseTimestamp: timestamp)
+    }
     byteCount = end
     recordCount += 1
-    lastOffset = offset
-    maxTimestamp = max(maxTimestamp, timestamp)
+    last.count += 1
+    last.lastOffset = offset
+    last.maxTimestamp = max(last.maxTimestamp, timestamp)
     return true
   }
 
-  /// Returns the batch and empties the builder. `checksum` computes CRC32C.
+  /// Returns the batches and empties the builder. `checksum` computes CRC32C.
   package mutating func finish(
     leaderEpoch: Int32 = -1, checksum: (UnsafeRawBufferPointer) -> UInt32
   ) -> [UInt8] {
     guard recordCount > 0 else { return [] }
-    var batch = exchange(&storage, with: [])
-    batch.removeLast(batch.count - byteCount)
-    batch.withUnsafeMutableBytes { buffer in
-      var writer = RecordFieldWriter(buffer, at: KafkaBatch.checksumStart)
-      writer.fixed(Int16(0))  // Attributes: uncompressed, with the producer's timestamps.
-      writer.fixed(Int32(lastOffset - baseOffset))
-      writer.fixed(baseTimestamp)
-      writer.fixed(maxTimestamp)
-      writer.fixed(Int64(-1))  // No producer id, epoch or sequence.
-      writer.fixed(Int16(-1))
-      writer.fixed(Int32(-1))
-      writer.fixed(Int32(recordCount))
-
-      writer = RecordFieldWriter(buffer, at: 0)
-      writer.fixed(baseOffset)
-      writer.fixed(Int32(byteCount - KafkaBatch.lengthStart))
-      writer.fixed(leaderEpoch)
-      writer.fixed(KafkaBatch.magic)
-      writer.fixed(checksum(UnsafeRawBufferPointer(rebasing: buffer[KafkaBatch.checksumStart...])))
+    var batches = exchange(&storage, with: [])
+    batches.removeLast(batches.count - byteCount)
+    batches.withUnsafeMutableBytes { all in
+      var end: Int = all.count
+      for span in (earlier + [last]).reversed() {
+        writeHeader(
+          span, UnsafeMutableRawBufferPointer(rebasing: all[span.start..<end]), leaderEpoch,
+          checksum)
+        end = span.start
+      }
     }
-    self = Self(capacity: capacity)
-    return batch
+    self = Self(capacity: capacity, hasAppendTimes: hasAppendTimes)
+    return batches
+  }
+
+  private func writeHeader(
+    _ span: Span, _ batch: UnsafeMutableRawBufferPointer, _ leaderEpoch: Int32,
+    _ checksum: (UnsafeRawBufferPointer) -> UInt32
+  ) {
+    var writer = RecordFieldWriter(batch, at: KafkaBatch.checksumStart)
+    writer.fixed(Int16(hasAppendTimes ? 0x08 : 0))  // Attributes: uncompressed.
+    writer.fixed(Int32(span.lastOffset - span.baseOffset))
+    writer.fixed(span.baseTimestamp)
+    writer.fixed(span.maxTimestamp)
+    writer.fixed(Int64(-1))  // No producer id, epoch or sequence.
+    writer.fixed(Int16(-1))
+    writer.fixed(Int32(-1))
+    writer.fixed(span.count)
+
+    writer = RecordFieldWriter(batch, at: 0)
+    writer.fixed(span.baseOffset)
+    writer.fixed(Int32(batch.count - KafkaBatch.lengthStart))
+    writer.fixed(leaderEpoch)
+    writer.fixed(KafkaBatch.magic)
+    writer.fixed(checksum(UnsafeRawBufferPointer(rebasing: batch[KafkaBatch.checksumStart...])))
   }
 
   /// The added bytes are not cleared: `finish` removes those that no record has overwritten.

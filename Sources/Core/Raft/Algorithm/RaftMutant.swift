@@ -163,6 +163,8 @@ package enum MutantName: String, CaseIterable, Sendable {
   case refusesRememberedRepeat
   /// Breaks rule 51: a batch gets a sequence error because the one before it was refused for the moment.
   case sequenceErrorAfterRefusal
+  /// Breaks rule 51: the first batch that arrives from a forgotten producer sets its sequence, even if it is not its oldest.
+  case anyBatchSetsSequence
   /// Breaks rule 50: a former owner of a slot can commit.
   case groupIgnoresEpoch
   /// Breaks rule 50: a commit need not start at the slot's position.

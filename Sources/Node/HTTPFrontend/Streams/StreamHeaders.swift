@@ -55,7 +55,7 @@ extension HTTPRequest {
     write.closes = closesStream
     if method == "PUT" {
       guard !LogName.isReserved(name) else {
-        throw .badRequest("names that begin with __ are reserved")
+        throw .badRequest("the name \"\(name)\" is reserved")
       }
       write.creates = try config(write.contentType)
     } else {

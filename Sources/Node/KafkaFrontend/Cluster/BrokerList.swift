@@ -36,20 +36,23 @@ struct BrokerList: Sendable {
       guard isUp || listsAll,
         let (host, port) = member.id == own ? advertised : Self.split(member.kafkaAddress)
       else { continue }
-      brokers.append(.init(nodeId: number, host: host, port: Int32(clamping: port)))
+      brokers.append(
+        .init { ($0.nodeId, $0.host, $0.port) = (number, host, Int32(clamping: port)) })
       if member.id == status.leader { (leader, term) = (brokers.last, status.term) }
     }
   }
 
   /// - Parameter leaderEpochs: one for each partition.
-  func topic(_ name: String, leaderEpochs: [Int32]) -> KafkaMetadataResponse.Topic {
-    let partitions = leaderEpochs.enumerated().map {
-      KafkaMetadataResponse.Partition(
-        errorCode: leader == nil ? .leaderNotAvailable : .none, partitionIndex: Int32($0),
-        leaderId: leader?.nodeId ?? -1, leaderEpoch: $1, replicaNodes: replicas, isrNodes: online,
-        offlineReplicas: offline)
+  func partitions(leaderEpochs: [Int32]) -> [KafkaMetadataResponse.Partition] {
+    leaderEpochs.enumerated().map { index, epoch in
+      KafkaMetadataResponse.Partition {
+        ($0.errorCode, $0.partitionIndex) = (
+          leader == nil ? .leaderNotAvailable : .none, Int32(index)
+        )
+        ($0.leaderId, $0.leaderEpoch) = (leader?.nodeId ?? -1, epoch)
+        ($0.replicaNodes, $0.isrNodes, $0.offlineReplicas) = (replicas, online, offline)
+      }
     }
-    return .init(name: name, partitions: partitions)
   }
 
   /// Kafka's hosts have no brackets around an IPv6 address.

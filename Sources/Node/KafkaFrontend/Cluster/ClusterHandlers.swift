@@ -1,19 +1,22 @@
 import ClusterProtocol
-import CommitLog
+
 import GroupAccess
 import KafkaWire
 import LogAPI
 import LogGroup
 import LogOperations
+import LogState
 import Logging
 import Raft
 
-/// Answers Metadata and FindCoordinator, on any server.
+/// Answers the requests about the cluster, on any server.
 final class ClusterHandlers {
   /// Maximum number of topics that one request creates. The client asks again for the others.
   private static let maxCreations = 16
   /// Answers about more topics are built on another thread.
   private static let maxInlineTopics = 8
+  /// Memory for one answer of FindCoordinator, with its message.
+  private static let coordinatorBytes: Int = 1 << 10
 
   private let loop: KafkaLoop
   private let waiters: LeaderWaiters
@@ -26,11 +29,19 @@ final class ClusterHandlers {
   func add(to routes: inout KafkaRoutes) {
     routes.add(metadata)
     routes.add(findCoordinator)
+    routes.add(describeCluster)
+    routes.add(FolderListing.describe)
+    routes.add(AccessListing.describe)
   }
 
   private func metadata(_ request: KafkaMetadataRequest, _ call: KafkaCall<KafkaMetadataResponse>) {
     var request = request
     if !loop.configuration.createsTopics { request.allowAutoTopicCreation = false }
+    if call.version == 0, request.topics?.isEmpty == true { request.topics = nil }
+    // These versions have ids, but their responses cannot name a topic by its id alone.
+    for place in call.version < 12 ? request.topics?.indices ?? 0..<0 : 0..<0 {
+      request.topics?[place].topicId = .zero
+    }
     let query = MetadataQuery(request, loop.core, permits: call.callerPermits)
     let isSmall = request.topics?.count ?? .max <= Self.maxInlineTopics
     func respond(_ brokers: BrokerList, _ isCurrent: Bool, _ refusals: [String: KafkaErrorCode]) {
@@ -74,41 +85,93 @@ final class ClusterHandlers {
           } catch {
             reports.note(error, of: requester)
             let code = KafkaErrorCode(error)
-            guard code == .policyViolation || code == .topicAlreadyExists else { break }
-            if code == .policyViolation { refusals[topic] = code }
+            guard [.policyViolation, .unsupportedVersion, .topicAlreadyExists].contains(code) else {
+              break
+            }
+            if code != .topicAlreadyExists {
+              refusals[topic] = code == .policyViolation ? code : .invalidTopicException
+            }
           }
         }
         return refusals
       }, then: done)
   }
 
+  private func describeCluster(
+    _ request: KafkaDescribeClusterRequest, _ call: KafkaCall<KafkaDescribeClusterResponse>
+  ) {
+    guard request.endpointType == 1 else {
+      let message: String = "distlog has no controller endpoints: connect to its brokers"
+      return call.respond(
+        .init { ($0.errorCode, $0.errorMessage) = (.mismatchedEndpointType, message) })
+    }
+    confirmLeader(for: call) { [self] list, _ in
+      var response: KafkaDescribeClusterResponse = .init {
+        ($0.clusterId, $0.controllerId) = (loop.core.about.clusterID, list.leader?.nodeId ?? -1)
+      }
+      response.brokers = list.brokers.map { broker in
+        .init { ($0.brokerId, $0.host, $0.port) = (broker.nodeId, broker.host, broker.port) }
+      }
+      if request.includeClusterAuthorizedOperations {
+        response.clusterAuthorizedOperations = KafkaOperation.bitsOnCluster(call.callerPermits)
+      }
+      call.respond(response)
+    }
+  }
+
   private func findCoordinator(
     _ request: KafkaFindCoordinatorRequest, _ call: KafkaCall<KafkaFindCoordinatorResponse>
   ) {
-    func refuse(_ code: KafkaErrorCode, _ message: String) {
-      call.respond(.init(errorCode: code, errorMessage: message))
-    }
-    guard request.keyType != 1 else {
-      let message = "distlog does not support transactions: unset transactional.id"
+    if request.keyType == 1 {
       loop.logger.info(
         "a Kafka client asks for transactions, which are not supported",
         metadata: ["subject": "\(call.subject)", "peer": "\(call.clientHost)"])
-      // Clients take this code as fatal. They retry most others until their timeout.
-      return refuse(.transactionalIdAuthorizationFailed, message)
     }
-    guard request.keyType == 0 else {
-      return refuse(.invalidRequest, "the key type \(request.keyType) is not supported")
-    }
-    guard call.authorize("group", on: request.key) else {
-      return refuse(
-        .groupAuthorizationFailed,
-        "\"\(call.subject)\" lacks the action \"group\" on \"\(PortLog.shortened(request.key))\"")
+    let keys: [String] = call.version >= 4 ? request.coordinatorKeys : [request.key]
+    guard call.reserve(keys.count * Self.coordinatorBytes) else {
+      return call.closeConnection("no memory for the coordinators of \(keys.count) groups")
     }
     confirmLeader(for: call) { brokers, _ in
-      guard let leader = brokers.leader else {
-        return refuse(.coordinatorNotAvailable, "the cluster has no leader with a Kafka address")
+      call.map(keys) {
+        Self.coordinator(of: $0, type: request.keyType, brokers.leader, call)
+      } then: { all in
+        var response: KafkaFindCoordinatorResponse = .init { $0.coordinators = all }
+        if let only = all.first {
+          (response.errorCode, response.errorMessage) = (only.errorCode, only.errorMessage)
+          (response.nodeId, response.host, response.port) = (only.nodeId, only.host, only.port)
+        }
+        call.respond(response, elements: all.count)
       }
-      call.respond(.init(nodeId: leader.nodeId, host: leader.host, port: leader.port))
+    }
+  }
+
+  private static func coordinator(
+    of key: String, type: Int8, _ leader: KafkaMetadataResponse.Broker?, _ call: AnyKafkaCall
+  ) -> KafkaFindCoordinatorResponse.Coordinator {
+    func refusal(_ code: KafkaErrorCode, _ message: String)
+      -> KafkaFindCoordinatorResponse.Coordinator
+    {
+      .init { ($0.key, $0.errorCode, $0.errorMessage) = (key, code, message) }
+    }
+    guard type != 1 else {
+      // Clients take this code as fatal. They retry most others until their timeout.
+      return refusal(
+        .transactionalIdAuthorizationFailed,
+        "distlog does not support transactions: unset transactional.id")
+    }
+    guard type == 0 else {
+      return refusal(.invalidRequest, "the key type \(type) is not supported")
+    }
+    guard call.authorize("group", on: KafkaGroupName.escaping(key) ?? key) else {
+      return refusal(
+        .groupAuthorizationFailed,
+        "\"\(call.subject)\" lacks the action \"group\" on \"\(PortLog.shortened(key))\"")
+    }
+    guard let leader else {
+      return refusal(.coordinatorNotAvailable, "the cluster has no leader with a Kafka address")
+    }
+    return .init {
+      ($0.key, $0.nodeId, $0.host, $0.port) = (key, leader.nodeId, leader.host, leader.port)
     }
   }
 
@@ -134,7 +197,7 @@ final class ClusterHandlers {
   private func brokers(for call: AnyKafkaCall) -> BrokerList {
     let (runner, (host, port)) = (loop.core.runner, loop.configuration.advertised)
     return BrokerList(
-      runner.status, own: NodeID(runner.identity.storageID),
+      runner.status, own: loop.ownID,
       advertised: (host, port == 0 ? call.localPort : port))
   }
 }

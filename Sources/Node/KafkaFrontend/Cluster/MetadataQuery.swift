@@ -11,9 +11,12 @@ struct MetadataQuery: Sendable {
     var creatable: [String] = []
   }
 
+  private typealias Topic = KafkaMetadataResponse.Topic
+
   private enum Finding {
     case invalid, denied, missing, creatable
-    case found(partitions: Int32)
+    /// The first partition.
+    case found(LogHandle)
   }
 
   private let request: KafkaMetadataRequest
@@ -47,36 +50,63 @@ struct MetadataQuery: Sendable {
   func response(_ brokers: BrokerList, isCurrent: Bool, refusals: [String: KafkaErrorCode])
     -> KafkaMetadataResponse
   {
-    var response = KafkaMetadataResponse(
-      brokers: brokers.brokers, clusterId: core.about.clusterID,
-      controllerId: brokers.leader?.nodeId ?? -1)
-    func topic(_ name: String, partitions: Int32) -> KafkaMetadataResponse.Topic {
-      brokers.topic(
-        name,
-        leaderEpochs: core.leaderEpochs(of: name, partitions: partitions, through: brokers.term))
+    var response: KafkaMetadataResponse = KafkaMetadataResponse {
+      ($0.brokers, $0.clusterId) = (brokers.brokers, core.about.clusterID)
+      $0.controllerId = brokers.leader?.nodeId ?? -1
+    }
+    if request.includeClusterAuthorizedOperations {
+      response.clusterAuthorizedOperations = KafkaOperation.bitsOnCluster(permits)
     }
     guard request.topics != nil else {
-      response.topics = core.topics(where: isListed).map(topic)
+      response.topics = core.topics(where: isListed).compactMap { name, _ in
+        core.log(topic: name, partition: 0).map { topic($0, brokers) }
+      }
       return response
     }
     response.topics = names.map { name in
+      let code: KafkaErrorCode
       switch find(name) {
-      case .found(let partitions): topic(name, partitions: partitions)
-      case .invalid: .init(errorCode: .invalidTopicException, name: name)
-      case .denied: .init(errorCode: .topicAuthorizationFailed, name: name)
-      case .creatable: .init(errorCode: refusals[name] ?? .leaderNotAvailable, name: name)
-      case .missing:
-        .init(errorCode: isCurrent ? .unknownTopicOrPartition : .leaderNotAvailable, name: name)
+      case .found(let first): return topic(first, brokers)
+      case .invalid: code = .invalidTopicException
+      case .denied: code = .topicAuthorizationFailed
+      case .creatable: code = refusals[name] ?? .leaderNotAvailable
+      case .missing: code = isCurrent ? .unknownTopicOrPartition : .leaderNotAvailable
       }
+      return Topic { ($0.errorCode, $0.name) = (code, name) }
+    }
+    response.topics += ids.map { id in
+      let code: KafkaErrorCode
+      switch core.topic(id: id).map(find) {
+      case .found(let first) where first.topicID == id: return topic(first, brokers)
+      case .denied: code = .topicAuthorizationFailed
+      default: code = isCurrent ? .unknownTopicId : .leaderNotAvailable
+      }
+      return Topic { ($0.errorCode, $0.topicId) = (code, id) }
     }
     return response
+  }
+
+  private func topic(_ first: LogHandle, _ brokers: BrokerList) -> Topic {
+    let epochs: [Int32] = core.leaderEpochs(
+      of: first.name, partitions: max(1, Int32(first.partitions)), through: brokers.term)
+    var topic: Topic = Topic { ($0.name, $0.topicId) = (first.name, first.topicID) }
+    topic.partitions = brokers.partitions(leaderEpochs: epochs)
+    if request.includeTopicAuthorizedOperations {
+      topic.topicAuthorizedOperations = KafkaOperation.bits(onTopic: first.name, permits)
+    }
+    return topic
   }
 
   /// Without repeats, with which a small request could ask for a huge response.
   private var names: [String] {
     var seen: Set<String> = []
-    return (request.topics ?? []).map(\.name)
+    return (request.topics ?? []).filter { $0.topicId == .zero }.map { $0.name ?? "" }
       .filter { !LogName.isValid($0) || seen.insert($0).inserted }
+  }
+
+  private var ids: [KafkaUUID] {
+    var seen: Set<KafkaUUID> = [.zero]
+    return (request.topics ?? []).map(\.topicId).filter { seen.insert($0).inserted }
   }
 
   private func isListed(_ topic: String) -> Bool {
@@ -86,7 +116,7 @@ struct MetadataQuery: Sendable {
   private func find(_ name: String) -> Finding {
     guard LogName.isValid(name) else { return .invalid }
     guard isListed(name) || permits("produce", name) else { return .denied }
-    if let partitions = core.partitionCount(of: name) { return .found(partitions: partitions) }
+    if let first = core.log(topic: name, partition: 0) { return .found(first) }
     let mayCreate =
       request.allowAutoTopicCreation && !LogName.isReserved(name) && permits("create", name)
       && permits("produce", name)

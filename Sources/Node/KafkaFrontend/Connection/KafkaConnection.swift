@@ -217,8 +217,10 @@ final class KafkaConnection: ChannelDuplexHandler {
       throw CloseReason(.unsupported, "version \(header.apiVersion) of \(name) is not supported")
     }
     try session.use()
-    // These two first wait for a leader, which a new cluster needs to learn its level.
-    if api != .metadata, api != .findCoordinator, let refusal = port.routes?.loop.levelRefusal {
+    // These first wait for a leader, which a new cluster needs to learn its level.
+    if api != .metadata, api != .findCoordinator, api != .describeCluster,
+      let refusal = port.routes?.loop.levelRefusal
+    {
       throw CloseReason(.unsupported, refusal)
     }
     do { try route(header, &reader, self) } catch {

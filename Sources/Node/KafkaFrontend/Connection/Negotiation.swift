@@ -2,9 +2,10 @@ import KafkaWire
 
 /// The answer to a request that needs no authenticated caller: ApiVersions, and those of SASL.
 struct Negotiation {
-  private static let versions = APIKey.allCases.map {
-    KafkaApiVersionsResponse.VersionRange(
-      apiKey: $0.rawValue, minVersion: $0.versions.lowerBound, maxVersion: $0.versions.upperBound)
+  private static let versions: [KafkaApiVersionsResponse.VersionRange] = APIKey.allCases.filter(
+    \.isAdvertised
+  ).map { api in
+    .init { ($0.apiKey, $0.maxVersion) = (api.rawValue, api.versions.upperBound) }
   }
 
   private(set) var response: [[UInt8]] = []
@@ -29,18 +30,18 @@ struct Negotiation {
     switch (header.api, header.isSupported) {
     case (.apiVersions?, let isSupported):
       // Every client can read version 0, and asks again with a version that it finds there.
-      response = KafkaApiVersionsResponse(
-        errorCode: isSupported ? .none : .unsupportedVersion, apiKeys: Self.versions
-      ).frame(.apiVersions, correlationId: id, version: isSupported ? version : 0)
+      response = KafkaApiVersionsResponse {
+        ($0.errorCode, $0.apiKeys) = (isSupported ? .none : .unsupportedVersion, Self.versions)
+      }.frame(.apiVersions, correlationId: id, version: isSupported ? version : 0)
     case (.saslHandshake?, true):
-      let request = try KafkaSaslHandshakeRequest(from: &reader, version: version)
+      let request = try reader.read(KafkaSaslHandshakeRequest.self, version: version)
       do { try session.begin(request.mechanism, isBare: version == 0) } catch { failure = error }
-      response = KafkaSaslHandshakeResponse(
-        errorCode: failure?.code ?? KafkaErrorCode.none,
-        mechanisms: SASLMechanism.allCases.map(\.rawValue)
-      ).frame(.saslHandshake, correlationId: id, version: version)
+      let code: KafkaErrorCode = failure?.code ?? KafkaErrorCode.none
+      response = KafkaSaslHandshakeResponse {
+        ($0.errorCode, $0.mechanisms) = (code, SASLMechanism.allCases.map(\.rawValue))
+      }.frame(.saslHandshake, correlationId: id, version: version)
     case (.saslAuthenticate?, true):
-      let request = try KafkaSaslAuthenticateRequest(from: &reader, version: version)
+      let request = try reader.read(KafkaSaslAuthenticateRequest.self, version: version)
       var answer = KafkaSaslAuthenticateResponse()
       do { answer.sessionLifetimeMs = try session.authenticate(request.authBytes) } catch {
         failure = error

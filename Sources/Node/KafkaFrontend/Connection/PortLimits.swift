@@ -2,7 +2,8 @@ import NIOCore
 
 /// Limits on what a client may send, and how slowly.
 enum PortLimits {
-  static let requestBytes = 16 << 20
+  /// As in Kafka.
+  static let requestBytes = 100 << 20
   /// Enough for an access token.
   static let unauthenticatedRequestBytes = 32 << 10
   /// A further Produce waits while a connection has this many open, or uses this much memory.

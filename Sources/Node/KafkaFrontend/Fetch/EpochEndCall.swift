@@ -21,19 +21,21 @@ struct EpochEndCall {
   func begin() { call.confirmLeadership(then: respond) }
 
   private func respond(unless failure: KafkaErrorCode?) {
-    call.map(request.topics) { topic -> KafkaOffsetForLeaderEpochResponse.Topic in
-      let refusal: KafkaErrorCode? = refusal(of: topic.topic) ?? failure
-      let answers: [Answer] = topic.partitions.map { asked in
-        guard refusal == nil,
-          let log = call.loop.core.log(topic: topic.topic, partition: asked.partition)
-        else {
-          return Answer(errorCode: refusal ?? .unknownTopicOrPartition, partition: asked.partition)
+    call.map(request.topics) { topic -> KafkaTopic<Answer> in
+      let refusal: KafkaErrorCode? = refusal(of: topic.name) ?? failure
+      return topic.map { asked in
+        var answer: Answer = Answer { $0.partition = asked.partition }
+        if refusal == nil,
+          let log = call.loop.core.log(topic: topic.name, partition: asked.partition)
+        {
+          complete(&answer, asked, log)
+        } else {
+          answer.errorCode = refusal ?? .unknownTopicOrPartition
         }
-        return answer(asked, log)
+        return answer
       }
-      return .init(topic: topic.topic, partitions: answers)
-    } then: {
-      call.respond(KafkaOffsetForLeaderEpochResponse(topics: $0))
+    } then: { topics in
+      call.respond(KafkaOffsetForLeaderEpochResponse { $0.topics = topics }, elements: topics.count)
     }
   }
 
@@ -44,19 +46,19 @@ struct EpochEndCall {
     return isAllowed ? nil : .topicAuthorizationFailed
   }
 
-  private func answer(_ asked: KafkaOffsetForLeaderEpochRequest.Partition, _ log: LogHandle)
-    -> Answer
-  {
+  private func complete(
+    _ answer: inout Answer, _ asked: KafkaOffsetForLeaderEpochRequest.Partition, _ log: LogHandle
+  ) {
     let epochs: LeaderEpochs = log.leaderEpochs
     if let stale = KafkaErrorCode(leaderEpoch: asked.currentLeaderEpoch, current: epochs.current) {
-      return Answer(errorCode: stale, partition: asked.partition)
+      return answer.errorCode = stale
     }
     guard asked.leaderEpoch <= epochs.current else {
-      return Answer(errorCode: .unknownLeaderEpoch, partition: asked.partition)
+      return answer.errorCode = .unknownLeaderEpoch
     }
     // Before the start, the consumer would apply `auto.offset.reset`, and perhaps skip to the end.
     let end: UInt64 = max(
       log.offsets.lowerBound, epochs.firstLost(since: asked.leaderEpoch) ?? log.offsets.upperBound)
-    return Answer(partition: asked.partition, leaderEpoch: asked.leaderEpoch, endOffset: Int64(end))
+    (answer.leaderEpoch, answer.endOffset) = (asked.leaderEpoch, Int64(end))
   }
 }

@@ -5,21 +5,24 @@ import LogOperations
 import LogState
 import NIOCore
 
-/// One Fetch request. It converts records as they are read, and responds when it has enough or has waited long enough.
+/// One Fetch request. It looks at the partitions that are due in its `FetchSession`, reads those with records, and responds when
+/// it has enough or has waited long enough.
 final class FetchCall {
+  private typealias Partition = FetchSession.Partition
+  private typealias Answer = KafkaFetchResponse.Partition
+
   /// What the response has of one partition of the source.
   private struct Output {
-    let topic: Int
-    let partition: Int
-    /// As far as the client knows.
-    let currentLeaderEpoch: Int32
     var batch = KafkaBatchBuilder()
+    var hasAppendTimes: Bool = false
     var reservedBytes = 0
   }
 
   /// Upper limits for what a request asks for. Clients accept a smaller or earlier response.
-  static let limit = (maxBytes: 8 << 20, minBytes: 1 << 20, waitMs: Int64(30_000))
-  /// Memory for the state of one partition, in bytes.
+  private static let limit = (maxBytes: 8 << 20, minBytes: 1 << 20, waitMs: Int64(30_000))
+  /// More partitions with records stay due, for the next request.
+  private static let maxRead: Int = 10_000
+  /// Memory for the state of one partition that is read, in bytes.
   private static let partitionBytes = 512
   /// After reading for so long, the call lets the event loop's other work go on.
   private static let turn = TimeAmount.milliseconds(2)
@@ -27,94 +30,119 @@ final class FetchCall {
   private static let memoryPause = TimeAmount.milliseconds(50)
 
   private let call: KafkaCall<KafkaFetchResponse>
-  private let deliver: (KafkaFetchResponse) -> Void
-  private let session: ReadSession<PartitionSource>
-  private let minBytes: Int
+  private let session: FetchSession
+  /// The partitions of the response; nil if it has only those with news.
+  private let named: [Partition]?
+  private let reading: ReadSession<PartitionSource>
   private let deadline: NIODeadline
-  private var response = KafkaFetchResponse()
+  private var minBytes: Int
+  /// The partitions that the call has looked at, and those of them that it has not left to be watched.
+  private var seen: [Partition] = []
+  private var held: [Partition] = []
   /// In the order of the source's partitions.
   private var outputs: [Output] = []
   private var bytes = 0
   private var lacksMemory = false
+  private var isClosed: Bool = false
   private var timer: Scheduled<Void>?
 
   init(
-    _ request: KafkaFetchRequest, _ call: KafkaCall<KafkaFetchResponse>,
-    then deliver: @escaping (KafkaFetchResponse) -> Void
+    _ request: KafkaFetchRequest, _ call: KafkaCall<KafkaFetchResponse>, _ session: FetchSession,
+    named: [FetchSession.Partition]?
   ) {
-    var (wanted, names) = ([PartitionSource.Partition](), Set<String>())
-    var hasRefusal = false
-    for topic in request.topics {
-      let refusal = Self.refusal(of: topic.topic, call)
-      var answers: [KafkaFetchResponse.Partition] = []
-      for partition in topic.partitions {
-        guard refusal == nil, let name = LogName.partition(partition.partition, of: topic.topic)
-        else {
-          answers.append(
-            .init(
-              partitionIndex: partition.partition, errorCode: refusal ?? .unknownTopicOrPartition))
-          hasRefusal = true
-          continue
-        }
-        guard names.insert(name).inserted else { continue }
-        // A negative offset becomes one beyond any log's end.
-        wanted.append(
-          .init(
-            name, from: UInt64(bitPattern: partition.fetchOffset),
-            maxBytes: Int(partition.partitionMaxBytes) - KafkaBatch.headerBytes))
-        outputs.append(
-          Output(
-            topic: response.responses.count, partition: answers.count,
-            currentLeaderEpoch: partition.currentLeaderEpoch))
-        answers.append(.init(partitionIndex: partition.partition))
-      }
-      response.responses.append(.init(topic: topic.topic, partitions: answers))
-    }
-    (self.call, self.deliver) = (call, deliver)
-    minBytes = hasRefusal || wanted.isEmpty ? 0 : min(Int(request.minBytes), Self.limit.minBytes)
+    (self.call, self.session, self.named) = (call, session, named)
+    minBytes = session.isEmpty ? 0 : min(Int(request.minBytes), Self.limit.minBytes)
     deadline = .now() + .milliseconds(max(0, min(Int64(request.maxWaitMs), Self.limit.waitMs)))
     var context = ReadContext(call.loop.service, subject: call.subject, address: call.clientHost)
     context.runFairly = call.runFairly
     let maxBytes = min(Int(request.maxBytes), Self.limit.maxBytes) - KafkaBatch.headerBytes
-    session = ReadSession(PartitionSource(wanted, maxBytes: maxBytes, context))
+    reading = ReadSession(PartitionSource(maxBytes: maxBytes, context))
   }
 
   func begin() {
     call.onCancel = close
     call.onDrain = { self.respond() }
-    lacksMemory = !call.reserve(outputs.count * Self.partitionBytes)
-    session.open { [self] event in
-      switch event {
-      case .ready: read()
-      case .tick: break
-      case .failed(let error): respond(KafkaErrorCode(error))
+    session.onDue = { [reading] in if reading.isWaiting { reading.recordsCommitted() } }
+    lookAtDue { [self] in
+      reading.open { [self] event in
+        switch event {
+        case .ready: lookAtDue(then: read)
+        case .tick: break
+        case .failed(let error): respond(KafkaErrorCode(error))
+        }
       }
     }
   }
 
-  static func refusal(of topic: String, _ call: KafkaCall<KafkaFetchResponse>)
-    -> KafkaErrorCode?
-  {
-    guard LogName.isValid(topic) else { return .unknownTopicOrPartition }
-    guard call.authorize(.consume, on: topic) else { return .topicAuthorizationFailed }
-    guard call.version >= 4 else { return .unsupportedVersion }
-    return call.loop.isLeading ? nil : .notLeaderOrFollower
+  // MARK: Looking
+
+  private var hasDue: Bool { session.hasDue && outputs.count < Self.maxRead && !lacksMemory }
+
+  private func lookAtDue(then done: @escaping () -> Void) {
+    guard !isClosed else { return }
+    let end: NIODeadline = .now() + Self.turn
+    var (topics, mayExpire): (FetchedTopics, Bool) = (FetchedTopics(call), false)
+    while hasDue, .now() < end, let partition = session.takeDue() {
+      if partition.seen.request != session.request { seen.append(partition) }
+      partition.seen = (session.request, nil)
+      if look(at: partition, of: topics.name(of: partition.topic)) { mayExpire = true }
+    }
+    if mayExpire, reading.hasBegun { reading.keepLogs() }
+    if hasDue { call.runFairly { self.lookAtDue(then: done) } } else { done() }
   }
 
+  /// Leaves a partition to be watched, or holds it. Returns whether its log has to be kept from expiring.
+  private func look(at partition: Partition, of topic: Result<String, KafkaErrorCode>) -> Bool {
+    let asked: KafkaFetchRequest.Partition = partition.asked
+    let name: String? = (try? topic.get()).flatMap { LogName.partition(asked.partition, of: $0) }
+    let log: LogHandle? = name.flatMap { try? call.loop.core.log(named: $0) }
+    let mayExpire: Bool = log?.expiry.idleMs ?? 0 > 0
+    guard let name, log.flatMap({ Self.staleness(of: asked, $0) }) == nil else {
+      held.append(partition)
+      minBytes = 0
+      return false
+    }
+    // A negative offset becomes one beyond any log's end.
+    let offset: UInt64 = UInt64(bitPattern: asked.fetchOffset)
+    if let log, offset == log.offsets.upperBound, !mayExpire, !log.isClosed {
+      session.watch(partition, atEndOf: log)
+      return false
+    }
+    held.append(partition)
+    lacksMemory = !call.reserve(Self.partitionBytes)
+    partition.seen.place = outputs.count
+    outputs.append(Output())
+    reading.source.add(
+      .init(
+        name, log, from: offset, maxBytes: Int(asked.partitionMaxBytes) - KafkaBatch.headerBytes))
+    return mayExpire
+  }
+
+  private static func staleness(of asked: KafkaFetchRequest.Partition, _ log: LogHandle)
+    -> KafkaErrorCode?
+  {
+    guard asked.currentLeaderEpoch >= 0 else { return nil }
+    return KafkaErrorCode(leaderEpoch: asked.currentLeaderEpoch, current: log.leaderEpochs.current)
+  }
+
+  // MARK: Reading
+
   private func read() {
+    guard !isClosed else { return }
     let end = NIODeadline.now() + Self.turn
     do throws(OperationError) {
       while !lacksMemory {
-        switch try session.read(take) {
+        switch try reading.read(take) {
         case .more:
           if .now() >= end { return call.runFairly(read) }
         case .pending:
           // Without a record, the call waits for the disk however long that takes. Otherwise it might never get one.
-          guard bytes > 0, !call.isOver else { return }
+          guard bytes > 0, !isClosed else { return }
           return schedule(at: deadline) { self.respond() }
         case .atEnd where bytes < minBytes && .now() < deadline:
-          session.wait()
-          session.stayOpen()
+          if hasDue { return call.runFairly { self.lookAtDue(then: self.read) } }
+          reading.wait()
+          reading.stayOpen()
           return schedule(at: deadline) { self.respond() }
         case .atEnd, .finished: return respond()
         }
@@ -136,7 +164,12 @@ final class FetchCall {
       preconditionFailure("a Fetch has no filter")
     }
     let (place, before) = (batch.place, outputs[batch.place].batch.byteCount)
-    let needed = max(before, KafkaBatch.headerBytes) + run.bytes.count
+    if before == 0 {
+      outputs[place].hasAppendTimes =
+        TopicRules(of: reading.source.partitions[place].log).hasAppendTimes
+    }
+    let headers: Int = outputs[place].hasAppendTimes ? run.count : before == 0 ? 1 : 0
+    let needed = before + headers * KafkaBatch.headerBytes + run.bytes.count
     if case let reserved = outputs[place].reservedBytes, needed > reserved {
       // A builder doubles its memory when it is full.
       let sizes =
@@ -146,49 +179,96 @@ final class FetchCall {
         return lacksMemory = true
       }
       outputs[place].reservedBytes = size
-      if before == 0 { outputs[place].batch = KafkaBatchBuilder(capacity: size) }
+      if before == 0 {
+        outputs[place].batch = KafkaBatchBuilder(
+          capacity: size, hasAppendTimes: outputs[place].hasAppendTimes)
+      }
     }
     outputs[place].batch.append(run)
     bytes += outputs[place].batch.byteCount - before
   }
 
+  // MARK: Responding
+
   /// - Parameter failure: that of all partitions.
   private func respond(_ failure: KafkaErrorCode? = nil) {
+    guard !isClosed else { return }
     close()
-    guard !call.isOver else { return }
     // Rules and leader may have changed while the call waited.
-    var checked: (topic: Int, refusal: KafkaErrorCode?) = (-1, nil)
-    for (place, read) in session.source.partitions.enumerated() {
-      let (topic, partition) = (outputs[place].topic, outputs[place].partition)
-      if checked.topic != topic {
-        checked = (topic, Self.refusal(of: response.responses[topic].topic, call) ?? failure)
+    var topics: FetchedTopics = FetchedTopics(call)
+    let partitions: [Partition] = named ?? seen
+    call.map(partitions) { [self] in
+      answer($0, of: topics.name(of: $0.topic), failure)
+    } then: { [self] answers in
+      var response: KafkaFetchResponse = KafkaFetchResponse { $0.sessionId = session.id }
+      var (last, count): (FetchSession.Topic?, Int) = (nil, 0)
+      for (partition, answer) in zip(partitions, answers) {
+        if answer.errorCode != .none { session.makeDue(partition) }
+        let told: (Int64, Int64) = exchange(
+          &partition.told, with: (answer.logStartOffset, answer.highWatermark))
+        guard
+          named != nil || answer.errorCode != .none || !answer.records.isEmpty
+            || told != partition.told
+        else { continue }
+        if exchange(&last, with: partition.topic) != partition.topic {
+          response.responses.append(
+            .init { ($0.topic, $0.topicId) = (partition.topic.name, partition.topic.id) })
+        }
+        response.responses[response.responses.count - 1].partitions.append(answer)
+        count += 1
       }
-      var answer = response.responses[topic].partitions[partition]
-      let epoch: Int32? = read.log?.leaderEpochs.current
-      let refusal: KafkaErrorCode? =
-        checked.refusal
-        ?? epoch.flatMap { .init(leaderEpoch: outputs[place].currentLeaderEpoch, current: $0) }
-      if let refusal {
-        answer.errorCode = refusal
-      } else if let offsets = read.log?.offsets, let epoch {
-        answer.logStartOffset = Int64(offsets.lowerBound)
-        answer.highWatermark = Int64(offsets.upperBound)
-        answer.lastStableOffset = answer.highWatermark
-        // Kafka names the epoch in which a batch was written. The current one says as well which records the consumer has read.
-        answer.records = outputs[place].batch.finish(leaderEpoch: epoch) { CRC32C.checksum($0) }
-      }
-      // The records before a failure are sent first. The next request meets it again.
-      if refusal == nil, answer.records.isEmpty, let error = read.failure {
-        answer.errorCode = KafkaErrorCode(error)
-      }
-      response.responses[topic].partitions[partition] = answer
+      call.respond(response, elements: count)
     }
-    deliver(response)
+  }
+
+  private func answer(
+    _ partition: Partition, of topic: Result<String, KafkaErrorCode>, _ failure: KafkaErrorCode?
+  ) -> Answer {
+    let index: Int32 = partition.asked.partition
+    func refusal(_ code: KafkaErrorCode) -> Answer {
+      Answer { ($0.partitionIndex, $0.errorCode) = (index, code) }
+    }
+    if case .failure(let code) = topic { return refusal(code) }
+    if let failure { return refusal(failure) }
+    let place: Int? = partition.seen.request == session.request ? partition.seen.place : nil
+    let read: PartitionSource.Partition? = place.map { reading.source.partitions[$0] }
+    var log: LogHandle? =
+      read != nil ? read?.log : partition.watchedLog.flatMap(call.loop.core.log(id:))
+    if log == nil, read == nil {
+      guard let name = (try? topic.get()).flatMap({ LogName.partition(index, of: $0) }) else {
+        return refusal(.unknownTopicOrPartition)
+      }
+      log = try? call.loop.core.log(named: name)
+    }
+    guard let log else {
+      // Only a read, or a deletion, makes sure that a partition does not exist.
+      let unread: KafkaErrorCode =
+        partition.watchedLog == nil ? .notLeaderOrFollower : .unknownTopicOrPartition
+      return refusal(read?.failure.map { KafkaErrorCode($0) } ?? unread)
+    }
+    if let stale = Self.staleness(of: partition.asked, log) { return refusal(stale) }
+    var answer: Answer = refusal(.none)
+    (answer.logStartOffset, answer.highWatermark) = (
+      Int64(log.offsets.lowerBound), Int64(log.offsets.upperBound)
+    )
+    answer.lastStableOffset = answer.highWatermark
+    guard let place else { return answer }
+    // Kafka names the epoch in which a batch was written. The current one says as well which records the consumer has read.
+    answer.records = outputs[place].batch.finish(leaderEpoch: log.leaderEpochs.current) {
+      CRC32C.checksum($0)
+    }
+    // The records before a failure are sent first. The next request meets it again.
+    if answer.records.isEmpty, let error = read?.failure {
+      answer.errorCode = KafkaErrorCode(error)
+    }
+    return answer
   }
 
   private func close() {
-    session.close()
+    isClosed = true
+    reading.close()
     timer.take()?.cancel()
-    (call.onCancel, call.onDrain) = (nil, nil)
+    (call.onCancel, call.onDrain, session.onDue) = (nil, nil, nil)
+    for partition in exchange(&held, with: []) { session.putBack(partition) }
   }
 }

@@ -12,12 +12,13 @@ final class FetchHandlers {
 
   private func fetch(_ request: KafkaFetchRequest, _ call: KafkaCall<KafkaFetchResponse>) {
     guard call.admit(partitionCounts: request.topics.map(\.partitions.count)) else { return }
-    // Sessions are declined. A request that continues one would name only the partitions that have changed.
-    guard request.sessionEpoch <= 0 else {
-      return call.respond(KafkaFetchResponse(errorCode: .fetchSessionIdNotFound))
+    let session: FetchSession = call.connectionState(FetchSession.self) {
+      FetchSession(call.loop, call.connectionMemory)
     }
-    if WideFetch.isNeeded(for: request) { return WideFetch(request, call).begin() }
-    FetchCall(request, call, then: call.respond).begin()
+    if let refusal = session.admit(request, hasTopicIDs: call.version >= 13) {
+      return call.respond(KafkaFetchResponse { $0.errorCode = refusal })
+    }
+    session.update(by: request, call) { FetchCall(request, call, session, named: $0).begin() }
   }
 
   private func listOffsets(

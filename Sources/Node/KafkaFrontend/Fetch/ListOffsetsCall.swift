@@ -9,12 +9,16 @@ final class ListOffsetsCall {
 
   private static let latest: Int64 = -1
   private static let earliest: Int64 = -2
+  private static let highestTimestamp: Int64 = -3
+  /// Of tiered storage. All records are local.
+  private static let earliestLocal: Int64 = -4
+  private static let latestRemote: Int64 = -5
 
   private let request: KafkaListOffsetsRequest
   private let call: KafkaCall<KafkaListOffsetsResponse>
   private var response = KafkaListOffsetsResponse()
   /// The searches by time that have not begun, with their places in `response`.
-  private var searches: [(topic: Int, partition: Int, request: FindOffsetRequest)] = []
+  private var searches: [(topic: Int, partition: Int, log: String, time: Int64)] = []
 
   init(_ request: KafkaListOffsetsRequest, _ call: KafkaCall<KafkaListOffsetsResponse>) {
     (self.request, self.call) = (request, call)
@@ -26,11 +30,11 @@ final class ListOffsetsCall {
 
   private func look(unless failure: KafkaErrorCode?) {
     call.map(Array(request.topics.enumerated())) {
-      [self] place, topic -> KafkaListOffsetsResponse.Topic in
+      [self] place, topic -> KafkaTopic<Answer> in
       let refusal = refusal(of: topic) ?? failure
       var answers: [Answer] = []
       for partition in topic.partitions {
-        var answer = Answer(partitionIndex: partition.partitionIndex)
+        var answer = Answer { $0.partitionIndex = partition.partitionIndex }
         defer { answers.append(answer) }
         guard refusal == nil,
           let log = call.loop.core.log(topic: topic.name, partition: partition.partitionIndex)
@@ -47,13 +51,11 @@ final class ListOffsetsCall {
         }
         switch partition.timestamp {
         case Self.latest: answer.set(log.offsets.upperBound)
-        case Self.earliest: answer.set(log.offsets.lowerBound)
-        case ..<0: answer.errorCode = .unsupportedVersion
-        default:
-          var search = FindOffsetRequest()
-          search.log = log.name
-          search.timestampUnixNano = min(UInt64(partition.timestamp), .max / 1_000_000) * 1_000_000
-          searches.append((place, answers.count, search))
+        case Self.earliest, Self.earliestLocal: answer.set(log.offsets.lowerBound)
+        case Self.latestRemote: break
+        case Self.highestTimestamp, 0...:
+          searches.append((place, answers.count, log.name, partition.timestamp))
+        default: answer.errorCode = .unsupportedVersion
         }
       }
       return .init(name: topic.name, partitions: answers)
@@ -64,9 +66,11 @@ final class ListOffsetsCall {
   }
 
   /// A description has the ends of a log. A search by time looks at its records.
-  private func refusal(of topic: KafkaListOffsetsRequest.Topic) -> KafkaErrorCode? {
+  private func refusal(of topic: KafkaTopic<KafkaListOffsetsRequest.Partition>) -> KafkaErrorCode? {
     guard LogName.isValid(topic.name) else { return .unknownTopicOrPartition }
-    let isDescription = topic.partitions.allSatisfy { $0.timestamp < 0 }
+    let isDescription = topic.partitions.allSatisfy {
+      $0.timestamp < 0 && $0.timestamp != Self.highestTimestamp
+    }
     let isAllowed =
       isDescription && call.permits(.describeLog, on: topic.name)
       || call.authorize(.findOffset, on: topic.name)
@@ -76,14 +80,21 @@ final class ListOffsetsCall {
   /// One at a time, so that other reads get their turns at the disk.
   private func searchNext() {
     guard !call.isOver else { return }
-    guard let (topic, partition, search) = searches.popLast() else { return call.respond(response) }
+    guard let (topic, partition, log, time) = searches.popLast() else {
+      return call.respond(response, elements: response.topics.count)
+    }
     _ = call.loop.service.query(nil, for: call.subject) {
-      [core = call.loop.core] () throws(OperationError) in
-      try core.findOffset(search)
+      [core = call.loop.core] () throws(OperationError) -> FindOffsetResponse in
+      guard time >= 0 else { return try core.findLatest(in: log) }
+      var search: FindOffsetRequest = FindOffsetRequest()
+      (search.log, search.timestampUnixNano) = (
+        log, min(UInt64(time), .max / 1_000_000) * 1_000_000
+      )
+      return try core.findOffset(search)
     } then: { [self] result in
       var answer = response.topics[topic].partitions[partition]
       switch result {
-      case _ where !call.authorize(.findOffset, on: search.log):
+      case _ where !call.authorize(.findOffset, on: log):
         answer.errorCode = .topicAuthorizationFailed
       case .failure(let error): answer.errorCode = KafkaErrorCode(error)
       case .success(let found) where found.atEnd: answer.oldStyleOffsets = [Int64(found.offset)]

@@ -6,29 +6,37 @@ import LogState
 
 /// DescribeGroups, ListGroups and DeleteGroups. They do not see the groups of distlog's own clients.
 enum GroupAdministration {
-  /// The bits of Kafka's operations READ, DELETE and DESCRIBE.
-  private static let operations: Int32 = 1 << 3 | 1 << 6 | 1 << 8
+  private typealias Description = KafkaDescribeGroupsResponse.Group
+
+  private static let groupType: String = "classic"
 
   static func describe(
     _ request: KafkaDescribeGroupsRequest, _ call: KafkaCall<KafkaDescribeGroupsResponse>
   ) {
     let asked = admit(request.groups, call)
     let failure = { (code: KafkaErrorCode) in
-      KafkaDescribeGroupsResponse(
-        groups: asked.map { .init(errorCode: $0.refusal ?? code, groupId: $0.id) })
+      KafkaDescribeGroupsResponse {
+        $0.groups = asked.map { id, refusal in
+          .init { ($0.groupId, $0.errorCode) = (id, refusal ?? code) }
+        }
+      }
     }
     guard asked.contains(where: { $0.refusal == nil }) else { return call.respond(failure(.none)) }
     call.readGroups(or: failure) { view in
       var bytes = 0
-      let groups = asked.map { id, refusal -> KafkaDescribeGroupsResponse.Group in
-        if let refusal { return .init(errorCode: refusal, groupId: id) }
+      let groups = asked.map { id, refusal -> Description in
+        if let refusal { return .init { ($0.groupId, $0.errorCode) = (id, refusal) } }
         let group = KafkaGroupName.escaping(id).flatMap { view.groups[$0] }
         bytes += group?.members.bytes ?? 0
-        var found = group.map { description(of: $0, id) } ?? .init(groupId: id, groupState: "Dead")
-        if request.includeAuthorizedOperations { found.authorizedOperations = operations }
+        var found =
+          group.map { description(of: $0, id) }
+          ?? .init { ($0.groupId, $0.groupState) = (id, "Dead") }
+        if request.includeAuthorizedOperations {
+          found.authorizedOperations = KafkaOperation.bitsOnGroup
+        }
         return found
       }
-      return (KafkaDescribeGroupsResponse(groups: groups), bytes)
+      return (KafkaDescribeGroupsResponse { $0.groups = groups }, bytes)
     }
   }
 
@@ -36,12 +44,25 @@ enum GroupAdministration {
   static func list(_ request: KafkaListGroupsRequest, _ call: KafkaCall<KafkaListGroupsResponse>) {
     let (isLeader, permits) = (call.loop.core.runner.isLeader, call.callerPermits)
     // A follower reads too: without a leader, the lists of all servers would be empty.
-    call.readGroups(or: { _ in .init(errorCode: .coordinatorLoadInProgress) }) { view in
-      let groups = isLeader ? view.groups.all.filter { permits("group", $0.name) } : []
-      let response = KafkaListGroupsResponse(
-        groups: groups.map {
-          .init(groupId: KafkaGroupName.id(of: $0.name), protocolType: $0.protocolType)
-        })
+    call.readGroups(or: { _ in .init { $0.errorCode = .coordinatorLoadInProgress } }) { view in
+      func words(_ filter: [String]) -> Set<String> {
+        Set(filter.map { $0.utf8.count < 32 ? $0.lowercased() : "" })
+      }
+      let (states, types): (Set<String>, Set<String>) = (
+        words(request.statesFilter), words(request.typesFilter)
+      )
+      let all: [KafkaGroup] =
+        isLeader && (types.isEmpty || types.contains(groupType)) ? Array(view.groups.all) : []
+      let groups: [KafkaGroup] = all.filter {
+        (states.isEmpty || states.contains($0.phase.name.lowercased())) && permits("group", $0.name)
+      }
+      var response: KafkaListGroupsResponse = KafkaListGroupsResponse()
+      response.groups = groups.map { group in
+        .init {
+          ($0.groupId, $0.protocolType) = (KafkaGroupName.id(of: group.name), group.protocolType)
+          ($0.groupState, $0.groupType) = (group.phase.name, groupType)
+        }
+      }
       return (response, groups.reduce(0) { $0 + $1.name.utf8.count + $1.protocolType.utf8.count })
     }
   }
@@ -51,8 +72,11 @@ enum GroupAdministration {
   ) {
     let asked = admit(request.groupsNames, call)
     let failure = { (code: KafkaErrorCode) in
-      KafkaDeleteGroupsResponse(
-        results: asked.map { .init(groupId: $0.id, errorCode: $0.refusal ?? code) })
+      KafkaDeleteGroupsResponse {
+        $0.results = asked.map { id, refusal in
+          .init { ($0.groupId, $0.errorCode) = (id, refusal ?? code) }
+        }
+      }
     }
     guard asked.contains(where: { $0.refusal == nil }) else { return call.respond(failure(.none)) }
     call.readGroups(or: failure) {
@@ -67,7 +91,7 @@ enum GroupAdministration {
             code = KafkaErrorCode(ofGroup: error, unknown: .requestTimedOut)
           }
         }
-        response.results.append(.init(groupId: id, errorCode: code))
+        response.results.append(.init { ($0.groupId, $0.errorCode) = (id, code) })
       }
       return (response, 0)
     }
@@ -84,19 +108,20 @@ enum GroupAdministration {
     }
   }
 
-  private static func description(of group: KafkaGroup, _ id: String)
-    -> KafkaDescribeGroupsResponse.Group
-  {
+  private static func description(of group: KafkaGroup, _ id: String) -> Description {
     let isStable = group.phase == .stable
-    return .init(
-      groupId: id, groupState: group.phase.name, protocolType: group.protocolType,
-      protocolData: isStable ? group.protocolName : "",
-      members: group.members.map { member in
-        .init(
-          memberId: member.id, groupInstanceId: member.instance.isEmpty ? nil : member.instance,
-          clientId: member.client, clientHost: member.host,
-          memberMetadata: isStable ? member.metadata(for: group.protocolName) ?? [] : [],
-          memberAssignment: isStable ? member.assignment : [])
-      })
+    var found: Description = Description {
+      ($0.groupId, $0.groupState, $0.protocolType) = (id, group.phase.name, group.protocolType)
+      $0.protocolData = isStable ? group.protocolName : ""
+    }
+    found.members = group.members.map { member in
+      .init {
+        ($0.memberId, $0.clientId, $0.clientHost) = (member.id, member.client, member.host)
+        $0.groupInstanceId = member.instance.isEmpty ? nil : member.instance
+        $0.memberMetadata = isStable ? member.metadata(for: group.protocolName) ?? [] : []
+        $0.memberAssignment = isStable ? member.assignment : []
+      }
+    }
+    return found
   }
 }

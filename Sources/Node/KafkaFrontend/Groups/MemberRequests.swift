@@ -7,12 +7,14 @@ import LogState
 
 /// JoinGroup, SyncGroup, Heartbeat and LeaveGroup.
 enum MemberRequests {
-  private static let sessionMs: ClosedRange<Int32> = 1_000...3_600_000
+  static let sessionMs: ClosedRange<Int32> = 1_000...3_600_000
   private static let maxProtocols = 16
 
   static func join(_ request: KafkaJoinGroupRequest, _ call: KafkaCall<KafkaJoinGroupResponse>) {
     let claim = MemberText.claim(request.memberId, instance: request.groupInstanceId)
-    let failure = { KafkaJoinGroupResponse(errorCode: $0, memberId: request.memberId) }
+    let failure = { (code: KafkaErrorCode) in
+      KafkaJoinGroupResponse { ($0.errorCode, $0.memberId) = (code, request.memberId) }
+    }
     guard let name = call.admit(group: request.groupId, or: failure) else { return }
     guard mayChangeMembers(call) else { return call.respond(failure(.groupAuthorizationFailed)) }
     guard sessionMs.contains(request.sessionTimeoutMs) else {
@@ -32,22 +34,25 @@ enum MemberRequests {
     call.onDrain = { [weak call] in call?.respond(failure(.notCoordinator)) }
     call.coordinate(.join(join), in: name, as: claim, or: failure) { outcome in
       if case .idRequired(let id) = outcome {
-        return .init(errorCode: .memberIdRequired, memberId: id)
+        return .init { ($0.errorCode, $0.memberId) = (.memberIdRequired, id) }
       }
       guard case .joined(let new) = outcome else { return failure(.unknownServerError) }
-      return KafkaJoinGroupResponse(
-        generationId: new.number, protocolName: new.protocolName, leader: new.leader,
-        memberId: new.member,
-        members: new.members.map {
-          .init(
-            memberId: $0.id, groupInstanceId: $0.instance.isEmpty ? nil : $0.instance,
-            metadata: $0.metadata(for: new.protocolName) ?? [])
-        })
+      var response: KafkaJoinGroupResponse = KafkaJoinGroupResponse {
+        ($0.generationId, $0.leader, $0.memberId) = (new.number, new.leader, new.member)
+        ($0.protocolType, $0.protocolName) = (request.protocolType, new.protocolName)
+      }
+      response.members = new.members.map { member in
+        .init {
+          ($0.memberId, $0.metadata) = (member.id, member.metadata(for: new.protocolName) ?? [])
+          $0.groupInstanceId = member.instance.isEmpty ? nil : member.instance
+        }
+      }
+      return response
     }
   }
 
   static func sync(_ request: KafkaSyncGroupRequest, _ call: KafkaCall<KafkaSyncGroupResponse>) {
-    let failure = { KafkaSyncGroupResponse(errorCode: $0) }
+    let failure = { (code: KafkaErrorCode) in KafkaSyncGroupResponse { $0.errorCode = code } }
     guard let name = call.admit(group: request.groupId, or: failure) else { return }
     guard request.assignments.count <= KafkaGroup.maxMembers else {
       return call.respond(failure(.invalidRequest))
@@ -59,13 +64,18 @@ enum MemberRequests {
     call.onDrain = { [weak call] in call?.respond(failure(.notCoordinator)) }
     call.coordinate(.sync(assignments), in: name, as: claim, or: failure) { outcome in
       guard case .assigned(let bytes) = outcome else { return failure(.unknownServerError) }
-      return KafkaSyncGroupResponse(assignment: bytes)
+      // A member of the current generation has its protocol.
+      return KafkaSyncGroupResponse {
+        ($0.assignment, $0.protocolType, $0.protocolName) = (
+          bytes, request.protocolType, request.protocolName
+        )
+      }
     }
   }
 
   static func heartbeat(_ request: KafkaHeartbeatRequest, _ call: KafkaCall<KafkaHeartbeatResponse>)
   {
-    let response = { KafkaHeartbeatResponse(errorCode: $0) }
+    let response = { (code: KafkaErrorCode) in KafkaHeartbeatResponse { $0.errorCode = code } }
     guard let name = call.admit(group: request.groupId, or: response) else { return }
     let claim = MemberText.claim(
       request.memberId, instance: request.groupInstanceId, generation: request.generationId)
@@ -73,7 +83,7 @@ enum MemberRequests {
   }
 
   static func leave(_ request: KafkaLeaveGroupRequest, _ call: KafkaCall<KafkaLeaveGroupResponse>) {
-    let failure = { KafkaLeaveGroupResponse(errorCode: $0) }
+    let failure = { (code: KafkaErrorCode) in KafkaLeaveGroupResponse { $0.errorCode = code } }
     guard let name = call.admit(group: request.groupId, or: failure) else { return }
     guard mayChangeMembers(call) else { return call.respond(failure(.groupAuthorizationFailed)) }
     guard request.members.count <= KafkaGroup.maxMembers else {
@@ -85,11 +95,16 @@ enum MemberRequests {
       ? [MemberText.claim(request.memberId)]
       : request.members.map { MemberText.claim($0.memberId, instance: $0.groupInstanceId) }
     call.coordinate(.leave(claims), in: name, or: failure) { outcome in
-      if isSingle { return KafkaLeaveGroupResponse(errorCode: outcome.codes[0]) }
-      return KafkaLeaveGroupResponse(
-        members: zip(request.members, outcome.codes).map {
-          .init(memberId: $0.memberId, groupInstanceId: $0.groupInstanceId, errorCode: $1)
-        })
+      if isSingle { return failure(outcome.codes[0]) }
+      let members: [KafkaLeaveGroupResponse.Member] = zip(request.members, outcome.codes).map {
+        member, code in
+        .init {
+          ($0.memberId, $0.groupInstanceId, $0.errorCode) = (
+            member.memberId, member.groupInstanceId, code
+          )
+        }
+      }
+      return KafkaLeaveGroupResponse { $0.members = members }
     }
   }
 
@@ -107,9 +122,9 @@ enum MemberRequests {
     let version = try reader.int16()
     guard version >= 1 else { return false }
     // The topics and the assignor's data come first.
-    let _: [String] = try reader.array(version: version)
+    let _: [String] = try reader.read()
     _ = try reader.nullableSlice()
-    let owned: [ConsumerAssignment.Topic] = try reader.array(version: version)
+    let owned: [KafkaTopic<Int32>] = try reader.read()
     var kept: [[UInt8]: Set<Int32>] = [:]
     for topic in try ConsumerAssignment(assignment).topics {
       kept[Array(topic.name.utf8), default: []].formUnion(topic.partitions)

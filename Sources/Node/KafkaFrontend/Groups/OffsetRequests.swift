@@ -5,7 +5,7 @@ import LogGroup
 import LogOperations
 import LogState
 
-/// OffsetCommit, OffsetFetch and OffsetDelete.
+/// OffsetCommit and OffsetDelete.
 enum OffsetRequests {
   static func commit(
     _ request: KafkaOffsetCommitRequest, _ call: KafkaCall<KafkaOffsetCommitResponse>
@@ -16,14 +16,11 @@ enum OffsetRequests {
       // Clients know only this error for a commit beyond a limit.
       var merged = results.merged(
         with: codes.map { $0 == .groupMaxSizeReached ? .invalidCommitOffsetSize : $0 })
-      return KafkaOffsetCommitResponse(
-        topics: request.topics.map { topic in
-          .init(
-            name: topic.name,
-            partitions: topic.partitions.map {
-              .init(partitionIndex: $0.partitionIndex, errorCode: merged.next())
-            })
-        })
+      var response: KafkaOffsetCommitResponse = KafkaOffsetCommitResponse()
+      response.topics = request.topics.map { topic in
+        topic.map { KafkaPartitionResult($0.partitionIndex, merged.next()) }
+      }
+      return response
     }
     let count: Int = request.topics.reduce(0) { $0 + $1.partitions.count }
     func failure(_ code: KafkaErrorCode, _ results: PartitionResults) -> KafkaOffsetCommitResponse {
@@ -49,7 +46,7 @@ enum OffsetRequests {
 
   /// Those about which the coordinator decides.
   private static func offsets(
-    of topic: KafkaOffsetCommitRequest.Topic, _ results: inout PartitionResults,
+    of topic: KafkaTopic<KafkaOffsetCommitRequest.Partition>, _ results: inout PartitionResults,
     _ call: AnyKafkaCall
   ) -> [KafkaOffset] {
     let denial: KafkaErrorCode? =
@@ -67,58 +64,12 @@ enum OffsetRequests {
     }
   }
 
-  static func fetch(_ request: KafkaOffsetFetchRequest, _ call: KafkaCall<KafkaOffsetFetchResponse>)
-  {
-    typealias Topic = KafkaOffsetFetchResponse.Topic
-    // Before version 2, only partitions have an error.
-    let failure = { (code: KafkaErrorCode) in
-      KafkaOffsetFetchResponse(
-        topics: (request.topics ?? []).map { Topic($0, code) }, errorCode: code)
-    }
-    guard let name = call.admit(group: request.groupId, or: failure) else { return }
-    call.map(request.topics ?? []) {
-      ($0, call.authorize(LogMethod.getCursor, on: $0.name))
-    } then: {
-      fetch(request.topics == nil ? nil : $0, of: name, call, or: failure)
-    }
-  }
-
-  /// - Parameter asked: nil for all topics.
-  private static func fetch(
-    _ asked: [(KafkaOffsetFetchRequest.Topic, Bool)]?, of name: String,
-    _ call: KafkaCall<KafkaOffsetFetchResponse>,
-    or failure: @escaping (KafkaErrorCode) -> KafkaOffsetFetchResponse
-  ) {
-    typealias Topic = KafkaOffsetFetchResponse.Topic
-    call.readGroups(or: failure) { [permits = call.callerPermits] view in
-      let topics =
-        asked?.map { topic, isAllowed -> Topic in
-          guard isAllowed else { return Topic(topic, .topicAuthorizationFailed) }
-          return Topic(
-            name: topic.name,
-            partitions: topic.partitionIndexes.map {
-              .init($0, view.offset(of: name, topic: topic.name, partition: $0))
-            })
-        }
-        ?? allOffsets(of: name, in: view).filter { topic in
-          LogMethod.getCursor.actions.contains { permits($0, topic.name) }
-        }
-      let bytes = topics.lazy.flatMap(\.partitions).reduce(0) {
-        $0 + 20 + ($1.metadata?.utf8.count ?? 0)
-      }
-      // Only a request that repeats partitions gets there.
-      guard bytes <= CursorTable.maxOffsetBytes else {
-        let refused = (asked ?? []).map { Topic($0.0, .invalidRequest) }
-        return (KafkaOffsetFetchResponse(topics: refused, errorCode: .invalidRequest), 0)
-      }
-      return (KafkaOffsetFetchResponse(topics: topics), bytes)
-    }
-  }
-
   static func delete(
     _ request: KafkaOffsetDeleteRequest, _ call: KafkaCall<KafkaOffsetDeleteResponse>
   ) {
-    let failure = { KafkaOffsetDeleteResponse(errorCode: $0) }
+    let failure: @Sendable (KafkaErrorCode) -> KafkaOffsetDeleteResponse = { code in
+      .init { $0.errorCode = code }
+    }
     guard let name = call.admit(group: request.groupId, or: failure) else { return }
     call.map(request.topics) {
       call.authorize("cursor", on: $0.name)
@@ -131,13 +82,13 @@ enum OffsetRequests {
   private static func delete(
     _ request: KafkaOffsetDeleteRequest, allowed: [Bool], of name: String,
     _ call: KafkaCall<KafkaOffsetDeleteResponse>,
-    or failure: @escaping (KafkaErrorCode) -> KafkaOffsetDeleteResponse
+    or failure: @escaping @Sendable (KafkaErrorCode) -> KafkaOffsetDeleteResponse
   ) {
     call.readGroups(or: failure) {
       [groups = call.loop.core.kafkaGroups, caller = call.requester] view in
-      guard let group = view.groups[name] else { return (.init(errorCode: .groupIdNotFound), 0) }
+      guard let group = view.groups[name] else { return (failure(.groupIdNotFound), 0) }
       guard let subscribed = subscribedTopics(of: group) else {
-        return (.init(errorCode: .nonEmptyGroup), 0)
+        return (failure(.nonEmptyGroup), 0)
       }
       var (results, logs) = (PartitionResults(), [String]())
       for (topic, isAllowed) in zip(request.topics, allowed) {
@@ -155,33 +106,16 @@ enum OffsetRequests {
           outcome = try await groups.run(.deleteOffsets(logs), in: name, as: claim, by: caller)
         }
       } catch {
-        return (.init(errorCode: KafkaErrorCode(ofGroup: error, unknown: .requestTimedOut)), 0)
+        return (failure(KafkaErrorCode(ofGroup: error, unknown: .requestTimedOut)), 0)
       }
       if case .failed(let refusal) = outcome {
-        return (.init(errorCode: KafkaErrorCode(ofGroup: refusal)), 0)
+        return (failure(KafkaErrorCode(ofGroup: refusal)), 0)
       }
       var merged = results.merged(with: outcome.codes)
-      let topics = request.topics.map { topic in
-        KafkaOffsetDeleteResponse.Topic(
-          name: topic.name,
-          partitions: topic.partitions.map {
-            .init(partitionIndex: $0.partitionIndex, errorCode: merged.next())
-          })
+      let topics: [KafkaTopic<KafkaPartitionResult>] = request.topics.map { topic in
+        topic.map { KafkaPartitionResult($0.partitionIndex, merged.next()) }
       }
-      return (.init(topics: topics), 0)
-    }
-  }
-
-  private static func allOffsets(of group: String, in view: KafkaGroupView)
-    -> [KafkaOffsetFetchResponse.Topic]
-  {
-    var byTopic: [String: [KafkaOffsetFetchResponse.Partition]] = [:]
-    for (log, cursor) in view.offsets(of: group) {
-      let (topic, partition) = LogName.split(log.name)
-      byTopic[topic, default: []].append(.init(partition, (log, cursor)))
-    }
-    return byTopic.sorted { $0.key < $1.key }.map { name, partitions in
-      .init(name: name, partitions: partitions.sorted { $0.partitionIndex < $1.partitionIndex })
+      return (.init { $0.topics = topics }, 0)
     }
   }
 
@@ -222,26 +156,5 @@ private struct PartitionResults {
       if case let code?? = known.popFirst() { return code }
       return others.popFirst() ?? .unknownServerError
     }
-  }
-}
-
-extension KafkaOffsetFetchResponse.Topic {
-  fileprivate init(_ asked: KafkaOffsetFetchRequest.Topic, _ code: KafkaErrorCode) {
-    self.init(
-      name: asked.name,
-      partitions: asked.partitionIndexes.map {
-        .init(partitionIndex: $0, metadata: "", errorCode: code)
-      })
-  }
-}
-
-extension KafkaOffsetFetchResponse.Partition {
-  /// A stored offset holds in the current epoch, whenever it was committed.
-  fileprivate init(_ index: Int32, _ found: (log: LogHandle, cursor: CursorState)?) {
-    self.init(
-      partitionIndex: index,
-      committedOffset: found.map { Int64(clamping: $0.cursor.nextOffset) } ?? -1,
-      committedLeaderEpoch: found?.log.leaderEpochs.current ?? -1,
-      metadata: found?.cursor.metadata ?? "")
   }
 }

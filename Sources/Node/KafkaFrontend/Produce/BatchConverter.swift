@@ -1,5 +1,6 @@
 import CommitLog
 import Compression
+import GRPCWire
 import KafkaWire
 import LogGroup
 import LogState
@@ -7,40 +8,43 @@ import Protobuf
 
 /// Validates Kafka's record batches, and copies their records to an `AppendBatch`. Allocates nothing for a record.
 struct BatchConverter: ~Copyable {
-  struct Limits {
-    let batchBytes: Int
-    let recordBytes: Int
-    /// In nanoseconds since 1970.
-    let timestamp: UInt64
-  }
-
-  private static let nanosecondsInMillisecond: UInt64 = 1_000_000
+  /// As in `AppendTracer`.
+  private static let maxTraces: Int = 16
   /// Byte position of the low half of a batch's attributes.
   private static let codecPosition = 22
 
   /// How far the last batch has expanded, or may have before it failed. Above the limit if that was the failure.
   private(set) var expandedBytes = 0
-  private let limits: Limits
+  /// The sampled contexts in the last batch's records, one for each trace.
+  private(set) var traces: [TraceContext] = []
+  /// Both decompressed and as it is stored.
+  private let maxBatchBytes: Int
+  private let isTracing: Bool
   /// `RecordFields.headers` of the current record.
   private var headers = WireWriter()
 
-  init(_ limits: Limits) { self.limits = limits }
+  init(maxBatchBytes: Int, isTracing: Bool) {
+    (self.maxBatchBytes, self.isTracing) = (maxBatchBytes, isTracing)
+  }
 
   static func isCompressed(_ batch: ArraySlice<UInt8>) -> Bool {
     (batch.dropFirst(codecPosition).first ?? 0) & 0x07 != 0
   }
 
   /// Adds the records to the open request of `target`. Returns the most bytes that they take in an entry.
-  mutating func add(_ bytes: ArraySlice<UInt8>, to target: AppendBatch) throws(BatchRefusal) -> (
-    bytes: Int, stamp: ProducerStamp?
-  ) {
-    expandedBytes = 0
+  mutating func add(_ bytes: ArraySlice<UInt8>, _ rules: BatchRules, to target: AppendBatch)
+    throws(BatchRefusal) -> (
+      bytes: Int, stamp: ProducerStamp?
+    )
+  {
+    (expandedBytes, traces) = (0, [])
+    try rules.checkBatch(bytes: bytes.count)
     let batch: KafkaBatch
     do { batch = try KafkaBatch(bytes) { CRC32C.checksum($0) } } catch { throw BatchRefusal(error) }
     let stamp = try Self.stamp(of: batch)
     let payload = try decompressed(batch)
     let size = try payload.span.bytes.withUnsafeBytes { payload throws(BatchRefusal) in
-      try copy(batch.records(in: payload), to: target)
+      try copy(batch.records(in: payload), rules, to: target)
     }
     return (size, stamp)
   }
@@ -67,7 +71,7 @@ struct BatchConverter: ~Copyable {
     case .lz4: codec = .lz4
     case .zstd: codec = .zstd
     }
-    let (input, maxBytes) = (batch.payload, limits.batchBytes)
+    let (input, maxBytes) = (batch.payload, maxBatchBytes)
     do {
       let output = try input.span.bytes.withUnsafeBytes { input throws(DecompressionError) in
         try codec.decompress(input, maxBytes: maxBytes)
@@ -82,7 +86,9 @@ struct BatchConverter: ~Copyable {
     }
   }
 
-  private mutating func copy(_ records: consuming KafkaRecordIterator, to target: AppendBatch)
+  private mutating func copy(
+    _ records: consuming KafkaRecordIterator, _ rules: BatchRules, to target: AppendBatch
+  )
     throws(BatchRefusal) -> Int
   {
     let empty = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -93,13 +99,14 @@ struct BatchConverter: ~Copyable {
       do { next = try records.next() } catch { throw BatchRefusal(error) }
       guard let record = next else { return total }
       let (value, key) = (record.value ?? empty, record.key ?? empty)
-      let timestamp = try nanoseconds(record.timestamp)
-      try checkSize(value.count + key.count, record.headers)
+      let timestamp = try rules.nanoseconds(record.timestamp)
+      try rules.checkRecord(bytes: value.count + key.count + Self.size(of: record.headers))
+      if isTracing, !record.headers.isEmpty { noteTrace(in: record.headers) }
       encodeHeadersAndFlags(of: record)
       total += value.count + key.count + headers.count + ProduceLimits.bytesOfRecord
-      guard total <= limits.batchBytes else {
+      guard total <= maxBatchBytes else {
         throw .init(
-          .messageTooLarge, "the batch takes more than \(limits.batchBytes) bytes in the log")
+          .messageTooLarge, "the batch takes more than \(maxBatchBytes) bytes in the log")
       }
       headers.withUnsafeBytes {
         target.add(
@@ -108,36 +115,30 @@ struct BatchConverter: ~Copyable {
     }
   }
 
-  /// In storage, 0 asks for the time of the append.
   @inline(__always)
-  private func nanoseconds(_ milliseconds: Int64) throws(BatchRefusal) -> UInt64 {
-    if milliseconds == -1 { return 0 }
-    guard milliseconds >= 0,
-      UInt64(milliseconds) <= limits.timestamp / Self.nanosecondsInMillisecond
-    else {
-      throw .init(
-        .invalidTimestamp,
-        "the timestamp \(milliseconds) is before 1970, or more than 5 minutes ahead of the server's clock"
-      )
-    }
-    return max(1, UInt64(milliseconds) * Self.nanosecondsInMillisecond)
-  }
-
-  @inline(__always)
-  private func checkSize(_ bytes: Int, _ headers: KafkaRecord.Headers) throws(BatchRefusal) {
+  private static func size(of headers: KafkaRecord.Headers) throws(BatchRefusal) -> Int {
     guard headers.count <= ProduceLimits.headers else {
       throw .init(
         .invalidRecord,
         "a record has \(headers.count) headers; the limit is \(ProduceLimits.headers)")
     }
-    var (size, rest) = (bytes, headers)
+    var (size, rest) = (0, headers)
     while rest.count > 0, let header = rest.next() {
       size += header.key.count + (header.value?.count ?? 0)
     }
-    guard size <= limits.recordBytes else {
-      throw .init(
-        .messageTooLarge, "a record has \(size) bytes; the limit is \(limits.recordBytes)")
+    return size
+  }
+
+  private mutating func noteTrace(in headers: KafkaRecord.Headers) {
+    func value(_ name: String) -> UnsafeRawBufferPointer? {
+      headers.first { name.isExactly($0.key) }?.value
     }
+    guard traces.count < Self.maxTraces,
+      var context = value("traceparent").flatMap({ TraceContext(parent: $0) }),
+      context.isSampled, !traces.contains(where: { $0.traceID == context.traceID })
+    else { return }
+    if let state = value("tracestate") { context.setState(state) }
+    traces.append(context)
   }
 
   /// The field numbers are those of log.v1.Record and log.v1.Header.

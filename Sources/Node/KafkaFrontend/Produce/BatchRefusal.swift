@@ -35,9 +35,9 @@ struct BatchRefusal: Error {
         .requestTimedOut, "it is unknown whether the batch is stored: five later ones have followed"
       )
     case .producer(.unknown):
-      self.init(
-        .unknownProducerId, "the partition remembers no batch of this producer: begin at sequence 0"
-      )
+      // Clients give up on `unknownProducerId`. See `ResendWatch`.
+      self = .later(
+        "the partition has no earlier batch of this producer: send again from the oldest")
     case .producer(.fenced(let epoch)):
       self.init(.invalidProducerEpoch, "the producer has written with the later epoch \(epoch)")
     case .producer(.gap(let expected)):
@@ -54,7 +54,7 @@ struct BatchRefusal: Error {
 
   var effect: SequenceErrorFilter.Outcome {
     switch code {
-    case .outOfOrderSequenceNumber, .unknownProducerId: .sequenceError
+    case .outOfOrderSequenceNumber: .sequenceError
     case .notLeaderOrFollower, .requestTimedOut, .kafkaStorageError, .unknownTopicOrPartition,
       .corruptMessage:
       .retried

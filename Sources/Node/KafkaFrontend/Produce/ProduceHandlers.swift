@@ -15,8 +15,8 @@ final class ProduceHandlers {
   }
 
   private func produce(_ request: KafkaProduceRequest, _ call: KafkaCall<KafkaProduceResponse>) {
-    let count = request.topicData.reduce(0) { $0 + max(1, $1.partitionData.count) }
-    guard call.admit(partitionCounts: request.topicData.map(\.partitionData.count)) else { return }
+    let count = request.topics.reduce(0) { $0 + max(1, $1.partitions.count) }
+    guard call.admit(partitionCounts: request.topics.map(\.partitions.count)) else { return }
     guard call.reserve(count * ProduceLimits.bytesOfPartition) else {
       return call.closeConnection("the server has no memory for a Produce request")
     }
@@ -28,20 +28,20 @@ final class ProduceHandlers {
     _ request: KafkaInitProducerIdRequest, _ call: KafkaCall<KafkaInitProducerIdResponse>
   ) {
     guard request.transactionalId?.isEmpty ?? true else {
-      return call.respond(.init(errorCode: BatchRefusal.transactional.code))
+      return call.respond(.init { $0.errorCode = BatchRefusal.transactional.code })
     }
     guard call.authorize(.initProducer, on: nil) else {
-      return call.respond(.init(errorCode: .clusterAuthorizationFailed))
+      return call.respond(.init { $0.errorCode = .clusterAuthorizationFailed })
     }
     call.respond(after: {
       [core = call.loop.core, requester = call.forwardingRequester] in
       do throws(OperationError) {
         let id: UInt64 = try await core.commands.newProducerID(by: requester)
-        return .init(producerId: Int64(clamping: id), producerEpoch: 0)
+        return .init { ($0.producerId, $0.producerEpoch) = (Int64(clamping: id), 0) }
       } catch {
         core.limitReports.note(error, of: requester)
         // Other codes make the Java client look for the coordinator of a transaction.
-        return .init(errorCode: .coordinatorLoadInProgress)
+        return .init { $0.errorCode = .coordinatorLoadInProgress }
       }
     })
   }

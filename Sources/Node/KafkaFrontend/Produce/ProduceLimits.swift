@@ -7,7 +7,7 @@ enum ProduceLimits {
   /// The most that storage adds to a record's value, key and encoded headers.
   static let bytesOfRecord = 41
   static let headers = 1_024
-  /// When the batches of a request have expanded to this size, the client has to send the others again.
+  /// When the batches of a request have expanded to this size and to twice its own, the client has to send the others again.
   static let expandedBytes = 64 << 20
   /// An uncompressed request up to this size is converted on the event loop.
   static let inlineBytes = 128 << 10

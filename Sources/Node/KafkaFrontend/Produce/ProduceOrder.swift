@@ -1,18 +1,43 @@
+import KafkaWire
 import LogGroup
+import LogState
 import NIOCore
 
-/// Answers the Produce requests of one connection in their order, because an answer depends on those before it.
+/// Follows the Produce requests of one connection in their order, because a batch's fate depends on those before it.
 final class ProduceOrder: KafkaConnectionState {
+  /// Memory for a partition in `filter` or `resends`.
+  private static let bytesOfPartition: Int = 96
+
+  private let memory: ConnectionMemory
   private var open = CircularBuffer<ProduceRun>()
   private var filter = SequenceErrorFilter()
+  private var resends: ResendWatch = ResendWatch()
+  private var countedBytes: Int = 0
+
+  init(_ memory: ConnectionMemory) { self.memory = memory }
 
   func add(_ run: ProduceRun) { open.append(run) }
+
+  /// Takes each batch, also one that will be refused unread. Returns whether it is its producer's oldest for certain.
+  func arrived(_ stamp: ProducerStamp, for log: String) -> Bool { resends.arrived(stamp, for: log) }
+
+  /// Takes each batch's outcome. Returns whether the client must be told to retry instead.
+  func hides(_ outcome: SequenceErrorFilter.Outcome, of stamp: ProducerStamp?, in log: String)
+    -> Bool
+  {
+    if outcome == .other, let stamp { resends.settled(stamp, for: log) }
+    return filter.hides(outcome, in: log)
+  }
 
   func answerSettled() {
     while open.first?.isSettled == true {
       let run = open.removeFirst()
-      run.hideSequenceErrors(with: &filter)
-      run.answer(orClose: filter.isFull ? "Produce has failed for too many partitions" : nil)
+      run.hideSequenceErrors()
+      let bytes: Int = (filter.count + resends.count) * Self.bytesOfPartition
+      memory.count(bytes - exchange(&countedBytes, with: bytes))
+      // On a new connection, the client begins with its first unanswered batch.
+      let isFull: Bool = max(filter.count, resends.count) > KafkaReader.maxElements
+      run.answer(orClose: isFull ? "Produce has failed for too many partitions" : nil)
     }
   }
 

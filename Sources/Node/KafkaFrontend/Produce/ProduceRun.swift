@@ -2,6 +2,7 @@ import KafkaWire
 import LogAPI
 import LogGroup
 import LogOperations
+import LogState
 
 /// One Produce request: authorizes its partitions, has their batches converted and appended step by step, and collects the
 /// outcomes. The connection's next request starts when the last batch is submitted, which keeps their order.
@@ -12,7 +13,12 @@ final class ProduceRun {
     /// Nil if no log can have this topic and index.
     let log: String?
     let batch: ArraySlice<UInt8>
-    var outcome: Result<UInt64, BatchRefusal>?
+    /// As the batch states it, before it is validated.
+    var stamp: ProducerStamp?
+    var isOldest: Bool = false
+    /// Set for a topic with LogAppendTime, in milliseconds. A repeat is answered with it.
+    var arrival: Int64?
+    var outcome: ProduceStep.Outcome?
   }
 
   /// Whether the request is converted on the event loop.
@@ -26,6 +32,7 @@ final class ProduceRun {
   private var next = 0
   private var unsettled: Int
   private var expandedBytes = 0
+  private let maxExpandedBytes: Int
   /// The size for which a step reserves memory. Rises to the limit if a batch is larger.
   private var batchBytes: Int
 
@@ -33,14 +40,15 @@ final class ProduceRun {
     _ request: KafkaProduceRequest, _ call: KafkaCall<KafkaProduceResponse>, _ window: ProduceWindow
   ) {
     (self.request, self.call, self.window) = (request, call, window)
-    order = call.connectionState(ProduceOrder.self) { ProduceOrder() }
-    let batches: [ArraySlice<UInt8>] = request.topicData.flatMap(\.partitionData).map {
+    order = call.connectionState(ProduceOrder.self) { ProduceOrder(call.connectionMemory) }
+    let batches: [ArraySlice<UInt8>] = request.topics.flatMap(\.partitions).map {
       $0.records ?? []
     }
     unsettled = batches.count
     let bytes = batches.reduce(0) { $0 + $1.count + ProduceLimits.bytesOfPartition }
     isSmall =
       bytes <= ProduceLimits.inlineBytes && !batches.contains { BatchConverter.isCompressed($0) }
+    maxExpandedBytes = max(ProduceLimits.expandedBytes, 2 * bytes)
     batchBytes = min(ProduceLimits.batchBytes, max(2 << 20, 4 * bytes))
   }
 
@@ -52,16 +60,27 @@ final class ProduceRun {
     order.add(self)
     call.holdLaterRequests()
     call.onCancel = { [self] in window.cancel(self) }
-    call.map(request.topicData) { topic -> [Partition] in
-      topic.partitionData.map {
-        Partition(
+    call.map(request.topics) { [order] topic -> [Partition] in
+      topic.partitions.map {
+        var new: Partition = Partition(
           topic: topic.name, index: $0.index, log: LogName.partition($0.index, of: topic.name),
-          batch: $0.records ?? [])
+          batch: $0.records ?? [], stamp: $0.records.flatMap(Self.stamp))
+        if let log = new.log, let stamp = new.stamp {
+          new.isOldest = order.arrived(stamp, for: log)
+        }
+        return new
       }
     } then: { [self] topics in
       partitions = Array(topics.joined())
       window.enqueue(self)
     }
+  }
+
+  private static func stamp(of batch: ArraySlice<UInt8>) -> ProducerStamp? {
+    guard let (id, epoch, sequence) = KafkaBatch.producer(of: batch), id >= 0, epoch >= 0,
+      sequence >= 0
+    else { return nil }
+    return ProducerStamp(id: UInt64(id), epoch: UInt32(epoch), sequence: UInt64(sequence))
   }
 
   // MARK: Appending
@@ -71,14 +90,14 @@ final class ProduceRun {
     let (loop, end) = (call.loop, min(partitions.count, next + ProduceLimits.stepPartitions))
     let step = ProduceStep(
       admitted(next..<end), before: end, by: call.subject,
-      BatchConverter.Limits(
-        batchBytes: batchBytes, recordBytes: loop.core.limits.recordBytes,
-        timestamp: loop.core.validator.latestTimestamp))
+      maxBatchBytes: batchBytes, isTracing: loop.core.tracer != nil)
     guard !step.isEmpty else {
       return end == partitions.count ? converted(step) : call.runFairly { self.converted(step) }
     }
     guard !isSmall else {
-      step.convert(into: loop.service.appender.sequencedBatch())
+      let batch: AppendBatch = loop.service.appender.sequencedBatch()
+      step.convert(into: batch)
+      trace(step, in: batch)
       return converted(step)
     }
     guard call.reserve(step.maxMemory) else {
@@ -91,6 +110,7 @@ final class ProduceRun {
     } then: { [self] in
       call.release(max(0, step.maxMemory - step.storedBytes))
       if !batch.isEmpty { loop.service.appender.submit(batch) }
+      trace(step, in: batch)
       converted(step)
     }
   }
@@ -98,7 +118,8 @@ final class ProduceRun {
   /// Refuses the partitions whose batches need not be read, and returns the others.
   private func admitted(_ places: Range<Int>) -> [ProduceStep.Input] {
     let common = refusalOfAll
-    var checked: (topic: String, isAllowed: Bool)?
+    // The rules are nil if the topic is denied.
+    var checked: (topic: String, rules: BatchRules?)?
     return places.compactMap { place in
       let partition = partitions[place]
       guard partition.outcome == nil else { return nil }
@@ -107,13 +128,26 @@ final class ProduceRun {
         return nil
       }
       if checked?.topic != partition.topic {
-        checked = (partition.topic, call.authorize(.produce, on: partition.topic))
+        let isAllowed: Bool = call.authorize(.produce, on: partition.topic)
+        checked = (
+          partition.topic, isAllowed ? BatchRules(of: partition.topic, call.loop.core) : nil
+        )
       }
-      guard let refusal = checked?.isAllowed == true ? common : Self.denial else {
-        return ProduceStep.Input(place: place, log: LogName.stored(log), batch: partition.batch)
+      guard let rules = checked?.rules, common == nil else {
+        settle(place, .failure(checked?.rules == nil ? Self.denial : common ?? Self.denial))
+        return nil
       }
-      settle(place, .failure(refusal))
-      return nil
+      partitions[place].arrival = rules.hasAppendTimes ? rules.now : nil
+      return ProduceStep.Input(
+        place: place, log: LogName.stored(log), batch: partition.batch, rules: rules,
+        isOldest: partition.isOldest)
+    }
+  }
+
+  private func trace(_ step: ProduceStep, in batch: AppendBatch) {
+    for (request, contexts) in step.traces {
+      call.loop.service.appender.trace(
+        request, of: batch, contexts, by: call.subject, call: call.span)
     }
   }
 
@@ -127,9 +161,9 @@ final class ProduceRun {
       return .init(.invalidRequiredAcks, "acks must be -1, 0 or 1, not \(request.acks)")
     }
     guard call.loop.isLeading else { return .later("this server does not lead") }
-    guard expandedBytes >= ProduceLimits.expandedBytes else { return nil }
+    guard expandedBytes >= maxExpandedBytes else { return nil }
     var refusal: BatchRefusal = .later(
-      "the request expands to more than \(ProduceLimits.expandedBytes) bytes")
+      "the request expands to more than \(maxExpandedBytes) bytes")
     refusal.limit = "\(ProduceLimits.expandedBytes) bytes of a decompressed Kafka request"
     return refusal
   }
@@ -154,7 +188,7 @@ final class ProduceRun {
     order.answerSettled()
   }
 
-  private func settle(_ place: Int, _ outcome: Result<UInt64, BatchRefusal>) {
+  private func settle(_ place: Int, _ outcome: ProduceStep.Outcome) {
     if case .failure(let refusal) = outcome, let limit = refusal.limit {
       call.loop.core.limitReports.note(limit, reachedBy: call.subject)
     }
@@ -168,9 +202,10 @@ final class ProduceRun {
     if case .failure(let refusal)? = partitions[place].outcome { refusal } else { nil }
   }
 
-  func hideSequenceErrors(with filter: inout SequenceErrorFilter) {
+  func hideSequenceErrors() {
     for place in partitions.indices {
-      guard let log = partitions[place].log, filter.hides(refusal(place)?.effect ?? .other, in: log)
+      guard let log = partitions[place].log,
+        order.hides(refusal(place)?.effect ?? .other, of: partitions[place].stamp, in: log)
       else { continue }
       partitions[place].outcome = .failure(.later("an earlier batch has to be sent again first"))
     }
@@ -186,24 +221,27 @@ final class ProduceRun {
       return call.closeConnection("a Produce request with acks=0 has failed: \(refusal.message)")
     }
     var rest = partitions[...]
-    call.map(request.topicData) { [self] topic -> KafkaProduceResponse.Topic in
-      defer { rest.removeFirst(topic.partitionData.count) }
-      return KafkaProduceResponse.Topic(
-        name: topic.name, partitionResponses: rest.prefix(topic.partitionData.count).map(response))
-    } then: { [call] in
-      call.respond(KafkaProduceResponse(responses: $0))
+    call.map(request.topics) { [self] topic -> KafkaTopic<KafkaProduceResponse.Partition> in
+      defer { rest.removeFirst(topic.partitions.count) }
+      return KafkaTopic(
+        name: topic.name, partitions: rest.prefix(topic.partitions.count).map(response))
+    } then: { [self] topics in
+      call.respond(KafkaProduceResponse { $0.topics = topics }, elements: partitions.count)
     }
   }
 
   private func response(_ partition: Partition) -> KafkaProduceResponse.Partition {
-    var response = KafkaProduceResponse.Partition(index: partition.index)
+    var response = KafkaProduceResponse.Partition { $0.index = partition.index }
     switch partition.outcome {
-    case .success(let offset): response.baseOffset = Int64(offset)
+    case .success(let (offset, time)):
+      response.baseOffset = Int64(offset)
+      if let arrival = partition.arrival {
+        response.logAppendTimeMs = time == 0 ? arrival : Int64(time / 1_000_000)
+      }
     case .failure(let why): (response.errorCode, response.errorMessage) = (why.code, why.message)
     case nil: preconditionFailure("partition \(partition.index) is answered without an outcome")
     }
-    // Without the log's start, the Java client repeats a batch of an unknown producer for ever.
-    if response.errorCode == .none || response.errorCode == .unknownProducerId,
+    if response.errorCode == .none,
       let log = call.loop.core.log(topic: partition.topic, partition: partition.index)
     {
       response.logStartOffset = Int64(log.offsets.lowerBound)

@@ -6,8 +6,8 @@ import LogOperations
 enum ConfigHandlers {
   private typealias Entry = KafkaDescribeConfigsResponse.Config
 
-  private static let resourceType: (topic: Int8, broker: Int8) = (2, 4)
-  private static let source: (topic: Int8, default: Int8) = (1, 5)
+  private static let resourceType: (topic: Int8, broker: Int8, others: [Int8]) = (2, 4, [8, 16])
+  static let source: (topic: Int8, default: Int8) = (1, 5)
 
   static func add(to routes: inout KafkaRoutes) {
     routes.add(describe)
@@ -21,10 +21,10 @@ enum ConfigHandlers {
     _ request: KafkaDescribeConfigsRequest, _ call: KafkaCall<KafkaDescribeConfigsResponse>
   ) {
     // Each setting is in memory both as an entry and encoded.
-    let bytes = TopicSetting.all.count * (request.includeSynonyms ? 384 : 192)
+    let bytes = (TopicSetting.all.count + 16) * (request.includeSynonyms ? 384 : 192)
     guard var batch = TopicBatch<_, [Entry]>(call, count: request.resources.count, itemBytes: bytes)
     else { return }
-    let broker = brokerEntries(call.loop)
+    let broker = BrokerSettings.all(for: call)
     for resource in request.resources {
       let name = resource.resourceName
       switch resource.resourceType {
@@ -46,108 +46,104 @@ enum ConfigHandlers {
         }
         // An empty name asks for the defaults that were set through Kafka's protocol.
         batch.add(known: name.isEmpty ? [] : broker)
+      // Loggers, and metrics of clients.
+      case _ where resourceType.others.contains(resource.resourceType): batch.add(known: [])
       default: batch.refuse(TopicError(.invalidRequest, "only topics and brokers have settings"))
       }
     }
     batch.run(isDryRun: true) { outcomes in
-      KafkaDescribeConfigsResponse(
-        results: zip(request.resources, outcomes).map { resource, outcome in
-          var entries = (try? outcome.get()) ?? []
-          if let keys = resource.configurationKeys, !keys.isEmpty {
-            entries.removeAll { entry in !keys.contains { $0.utf8.elementsEqual(entry.name.utf8) } }
-          }
-          return .init(
-            errorCode: outcome.code, errorMessage: outcome.message,
-            resourceType: resource.resourceType,
-            resourceName: resource.resourceName, configs: entries)
-        })
+      let results: [KafkaDescribeConfigsResponse.Resource] = zip(request.resources, outcomes).map {
+        resource, outcome in
+        var entries = (try? outcome.get()) ?? []
+        if let keys = resource.configurationKeys, !keys.isEmpty {
+          entries.removeAll { entry in !keys.contains { $0.utf8.elementsEqual(entry.name.utf8) } }
+        }
+        return .init {
+          ($0.errorCode, $0.errorMessage, $0.configs) = (outcome.code, outcome.message, entries)
+          ($0.resourceType, $0.resourceName) = (resource.resourceType, resource.resourceName)
+        }
+      }
+      return KafkaDescribeConfigsResponse { $0.results = results }
     }
   }
 
   private static func entry(_ setting: TopicSetting, of config: TopicConfig, withSynonyms: Bool)
     -> Entry
   {
-    let (value, fallback) = (config[setting], config.defaultValue(of: setting))
-    var entry = Entry(
-      name: setting.name, value: value, isDefault: value == fallback,
-      configSource: value == fallback ? source.default : source.topic, configType: setting.type)
-    guard withSynonyms else { return entry }
-    if !entry.isDefault {
-      entry.synonyms = [.init(name: setting.name, value: value, source: source.topic)]
+    let isSet: Bool = config.isSet(setting)
+    var entry: Entry = Entry {
+      ($0.name, $0.value, $0.configType) = (setting.name, config[setting], setting.type)
+      ($0.isDefault, $0.configSource) = (!isSet, isSet ? source.topic : source.default)
     }
-    entry.synonyms.append(.init(name: setting.brokerName, value: fallback, source: source.default))
+    if withSynonyms, isSet {
+      entry.synonyms = [
+        .init { ($0.name, $0.value, $0.source) = (setting.name, config[setting], source.topic) }
+      ]
+    }
+    if withSynonyms, !setting.brokerName.isEmpty {
+      let value: String = config.defaultValue(of: setting)
+      entry.synonyms.append(
+        .init { ($0.name, $0.value, $0.source) = (setting.brokerName, value, source.default) })
+    }
     return entry
-  }
-
-  private static func brokerEntries(_ loop: KafkaLoop) -> [Entry] {
-    let defaults = TopicConfig(of: nil, loop.core)
-    let own: [(String, TopicSetting.Kind, String)] = [
-      ("default.replication.factor", .int, String(loop.brokerCount)),
-      ("delete.topic.enable", .boolean, "true"),
-      ("num.partitions", .int, String(loop.defaultPartitions)),
-    ]
-    return (own.map { TopicSetting($0, $1, $2, broker: $0) } + TopicSetting.all).map {
-      Entry(
-        name: $0.brokerName, value: defaults[$0], readOnly: true, isDefault: true,
-        configSource: source.default,
-        configType: $0.type)
-    }
   }
 
   // MARK: Changing
 
+  /// The changes of one resource.
+  private typealias Change = (type: Int8, name: String, edits: [TopicConfig.Edit])
+
   private static func replace(
     _ request: KafkaAlterConfigsRequest, _ call: KafkaCall<KafkaAlterConfigsResponse>
   ) {
-    guard var batch = TopicBatch<_, Void>(call, count: request.resources.count) else { return }
-    for resource in request.resources {
-      let edits = resource.configs.filter { $0.value != nil }.map {
-        TopicConfig.Edit(name: $0.name, value: $0.value)
-      }
-      add(edits, of: (resource.resourceType, resource.resourceName), replacesAll: true, to: &batch)
+    let changes: [Change] = request.resources.map { resource in
+      let given: [KafkaSetting] = resource.configs.filter { $0.value != nil }
+      return (
+        resource.resourceType, resource.resourceName,
+        given.map { .init(name: $0.name, value: $0.value) }
+      )
     }
-    batch.run(isDryRun: request.validateOnly) { outcomes in
-      KafkaAlterConfigsResponse(
-        responses: zip(request.resources, outcomes).map {
-          .init(
-            errorCode: $1.code, errorMessage: $1.message, resourceType: $0.resourceType,
-            resourceName: $0.resourceName)
-        })
-    }
+    run(changes, replacesAll: true, isDryRun: request.validateOnly, call)
   }
 
   private static func edit(
-    _ request: KafkaIncrementalAlterConfigsRequest,
-    _ call: KafkaCall<KafkaIncrementalAlterConfigsResponse>
+    _ request: KafkaIncrementalAlterConfigsRequest, _ call: KafkaCall<KafkaAlterConfigsResponse>
   ) {
-    guard var batch = TopicBatch<_, Void>(call, count: request.resources.count) else { return }
-    for resource in request.resources {
-      let edits = resource.configs.map {
+    let changes: [Change] = request.resources.map { resource in
+      let edits: [TopicConfig.Edit] = resource.configs.map {
         TopicConfig.Edit(name: $0.name, value: $0.value, operation: $0.configOperation)
       }
-      add(edits, of: (resource.resourceType, resource.resourceName), replacesAll: false, to: &batch)
+      return (resource.resourceType, resource.resourceName, edits)
     }
-    batch.run(isDryRun: request.validateOnly) { outcomes in
-      KafkaIncrementalAlterConfigsResponse(
-        responses: zip(request.resources, outcomes).map {
-          .init(
-            errorCode: $1.code, errorMessage: $1.message, resourceType: $0.resourceType,
-            resourceName: $0.resourceName)
-        })
-    }
+    run(changes, replacesAll: false, isDryRun: request.validateOnly, call)
   }
 
-  private static func add<Response>(
-    _ edits: [TopicConfig.Edit], of resource: (type: Int8, name: String), replacesAll: Bool,
-    to batch: inout TopicBatch<Response, Void>
+  private static func run(
+    _ changes: [Change], replacesAll: Bool, isDryRun: Bool,
+    _ call: KafkaCall<KafkaAlterConfigsResponse>
   ) {
-    guard resource.type == resourceType.topic else {
-      return batch.refuse(
-        TopicError(
-          .invalidRequest, "only topics can be configured here: servers have a configuration file"))
+    guard var batch = TopicBatch<_, Void>(call, count: changes.count) else { return }
+    for change in changes {
+      guard change.type == resourceType.topic else {
+        batch.refuse(
+          TopicError(
+            .invalidRequest, "only topics can be configured here: servers have a configuration file"
+          ))
+        continue
+      }
+      batch.add(change.name, needs: .updateLog) { topics throws(TopicError) in
+        try await topics.configure(change.name, change.edits, replacesAll: replacesAll)
+      }
     }
-    batch.add(resource.name, needs: .updateLog) { topics throws(TopicError) in
-      try await topics.configure(resource.name, edits, replacesAll: replacesAll)
+    batch.run(isDryRun: isDryRun) { outcomes in
+      let results: [KafkaAlterConfigsResponse.Resource] = zip(changes, outcomes).map {
+        change, outcome in
+        .init {
+          ($0.errorCode, $0.errorMessage) = (outcome.code, outcome.message)
+          ($0.resourceType, $0.resourceName) = (change.type, change.name)
+        }
+      }
+      return KafkaAlterConfigsResponse { $0.responses = results }
     }
   }
 }

@@ -1,6 +1,9 @@
+import CommitLog
+import GroupAccess
 import KafkaWire
 import LogAPI
 import LogOperations
+import LogState
 import Logging
 
 /// Changes topics for one client, through the commands of `LogOperations`. Names are valid, and this server is up to date.
@@ -14,12 +17,18 @@ struct TopicAdministrator: Sendable {
   /// Whether requests are only checked.
   let isDryRun: Bool
 
-  func create(_ topic: KafkaCreateTopicsRequest.Topic) async throws(TopicError) {
+  func create(_ topic: KafkaCreateTopicsRequest.Topic) async throws(TopicError) -> (
+    partitions: UInt32, config: TopicConfig
+  ) {
     guard !LogName.isReserved(topic.name) else {
-      throw TopicError(.invalidTopicException, "names that begin with __ are reserved")
+      throw TopicError(.invalidTopicException, "the name \"\(topic.name)\" is reserved")
+    }
+    guard core.runner.logs.featureLevel >= LogTable.level(ofName: topic.name) else {
+      throw TopicError(
+        .invalidTopicException, "this name needs feature level \(FeatureLevel.longNames)")
     }
     guard core.partitionCount(of: topic.name) == nil else {
-      throw TopicError(.topicAlreadyExists, "the topic \"\(topic.name)\" exists already")
+      throw TopicError(.topicAlreadyExists, "the topic \"\(topic.name)\" already exists")
     }
     var config = TopicConfig(of: nil, core)
     try config.apply(topic.configs.map { .init(name: $0.name, value: $0.value) })
@@ -28,6 +37,7 @@ struct TopicAdministrator: Sendable {
     request.config?.partitions = try partitions(of: topic)
     try await run(request)
     if config.keepsAll { warnOfGrowth(topic.name) }
+    return (request.config?.partitions ?? 0, config)
   }
 
   func grow(_ topic: KafkaCreatePartitionsRequest.Topic) async throws(TopicError) {
@@ -63,7 +73,9 @@ struct TopicAdministrator: Sendable {
     if new.keepsAll, !old.keepsAll { warnOfGrowth(topic) }
   }
 
-  func delete(_ topic: String) async throws(TopicError) {
+  /// - Parameter id: zero for any.
+  func delete(_ topic: String, id: KafkaUUID) async throws(TopicError) {
+    guard id == .zero || core.topic(id: id) == topic else { throw .unknownID }
     guard !LogName.isPermanent(topic) else {
       throw TopicError(.policyViolation, "the log \"\(topic)\" cannot be deleted")
     }

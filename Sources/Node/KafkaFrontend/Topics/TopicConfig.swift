@@ -1,4 +1,6 @@
 import ClusterProtocol
+import CommitLog
+import GroupAccess
 import KafkaWire
 import LogAPI
 import LogGroup
@@ -8,7 +10,7 @@ import Protobuf
 /// A log's settings as those of a Kafka topic. The retention is the log's own; all others are kept in its labels.
 ///
 /// The policy "compact" keeps all records. The log then has no limits, and the topic's are labels, too.
-struct TopicConfig {
+struct TopicConfig: Sendable {
   /// One change of IncrementalAlterConfigs. The other requests only set values.
   struct Edit: Sendable {
     let name: String
@@ -20,40 +22,55 @@ struct TopicConfig {
 
   /// A higher limit means none: 2^53 bytes, or 278 years.
   private static let highest: (bytes: Int64, milliseconds: Int64) = (1 << 53, 1 << 43)
+  /// Stands for an empty value, which would remove its label.
+  private static let blank: String = " "
 
   private let stored: LogSettings
-  private let defaults: (bytes: Int64, milliseconds: Int64)
-  /// The values that the topic sets, by name.
+  /// Those that depend on the server, by name.
+  private let defaults: [String: String]
+  private let hasOwnLabels: Bool
+  /// The values that the topic sets, as they were given, by name.
   private var own: [String: String] = [:]
+  /// The settings from before feature level 7 that would act if they moved to their new labels.
+  private var dormant: Set<String> = []
 
   /// - Parameter log: nil for a new topic.
   init(of log: LogHandle?, _ core: LogServiceCore) {
-    (stored, defaults) = (log?.settings ?? LogSettings(), core.defaultRetention)
+    let retention: (bytes: Int64, milliseconds: Int64) = core.defaultRetention
+    stored = log?.settings ?? LogSettings()
+    hasOwnLabels = core.runner.logs.featureLevel >= FeatureLevel.topicSettings
+    defaults = [
+      TopicSetting.retentionBytes.name: String(retention.bytes),
+      TopicSetting.retentionMs.name: String(retention.milliseconds),
+      TopicSetting.maxBatchBytes.name: String(core.limits.recordBytes),
+      "min.insync.replicas": String(core.runner.members(nil).count { !$0.isLearner } / 2 + 1),
+      "segment.bytes": String(min(core.about.segmentBytes, Int(Int32.max))),
+    ]
     for setting in TopicSetting.all {
-      own[setting.name] = stored.labels[setting.label].flatMap { try? setting.parse($0) }
+      let text: String? = stored.labels[setting.label] ?? stored.labels[setting.formerLabel]
+      own[setting.name] = try? text.map { try setting.checked($0 == Self.blank ? "" : $0) }
     }
+    for setting in [TopicSetting.maxBatchBytes] + TopicSetting.aboutTimestamps
+    where stored.labels[setting.label] == nil { dormant.insert(setting.name) }
     if keepsAll {
-      let bytes = stored.retentionBytes == 0 ? defaults.bytes : stored.retentionBytes
-      let age = stored.retentionMs == 0 ? defaults.milliseconds : stored.retentionMs
+      let bytes = stored.retentionBytes == 0 ? retention.bytes : stored.retentionBytes
+      let age = stored.retentionMs == 0 ? retention.milliseconds : stored.retentionMs
       guard max(bytes, age, stored.retentionRecords) > 0 else { return }
       // A limit was set through another port.
       own[TopicSetting.policy.name] = "compact,delete"
     }
-    own[TopicSetting.retentionBytes.name] =
-      stored.retentionBytes == 0 ? nil : String(stored.retentionBytes)
-    own[TopicSetting.retentionMs.name] = stored.retentionMs == 0 ? nil : String(stored.retentionMs)
+    read(.retentionBytes, as: stored.retentionBytes)
+    read(.retentionMs, as: stored.retentionMs)
   }
 
-  var keepsAll: Bool { own[TopicSetting.policy.name] == "compact" }
+  var keepsAll: Bool { Set(TopicSetting.words(self[.policy])) == ["compact"] }
 
   subscript(setting: TopicSetting) -> String { own[setting.name] ?? defaultValue(of: setting) }
 
+  func isSet(_ setting: TopicSetting) -> Bool { own[setting.name] != nil }
+
   func defaultValue(of setting: TopicSetting) -> String {
-    switch setting.name {
-    case TopicSetting.retentionBytes.name: String(defaults.bytes)
-    case TopicSetting.retentionMs.name: String(defaults.milliseconds)
-    default: setting.defaultValue
-    }
+    defaults[setting.name] ?? setting.defaultValue
   }
 
   mutating func removeAll() { own = [:] }
@@ -66,38 +83,78 @@ struct TopicConfig {
         throw TopicError(.invalidRequest, "the request has \(setting.name) twice")
       }
       own[setting.name] = try value(of: setting, after: edit)
+      dormant.remove(setting.name)
+      guard
+        hasOwnLabels || self[setting] == setting.defaultValue
+          || !TopicSetting.aboutTimestamps.contains(where: { $0.name == setting.name })
+      else {
+        throw TopicError(
+          .invalidConfig, "\(setting.name) needs feature level \(FeatureLevel.topicSettings)")
+      }
     }
   }
 
   /// The change that gives the log these settings. It leaves out what stays, so as not to undo a concurrent change.
   func change() throws(TopicError) -> LogConfig {
     var config = LogConfig(
-      retentionBytes: change(of: .retentionBytes, from: stored.retentionBytes, Self.highest.bytes),
-      retentionMs: change(of: .retentionMs, from: stored.retentionMs, Self.highest.milliseconds))
+      retentionBytes: change(of: .retentionBytes, from: stored.retentionBytes),
+      retentionMs: change(of: .retentionMs, from: stored.retentionMs))
     if keepsAll { config.retentionRecords = -1 }
-    var labels = stored.labels
     for setting in TopicSetting.all {
-      var value = own[setting.name]
-      if case .limit = setting.kind {
-        if !keepsAll { value = nil }
-      } else if value == setting.defaultValue {
-        value = nil
-      }
-      if value != labels[setting.label] { config.labels[setting.label] = value ?? "" }
-      labels[setting.label] = value
+      let (text, isNew): (String?, Bool) = (
+        label(of: setting), hasOwnLabels && !dormant.contains(setting.name)
+      )
+      for (label, value) in [
+        (setting.label, isNew ? text : nil), (setting.formerLabel, isNew ? nil : text),
+      ]
+      where value != stored.labels[label] { config.labels[label] = value ?? "" }
     }
-    guard labels.count <= LogSettings.maxLabels else {
-      throw TopicError(
-        .invalidConfig, "a topic can have \(LogSettings.maxLabels) settings and labels of its own")
+    var (result, change): (LogSettings, LogSettings) = (stored, LogSettings())
+    change.labels = config.labels
+    do { try result.merge(change) } catch {
+      throw TopicError(.invalidConfig, OperationError(.log(error)).message)
     }
     return config
   }
 
-  /// A limit as in `LogConfig`, where 0 means no change.
-  private func change(of setting: TopicSetting, from old: Int64, _ highest: Int64) -> Int64 {
+  // MARK: Retention
+
+  /// Takes a limit of the log, unless a label has the text that has set it.
+  private mutating func read(_ setting: TopicSetting, as limit: Int64) {
+    guard !isSet(setting) || self.limit(setting) != limit else { return }
+    own[setting.name] =
+      limit == 0 || String(limit) == defaultValue(of: setting) ? nil : String(limit)
+  }
+
+  /// As in `LogConfig`; nil for other settings than the retention.
+  private func limit(_ setting: TopicSetting) -> Int64? {
+    let isSize: Bool = setting.name == TopicSetting.retentionBytes.name
+    guard isSize || setting.name == TopicSetting.retentionMs.name,
+      let number = TopicSetting.number(self[setting])
+    else { return nil }
+    return (0...(isSize ? Self.highest.bytes : Self.highest.milliseconds)).contains(number)
+      ? max(1, number) : -1
+  }
+
+  /// 0 means no change.
+  private func change(of setting: TopicSetting, from old: Int64) -> Int64 {
     if keepsAll { return -1 }
-    guard old != 0 || own[setting.name] != nil, let new = Int64(self[setting]) else { return 0 }
-    return new == 0 ? 1 : new == old ? 0 : new > highest ? -1 : new
+    guard old != 0 || isSet(setting), let new = limit(setting), new != old,
+      self[setting] != String(old)
+    else { return 0 }
+    return new
+  }
+
+  // MARK: Values
+
+  /// Nil if the value needs no label. Below feature level 7 labels are few, and a default gets none.
+  private func label(of setting: TopicSetting) -> String? {
+    guard let text = own[setting.name] else { return nil }
+    let isDefault: Bool = text == defaultValue(of: setting)
+    if let limit = limit(setting) {
+      return keepsAll || hasOwnLabels && (isDefault || text != String(limit)) ? text : nil
+    }
+    return isDefault && !hasOwnLabels ? nil : text.isEmpty ? Self.blank : text
   }
 
   private func value(of setting: TopicSetting, after edit: Edit) throws(TopicError) -> String? {
@@ -105,16 +162,19 @@ struct TopicConfig {
       throw TopicError(.invalidRequest, "\(edit.operation) is no operation on a setting")
     }
     switch operation {
-    case .set: return try setting.parse(edit.value)
+    case .set: return try setting.checked(edit.value)
     case .delete: return nil
     case .append, .subtract:
-      guard case .someOf = setting.kind else {
+      guard setting.isList else {
         throw TopicError(.invalidConfig, "\(setting.name) is not a list")
       }
-      let old = Set(self[setting].split(separator: ","))
-      let given = try setting.parse(edit.value).split(separator: ",")
-      let new = operation == .append ? old.union(given) : old.subtracting(given)
-      return try setting.parse(new.joined(separator: ","))
+      let (old, given): ([String], [String]) = (
+        TopicSetting.words(self[setting]), TopicSetting.words(try setting.checked(edit.value))
+      )
+      let new: [String] =
+        operation == .append
+        ? old + given.filter { !old.contains($0) } : old.filter { !given.contains($0) }
+      return try setting.checked(new.joined(separator: ","))
     }
   }
 }

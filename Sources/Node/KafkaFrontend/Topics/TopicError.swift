@@ -6,6 +6,8 @@ struct TopicError: Error {
   let code: KafkaErrorCode
   let message: String
 
+  static let unknownID: TopicError = TopicError(.unknownTopicId, "no topic has this id")
+
   init(_ code: KafkaErrorCode, _ message: String) { (self.code, self.message) = (code, message) }
 
   init(_ error: OperationError) { self.init(KafkaErrorCode(error, of: .controller), error.message) }

@@ -1,59 +1,85 @@
+import ClusterProtocol
 import KafkaWire
+import LogGroup
 
-/// A setting of Kafka's topics that clients may set. Only the cleanup policy and the retention have an effect.
+/// One of the 36 settings of a topic in Kafka 3.9. Those with a name of their own here have an effect.
 struct TopicSetting: Sendable {
   enum Kind: Sendable {
-    case int
-    case long
-    /// A number, or -1 for no limit.
-    case limit
+    case int(ClosedRange<Int64> = 0...Int64(Int32.max))
+    case long(from: Int64 = 0)
     case ratio
     case boolean
+    case text
     case oneOf([String])
     case someOf([String])
+    /// Pairs of a partition and a broker, or a star.
+    case replicas
   }
 
   let name: String
-  /// The setting of brokers that has the default.
+  /// The setting of brokers that has the default; empty if there is none.
   let brokerName: String
   let kind: Kind
+  /// `TopicConfig` has those that depend on the server.
   let defaultValue: String
+  /// The label of a log that has the value.
+  let label: String
 
-  private static let maxValueBytes = 32
-  private static let never = String(Int64.max)
+  private static let never: String = String(Int64.max)
 
-  static let policy = Self("cleanup.policy", .someOf(["compact", "delete"]), "delete")
-  static let retentionBytes = Self("retention.bytes", .limit, "-1")
-  static let retentionMs = Self("retention.ms", .limit, "-1")
+  static let policy: Self = Self("cleanup.policy", .someOf(["compact", "delete"]), "delete")
+  static let retentionBytes: Self = Self("retention.bytes", .long(from: .min), "-1")
+  static let retentionMs: Self = Self("retention.ms", .long(from: -1), "-1")
+  static let maxBatchBytes: Self = Self(
+    "max.message.bytes", .int(), "", broker: "message.max.bytes")
+  static let timestampType: Self = Self(
+    "message.timestamp.type", .oneOf(["CreateTime", "LogAppendTime"]), "CreateTime")
+  static let maxAge: Self = Self("message.timestamp.before.max.ms", .long(), never)
+  static let maxLead: Self = Self("message.timestamp.after.max.ms", .long(), never)
+  static let maxTimeDifference: Self = Self("message.timestamp.difference.max.ms", .long(), never)
+  /// These act from feature level 7.
+  static let aboutTimestamps: [Self] = [timestampType, maxAge, maxLead, maxTimeDifference]
 
-  static let all: [Self] = [
-    policy, retentionBytes, retentionMs,
+  static let all: [Self] =
+    [policy, retentionBytes, retentionMs, maxBatchBytes] + aboutTimestamps + withoutEffect
+
+  private static let withoutEffect: [Self] = [
+    Self("compression.gzip.level", .int(-1...9), "-1", broker: "compression.gzip.level"),
+    Self("compression.lz4.level", .int(1...17), "9", broker: "compression.lz4.level"),
     Self(
       "compression.type", .oneOf(["producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"]),
       "uncompressed", broker: "compression.type"),
-    Self("delete.retention.ms", .long, never, broker: "log.cleaner.delete.retention.ms"),
-    Self("file.delete.delay.ms", .long, "0", broker: "log.segment.delete.delay.ms"),
-    Self("flush.messages", .long, "1", broker: "log.flush.interval.messages"),
-    Self("flush.ms", .long, "0", broker: "log.flush.interval.ms"),
-    Self("index.interval.bytes", .int, "4096"),
-    Self("max.compaction.lag.ms", .long, never, broker: "log.cleaner.max.compaction.lag.ms"),
-    Self("max.message.bytes", .int, "1048576", broker: "message.max.bytes"),
-    Self("message.timestamp.type", .oneOf(["CreateTime"]), "CreateTime"),
+    Self("compression.zstd.level", .int(-131_072...22), "3", broker: "compression.zstd.level"),
+    Self("delete.retention.ms", .long(), never, broker: "log.cleaner.delete.retention.ms"),
+    Self("file.delete.delay.ms", .long(), "0", broker: "log.segment.delete.delay.ms"),
+    Self("flush.messages", .long(), "1", broker: "log.flush.interval.messages"),
+    Self("flush.ms", .long(), "0", broker: "log.flush.interval.ms"),
+    Self("follower.replication.throttled.replicas", .replicas, "", broker: ""),
+    Self("index.interval.bytes", .int(), "4096"),
+    Self("leader.replication.throttled.replicas", .replicas, "", broker: ""),
+    Self("local.retention.bytes", .long(from: -2), "-2"),
+    Self("local.retention.ms", .long(from: -2), "-2"),
+    Self("max.compaction.lag.ms", .long(), never, broker: "log.cleaner.max.compaction.lag.ms"),
+    Self("message.downconversion.enable", .boolean, "false"),
+    Self("message.format.version", .text, "3.0-IV1"),
     Self("min.cleanable.dirty.ratio", .ratio, "0.5", broker: "log.cleaner.min.cleanable.ratio"),
-    Self("min.compaction.lag.ms", .long, "0", broker: "log.cleaner.min.compaction.lag.ms"),
-    Self("min.insync.replicas", .int, "1", broker: "min.insync.replicas"),
+    Self("min.compaction.lag.ms", .long(), "0", broker: "log.cleaner.min.compaction.lag.ms"),
+    Self("min.insync.replicas", .int(), "", broker: "min.insync.replicas"),
     Self("preallocate", .boolean, "false"),
-    Self("segment.bytes", .int, "1073741824"),
-    Self("segment.index.bytes", .int, "10485760", broker: "log.index.size.max.bytes"),
-    Self("segment.jitter.ms", .long, "0", broker: "log.roll.jitter.ms"),
-    Self("segment.ms", .long, "604800000", broker: "log.roll.ms"),
+    Self("remote.log.copy.disable", .boolean, "false", broker: ""),
+    Self("remote.log.delete.on.disable", .boolean, "false", broker: ""),
+    Self("remote.storage.enable", .boolean, "false", broker: ""),
+    Self("segment.bytes", .int(), ""),
+    Self("segment.index.bytes", .int(), "10485760", broker: "log.index.size.max.bytes"),
+    Self("segment.jitter.ms", .long(), "0", broker: "log.roll.jitter.ms"),
+    Self("segment.ms", .long(), "604800000", broker: "log.roll.ms"),
     Self(
       "unclean.leader.election.enable", .boolean, "false", broker: "unclean.leader.election.enable"),
   ]
 
   init(_ name: String, _ kind: Kind, _ defaultValue: String, broker: String? = nil) {
     (self.name, self.kind, self.defaultValue) = (name, kind, defaultValue)
-    brokerName = broker ?? "log." + name
+    (brokerName, label) = (broker ?? "log." + name, LogSettings.topicPrefix + name)
   }
 
   init(named name: String) throws(TopicError) {
@@ -63,54 +89,74 @@ struct TopicSetting: Sendable {
     self = found
   }
 
-  /// The label of a log that has the value.
-  var label: String { "kafka." + name }
+  /// The label that has the value below feature level 7.
+  var formerLabel: String { "kafka." + name }
 
   /// The number of its type in DescribeConfigs.
   var type: Int8 {
     switch kind {
     case .boolean: 1
-    case .oneOf: 2
+    case .oneOf, .text: 2
     case .int: 3
-    case .long, .limit: 5
+    case .long: 5
     case .ratio: 6
-    case .someOf: 7
+    case .someOf, .replicas: 7
     }
   }
 
-  /// Validates a value, and returns its canonical form.
-  func parse(_ given: String?) throws(TopicError) -> String {
-    let text = given.map { $0.utf8.count <= Self.maxValueBytes ? $0 : "" } ?? ""
-    let words = text.split { $0 == "," || $0 == " " }.map(String.init)
-    let word = words.count == 1 ? words[0] : ""
-    let value: String?
-    let expected: String
-    switch kind {
-    case .int:
-      value = Int32(word).flatMap { $0 >= 0 ? String($0) : nil }
-      expected = "0 to \(Int32.max)"
-    case .long:
-      value = Int64(word).flatMap { $0 >= 0 ? String($0) : nil }
-      expected = "0 to \(Int64.max)"
-    case .limit:
-      value = Int64(word).flatMap { $0 >= -1 ? String($0) : nil }
-      expected = "a number, or -1 for no limit"
-    case .ratio:
-      value = Double(word).flatMap { (0...1).contains($0) ? String($0) : nil }
-      expected = "0 to 1"
-    case .boolean: (value, expected) = (Bool(word.lowercased())?.description, "true or false")
-    case .oneOf(let choices):
-      (value, expected) = (choices.first { $0 == word }, choices.joined(separator: " or "))
-    case .someOf(let choices):
-      let isValid = !words.isEmpty && words.allSatisfy(choices.contains)
-      value = isValid ? choices.filter(words.contains).joined(separator: ",") : nil
-      expected = "one or more of " + choices.joined(separator: ", ")
+  var isList: Bool { type == 7 }
+
+  /// The items of a value, without the commas and blanks around them.
+  static func words(_ text: String) -> [String] {
+    text.utf8.split { $0 == UInt8(ascii: ",") || $0 <= UInt8(ascii: " ") }.map {
+      String(decoding: $0, as: UTF8.self)
     }
-    guard let value else {
+  }
+
+  static func number(_ text: String) -> Int64? {
+    if let plain = Int64(text) { return plain }
+    let words: [String] = words(text)
+    return words.count == 1 ? Int64(words[0]) : nil
+  }
+
+  /// Returns a valid value as it is.
+  func checked(_ given: String?) throws(TopicError) -> String {
+    let maxBytes: Int = isList ? LogSettings.maxLabelBytes : 64
+    let isText: Bool =
+      given.map { $0.utf8.count <= maxBytes && $0.utf8.allSatisfy { $0 < 0x7f } } ?? false
+    let (isValid, expected): (Bool, String) = judge(isText ? given ?? "" : "?,?")
+    guard isValid, let given else {
       throw TopicError(
         .invalidConfig, "\(name) must be \(expected), not \(given.map(TopicError.quoted) ?? "null")"
       )
     }
-    return value
+    return given
+  }
+
+  private func judge(_ text: String) -> (isValid: Bool, expected: String) {
+    let words: [String] = Self.words(text)
+    let word: String = words.count == 1 ? words[0] : ""
+    switch kind {
+    case .int(let range):
+      return (Int64(word).map(range.contains) == true, "\(range.lowerBound) to \(range.upperBound)")
+    case .long(let lowest):
+      let expected: String = lowest < 0 ? "a number, or -1 for no limit" : "0 to \(Int64.max)"
+      return (Int64(word).map { $0 >= lowest } == true, expected)
+    case .ratio: return (Double(word).map((0...1).contains) == true, "0 to 1")
+    case .boolean: return (Bool(word.lowercased()) != nil, "true or false")
+    case .text: return (!word.isEmpty, "one word")
+    case .oneOf(let choices): return (choices.contains(word), choices.joined(separator: " or "))
+    case .someOf(let choices):
+      let isValid: Bool = !words.isEmpty && words.allSatisfy(choices.contains)
+      return (isValid, "one or more of " + choices.joined(separator: ", "))
+    case .replicas:
+      let arePairs: Bool = words.allSatisfy {
+        $0.split(separator: ":").map { UInt32($0) != nil } == [true, true]
+      }
+      return (
+        word == "*" || arePairs,
+        "* or pairs such as 0:1, in at most \(LogSettings.maxLabelBytes) bytes"
+      )
+    }
   }
 }

@@ -195,10 +195,13 @@ struct KafkaGroupWriter {
     (cursor.name, cursor.log) = (KafkaGroupName.cursorPrefix + request.name, log?.id ?? 0)
     let old = cursors[cursor.name, of: cursor.log]
     if let next = offset.next {
-      guard next <= log?.offsets.upperBound ?? state.tail.nextOffset else { return .beyondEnd }
-      guard !state.histories.leaderEpochs(of: log).isAbandoned(next, of: offset.leaderEpoch) else {
-        return .abandonedOffset
+      let epochs: LeaderEpochs = state.histories.leaderEpochs(of: log)
+      if next > log?.offsets.upperBound ?? state.tail.nextOffset {
+        guard state.featureLevel >= FeatureLevel.offsetsAhead,
+          !epochs.mayPrecedeLoss(offset.leaderEpoch)
+        else { return .beyondEnd }
       }
+      guard !epochs.isAbandoned(next, of: offset.leaderEpoch) else { return .abandonedOffset }
       // Idle consumers commit the same offsets every few seconds.
       if let old, old.nextOffset == next, old.metadata.utf8.elementsEqual(offset.metadata.utf8) {
         return nil

@@ -26,7 +26,7 @@ struct ChangedLogs {
     partitions = logs[open].partitions
     batch.beginPart(
       after: logs[open].parts, bytesBefore: logs[open].totalBytes + extra,
-      maxTimestampSoFar: logs[open].maxTimestamp)
+      maxTimestampSoFar: logs[open].timestampOfNextPart)
   }
 
   mutating func endPart(_ batch: FrameBatch, in index: UInt64) -> PartHeader {

@@ -84,9 +84,19 @@ extension LogSettings {
   package static let maxLabels = 16
   /// Maximum size of the names and values of a log's labels together.
   package static let maxLabelBytes = 1024
+  /// Begins the labels that are settings of a Kafka topic. They have limits of their own. No other label has a colon.
+  package static let topicPrefix: String = "kafka:"
+  package static let maxTopicSettings: Int = 48
+  package static let maxTopicSettingBytes: Int = 2_048
+
+  /// The name of the setting that a label holds; nil for other labels.
+  package static func topicSetting(_ label: String) -> String? {
+    guard label.utf8.starts(with: topicPrefix.utf8) else { return nil }
+    return String(decoding: label.utf8.dropFirst(topicPrefix.utf8.count), as: UTF8.self)
+  }
 
   /// Takes the settings that are not 0 in `change`. An empty label is removed, and so is the expiry by `.max`.
-  mutating func merge(_ change: LogSettings) throws(LogRefusal) {
+  package mutating func merge(_ change: LogSettings) throws(LogRefusal) {
     if change.retentionBytes != 0 { retentionBytes = change.retentionBytes }
     if change.retentionMs != 0 { retentionMs = change.retentionMs }
     if change.retentionRecords != 0 { retentionRecords = change.retentionRecords }
@@ -96,8 +106,14 @@ extension LogSettings {
     if change.idleMs != 0 { idleMs = max(0, change.idleMs) }
     if change.partitions != 0 { partitions = change.partitions }
     for (name, value) in change.labels.pairs { labels[name] = value.isEmpty ? nil : value }
-    let bytes = labels.pairs.reduce(0) { $0 + $1.key.utf8.count + $1.value.utf8.count }
-    guard labels.count <= Self.maxLabels, bytes <= Self.maxLabelBytes else { throw .tooManyLabels }
+    func fit(settings: Bool, count: Int, bytes: Int) -> Bool {
+      let sizes: [Int] = labels.pairs.filter { (Self.topicSetting($0.key) != nil) == settings }.map
+      { $0.key.utf8.count + $0.value.utf8.count }
+      return sizes.count <= count && sizes.reduce(0, +) <= bytes
+    }
+    guard fit(settings: false, count: Self.maxLabels, bytes: Self.maxLabelBytes),
+      fit(settings: true, count: Self.maxTopicSettings, bytes: Self.maxTopicSettingBytes)
+    else { throw .tooManyLabels }
   }
 
   /// Why the log with these settings takes no records; nil if it does.

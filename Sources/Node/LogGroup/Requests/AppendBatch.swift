@@ -51,6 +51,8 @@ package final class AppendBatch: @unchecked Sendable {
     /// Spreads the records over the partitions of the request's log. The batch keeps it alive from `keep` to `reset`, so
     /// that other requests count no references.
     package var route: Unmanaged<KeyRoute>?
+    /// Whether a Kafka producer has no earlier batch without an answer: see `ResendWatch`.
+    package var isOldest: Bool = false
 
     package init(producer: ProducerStamp? = nil, expectedOffset: UInt64? = nil) {
       self.producer = producer

@@ -12,15 +12,13 @@ package struct SequenceErrorFilter {
     case other
   }
 
-  private static let maxLogs = 10_000
-
   /// How many more batches the client may have sent before it learned of a failure, by the hash of the log's name.
   private var underWay: [Int: Int] = [:]
 
   package init() {}
 
-  /// Whether the connection has to be closed. On a new one, the client begins with its first unanswered batch.
-  package var isFull: Bool { underWay.count > Self.maxLogs }
+  /// The number of logs that it remembers.
+  package var count: Int { underWay.count }
 
   /// Takes each batch's outcome in the connection's order. Returns whether the client must be told to retry instead.
   package mutating func hides(_ outcome: Outcome, in log: String) -> Bool {

@@ -10,6 +10,7 @@ struct SequenceWriter {
 
   /// Includes the collected batches.
   private var table: SequenceTable
+  private let histories: Histories
   private let limits: SequenceLimits
   /// From `IdleClock`.
   private let now: UInt64
@@ -20,9 +21,10 @@ struct SequenceWriter {
   private var bytes = 0
   private var hasRefused = false
 
-  init(_ table: SequenceTable, _ limits: SequenceLimits, at now: UInt64) {
+  init(_ table: SequenceTable, _ histories: Histories, _ limits: SequenceLimits, at now: UInt64) {
     self.now = now
     self.table = table
+    self.histories = histories
     self.limits = limits
   }
 
@@ -32,7 +34,7 @@ struct SequenceWriter {
       if bytes + size > EntryBuilder.maxBytes { flush(to: &builder) }
       bytes += size
       let placement = place(
-        records, requests.log(of: request), condition?.producer, subject, &builder)
+        records, requests.log(of: request), condition, subject, &builder)
       if case .refused = placement { hasRefused = true }
       return placement
     }
@@ -47,18 +49,27 @@ struct SequenceWriter {
   }
 
   private mutating func place(
-    _ records: BatchRecords, _ name: String?, _ stamp: ProducerStamp?, _ subject: String,
+    _ records: BatchRecords, _ name: String?, _ condition: AppendBatch.Condition?,
+    _ subject: String,
     _ builder: inout EntryBuilder
   ) -> AppendBatch.Placement {
     guard let log = builder.existingLog(name) else { return .refused(.log(.notFound(name ?? ""))) }
     let (offset, count) = (log.end + counts[log.id, default: 0], UInt64(records.count))
-    if let stamp {
+    if let stamp = condition?.producer {
       let producer = table[.init(log: log.id, producer: stamp.id, subject: subject)]
+      var sequence: UInt64 = producer.next(in: stamp.epoch)
       switch (producer.validate(stamp, count: count), log.refusal) {
       case (.duplicate(let offset), _): return .duplicate(firstOffset: offset)
       case (.refuse(.tooOld), _): return .refused(.producer(.tooOld))
       case (_, let refusal?): return .refused(.log(refusal))
-      case (.refuse(let why), nil): return .refused(.producer(why))
+      case (.refuse(let why), nil):
+        guard let first = producer.sequence(afterForgotten: stamp, histories) else {
+          return .refused(.producer(why))
+        }
+        guard condition?.isOldest == true || builder.mutant == .anyBatchSetsSequence else {
+          return .refused(.producer(.unknown))
+        }
+        sequence = first
       case (.append, nil): break
       }
       if !producer.isKnown, let limit = admit(subject, builder.mutant) {
@@ -67,14 +78,14 @@ struct SequenceWriter {
       var change = ProducerBatches(producer.key)
       change.epoch = stamp.epoch
       change.idleFrom = limits.idleFrom(after: now)
-      change.batches = [producer.next(in: stamp.epoch), count, offset]
+      change.batches = [sequence, count, offset]
       add(change)
     } else if let refusal = log.refusal {
       return .refused(.log(refusal))
     }
     batches.append((log.id, records))
     counts[log.id, default: 0] += count
-    return .placed(firstOffset: offset, timestamp: 0)
+    return .placed(firstOffset: offset, timestamp: builder.logTime)
   }
 
   /// Forgets idle producers for a new one. If it has to wait, changes nothing and returns the limit that is reached.

@@ -61,17 +61,36 @@ final class AppendTracer {
     if mayBeginTrace, !hasContext, let root = tracer.sample(nil, of: subject) {
       parents.append(root)
     }
+    begin(under: parents, for: batch.count - 1, of: batch, by: subject, call: call)
+  }
+
+  /// Traces a request of `batch` whose records were not parsed as `RecordView`s.
+  /// - Parameter contexts: those of its records that are sampled, one for each trace.
+  func added(
+    _ contexts: [TraceContext], as request: Int, to batch: AppendBatch, by subject: String,
+    call: Span?
+  ) {
+    let admitted: [TraceContext] = contexts.filter { tracer.sample($0, of: subject) != nil }
+    begin(
+      under: (call.map { [$0.context] } ?? []) + admitted, for: request, of: batch, by: subject,
+      call: call)
+  }
+
+  private func begin(
+    under parents: [TraceContext], for request: Int, of batch: AppendBatch, by subject: String,
+    call: Span?
+  ) {
     for parent in parents {
       guard count < Self.maxTraces else { return tracer.countLimited() }
       count += 1
       let span = tracer.span(
-        "append \(batch.log(of: batch.requests[batch.count - 1]) ?? LogName.default)",
+        "append \(batch.log(of: batch.requests[request]) ?? LogName.default)",
         parent == call?.context ? .internal : .server, under: parent,
         from: call?.start ?? Tracer.now)
       span.set("distlog.subject", subject)
       batch.traces.append(span.context)
       traced[ObjectIdentifier(batch), default: []].append(
-        Traced(request: batch.count - 1, span: span))
+        Traced(request: request, span: span))
     }
   }
 

@@ -1,8 +1,10 @@
 import ClusterProtocol
 import CommitLog
+package import GRPCWire
 import GroupAccess
 package import LogAPI
 package import LogGroup
+import LogState
 package import NIOCore
 import Protobuf
 import Raft
@@ -216,10 +218,16 @@ package final class Appender: @unchecked Sendable {
       endTurnSoon()
     }
     // A leader of an earlier version would ignore the conditions.
-    var isSupported: Bool { log == nil || runner.logs.featureLevel >= FeatureLevel.streams }
+    let isLong: Bool =
+      request.creates != nil && LogTable.level(ofName: request.log) == FeatureLevel.longNames
+    let level: UInt32 = isLong ? FeatureLevel.longNames : FeatureLevel.streams
+    var isSupported: Bool { log == nil || runner.logs.featureLevel >= level }
     if isSupported { return append() }
     barrier.catchUp { [core] refusal in
-      if isSupported { append() } else { done(.failure(refusal ?? core.needsStreamLevel)) }
+      guard !isSupported else { return append() }
+      let lack: OperationError =
+        isLong ? core.needsLevel(level, for: LogServiceCore.longNames) : core.needsStreamLevel
+      done(.failure(refusal ?? lack))
     }
   }
 
@@ -242,6 +250,15 @@ package final class Appender: @unchecked Sendable {
   package func submit(_ batch: AppendBatch) {
     fullBatches.append(batch)
     endTurnSoon()
+  }
+
+  /// Traces a request in a batch of Kafka's producers, before the end of the turn in which the batch is submitted.
+  /// - Parameter contexts: those of its records that are sampled, one for each trace.
+  package func trace(
+    _ request: Int, of batch: AppendBatch, _ contexts: [TraceContext], by subject: String,
+    call: Span?
+  ) {
+    tracer?.added(contexts, as: request, to: batch, by: subject, call: call)
   }
 
   /// Reports that a log which expires when idle is read. Returns false if this server cannot.

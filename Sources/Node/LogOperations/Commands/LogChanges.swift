@@ -3,6 +3,7 @@ import CommitLog
 package import GroupAccess
 package import LogAPI
 import LogGroup
+import Protobuf
 import Raft
 
 // The commands that change logs and producers.
@@ -16,10 +17,12 @@ extension CreateLogRequest: LogCommand {
   {
     guard TopicPartition(name) != nil else { throw .noSuchLog(name, field: "name") }
     guard !LogName.isReserved(name) else {
-      throw .invalid("name", "names that begin with __ are reserved")
+      throw .invalid("name", "the name \"\(name)\" is reserved")
     }
+    try await core.requireLevel(forName: name)
     let settings = try (config ?? LogConfig()).settings(isNew: true, now: core.clock())
     if settings.partitions > 0 { try await core.requirePartitions() }
+    try await core.requireLevel(forLabelsOf: settings)
     return try await core.describe(
       name, after: .create(settings, ifNotExists: ifNotExists), by: rights)
   }
@@ -52,6 +55,7 @@ extension UpdateLogRequest: LogCommand {
       }
       try await core.requirePartitions()
     }
+    try await core.requireLevel(forLabelsOf: settings)
     return try await core.describe(name, after: .update(settings), by: rights)
   }
 }
@@ -123,6 +127,14 @@ extension LogServiceCore {
   /// Followers check this, too: a leader of an older version would ignore the number of partitions.
   fileprivate func requirePartitions() async throws(OperationError) {
     try await requireLevel(FeatureLevel.partitions, for: "partitions")
+  }
+
+  fileprivate func requireLevel(forLabelsOf settings: LogSettings) async throws(OperationError) {
+    guard settings.labels.pairs.contains(where: { LogSettings.topicSetting($0.key) != nil }) else {
+      return
+    }
+    try await requireLevel(
+      FeatureLevel.topicSettings, for: "labels that begin with \(LogSettings.topicPrefix)")
   }
 
   fileprivate func describe(

@@ -35,11 +35,13 @@ extension LogConfig {
       throw .invalid("config.content_type", "must have at most 128 printable ASCII characters")
     }
     // Enough to remove all labels and set new ones. The leader checks the result, and must not have to sort thousands.
-    guard labels.count <= 32, labels.pairs.allSatisfy({ $0.value.utf8.count <= 1_024 }) else {
+    guard labels.count <= 2 * LogSettings.maxLabels + LogSettings.maxTopicSettings,
+      labels.pairs.allSatisfy({ $0.value.utf8.count <= 1_024 })
+    else {
       throw OperationError(.log(.tooManyLabels))
     }
-    guard labels.pairs.allSatisfy({ LogName.isValid($0.key) }) else {
-      throw .invalid("config.labels", "the name of a label has \(LogName.rule)")
+    for (name, _) in labels.pairs where !ShortName.isValid(LogSettings.topicSetting(name) ?? name) {
+      throw .invalid("config.labels", "the name of a label has \(ShortName.rule)")
     }
     // Seconds or milliseconds by mistake would delete the log at once.
     guard expiresUnixNano == 0 || expiresUnixNano > now else {

@@ -84,8 +84,8 @@ package struct GroupChanges {
   }
 
   func join(_ request: JoinGroupRequest) async throws(OperationError) -> GroupAssignment {
-    guard request.memberName.isEmpty || LogName.isValid(request.memberName) else {
-      throw .invalid("member_name", "a member name has \(LogName.rule)")
+    guard request.memberName.isEmpty || ShortName.isValid(request.memberName) else {
+      throw .invalid("member_name", "a member name has \(ShortName.rule)")
     }
     let group = try await find()
     guard request.groupID == 0 || request.groupID == group?.id else { throw .noSuchGroup(name) }
@@ -123,6 +123,7 @@ package struct GroupChanges {
       guard !LogName.isReserved(letters), caller.permits("create", letters) else {
         throw .noSuchLog(letters, field: "config.dead_letter_log")
       }
+      try await core.requireLevel(forName: letters)
       definition.creatableLog = letters
       needed.append(("create", letters))
     }

@@ -4,10 +4,17 @@ import LogGroup
 import LogState
 
 extension GroupDefinition {
+  /// Bounds the replicated state. Enough for 100 names of 128 characters.
+  private static let maxSourceBytes: Int = 16 << 10
+
   /// Validates a client's description of a group.
   /// - Parameter existing: gives the source, if the client leaves it out.
   init(_ config: GroupConfig, existing: ConsumerGroup?) throws(OperationError) {
     _ = try LogSelection(config.logs)
+    guard config.logs.reduce(0, { $0 + $1.utf8.count }) <= Self.maxSourceBytes else {
+      throw .invalid(
+        "config.logs", "the names and prefixes may have \(Self.maxSourceBytes) bytes in all")
+    }
     let implied = Set(config.logs.map(GroupConfig.partitions))
     let given = config.logs.filter { !implied.contains($0) }
     self.init(logs: given.isEmpty ? existing?.source.patterns ?? [] : given)

@@ -130,7 +130,7 @@ package struct GroupOperations: Sendable {
   ) async throws(OperationError) -> ListGroupsResponse {
     for (field, text) in [("prefix", request.prefix), ("after", request.after)]
     where !KafkaGroupName.isPrefix(text) {
-      throw .invalid(field, "a group name has \(LogName.rule)")
+      throw .invalid(field, "a group name has \(ShortName.rule)")
     }
     if core.runner.status.leader != nil { _ = await core.runner.linearizableEnd() }
     let limit =
@@ -278,10 +278,10 @@ package struct GroupOperations: Sendable {
 
   private static func check(_ name: String, mayBeKafka: Bool) throws(OperationError) {
     if mayBeKafka, KafkaGroupName.isValid(name) { return }
-    if LogName.isValid(name) { return }
+    if ShortName.isValid(name) { return }
     let escaped = mayBeKafka ? KafkaGroupName.escaping(name) : nil
     let hint = escaped.map { "; for a group of Kafka clients, write \($0)" } ?? ""
-    throw .invalid("group", "a group name has \(LogName.rule)\(hint)")
+    throw .invalid("group", "a group name has \(ShortName.rule)\(hint)")
   }
 }
 

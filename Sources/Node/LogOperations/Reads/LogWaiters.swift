@@ -11,7 +11,7 @@ package protocol TailWaiter: AnyObject {
 
 /// The consumers of one event loop that wait for records. A commit costs only as much as those that it wakes.
 /// Confined to the event loop, except for methods marked "any thread".
-final class LogWaiters: @unchecked Sendable {
+package final class LogWaiters: @unchecked Sendable {
   /// Stands for the id of a log if a consumer waits for the next entry, whichever log that is for.
   static let anyLog = UInt64.max
   /// If a commit changes more logs, the event loop looks them up, to spare the thread that applies entries.
@@ -38,14 +38,14 @@ final class LogWaiters: @unchecked Sendable {
 
   /// Calls `waiter.recordsCommitted()` once, when a log has the record at `offset`, is closed or deleted.
   /// - Parameter log: the log's id.
-  func wait(_ waiter: any TailWaiter, for log: UInt64, past offset: UInt64) {
+  package func wait(_ waiter: any TailWaiter, for log: UInt64, past offset: UInt64) {
     let waiting = waiters[log] ?? watch(log)
     waiting.queue.set(waiter, due: offset, id: ObjectIdentifier(waiter))
     // A commit just before that did not wake this event loop. Wakes later: a consumer must not continue inside this call.
     if waiting.end > offset { eventLoop.execute { self.wake([log]) } }
   }
 
-  func stopWaiting(_ waiter: any TailWaiter, for log: UInt64) {
+  package func stopWaiting(_ waiter: any TailWaiter, for log: UInt64) {
     guard waiters[log]?.queue.remove(ObjectIdentifier(waiter)) != nil else { return }
     forgetIfUnused(log)
   }

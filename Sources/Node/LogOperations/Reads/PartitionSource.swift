@@ -5,7 +5,7 @@ import CommitLog
 package final class PartitionSource: ReadSource {
   package struct Partition {
     package let name: String
-    /// As of the last look; nil before the first.
+    /// As of the last look; nil if it was not found.
     package fileprivate(set) var log: LogHandle?
     package fileprivate(set) var failure: OperationError?
     fileprivate var next: UInt64
@@ -14,8 +14,8 @@ package final class PartitionSource: ReadSource {
     /// Created when the log has records to read.
     fileprivate var source: LogSource?
 
-    package init(_ name: String, from offset: UInt64, maxBytes: Int) {
-      (self.name, next, room) = (name, offset, maxBytes)
+    package init(_ name: String, _ log: LogHandle?, from offset: UInt64, maxBytes: Int) {
+      (self.name, self.log, next, room) = (name, log, offset, maxBytes)
     }
   }
 
@@ -33,23 +33,26 @@ package final class PartitionSource: ReadSource {
   private static let maxMisses = 64
 
   package let context: ReadContext
-  package private(set) var partitions: [Partition]
+  package private(set) var partitions: [Partition] = []
   private var room: Int
   private var hasRecords = false
   /// Whether a log has failed or reached a limit. The read then ends with the current pass over the logs.
   private var isLastPass = false
   private var hasCaughtUp = false
   private var hasWaited = false
-  /// Whether the read has waited since the last pass began.
+  /// Whether the read has waited, or got a log, since the last pass began.
   private var isStale = false
   private var misses = 0
   /// The places of the logs that the current pass still has to read, the next one last.
   private var unread: [Int] = []
 
   /// Sizes are those of stored records. The first record is delivered whatever its size.
-  /// - Parameter partitions: each log at most once.
-  package init(_ partitions: [Partition], maxBytes: Int, _ context: ReadContext) {
-    (self.partitions, room, self.context) = (partitions, maxBytes, context)
+  package init(maxBytes: Int, _ context: ReadContext) { (room, self.context) = (maxBytes, context) }
+
+  /// Adds a log that the source does not have, from the next pass on.
+  package func add(_ partition: Partition) {
+    partitions.append(partition)
+    isStale = true
   }
 
   package var catchUp: CatchUp { .needless }

@@ -34,7 +34,7 @@ package struct ProducerSequence: Equatable, Sendable, Keyed {
 
   /// Kafka's clients have at most this many unanswered batches for a partition.
   package static let remembered = 5
-  private static let wrap: UInt64 = 1 << 31
+  package static let wrap: UInt64 = 1 << 31
 
   package let key: Key
   /// By the leaders' `IdleClock`; not before the last batch.
@@ -70,6 +70,18 @@ package struct ProducerSequence: Equatable, Sendable, Keyed {
       if sequence + count <= oldest.sequence { return .refuse(.tooOld) }
     }
     return .refuse(.gap(expected: next % Self.wrap))
+  }
+
+  /// The sequence number, not wrapped, of a batch that may follow forgotten ones; nil if it cannot. The producer is unknown,
+  /// or this is the first batch after a restore that is ahead of the remembered ones.
+  package func sequence(afterForgotten stamp: ProducerStamp, _ histories: Histories) -> UInt64? {
+    guard let last = batches.last else { return stamp.sequence }
+    guard stamp.epoch >= epoch,
+      histories.id(before: last.offset + last.count, of: key.log) != histories.current
+    else { return nil }
+    let next: UInt64 = next(in: stamp.epoch)
+    let ahead: UInt64 = (stamp.sequence &- next) % Self.wrap
+    return ahead < Self.wrap / 2 || stamp.epoch > epoch ? next + ahead : nil
   }
 
   mutating func add(_ change: ProducerBatches) {

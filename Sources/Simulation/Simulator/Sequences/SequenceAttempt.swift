@@ -8,6 +8,10 @@ final class SequenceAttempt: AppendCaller {
   let stamp: ProducerStamp
   let node: Int
   let arrival: UInt64
+  /// What the port's `ResendWatch` says.
+  var isOldest: Bool = false
+  /// Whether an earlier batch was on its way to another server when this one was sent.
+  var mayOvertake: Bool = false
   /// The last entry that the replica had applied when it got the request; 0 if the port has refused it.
   var appliedBefore: UInt64 = 0
   var answer: Result<UInt64, LogFailure>?
@@ -25,7 +29,7 @@ final class SequenceAttempt: AppendCaller {
     switch answer {
     case nil: nil
     case .success: .other
-    case .failure(.producer(.tooOld)): .retried
+    case .failure(.producer(.tooOld)), .failure(.producer(.unknown)): .retried
     case .failure(.producer): .sequenceError
     case .failure: .retried
     }
@@ -34,9 +38,10 @@ final class SequenceAttempt: AppendCaller {
   func request() -> AppendBatch {
     let request = AppendBatch()
     request.isSequenced = true
+    var condition: AppendBatch.Condition = .init(producer: stamp)
+    condition.isOldest = isOldest
     request.add(
-      batch.records, log: client.log, wantsInlineFailure: true, condition: .init(producer: stamp),
-      for: self)
+      batch.records, log: client.log, wantsInlineFailure: true, condition: condition, for: self)
     return request
   }
 

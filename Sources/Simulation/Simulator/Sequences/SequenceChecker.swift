@@ -26,8 +26,12 @@ struct SequenceChecker {
   }
 
   /// Follows the next committed entry.
-  mutating func follow(_ changes: [ProducerBatches], _ parts: [PartHeader], at now: UInt64) {
+  mutating func follow(_ entry: LogChanges, _ parts: [PartHeader], at now: UInt64) {
     index += 1
+    for deleted in entry.changes where deleted.deletes {
+      for client in clients.values where client.lastStored?.log == deleted.log { client.forget() }
+    }
+    let changes: [ProducerBatches] = entry.sequences
     for change in changes {
       guard let client = clients[change.producer] else {
         return fail("entry \(index) has an unknown id")
@@ -36,11 +40,11 @@ struct SequenceChecker {
         store(change, of: client)
         continue
       }
-      let idle = now - (client.lastStored?.created ?? 0)
-      if idle < SequenceClients.limits.window, !client.isForgotten {
+      let idle = now - (client.lastStored?.batch.created ?? 0)
+      if idle < SequenceClients.limits.window, !client.isMisled {
         fail("forgotten early: producer \(change.producer) after \(idle / 1_000_000) ms")
       }
-      client.isForgotten = true
+      client.forget()
     }
     for log in changes.filter({ !$0.batches.isEmpty }).map(\.log) + parts.map(\.log) {
       guard let count = values[log]?.count else { continue }
@@ -58,29 +62,53 @@ struct SequenceChecker {
     }
     values[change.log, default: []] += batch.records.map(\.value)
     storedBatches += 1
-    if batch.possibleWrites == 0 { fail("not definite: batch \(batch.number) is stored") }
-    guard !client.isForgotten else { return }
-    if batch.stored != nil { fail("not once: batch \(batch.number)") }
-    if batch.number < client.lastStored?.number ?? 0 { fail("out of order: batch \(batch.number)") }
-    (batch.stored, client.lastStored) = ((offset, index), batch)
+    if client.lastStored == nil, client.lives > 0,
+      batch.isAcknowledged || stamp.epoch != client.epoch
+        || client.epochsWithGap.contains(stamp.epoch)
+    {
+      client.isMisled = true
+    }
+    if !client.isMisled { checkOrder(batch, of: client) }
+    batch.stores.append((offset, index, client.lives))
+    client.lastStored = (batch, change.log)
+    if batch.possibleWrites < batch.stores.count {
+      fail("not definite: batch \(batch.number) is stored")
+    }
+  }
+
+  private mutating func checkOrder(_ batch: SequenceClient.Batch, of client: SequenceClient) {
+    if batch.stores.last?.life == client.lives { fail("not once: batch \(batch.number)") }
+    if batch.number < client.lastStored?.batch.number ?? 0 {
+      fail("out of order: batch \(batch.number)")
+    }
+    for earlier in client.open
+    where earlier.number < batch.number && !earlier.isAcknowledged
+      && earlier.stores.last?.life != client.lives
+    {
+      fail("overtaken: batch \(earlier.number) by \(batch.number)")
+    }
   }
 
   /// Checks a server's answer, whether or not the client still waits for it.
   mutating func check(_ attempt: SequenceAttempt) {
     let batch = attempt.batch
-    guard !attempt.client.isForgotten, let answer = attempt.answer else { return }
+    guard !attempt.client.isMisled, let answer = attempt.answer else { return }
     switch answer {
     case .success(let offset):
-      if batch.stored?.offset != offset { fail("lost: batch \(batch.number) is not at \(offset)") }
+      if !batch.stores.contains(where: { $0.offset == offset }) {
+        fail("lost: batch \(batch.number) is not at \(offset)")
+      }
     case .failure(.producer(.tooOld)):
-      if batch.stored == nil { fail("lost: batch \(batch.number) is taken for a repeat") }
+      if batch.stores.isEmpty { fail("lost: batch \(batch.number) is taken for a repeat") }
     case .failure(let failure):
       guard failure.isNotWritten else { return }
       batch.possibleWrites -= 1
-      guard let stored = batch.stored else { return }
-      if batch.possibleWrites == 0 { fail("not definite: batch \(batch.number) gets \(failure)") }
-      if stored.index <= attempt.appliedBefore,
-        attempt.stamp.epoch == attempt.client.lastStored?.stamp.epoch
+      guard let stored = batch.stores.last else { return }
+      if batch.possibleWrites < batch.stores.count {
+        fail("not definite: batch \(batch.number) gets \(failure)")
+      }
+      if stored.index <= attempt.appliedBefore, stored.life == attempt.client.lives,
+        attempt.stamp.epoch == attempt.client.lastStored?.batch.stamp.epoch
       {
         fail("repeat refused: batch \(batch.number) gets \(failure)")
       }
@@ -89,7 +117,9 @@ struct SequenceChecker {
 
   /// Checks a sequence error that reaches its client.
   mutating func checkSequenceError(_ attempt: SequenceAttempt) {
-    guard !attempt.client.epochsWithGap.contains(attempt.stamp.epoch) else { return }
+    guard !attempt.mayOvertake, !attempt.client.isMisled,
+      !attempt.client.epochsWithGap.contains(attempt.stamp.epoch)
+    else { return }
     fail("false sequence error: batch \(attempt.batch.number) with \(attempt.stamp)")
   }
 

@@ -20,10 +20,11 @@ final class SequenceClient {
     var stamp: ProducerStamp
     /// Attempts that have got no definite error.
     var possibleWrites = 0
-    var stored: (offset: UInt64, index: UInt64)?
+    /// Once in each of the `lives` of its client at most.
+    var stores: [(offset: UInt64, index: UInt64, life: Int)] = []
     fileprivate var isInFlight = false
     fileprivate var hasFailed = false
-    fileprivate var isAcknowledged = false
+    fileprivate(set) var isAcknowledged = false
 
     fileprivate init(_ number: UInt64, count: UInt64, _ stamp: ProducerStamp, at now: UInt64) {
       (self.number, self.count, self.stamp, created) = (number, count, stamp, now)
@@ -35,9 +36,12 @@ final class SequenceClient {
   let style: Style
   let log: String
   let subject: String
-  /// Whether the servers have forgotten it, which ends its guarantees.
-  var isForgotten = false
-  var lastStored: Batch?
+  /// How often the servers have forgotten it, for idling or with its log. Order and uniqueness hold in between.
+  private(set) var lives: Int = 0
+  /// Whether a request that it has long given up has set its sequence. As in Kafka, that ends its guarantees.
+  var isMisled: Bool = false
+  /// Since it was last forgotten.
+  var lastStored: (batch: Batch, log: UInt64)?
   /// The epochs in which it has given up a batch, so that the later ones deserve sequence errors.
   private(set) var epochsWithGap: Set<UInt32> = []
   /// From the oldest unacknowledged batch on.
@@ -50,6 +54,10 @@ final class SequenceClient {
     (self.style, self.log, self.subject) = (style, log, subject)
     next = ProducerStamp(id: id, epoch: 0, sequence: 0)
   }
+
+  var epoch: UInt32 { next.epoch }
+
+  func forget() { (lives, lastStored) = (lives + 1, nil) }
 
   func addBatch(_ number: UInt64, at now: UInt64, _ random: inout SeededRandom) {
     guard open.count < 5 else { return }

@@ -1,7 +1,8 @@
 import LogGroup
 import Raft
 
-/// Kafka's producers and their connections. They come and go, so that the small table of the servers is often full.
+/// Kafka's producers and their connections. They come and go, so that the small table of the servers is often full. Some
+/// sleep until they are forgotten, with batches on their way.
 struct SequenceClients {
   /// The place of one client at a time.
   private struct Seat {
@@ -10,6 +11,10 @@ struct SequenceClients {
     /// The unanswered requests on the current connection.
     var inFlight: [SequenceAttempt] = []
     var filter = SequenceErrorFilter()
+    var resends: ResendWatch = ResendWatch()
+    /// The unanswered requests on the connection to a former leader, which the Java client keeps open.
+    var former: [SequenceAttempt] = []
+    var sleepsUntil: UInt64 = 0
   }
 
   static let logs = ["kafka-a", "kafka-b"]
@@ -68,9 +73,11 @@ struct SequenceClients {
   mutating func step(at now: UInt64, targets: [Int]) -> [SequenceAttempt] {
     for place in seats.indices where now >= nextTurn {
       var seat = seats[place]
-      guard let client = seat.client else { continue }
-      if client.isForgotten || client.open.isEmpty && random.oneIn(40) {
+      guard let client = seat.client, isEnding || now >= seat.sleepsUntil else { continue }
+      if client.isMisled || client.open.isEmpty && random.oneIn(40) {
         seat = Seat()
+      } else if !isEnding, random.oneIn(600) {
+        seat.sleepsUntil = now + Self.limits.window + random.below(2 * Plan.second)
       } else {
         receive(&seat, client, at: now, targets)
         send(&seat, client, at: now)
@@ -89,11 +96,19 @@ struct SequenceClients {
   ) {
     let hasTimedOut = seat.inFlight.first.map { now > $0.arrival + Self.requestTimeout } ?? false
     if hasTimedOut || random.oneIn(targets.contains(seat.node) ? 40 : 5) {
-      for attempt in seat.inFlight { client.answered(attempt.batch, .retried) }
-      seat = Seat(client: client, node: targets[random.below(targets.count)])
+      let node: Int = targets[random.below(targets.count)]
+      let staysOpen: Bool = client.style == .java && !hasTimedOut && node != seat.node
+      for attempt in seat.inFlight where !staysOpen { client.answered(attempt.batch, .retried) }
+      seat = Seat(
+        client: client, node: node, former: seat.former + (staysOpen ? seat.inFlight : []))
+    }
+    while !seat.former.isEmpty, random.oneIn(10) {
+      let attempt: SequenceAttempt = seat.former.removeFirst()
+      client.answered(attempt.batch, attempt.outcome == .other ? .other : .retried)
     }
     while var outcome = seat.inFlight.first?.outcome, !random.oneIn(4) {
       let attempt = seat.inFlight.removeFirst()
+      if outcome == .other { seat.resends.settled(attempt.stamp, for: client.log) }
       if seat.filter.hides(outcome, in: client.log), mutant != .sequenceErrorAfterRefusal {
         outcome = .retried
       }
@@ -113,6 +128,8 @@ struct SequenceClients {
       let delay = random.below(random.oneIn(50) ? Plan.second : Self.interval / 3)
       let attempt = SequenceAttempt(
         batch, of: client, to: seat.node, at: max(now, seat.inFlight.last?.arrival ?? 0) + delay)
+      attempt.isOldest = seat.resends.arrived(attempt.stamp, for: client.log)
+      attempt.mayOvertake = !seat.former.isEmpty || seat.inFlight.last?.mayOvertake == true
       checker.noteSent(batch)
       seat.inFlight.append(attempt)
       travelling.append(attempt)

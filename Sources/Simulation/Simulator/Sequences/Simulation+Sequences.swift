@@ -32,7 +32,7 @@ extension Simulation {
     if let next = sequences?.nextStep { queue.add(.sequences, at: next) }
   }
 
-  /// Creates a missing log, or asks for the id of a new producer.
+  /// Creates a missing log, deletes one, or asks for the id of a new producer.
   private mutating func prepareSequences(on node: Int) {
     guard let replica = nodes[node].replica, nodes[node].pausedUntil <= now else { return }
     var command = Command.newProducerID
@@ -40,6 +40,9 @@ extension Simulation {
       var settings = LogSettings(retentionBytes: -1, retentionMs: -1)
       settings.retentionRecords = 8
       command = .changeLog(LogRequest(name, .create(settings, ifNotExists: true)))
+    } else if sequences?.isEnding == false, sequences?.random.oneIn(100) == true {
+      let place: Int = sequences?.random.below(SequenceClients.logs.count) ?? 0
+      command = .changeLog(LogRequest(SequenceClients.logs[place], .delete))
     } else if sequences?.hasFreeSeat == false {
       return
     }
@@ -55,7 +58,7 @@ extension Simulation {
       let index = clients.checker.index + 1
       let kind = FrameKind(rawValue: watcher.oracle.committed[Int(index - 1)].kind)
       clients.checker.follow(
-        LogChanges(of: kind, watcher.oracle.bodies[index] ?? []).sequences,
+        LogChanges(of: kind, watcher.oracle.bodies[index] ?? []),
         watcher.oracle.parts[index] ?? [], at: now)
     }
     clients.checkAnswers()

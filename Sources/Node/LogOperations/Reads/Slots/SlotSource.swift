@@ -41,8 +41,8 @@ package final class SlotSource: ReadSource {
   package private(set) var keptLogs: [UInt64] = []
 
   package init(_ request: ReadGroupRequest, _ context: ReadContext) throws(OperationError) {
-    guard LogName.isValid(request.group) else {
-      throw .invalid("group", "a group name has \(LogName.rule)")
+    guard ShortName.isValid(request.group) else {
+      throw .invalid("group", "a group name has \(ShortName.rule)")
     }
     guard !request.slots.isEmpty else { throw .invalid("slots", "name at least one slot") }
     guard request.positions.count == request.slots.count else {

@@ -1,0 +1,122 @@
+import ClusterProtocol
+import KafkaWire
+import LogAPI
+import LogOperations
+import LogState
+
+/// Answers OffsetFetch, for one group or several.
+enum OffsetFetch {
+  private typealias Answer = KafkaOffsetFetchResponse.Group
+  private typealias Partition = KafkaOffsetFetchResponse.Partition
+
+  private struct Question: Sendable {
+    let id: String
+    /// Nil for all topics.
+    let topics: [KafkaTopic<Int32>]?
+    let refusal: KafkaErrorCode?
+
+    /// Before version 2, only partitions have an error.
+    func failure(_ code: KafkaErrorCode) -> Answer {
+      let failed: [KafkaTopic<Partition>] = (topics ?? []).map { topic in
+        topic.map { Partition($0, refusal ?? code) }
+      }
+      return Answer { ($0.groupId, $0.topics, $0.errorCode) = (id, failed, refusal ?? code) }
+    }
+  }
+
+  static func answer(
+    _ request: KafkaOffsetFetchRequest, _ call: KafkaCall<KafkaOffsetFetchResponse>
+  ) {
+    let groups: [KafkaOffsetFetchRequest.Group] =
+      call.version >= 8
+      ? request.groups : [.init { ($0.groupId, $0.topics) = (request.groupId, request.topics) }]
+    call.map(groups) {
+      Question(id: $0.groupId, topics: $0.topics, refusal: call.refusal(ofGroup: $0.groupId))
+    } then: { questions in
+      let failure = { (code: KafkaErrorCode) in response(questions.map { $0.failure(code) }) }
+      let admitted: [Question] = questions.filter { $0.refusal == nil }
+      guard !admitted.isEmpty else {
+        return call.respond(failure(.none), elements: questions.count)
+      }
+      // Reports the first denial. `read` checks each topic.
+      call.map(admitted.flatMap { $0.topics ?? [] }) {
+        call.authorize(LogMethod.getCursor, on: $0.name)
+      } then: { _ in
+        call.readGroups(or: failure) { [permits = call.callerPermits] in
+          read(questions, in: $0, permits)
+        }
+      }
+    }
+  }
+
+  private static func response(_ groups: [Answer]) -> KafkaOffsetFetchResponse {
+    KafkaOffsetFetchResponse {
+      ($0.groups, $0.topics) = (groups, groups.first?.topics ?? [])
+      $0.errorCode = groups.first?.errorCode ?? KafkaErrorCode.none
+    }
+  }
+
+  private static func read(
+    _ questions: [Question], in view: KafkaGroupView, _ permits: KafkaOperation.Permits
+  ) -> (KafkaOffsetFetchResponse, Int) {
+    func mayRead(_ topic: String) -> Bool {
+      LogMethod.getCursor.actions.contains { permits($0, topic) }
+    }
+    var (answers, bytes): ([Answer], Int) = ([], 0)
+    for question in questions {
+      guard question.refusal == nil, let name = KafkaGroupName.escaping(question.id) else {
+        answers.append(question.failure(.invalidGroupId))
+        continue
+      }
+      let topics: [KafkaTopic<Partition>] =
+        question.topics?.map { topic in
+          guard mayRead(topic.name) else {
+            return topic.map { Partition($0, .topicAuthorizationFailed) }
+          }
+          return topic.map {
+            Partition($0, view.offset(of: name, topic: topic.name, partition: $0))
+          }
+        } ?? allOffsets(of: name, in: view)
+      bytes += topics.lazy.flatMap(\.partitions).reduce(0) {
+        $0 + 20 + ($1.metadata?.utf8.count ?? 0)
+      }
+      // Only a request that repeats groups or partitions gets there.
+      guard bytes <= CursorTable.maxOffsetBytes else {
+        return (response(questions.map { $0.failure(.invalidRequest) }), 0)
+      }
+      let shown: [KafkaTopic<Partition>] =
+        question.topics == nil ? topics.filter { mayRead($0.name) } : topics
+      bytes += shown.reduce(0) { $0 + (question.topics == nil ? $1.name.utf8.count : 0) }
+      answers.append(Answer { ($0.groupId, $0.topics) = (question.id, shown) })
+    }
+    return (response(answers), bytes)
+  }
+
+  private static func allOffsets(of group: String, in view: KafkaGroupView) -> [KafkaTopic<
+    Partition
+  >] {
+    var byTopic: [String: [Partition]] = [:]
+    for (log, cursor) in view.offsets(of: group) {
+      let (topic, partition) = LogName.split(log.name)
+      byTopic[topic, default: []].append(Partition(partition, (log, cursor)))
+    }
+    return byTopic.sorted { $0.key < $1.key }.map { name, partitions in
+      .init(name: name, partitions: partitions.sorted { $0.partitionIndex < $1.partitionIndex })
+    }
+  }
+}
+
+extension KafkaOffsetFetchResponse.Partition {
+  fileprivate init(_ index: Int32, _ code: KafkaErrorCode) {
+    self.init()
+    (partitionIndex, metadata, errorCode) = (index, "", code)
+  }
+
+  /// A stored offset holds in the current epoch, whenever it was committed.
+  fileprivate init(_ index: Int32, _ found: (log: LogHandle, cursor: CursorState)?) {
+    self.init(index, KafkaErrorCode.none)
+    guard let (log, cursor) = found else { return }
+    (committedOffset, metadata) = (Int64(clamping: cursor.nextOffset), cursor.metadata)
+    committedLeaderEpoch = log.leaderEpochs.current
+  }
+}

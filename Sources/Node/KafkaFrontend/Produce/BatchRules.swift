@@ -1,0 +1,63 @@
+import CommitLog
+import GroupAccess
+import KafkaWire
+import LogAPI
+import LogOperations
+
+/// What a batch for one topic must meet now, by the topic's settings and the server's limits.
+struct BatchRules: Sendable {
+  private static let nanosecondsInMillisecond: UInt64 = 1_000_000
+
+  /// Whether records get the time of their append.
+  let hasAppendTimes: Bool
+  /// The server's clock, in milliseconds.
+  let now: Int64
+  private let batchBytes: Int?
+  private let recordBytes: Int
+  /// In milliseconds.
+  private let timestamps: ClosedRange<Int64>
+
+  init(of topic: String, _ core: LogServiceCore) {
+    let rules: TopicRules = TopicRules(of: core.log(topic: topic, partition: 0))
+    (hasAppendTimes, batchBytes) = (rules.hasAppendTimes, rules.batchBytes)
+    recordBytes = batchBytes == nil ? core.limits.recordBytes : LogAPI.Record.maxBytes
+    now = Int64(core.clock() / Self.nanosecondsInMillisecond)
+    // The searches of the default log rely on a highest timestamp that is near the clock.
+    let mayBeAhead: Bool =
+      !LogName.isDefault(topic) && core.runner.logs.featureLevel >= FeatureLevel.futureTimestamps
+    let latest: UInt64 = mayBeAhead ? UInt64(Int64.max) : core.validator.latestTimestamp
+    let lead: Int64 = max(0, Int64(latest / Self.nanosecondsInMillisecond) - now)
+    timestamps = now - min(now, rules.maxAge)...now + min(lead, rules.maxLead)
+  }
+
+  /// - Parameter bytes: as the client has sent it.
+  func checkBatch(bytes: Int) throws(BatchRefusal) {
+    guard let batchBytes, bytes > batchBytes else { return }
+    throw .init(
+      .messageTooLarge,
+      "the batch has \(bytes) bytes; the topic's max.message.bytes is \(batchBytes)")
+  }
+
+  @inline(__always)
+  func checkRecord(bytes: Int) throws(BatchRefusal) {
+    guard bytes > recordBytes else { return }
+    let limit: String =
+      batchBytes == nil
+      ? "the limit is \(recordBytes), unless the topic sets max.message.bytes"
+      : "the server's maximum is \(recordBytes)"
+    throw .init(.messageTooLarge, "a record has \(bytes) bytes; \(limit)")
+  }
+
+  /// A record's timestamp in storage, where 0 asks for the time of the append.
+  @inline(__always)
+  func nanoseconds(_ milliseconds: Int64) throws(BatchRefusal) -> UInt64 {
+    if milliseconds == -1 || hasAppendTimes { return 0 }
+    guard timestamps.contains(milliseconds) else {
+      throw .init(
+        .invalidTimestamp,
+        "the timestamp \(milliseconds) is not within \(timestamps.lowerBound) to \(timestamps.upperBound)"
+      )
+    }
+    return max(1, UInt64(milliseconds) * Self.nanosecondsInMillisecond)
+  }
+}

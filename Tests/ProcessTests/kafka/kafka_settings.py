@@ -1,0 +1,158 @@
+"""Topic settings: how they read back, and how they act on sizes and timestamps. Usage: kafka_settings.py [CHECK ...]"""
+
+import pathlib
+import random
+import sys
+import time
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
+
+import checks
+import kafkas
+import servers
+from checks import equal, true, within
+from kafka_topics import DELETE, SET, TOPIC, describe, edit, truncate
+from kafkaclients import values
+from partitions import connect
+from rawkafka import Record, batch, error, records
+
+check = checks.Checks()
+MIB = 1 << 20
+HOUR_MS = 3_600_000
+YEAR_2100_MS = 4_102_444_800_000
+NEVER = str(2**63 - 1)
+KAFKAS_DEFAULTS = {
+    "cleanup.policy": "delete", "compression.gzip.level": "-1", "compression.lz4.level": "9", "compression.type": "producer",
+    "compression.zstd.level": "3", "delete.retention.ms": "86400000", "file.delete.delay.ms": "60000", "flush.messages": NEVER,
+    "flush.ms": NEVER, "follower.replication.throttled.replicas": "", "index.interval.bytes": "4096",
+    "leader.replication.throttled.replicas": "", "local.retention.bytes": "-2", "local.retention.ms": "-2",
+    "max.compaction.lag.ms": NEVER, "max.message.bytes": "1048588", "message.downconversion.enable": "true",
+    "message.format.version": "3.0-IV1", "message.timestamp.after.max.ms": NEVER, "message.timestamp.before.max.ms": NEVER,
+    "message.timestamp.difference.max.ms": NEVER, "message.timestamp.type": "CreateTime", "min.cleanable.dirty.ratio": "0.5",
+    "min.compaction.lag.ms": "0", "min.insync.replicas": "1", "preallocate": "false", "remote.log.copy.disable": "false",
+    "remote.log.delete.on.disable": "false", "remote.storage.enable": "false", "retention.bytes": "-1",
+    "retention.ms": "604800000", "segment.bytes": "1073741824", "segment.index.bytes": "10485760", "segment.jitter.ms": "0",
+    "segment.ms": "604800000", "unclean.leader.election.enable": "false"}
+
+
+def own_settings(kafka, topic):
+    resource = {"resource_type": TOPIC, "resource_name": topic, "configuration_keys": None}
+    return {one.name: one.value for one in kafka.ask("DescribeConfigs", resources=[resource]).results[0].configs
+            if one.config_source == 1}
+
+
+def stamped(*times):
+    return batch(*[Record(b"v", timestamp=one) for one in times])
+
+
+def now():
+    return int(time.time() * 1000)
+
+
+@check
+def all_settings_read_back_as_they_were_set_beside_all_labels(_, client, kafka):
+    created = kafka.create("all", 2, KAFKAS_DEFAULTS)
+    equal((error(created), len(KAFKAS_DEFAULTS), created.num_partitions), (None, 36, 2))
+    equal([{one.name: one.value for one in created.configs}, own_settings(kafka, "all")], [KAFKAS_DEFAULTS] * 2)
+    client.update_log("all", labels={f"{number:032}": "x" * 32 for number in range(16)})
+    odd = {"cleanup.policy": "delete, compact", "min.cleanable.dirty.ratio": "1", "preallocate": "TRUE", "retention.ms": NEVER,
+           "retention.bytes": "0", "leader.replication.throttled.replicas": "0:1,1:2"}
+    equal([edit(kafka, "all", name, SET, value) for name, value in odd.items()], [None] * len(odd))
+    equal(own_settings(kafka, "all"), KAFKAS_DEFAULTS | odd)
+    equal([edit(kafka, "all", name, DELETE) for name in KAFKAS_DEFAULTS], [None] * 36)
+    equal((own_settings(kafka, "all"), len(client.describe_log("all@1").labels)), ({}, 16))
+    for name, value in (("compression.gzip.level", "10"), ("leader.replication.throttled.replicas", "0"),
+                        ("message.timestamp.type", "Now"), ("segment.ms", "é"), ("message.format.version", "")):
+        equal(edit(kafka, "all", name, SET, value), "INVALID_CONFIG", name)
+
+
+@check
+def the_size_of_a_topic_acts_up_to_the_servers_maximum(cluster, client, kafka):
+    def write(topic, size, codec="none"):
+        answer = kafka.produce(topic, batch(bytes(size), codec=codec))
+        return error(answer) and answer.error_message
+    equal(error(kafka.create("sized", 1, {"max.message.bytes": "1000"})), None)
+    equal([write("sized", 900), write("sized", 9000, "zstd")], [None, None])
+    true("max.message.bytes is 1000" in write("sized", 1000), "the topic's limit is named")
+    equal((edit(kafka, "sized", "max.message.bytes", SET, str(50 * MIB)), write("sized", 3 * MIB, "zstd")), (None, None))
+    true(f"maximum is {3 * MIB}" in write("sized", 3 * MIB + 1, "zstd"), "the server's limit is named")
+    true(len(kafka.fetch("sized", 2).records) > len(values(cluster, "sized")[2]) == 3 * MIB, "both ports deliver the record")
+    # As version 1.1 has stored it.
+    client.create_log("former", labels={"kafka.max.message.bytes": "1000", "kafka.flush.ms": "7"})
+    equal((edit(kafka, "former", "segment.ms", SET, "5"), write("former", 9000)), (None, None))
+    equal(own_settings(kafka, "former"), {"max.message.bytes": "1000", "flush.ms": "7", "segment.ms": "5"})
+    true(f"limit is {MIB}" in write("former", MIB + 1, "zstd"), "the limit of records holds")
+    equal(edit(kafka, "former", "max.message.bytes", SET, "1000"), None)
+    true(write("former", 1000), "a size that is set again acts")
+
+
+@check
+def records_get_the_time_of_their_append(_, __, kafka):
+    equal(error(kafka.create("appended")), None)
+    equal(kafka.produce("appended", stamped(5, 9)).log_append_time_ms, -1)
+    equal(edit(kafka, "appended", "message.timestamp.type", SET, "LogAppendTime"), None)
+    times = [kafka.produce("appended", stamped(7, YEAR_2100_MS)).log_append_time_ms for _ in range(3)]
+    true(all(abs(one - now()) < HOUR_MS for one in times), f"the times are {times}")
+    found = records(kafka.fetch("appended"))
+    equal([(one.offset, one.timestamp) for one in found], list(enumerate([5, 9, *sorted(times * 2)])))
+    equal({one.timestamp_type for one in found}, {1})
+
+
+@check
+def the_bounds_of_a_topic_refuse_timestamps(_, __, kafka):
+    def outcomes():
+        return [error(kafka.produce("bound", stamped(now() + hours * HOUR_MS))) is None for hours in (-5, -2, 0, 2, 5)]
+    equal((error(kafka.create("bound")), outcomes()), (None, [True] * 5))
+    for name, hours, expected in (("difference", 3, [0, 1, 1, 1, 0]), ("after", 1, [0, 1, 1, 0, 0]), ("before", 6, [1, 1, 1, 0, 0])):
+        equal(edit(kafka, "bound", f"message.timestamp.{name}.max.ms", SET, str(hours * HOUR_MS)), None)
+        equal(outcomes(), [bool(one) for one in expected], name)
+    equal(error(kafka.produce("bound", stamped(YEAR_2100_MS))), "INVALID_TIMESTAMP")
+
+
+@check
+def searches_stay_right_with_records_from_the_future_and_after_their_deletion(cluster, _, kafka):
+    chance, times, start = random.Random(65), [], now() - HOUR_MS
+    equal(error(kafka.create("future")), None)
+
+    def write(connection, count):
+        for _ in range(count):
+            new = [chance.choice([start + len(times) * 10] * 25 + [start + 2 * HOUR_MS + len(times), 5]) for _ in range(2)]
+            new[0] = YEAR_2100_MS if len(times) == 14 else new[0]
+            equal(connection.produce("future", stamped(*new)).base_offset, len(times))
+            times.extend(new)
+
+    def search(connection, first):
+        for wanted in sorted({0, *(one + step for one in chance.sample(times, 25) + [max(times)] for step in (0, 1))}):
+            found = connection.list_offset("future", wanted)
+            expected = next(((place, one) for place, one in enumerate(times) if place >= first and one >= wanted), (-1, -1))
+            equal((found.offset, found.timestamp), expected, f"the record for {wanted} from {first} on")
+        highest, found = max(times[first:]), connection.list_offset("future", -3)
+        equal((found.offset, found.timestamp), (times.index(highest, first), highest), "the highest timestamp")
+    write(kafka, 40)
+    for first in 0, 15, 41:
+        equal(truncate(kafka, "future", first), [first])
+        search(kafka, first)
+    # More than a search would read in vain.
+    for _ in range(40):
+        equal(error(kafka.produce("future", batch(Record(bytes(MIB), timestamp=9), codec="zstd"))), None)
+        times.append(9)
+    cluster.nodes[0].terminate()
+    with cluster.start().await_brokers().raw() as again:
+        write(again, 30)
+        search(again, 41)
+        equal(edit(again, "future", "retention.ms", SET, "1"), None)
+        within(30, lambda: again.list_offset("future", -2).offset == len(times), "retention deletes records from the future")
+        equal((again.list_offset("future", -3).offset, describe(again, "future")["retention.ms"]), (-1, "1"))
+
+
+def main():
+    checks.give_up_after(300)
+    with servers.Workspace() as workspace:
+        cluster = kafkas.cluster(workspace, count=1)
+        with connect(cluster) as client, cluster.raw() as kafka:
+            return check.run(cluster, client, kafka, only=sys.argv[1:])
+
+
+if __name__ == "__main__":
+    sys.exit(main())

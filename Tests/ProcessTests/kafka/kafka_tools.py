@@ -1,0 +1,138 @@
+"""What Kafka's tools ask: the cluster, its folders and rules, and requests without a meaning here.
+
+    kafka_tools.py [CHECK ...]
+"""
+
+import pathlib
+import sys
+
+sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[2] / folder) for folder in ("Python", "KafkaWireTests")]
+
+import checks
+import kafkas
+import rawkafka
+import servers
+from checks import equal, true
+from kafka_topics import BROKER, describe
+from kafkamembers import Member
+from rawkafka import batch, error
+from vectors import kind_of, sample
+
+check = checks.Checks()
+RULES = """p, writers, orders-*, produce
+p, writers, orders-audit, produce, deny
+g, alice, writers
+p, alice, billing, group
+p, alice, orders-eu, consume
+p, watcher, default, cluster.read
+p, watcher, orders-eu, describe"""
+READ, WRITE, DELETE, DESCRIBE, IDEMPOTENT_WRITE = 3, 4, 6, 8, 12
+TOPIC, GROUP, CLUSTER = 2, 3, 4
+ANY, MATCH, LITERAL, PREFIXED = range(1, 5)
+DENY, ALLOW = 2, 3
+# The newest version in Kafka 3.9, and the error of the request or its first item.
+DECLINED = {
+    "AddPartitionsToTxn": (5, 53), "AddOffsetsToTxn": (4, 53), "EndTxn": (4, 53), "WriteTxnMarkers": (1, 0),
+    "TxnOffsetCommit": (4, 53), "CreateAcls": (3, 54), "DeleteAcls": (3, 54), "AlterReplicaLogDirs": (2, 57),
+    "ElectLeaders": (2, 84), "AlterPartitionReassignments": (0, 42), "ListPartitionReassignments": (0, 0),
+    "DescribeClientQuotas": (1, 0), "AlterClientQuotas": (1, 42), "DescribeUserScramCredentials": (0, 91),
+    "AlterUserScramCredentials": (0, 33), "DescribeQuorum": (2, 35), "UpdateFeatures": (1, 42), "DescribeProducers": (0, 35),
+    "DescribeTransactions": (0, 105), "ListTransactions": (1, 0), "ListConfigResources": (0, 0),
+    "DescribeTopicPartitions": (0, 35)}
+
+
+def rules(kafka, **fields):
+    answer = kafka.ask("DescribeAcls", **{
+        "resource_type_filter": ANY, "resource_name_filter": None, "pattern_type_filter": ANY, "principal_filter": "User:alice",
+        "host_filter": None, "operation": ANY, "permission_type": ANY, **fields})
+    return error(answer) or {(one.resource_type, one.resource_name, one.pattern_type, rule.operation, rule.permission_type)
+                             for one in answer.resources for rule in one.acls}
+
+
+def first_error(value):
+    if isinstance(value, dict):
+        own = (number for name, number in value.items() if name.endswith("error_code") and number)
+        return next(own, 0) or first_error(list(value.values()))
+    return next(filter(None, map(first_error, value)), 0) if isinstance(value, list) else 0
+
+
+@check
+def a_request_without_a_meaning_gets_an_answer_in_each_version(cluster):
+    with cluster.raw() as kafka:
+        for api, (newest, expected) in DECLINED.items():
+            for version in range(newest + 1):
+                request = sample(kind_of(f"{api}Request"), version, [])
+                request.with_header(7, "tests")
+                kafka.socket.sendall(request.encode(header=True, framed=True))
+                frame = kafka.frame()
+                answer = request.header.get_response_class().decode(frame, header=True)
+                equal(first_error(answer.to_dict()), expected, f"the error of {api} {version}")
+                equal(len(answer.encode(header=True)), len(frame), f"the size of {api} {version}")
+        listed = {one.api_key: one.max_version for one in kafka.ask("ApiVersions").api_keys}
+        equal({api: listed[kind_of(f"{api}Request").API_KEY] for api in rawkafka.NEWEST}, rawkafka.NEWEST)
+        true(68 not in listed, "the new group protocol is offered")
+
+
+@check
+def the_cluster_and_its_topics_name_the_callers_operations(cluster):
+    cluster.create("orders-eu")
+    with cluster.raw(who="alice") as alice:
+        about = alice.ask("DescribeCluster", include_cluster_authorized_operations=True)
+        known = alice.ask("Metadata", topics=[{"name": "orders-eu"}], include_topic_authorized_operations=True)
+        equal((about.cluster_id, about.controller_id, len(about.brokers)), (known.cluster_id, known.controller_id, 3))
+        equal((about.authorized_operations, known.topics[0].authorized_operations), ({IDEMPOTENT_WRITE}, {READ, WRITE, DESCRIBE}))
+
+
+@check
+def rules_are_listed_for_those_who_may_check_them(cluster):
+    writes = {(TOPIC, "orders-", PREFIXED, WRITE, ALLOW), (TOPIC, "orders-audit", LITERAL, WRITE, DENY)}
+    reads = {(TOPIC, "orders-eu", LITERAL, READ, ALLOW)}
+    with cluster.raw(who="watcher") as watcher, cluster.raw(who="alice") as alice:
+        equal(rules(alice), "CLUSTER_AUTHORIZATION_FAILED")
+        equal(rules(watcher), writes | reads | {(GROUP, "billing", LITERAL, one, ALLOW) for one in (READ, DELETE, DESCRIBE)})
+        equal(rules(watcher, resource_name_filter="orders-audit", pattern_type_filter=MATCH), writes)
+        equal(rules(watcher, resource_type_filter=TOPIC, operation=READ), reads)
+        equal(rules(watcher, permission_type=DENY, pattern_type_filter=PREFIXED), set())
+        equal(rules(watcher, principal_filter="User:watcher", resource_type_filter=CLUSTER),
+              {(CLUSTER, "kafka-cluster", LITERAL, DESCRIBE, ALLOW)})
+
+
+@check
+def a_server_names_its_folder_and_settings(cluster):
+    cluster.create("hidden")
+    with cluster.raw() as root, cluster.raw(who="watcher") as watcher, cluster.raw(who="alice") as alice:
+        root.create("orders-eu")
+        root.produce("orders-eu", batch(bytes(5000)))
+        equal(error(alice.ask("DescribeLogDirs", topics=None)), "CLUSTER_AUTHORIZATION_FAILED")
+        (folder,) = watcher.ask("DescribeLogDirs", topics=None).results
+        equal((folder.log_dir, [topic.name for topic in folder.topics]), (str(cluster.leader().data), ["orders-eu"]))
+        true(5000 < folder.topics[0].partitions[0].partition_size < 6000 < folder.usable_bytes <= folder.total_bytes, f"{folder}")
+        number, node = str(root.ask("Metadata", topics=[]).controller_id), cluster.leader()
+        expected = {"node.id": number, "auto.create.topics.enable": "false", "message.max.bytes": "2097152",
+                    "min.insync.replicas": "2", "offsets.retention.minutes": "120",
+                    "advertised.listeners": f"KAFKA://{node.host}:{node.kafka_port}"}
+        equal(describe(root, number, BROKER, keys=list(expected)), expected)
+
+
+@check
+def groups_are_listed_by_state_and_asked_about_together(cluster):
+    cluster.create("orders")
+    with cluster.raw() as root, cluster.raw(who="alice") as alice:
+        Member(cluster, "busy").enter()
+        equal(error(root.commit("billing", "orders", 0)), None)
+        for fields, expected in [({}, {"busy": "Stable", "billing": "Empty"}), ({"states_filter": ["stable"]}, {"busy": "Stable"}),
+                                 ({"types_filter": ["Consumer"]}, {})]:
+            equal({one.group_id: one.group_state for one in root.ask("ListGroups", **fields).groups}, expected)
+        found = alice.ask("FindCoordinator", 6, coordinator_keys=["busy", "billing"]).coordinators
+        equal([(one.key, error(one), one.port > 0) for one in found],
+              [("busy", "GROUP_AUTHORIZATION_FAILED", False), ("billing", None, True)])
+        groups = [{"group_id": name, "topics": None} for name in ("busy", "billing")]
+        for kafka, expected in (root, [(None, 0), (None, 1)]), (alice, [("GROUP_AUTHORIZATION_FAILED", 0), (None, 0)]):
+            equal([(error(one), len(one.topics)) for one in kafka.ask("OffsetFetch", 9, groups=groups).groups], expected)
+
+
+if __name__ == "__main__":
+    checks.give_up_after(120)
+    with servers.Workspace() as workspace:
+        flags = "--logs-max-record-bytes", "2MiB", "--kafka-offset-retention", "2h"
+        sys.exit(check.run(kafkas.cluster(workspace, *flags, rules=RULES), only=sys.argv[1:]))
