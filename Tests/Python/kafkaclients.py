@@ -75,8 +75,8 @@ class Session:
         partitions = [{"partition": number, "fetch_offset": offset, "partition_max_bytes": 1 << 20}
                       for number, offset in (offsets or {}).items()]
         self.connection.send(
-            "Fetch", self.version, session_id=self.id, session_epoch=self.epoch, max_wait_ms=3_600_000 * wait, min_bytes=min_bytes,
-            topics=[{**self.topic, "partitions": partitions}] if partitions else [],
+            "Fetch", self.version, session_id=self.id, session_epoch=self.epoch, max_wait_ms=3_600_000 * wait,
+            min_bytes=min_bytes, topics=[{**self.topic, "partitions": partitions}] if partitions else [],
             forgotten_topics_data=[{**self.topic, "partitions": list(forget)}] if forget else [])
 
     def receive(self):

@@ -4,17 +4,19 @@ package struct ConsumerSubscription: Equatable, Sendable {
 
   package init(_ bytes: [UInt8]) throws(KafkaWireError) {
     var reader = KafkaReader(bytes)
-    topics = try reader.read(version: reader.int16())
+    _ = try reader.int16()
+    topics = try reader.read()
   }
 }
 
-/// A member's partitions in a group of protocol type `consumer`.
+/// A member's partitions in a group of protocol type `consumer`. They follow its version.
 package struct ConsumerAssignment: Sendable {
   package var topics: [KafkaTopic<Int32>]
 
   /// No bytes mean no partitions.
   package init(_ bytes: [UInt8]) throws(KafkaWireError) {
     var reader = KafkaReader(bytes)
-    topics = bytes.isEmpty ? [] : try reader.read(version: reader.int16())
+    if !bytes.isEmpty { _ = try reader.int16() }
+    topics = bytes.isEmpty ? [] : try reader.read()
   }
 }

@@ -19,7 +19,7 @@ package struct KafkaCoder {
     return value
   }
 
-  package static func write<Value: KafkaValue>(
+  static func write<Value: KafkaValue>(
     _ value: consuming Value, to writer: consuming KafkaWriter, version: Int16
   ) -> KafkaWriter {
     var coder: KafkaCoder = KafkaCoder(

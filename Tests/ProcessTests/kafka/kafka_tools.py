@@ -6,7 +6,8 @@
 import pathlib
 import sys
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[2] / folder) for folder in ("Python", "KafkaWireTests")]
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "KafkaWireTests"))
 
 import checks
 import kafkas
@@ -93,7 +94,7 @@ def rules_are_listed_for_those_who_may_check_them(cluster):
         equal(rules(watcher, resource_name_filter="orders-audit", pattern_type_filter=MATCH), writes)
         equal(rules(watcher, resource_type_filter=TOPIC, operation=READ), reads)
         equal(rules(watcher, permission_type=DENY, pattern_type_filter=PREFIXED), set())
-        equal(rules(watcher, principal_filter="User:watcher", resource_type_filter=CLUSTER),
+        equal(rules(watcher, principal_filter="User:watcher", resource_type_filter=CLUSTER, operation=DESCRIBE),
               {(CLUSTER, "kafka-cluster", LITERAL, DESCRIBE, ALLOW)})
 
 

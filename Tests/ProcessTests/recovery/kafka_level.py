@@ -4,7 +4,7 @@ import pathlib
 import sys
 import tarfile
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[2] / folder) for folder in ("Python", "ProcessTests/kafka")]
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 from grpc import StatusCode as Code
 

@@ -187,7 +187,8 @@ def content(server, client):
                 offset, (group,) = connection.committed(name, topic, 1), connection.ask("DescribeGroups", groups=[name]).groups
                 found[f"Kafka group {name}"] = {
                     "offset": [offset.committed_offset, offset.metadata], "state": group.group_state,
-                    "members": [[each.member_id, each.group_instance_id, each.client_id, each.client_host,
+                    "members": [[each.member_id, each.group_instance_id, each.client_id,
+                                 each.client_host.removeprefix("/"),
                                  each.member_metadata.hex(), each.member_assignment.hex()] for each in group.members]}
     return found
 

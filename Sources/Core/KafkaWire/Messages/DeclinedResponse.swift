@@ -5,12 +5,16 @@ package struct DeclinedResponse: KafkaResponse {
   private typealias Topics = [KafkaTopic<Int32>]
 
   private static let throttle: Int32 = 0
+  /// An empty list of any kind, or no bytes.
   private static let empty: [Int32] = []
   private static let aboutRules: String = "distlog's access rules are in the file acl.policy"
   private static let aboutSCRAM: String = "distlog has no SCRAM: use certificates or access tokens"
   private static let aboutReplicas: String = "every distlog server stores every partition"
   private static let aboutCluster: String = "use `distlog-client cluster` for distlog's servers"
   private static let aboutGroups: String = "distlog supports only group.protocol=classic"
+  private static let noError: KafkaErrorCode = .none
+  private static let invalid: KafkaErrorCode = .invalidRequest
+  private static let unsupported: KafkaErrorCode = .unsupportedVersion
   private static let noTransactions: KafkaErrorCode = .transactionalIdAuthorizationFailed
 
   private var values: [any KafkaValue] = []
@@ -28,36 +32,47 @@ package struct DeclinedResponse: KafkaResponse {
   package static func to(_ api: APIKey, version: Int16, _ reader: inout KafkaReader)
     throws(KafkaWireError) -> DeclinedResponse?
   {
-    if let response = fixed(api, version) ?? aboutTokens(api, version) { return response }
-    if let response = try aboutSecurity(api, &reader) { return response }
-    if let response = try aboutPartitions(api, version, &reader) { return response }
-    return try aboutTransactions(api, version, &reader)
-  }
-
-  private static func fixed(_ api: APIKey, _ version: Int16) -> Row? {
-    let (fine, refused, unknown): (KafkaErrorCode, KafkaErrorCode, KafkaErrorCode) = (
-      .none, .invalidRequest, .unsupportedVersion
-    )
-    let (zero, no): (Int32, Int8) = (0, -1)
     switch api {
-    case .listPartitionReassignments, .describeClientQuotas:
-      return Row(throttle, fine, "", empty)
-    case .listTransactions: return Row(throttle, fine, empty, empty)
-    case .listClientMetricsResources: return Row(throttle, fine, empty)
-    case .writeTxnMarkers: return Row(empty)
-    case .alterPartitionReassignments: return Row(throttle, refused, aboutReplicas, empty)
-    case .updateFeatures: return Row(throttle, refused, aboutCluster, empty)
-    case .unregisterBroker, .addRaftVoter, .removeRaftVoter:
-      return Row(throttle, refused, aboutCluster)
-    case .describeQuorum:
-      return version < 2 ? Row(unknown, empty) : Row(unknown, aboutCluster, empty, empty)
-    case .consumerGroupHeartbeat: return Row(throttle, unknown, aboutGroups, "", zero, zero, no)
-    case .getTelemetrySubscriptions:
-      return Row(throttle, unknown, KafkaUUID.zero, zero, empty, zero, zero, false, empty)
-    case .pushTelemetry: return Row(throttle, unknown)
-    case .addOffsetsToTxn, .endTxn: return Row(throttle, noTransactions)
+    case .produce, .fetch, .listOffsets, .metadata, .offsetCommit, .offsetFetch, .findCoordinator,
+      .joinGroup, .heartbeat, .leaveGroup, .syncGroup,
+      .describeGroups, .listGroups, .saslHandshake, .apiVersions, .createTopics, .deleteTopics,
+      .deleteRecords, .initProducerId, .offsetForLeaderEpoch,
+      .describeAcls, .describeConfigs, .alterConfigs, .describeLogDirs, .saslAuthenticate,
+      .createPartitions, .deleteGroups, .incrementalAlterConfigs,
+      .offsetDelete, .describeCluster:
+      return nil
+    case .createDelegationToken, .renewDelegationToken, .expireDelegationToken,
+      .describeDelegationToken:
+      return aboutTokens(api, version)
+    case .createAcls, .deleteAcls, .alterClientQuotas, .describeUserScramCredentials,
+      .alterUserScramCredentials:
+      return try aboutSecurity(api, &reader)
+    case .alterReplicaLogDirs, .electLeaders, .describeProducers, .describeTopicPartitions,
+      .consumerGroupDescribe:
+      return try aboutPartitions(api, version, &reader)
     case .addPartitionsToTxn where version >= 4: return Row(throttle, noTransactions, empty)
-    default: return nil
+    case .describeTransactions, .addPartitionsToTxn, .txnOffsetCommit:
+      return try aboutTransactions(api, version, &reader)
+    case .addOffsetsToTxn, .endTxn: return Row(throttle, noTransactions)
+    case .writeTxnMarkers: return Row(empty)
+    case .listPartitionReassignments, .describeClientQuotas:
+      return Row(throttle, noError, "", empty)
+    case .listTransactions: return Row(throttle, noError, empty, empty)
+    case .listClientMetricsResources: return Row(throttle, noError, empty)
+    case .alterPartitionReassignments: return Row(throttle, invalid, aboutReplicas, empty)
+    case .updateFeatures: return Row(throttle, invalid, aboutCluster, empty)
+    case .unregisterBroker, .addRaftVoter, .removeRaftVoter:
+      return Row(throttle, invalid, aboutCluster)
+    case .describeQuorum:
+      return version < 2 ? Row(unsupported, empty) : Row(unsupported, aboutCluster, empty, empty)
+    case .consumerGroupHeartbeat:
+      // Member, its epoch, the interval, and a null assignment.
+      return Row(throttle, unsupported, aboutGroups, "", Int32(0), Int32(0), Int8(-1))
+    case .getTelemetrySubscriptions:
+      // Client, subscription, codecs, interval, size, temporality, metrics.
+      return Row(
+        throttle, unsupported, KafkaUUID.zero, Int32(0), empty, Int32(0), Int32(0), false, empty)
+    case .pushTelemetry: return Row(throttle, unsupported)
     }
   }
 
@@ -66,6 +81,7 @@ package struct DeclinedResponse: KafkaResponse {
     let requester: String? = version >= 3 ? "" : nil
     switch api {
     case .createDelegationToken:
+      // Owner, requester, three times, id, HMAC.
       return Row(code, "", "", requester, requester, time, time, time, "", empty, throttle)
     case .renewDelegationToken, .expireDelegationToken: return Row(code, time, throttle)
     case .describeDelegationToken: return Row(code, empty, throttle)
@@ -84,14 +100,14 @@ package struct DeclinedResponse: KafkaResponse {
     case .alterClientQuotas:
       let entries: [QuotaEntry] = try reader.read()
       let reason: String = "distlog has no quotas: its limits are in each server's configuration"
-      return Row(throttle, entries.map { Row(KafkaErrorCode.invalidRequest, reason, $0.entity) })
+      return Row(throttle, entries.map { Row(invalid, reason, $0.entity) })
     case .describeUserScramCredentials:
       var users: [Name] = []
       for _ in 0..<(try reader.arrayLength() ?? 0) { users.append(try reader.read()) }
       let results: [Row] = users.map {
         Row($0.name, KafkaErrorCode.resourceNotFound, aboutSCRAM, empty)
       }
-      return Row(throttle, KafkaErrorCode.none, "", results)
+      return Row(throttle, noError, "", results)
     case .alterUserScramCredentials:
       let deletions: [ScramDeletion] = try reader.read()
       let additions: [ScramAddition] = try reader.read()
@@ -109,7 +125,6 @@ package struct DeclinedResponse: KafkaResponse {
   private static func aboutPartitions(_ api: APIKey, _ version: Int16, _ reader: inout KafkaReader)
     throws(KafkaWireError) -> Row?
   {
-    let unknown: KafkaErrorCode = .unsupportedVersion
     switch api {
     case .alterReplicaLogDirs:
       let folders: [KafkaTopic<KafkaTopic<Int32>>] = try reader.read()
@@ -122,23 +137,26 @@ package struct DeclinedResponse: KafkaResponse {
         .electionNotNeeded, "one distlog server leads all partitions"
       )
       return Row(
-        throttle, version >= 1 ? KafkaErrorCode.none : KafkaErrorCode?.none,
+        throttle, version >= 1 ? noError : KafkaErrorCode?.none,
         topics.map { topic in topic.map { Row($0, code, reason) } })
     case .describeProducers:
       let topics: Topics = try reader.read()
       let reason: String = "distlog does not list producers"
-      return Row(throttle, topics.map { topic in topic.map { Row($0, unknown, reason, empty) } })
+      return Row(
+        throttle, topics.map { topic in topic.map { Row($0, unsupported, reason, empty) } })
     case .describeTopicPartitions:
       let topics: [Name] = try reader.read()
+      // Id, whether internal, partitions, operations. A null cursor follows the topics.
       let results: [Row] = topics.map {
-        Row(unknown, $0.name, KafkaUUID.zero, false, empty, Int32.min)
+        Row(unsupported, $0.name, KafkaUUID.zero, false, empty, Int32.min)
       }
       return Row(throttle, results, Int8(-1))
     case .consumerGroupDescribe:
       let (groups, epoch): ([String], Int32) = (try reader.read(), -1)
+      // State, two epochs, assignor, members, operations.
       return Row(
         throttle,
-        groups.map { Row(unknown, aboutGroups, $0, "", epoch, epoch, "", empty, Int32.min) })
+        groups.map { Row(unsupported, aboutGroups, $0, "", epoch, epoch, "", empty, Int32.min) })
     default: return nil
     }
   }
@@ -149,6 +167,7 @@ package struct DeclinedResponse: KafkaResponse {
     switch api {
     case .describeTransactions:
       let (ids, code): ([String], KafkaErrorCode) = (try reader.read(), .transactionalIdNotFound)
+      // State, timeout, start, producer, its epoch, topics.
       return Row(
         throttle, ids.map { Row(code, $0, "", Int32(0), Int64(-1), Int64(-1), Int16(-1), empty) })
     case .addPartitionsToTxn:

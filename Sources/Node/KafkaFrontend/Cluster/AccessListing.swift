@@ -7,7 +7,6 @@ import Protobuf
 struct AccessListing {
   private typealias Resource = KafkaDescribeAclsResponse.Resource
 
-  private static let resource: (topic: Int8, group: Int8, cluster: Int8) = (2, 3, 4)
   private static let pattern: (match: Int8, literal: Int8, prefixed: Int8) = (2, 3, 4)
   private static let permission: (deny: Int8, allow: Int8) = (2, 3)
   /// In a filter, for each kind of number.
@@ -16,16 +15,6 @@ struct AccessListing {
   /// Groups multiply the rules by their members.
   private static let maxRules: Int = 50_000
   private static let bytesOfRule: Int = 512
-
-  /// The actions `truncate`, `cursor`, `backup` and `metrics` have no equivalent.
-  private static let meanings: [(action: String, resource: Int8, operations: [KafkaOperation])] = [
-    ("produce", resource.topic, [.write]), ("consume", resource.topic, [.read]),
-    ("describe", resource.topic, [.describe, .describeConfigs]),
-    ("create", resource.topic, [.create]),
-    ("delete", resource.topic, [.delete]), ("configure", resource.topic, [.alterConfigs]),
-    ("group", resource.group, [.read, .delete, .describe]),
-    ("cluster.read", resource.cluster, [.describe]), ("cluster.admin", resource.cluster, [.alter]),
-  ]
 
   private let filter: KafkaDescribeAclsRequest
   private var resources: [String: Resource] = [:]
@@ -71,12 +60,12 @@ struct AccessListing {
     }
     for subject in subjects.sorted(by: { $0.utf8.lexicographicallyPrecedes($1.utf8) })
     where count <= Self.maxRules {
-      for (action, type, operations) in Self.meanings {
+      for (action, type, operations) in KafkaOperation.ofActions {
         var seen: Set<String> = []
         for (object, isDenial) in rules(subject, action) {
           count += 1
           guard let resource = Self.resource(type, object), matches(resource) else { continue }
-          let key: String = "\(type) \(resource.resourceName) \(resource.patternType)"
+          let key: String = "\(type.rawValue) \(resource.resourceName) \(resource.patternType)"
           guard seen.insert("\(key) \(isDenial)").inserted else { continue }
           let found: [KafkaDescribeAclsResponse.Acl] = entries(
             subject, operations, isDenial: isDenial)
@@ -101,14 +90,14 @@ struct AccessListing {
   }
 
   /// Nil for a rule about the cluster that does not cover the default log, and so has no effect.
-  private static func resource(_ type: Int8, _ object: String) -> Resource? {
-    var found: Resource = Resource { ($0.resourceType, $0.resourceName) = (type, object) }
+  private static func resource(_ type: KafkaOperation.Resource, _ object: String) -> Resource? {
+    var found: Resource = Resource { ($0.resourceType, $0.resourceName) = (type.rawValue, object) }
     if object.hasSuffix("*"), object != "*" {
       (found.resourceName, found.patternType) = (String(object.dropLast()), pattern.prefixed)
     }
-    guard type == resource.cluster else { return found }
+    guard type == .cluster else { return found }
     guard covers(found, LogName.default) else { return nil }
-    return Resource { ($0.resourceType, $0.resourceName) = (type, "kafka-cluster") }
+    return Resource { ($0.resourceType, $0.resourceName) = (type.rawValue, "kafka-cluster") }
   }
 
   private static func covers(_ resource: Resource, _ name: String) -> Bool {

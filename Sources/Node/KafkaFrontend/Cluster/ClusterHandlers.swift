@@ -1,5 +1,4 @@
 import ClusterProtocol
-
 import GroupAccess
 import KafkaWire
 import LogAPI

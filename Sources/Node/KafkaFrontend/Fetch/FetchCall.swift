@@ -9,7 +9,6 @@ import NIOCore
 /// it has enough or has waited long enough.
 final class FetchCall {
   private typealias Partition = FetchSession.Partition
-  private typealias Answer = KafkaFetchResponse.Partition
 
   /// What the response has of one partition of the source.
   private struct Output {
@@ -31,7 +30,7 @@ final class FetchCall {
 
   private let call: KafkaCall<KafkaFetchResponse>
   private let session: FetchSession
-  /// The partitions of the response; nil if it has only those with news.
+  /// The partitions of the response; nil if it has only those that have changed.
   private let named: [Partition]?
   private let reading: ReadSession<PartitionSource>
   private let deadline: NIODeadline
@@ -97,7 +96,7 @@ final class FetchCall {
     let name: String? = (try? topic.get()).flatMap { LogName.partition(asked.partition, of: $0) }
     let log: LogHandle? = name.flatMap { try? call.loop.core.log(named: $0) }
     let mayExpire: Bool = log?.expiry.idleMs ?? 0 > 0
-    guard let name, log.flatMap({ Self.staleness(of: asked, $0) }) == nil else {
+    guard let name, log.flatMap(partition.staleness) == nil else {
       held.append(partition)
       minBytes = 0
       return false
@@ -116,13 +115,6 @@ final class FetchCall {
       .init(
         name, log, from: offset, maxBytes: Int(asked.partitionMaxBytes) - KafkaBatch.headerBytes))
     return mayExpire
-  }
-
-  private static func staleness(of asked: KafkaFetchRequest.Partition, _ log: LogHandle)
-    -> KafkaErrorCode?
-  {
-    guard asked.currentLeaderEpoch >= 0 else { return nil }
-    return KafkaErrorCode(leaderEpoch: asked.currentLeaderEpoch, current: log.leaderEpochs.current)
   }
 
   // MARK: Reading
@@ -194,74 +186,10 @@ final class FetchCall {
   private func respond(_ failure: KafkaErrorCode? = nil) {
     guard !isClosed else { return }
     close()
-    // Rules and leader may have changed while the call waited.
-    var topics: FetchedTopics = FetchedTopics(call)
-    let partitions: [Partition] = named ?? seen
-    call.map(partitions) { [self] in
-      answer($0, of: topics.name(of: $0.topic), failure)
-    } then: { [self] answers in
-      var response: KafkaFetchResponse = KafkaFetchResponse { $0.sessionId = session.id }
-      var (last, count): (FetchSession.Topic?, Int) = (nil, 0)
-      for (partition, answer) in zip(partitions, answers) {
-        if answer.errorCode != .none { session.makeDue(partition) }
-        let told: (Int64, Int64) = exchange(
-          &partition.told, with: (answer.logStartOffset, answer.highWatermark))
-        guard
-          named != nil || answer.errorCode != .none || !answer.records.isEmpty
-            || told != partition.told
-        else { continue }
-        if exchange(&last, with: partition.topic) != partition.topic {
-          response.responses.append(
-            .init { ($0.topic, $0.topicId) = (partition.topic.name, partition.topic.id) })
-        }
-        response.responses[response.responses.count - 1].partitions.append(answer)
-        count += 1
-      }
-      call.respond(response, elements: count)
-    }
-  }
-
-  private func answer(
-    _ partition: Partition, of topic: Result<String, KafkaErrorCode>, _ failure: KafkaErrorCode?
-  ) -> Answer {
-    let index: Int32 = partition.asked.partition
-    func refusal(_ code: KafkaErrorCode) -> Answer {
-      Answer { ($0.partitionIndex, $0.errorCode) = (index, code) }
-    }
-    if case .failure(let code) = topic { return refusal(code) }
-    if let failure { return refusal(failure) }
-    let place: Int? = partition.seen.request == session.request ? partition.seen.place : nil
-    let read: PartitionSource.Partition? = place.map { reading.source.partitions[$0] }
-    var log: LogHandle? =
-      read != nil ? read?.log : partition.watchedLog.flatMap(call.loop.core.log(id:))
-    if log == nil, read == nil {
-      guard let name = (try? topic.get()).flatMap({ LogName.partition(index, of: $0) }) else {
-        return refusal(.unknownTopicOrPartition)
-      }
-      log = try? call.loop.core.log(named: name)
-    }
-    guard let log else {
-      // Only a read, or a deletion, makes sure that a partition does not exist.
-      let unread: KafkaErrorCode =
-        partition.watchedLog == nil ? .notLeaderOrFollower : .unknownTopicOrPartition
-      return refusal(read?.failure.map { KafkaErrorCode($0) } ?? unread)
-    }
-    if let stale = Self.staleness(of: partition.asked, log) { return refusal(stale) }
-    var answer: Answer = refusal(.none)
-    (answer.logStartOffset, answer.highWatermark) = (
-      Int64(log.offsets.lowerBound), Int64(log.offsets.upperBound)
-    )
-    answer.lastStableOffset = answer.highWatermark
-    guard let place else { return answer }
-    // Kafka names the epoch in which a batch was written. The current one says as well which records the consumer has read.
-    answer.records = outputs[place].batch.finish(leaderEpoch: log.leaderEpochs.current) {
-      CRC32C.checksum($0)
-    }
-    // The records before a failure are sent first. The next request meets it again.
-    if answer.records.isEmpty, let error = read?.failure {
-      answer.errorCode = KafkaErrorCode(error)
-    }
-    return answer
+    let responder: FetchResponder = FetchResponder(
+      call, session, reads: reading.source.partitions,
+      batches: exchange(&outputs, with: []).map(\.batch), failure: failure)
+    responder.respond(with: named ?? seen, isFull: named != nil)
   }
 
   private func close() {

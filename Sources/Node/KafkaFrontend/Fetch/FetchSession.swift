@@ -2,6 +2,7 @@ import AccessGate
 import GroupAccess
 import KafkaWire
 import LogOperations
+import LogState
 import NIOCore
 import Protobuf
 
@@ -27,17 +28,25 @@ final class FetchSession: KafkaConnectionState {
   }
 
   final class Partition: TailWaiter {
+    fileprivate enum State {
+      /// In the session's queue.
+      case due
+      /// A request has taken it from there, and must `watch` it or put it back.
+      case taken
+      /// At the end of its `watchedLog`, and without an error.
+      case watched
+    }
+
     let topic: Topic
     /// What the client has last asked for.
     fileprivate(set) var asked: KafkaFetchRequest.Partition
-    /// The start and end that the client was last told.
-    var told: (start: Int64, end: Int64) = (-1, -1)
+    /// The start and end that the client has last got.
+    var reported: (start: Int64, end: Int64) = (-1, -1)
     /// The last request that has looked at it, and its place among the partitions that this request reads.
     var seen: (request: Int, place: Int?) = (0, nil)
     /// The id of the log whose next record makes it due.
     fileprivate(set) var watchedLog: UInt64?
-    /// Whether it is in the session's queue, or a request has taken it from there.
-    fileprivate var isDue: Bool = false
+    fileprivate var state: State = .watched
     fileprivate var lastNamedBy: Int = 0
     /// Nil once it is removed.
     fileprivate weak var session: FetchSession?
@@ -48,6 +57,13 @@ final class FetchSession: KafkaConnectionState {
     }
 
     func recordsCommitted() { session?.makeDue(self) }
+
+    /// The error if the client knows another leader epoch than the log has.
+    func staleness(in log: LogHandle) -> KafkaErrorCode? {
+      guard asked.currentLeaderEpoch >= 0 else { return nil }
+      return KafkaErrorCode(
+        leaderEpoch: asked.currentLeaderEpoch, current: log.leaderEpochs.current)
+    }
 
     fileprivate var key: Key { Key(topic: topic, index: asked.partition) }
     fileprivate var bytes: Int { 256 + topic.name.utf8.count }
@@ -81,8 +97,9 @@ final class FetchSession: KafkaConnectionState {
   private var hasTopicIDs: Bool = false
   private var conditions: Conditions?
   private var partitions: [Key: Partition] = [:]
-  /// Those that a request has to look at. Invariant: any other one is at the end of its `watchedLog`, and has no error.
+  /// Those that a request has to look at.
   private var due: CircularBuffer<Partition> = CircularBuffer()
+  private var takenCount: Int = 0
 
   init(_ loop: KafkaLoop, _ memory: ConnectionMemory) { (self.loop, self.memory) = (loop, memory) }
 
@@ -93,6 +110,7 @@ final class FetchSession: KafkaConnectionState {
 
   /// Begins or continues the session. Returns why the client has to begin a new one; nil if it need not.
   func admit(_ new: KafkaFetchRequest, hasTopicIDs: Bool) -> KafkaErrorCode? {
+    precondition(takenCount == 0, "the last Fetch has kept \(takenCount) partitions")
     if new.sessionEpoch > 0 {
       guard id != 0, new.sessionId == id, partitions.count <= KafkaReader.maxElements else {
         return .fetchSessionIdNotFound
@@ -179,21 +197,29 @@ final class FetchSession: KafkaConnectionState {
 
   /// The partition that is due for longest, so that none starves. Pass it to `watch` or `putBack` afterwards.
   func takeDue() -> Partition? {
-    while let partition = due.popFirst() { if partition.session != nil { return partition } }
+    while let partition = due.popFirst() {
+      guard partition.session != nil else { continue }
+      (partition.state, takenCount) = (.taken, takenCount + 1)
+      return partition
+    }
     return nil
   }
 
   /// Leaves a partition alone until its log gets a record, is closed or deleted.
   func watch(_ partition: Partition, atEndOf log: LogHandle) {
     if partition.watchedLog != log.id { unwatch(partition) }
-    (partition.isDue, partition.watchedLog) = (false, log.id)
+    (partition.state, partition.watchedLog, takenCount) = (.watched, log.id, takenCount - 1)
     loop.service.logWaiters.wait(partition, for: log.id, past: log.offsets.upperBound)
   }
 
-  func putBack(_ partition: Partition) { due.append(partition) }
+  func putBack(_ partition: Partition) {
+    (partition.state, takenCount) = (.due, takenCount - 1)
+    due.append(partition)
+  }
 
   func makeDue(_ partition: Partition) {
-    guard !exchange(&partition.isDue, with: true) else { return }
+    guard partition.state == .watched else { return }
+    partition.state = .due
     due.append(partition)
     onDue?()
   }

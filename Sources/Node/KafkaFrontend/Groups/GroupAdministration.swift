@@ -116,7 +116,7 @@ enum GroupAdministration {
     }
     found.members = group.members.map { member in
       .init {
-        ($0.memberId, $0.clientId, $0.clientHost) = (member.id, member.client, member.host)
+        ($0.memberId, $0.clientId, $0.clientHost) = (member.id, member.client, "/" + member.host)
         $0.groupInstanceId = member.instance.isEmpty ? nil : member.instance
         $0.memberMetadata = isStable ? member.metadata(for: group.protocolName) ?? [] : []
         $0.memberAssignment = isStable ? member.assignment : []

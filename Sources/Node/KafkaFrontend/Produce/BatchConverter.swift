@@ -8,7 +8,7 @@ import Protobuf
 
 /// Validates Kafka's record batches, and copies their records to an `AppendBatch`. Allocates nothing for a record.
 struct BatchConverter: ~Copyable {
-  /// As in `AppendTracer`.
+  /// In how many traces a batch appears at most.
   private static let maxTraces: Int = 16
   /// Byte position of the low half of a batch's attributes.
   private static let codecPosition = 22

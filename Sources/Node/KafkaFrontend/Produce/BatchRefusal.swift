@@ -32,12 +32,12 @@ struct BatchRefusal: Error {
       // This is a late repeat, or new records of a client that has lost count. Clients take `duplicateSequenceNumber` for
       // success, which would lose the new records. After a sequence error they raise their epoch, and would store the repeat.
       self.init(
-        .requestTimedOut, "it is unknown whether the batch is stored: five later ones have followed"
+        .requestTimedOut, "it is unknown whether the batch is stored: later ones have followed"
       )
     case .producer(.unknown):
       // Clients give up on `unknownProducerId`. See `ResendWatch`.
       self = .later(
-        "the partition has no earlier batch of this producer: send again from the oldest")
+        "earlier batches of this producer are not known: send again from the oldest")
     case .producer(.fenced(let epoch)):
       self.init(.invalidProducerEpoch, "the producer has written with the later epoch \(epoch)")
     case .producer(.gap(let expected)):

@@ -26,8 +26,8 @@ struct BatchRules: Sendable {
     let mayBeAhead: Bool =
       !LogName.isDefault(topic) && core.runner.logs.featureLevel >= FeatureLevel.futureTimestamps
     let latest: UInt64 = mayBeAhead ? UInt64(Int64.max) : core.validator.latestTimestamp
-    let lead: Int64 = max(0, Int64(latest / Self.nanosecondsInMillisecond) - now)
-    timestamps = now - min(now, rules.maxAge)...now + min(lead, rules.maxLead)
+    let ahead: Int64 = max(0, Int64(latest / Self.nanosecondsInMillisecond) - now)
+    timestamps = now - min(now, rules.maxAge)...now + min(ahead, rules.maxAhead)
   }
 
   /// - Parameter bytes: as the client has sent it.

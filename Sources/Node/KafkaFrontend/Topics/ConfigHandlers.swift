@@ -21,10 +21,10 @@ enum ConfigHandlers {
     _ request: KafkaDescribeConfigsRequest, _ call: KafkaCall<KafkaDescribeConfigsResponse>
   ) {
     // Each setting is in memory both as an entry and encoded.
-    let bytes = (TopicSetting.all.count + 16) * (request.includeSynonyms ? 384 : 192)
+    let broker: [Entry] = BrokerSettings.all(for: call)
+    let bytes = broker.count * (request.includeSynonyms ? 384 : 192)
     guard var batch = TopicBatch<_, [Entry]>(call, count: request.resources.count, itemBytes: bytes)
     else { return }
-    let broker = BrokerSettings.all(for: call)
     for resource in request.resources {
       let name = resource.resourceName
       switch resource.resourceType {

@@ -7,7 +7,7 @@ import LogGroup
 import LogOperations
 import Protobuf
 
-/// A log's settings as those of a Kafka topic. The retention is the log's own; all others are kept in its labels.
+/// A log's settings as those of a Kafka topic. The retention is the log's own; `TopicLabels` keeps all others.
 ///
 /// The policy "compact" keeps all records. The log then has no limits, and the topic's are labels, too.
 struct TopicConfig: Sendable {
@@ -22,23 +22,21 @@ struct TopicConfig: Sendable {
 
   /// A higher limit means none: 2^53 bytes, or 278 years.
   private static let highest: (bytes: Int64, milliseconds: Int64) = (1 << 53, 1 << 43)
-  /// Stands for an empty value, which would remove its label.
-  private static let blank: String = " "
 
   private let stored: LogSettings
   /// Those that depend on the server, by name.
   private let defaults: [String: String]
-  private let hasOwnLabels: Bool
+  /// Whether the cluster has `FeatureLevel.topicSettings`.
+  private let hasLevel: Bool
   /// The values that the topic sets, as they were given, by name.
   private var own: [String: String] = [:]
-  /// The settings from before feature level 7 that would act if they moved to their new labels.
-  private var dormant: Set<String> = []
+  private var edited: Set<String> = []
 
   /// - Parameter log: nil for a new topic.
   init(of log: LogHandle?, _ core: LogServiceCore) {
     let retention: (bytes: Int64, milliseconds: Int64) = core.defaultRetention
     stored = log?.settings ?? LogSettings()
-    hasOwnLabels = core.runner.logs.featureLevel >= FeatureLevel.topicSettings
+    hasLevel = core.runner.logs.featureLevel >= FeatureLevel.topicSettings
     defaults = [
       TopicSetting.retentionBytes.name: String(retention.bytes),
       TopicSetting.retentionMs.name: String(retention.milliseconds),
@@ -46,12 +44,8 @@ struct TopicConfig: Sendable {
       "min.insync.replicas": String(core.runner.members(nil).count { !$0.isLearner } / 2 + 1),
       "segment.bytes": String(min(core.about.segmentBytes, Int(Int32.max))),
     ]
-    for setting in TopicSetting.all {
-      let text: String? = stored.labels[setting.label] ?? stored.labels[setting.formerLabel]
-      own[setting.name] = try? text.map { try setting.checked($0 == Self.blank ? "" : $0) }
-    }
-    for setting in [TopicSetting.maxBatchBytes] + TopicSetting.aboutTimestamps
-    where stored.labels[setting.label] == nil { dormant.insert(setting.name) }
+    let labels: TopicLabels = TopicLabels(stored.labels)
+    for setting in TopicSetting.all { own[setting.name] = labels.text(of: setting) }
     if keepsAll {
       let bytes = stored.retentionBytes == 0 ? retention.bytes : stored.retentionBytes
       let age = stored.retentionMs == 0 ? retention.milliseconds : stored.retentionMs
@@ -76,18 +70,15 @@ struct TopicConfig: Sendable {
   mutating func removeAll() { own = [:] }
 
   mutating func apply(_ edits: [Edit]) throws(TopicError) {
-    var seen = Set<String>()
     for edit in edits {
       let setting = try TopicSetting(named: edit.name)
-      guard seen.insert(setting.name).inserted else {
+      guard edited.insert(setting.name).inserted else {
         throw TopicError(.invalidRequest, "the request has \(setting.name) twice")
       }
       own[setting.name] = try value(of: setting, after: edit)
-      dormant.remove(setting.name)
-      guard
-        hasOwnLabels || self[setting] == setting.defaultValue
-          || !TopicSetting.aboutTimestamps.contains(where: { $0.name == setting.name })
-      else {
+      // Version 1.1 accepts any size, without effect.
+      let isRefused: Bool = setting.actsOnRecords && setting.name != TopicSetting.maxBatchBytes.name
+      if !hasLevel, isRefused, self[setting] != setting.defaultValue {
         throw TopicError(
           .invalidConfig, "\(setting.name) needs feature level \(FeatureLevel.topicSettings)")
       }
@@ -100,14 +91,14 @@ struct TopicConfig: Sendable {
       retentionBytes: change(of: .retentionBytes, from: stored.retentionBytes),
       retentionMs: change(of: .retentionMs, from: stored.retentionMs))
     if keepsAll { config.retentionRecords = -1 }
+    let labels: TopicLabels = TopicLabels(stored.labels)
     for setting in TopicSetting.all {
-      let (text, isNew): (String?, Bool) = (
-        label(of: setting), hasOwnLabels && !dormant.contains(setting.name)
-      )
-      for (label, value) in [
-        (setting.label, isNew ? text : nil), (setting.formerLabel, isNew ? nil : text),
-      ]
-      where value != stored.labels[label] { config.labels[label] = value ?? "" }
+      for (label, value) in labels.changes(
+        storing: text(toStore: setting), as: setting, isEdited: edited.contains(setting.name),
+        hasLevel: hasLevel)
+      {
+        config.labels[label] = value
+      }
     }
     var (result, change): (LogSettings, LogSettings) = (stored, LogSettings())
     change.labels = config.labels
@@ -147,14 +138,14 @@ struct TopicConfig: Sendable {
 
   // MARK: Values
 
-  /// Nil if the value needs no label. Below feature level 7 labels are few, and a default gets none.
-  private func label(of setting: TopicSetting) -> String? {
+  /// Nil if the value needs no label.
+  private func text(toStore setting: TopicSetting) -> String? {
     guard let text = own[setting.name] else { return nil }
     let isDefault: Bool = text == defaultValue(of: setting)
-    if let limit = limit(setting) {
-      return keepsAll || hasOwnLabels && (isDefault || text != String(limit)) ? text : nil
-    }
-    return isDefault && !hasOwnLabels ? nil : text.isEmpty ? Self.blank : text
+    // Below the level, labels are few.
+    guard let limit = limit(setting) else { return isDefault && !hasLevel ? nil : text }
+    let followsFromLimit: Bool = !isDefault && text == String(limit)
+    return keepsAll || hasLevel && !followsFromLimit ? text : nil
   }
 
   private func value(of setting: TopicSetting, after edit: Edit) throws(TopicError) -> String? {

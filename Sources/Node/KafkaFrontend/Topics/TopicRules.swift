@@ -10,19 +10,20 @@ struct TopicRules: Sendable {
   private(set) var hasAppendTimes: Bool = false
   /// How far a record's timestamp may be from the server's clock, in milliseconds.
   private(set) var maxAge: Int64 = .max
-  private(set) var maxLead: Int64 = .max
+  private(set) var maxAhead: Int64 = .max
 
   init(of log: LogHandle?) {
-    guard let labels = log?.settings.labels, labels.count > 0 else { return }
+    guard let stored = log?.settings.labels, stored.count > 0 else { return }
+    let labels: TopicLabels = TopicLabels(stored)
     func number(_ setting: TopicSetting) -> Int64? {
-      labels[setting.label].flatMap(TopicSetting.number).flatMap { $0 >= 0 ? $0 : nil }
+      labels.active(setting).flatMap(TopicSetting.number)
     }
     func bound(_ setting: TopicSetting) -> Int64 {
       number(setting).flatMap { $0 < .max ? $0 : nil } ?? number(.maxTimeDifference) ?? .max
     }
     batchBytes = number(.maxBatchBytes).map { Int($0) }
     hasAppendTimes =
-      labels[TopicSetting.timestampType.label].map(TopicSetting.words) == ["LogAppendTime"]
-    (maxAge, maxLead) = (bound(.maxAge), bound(.maxLead))
+      labels.active(.timestampType).map(TopicSetting.words) == ["LogAppendTime"]
+    (maxAge, maxAhead) = (bound(.maxAge), bound(.maxAhead))
   }
 }

@@ -24,6 +24,8 @@ struct TopicSetting: Sendable {
   let defaultValue: String
   /// The label of a log that has the value.
   let label: String
+  /// Whether `TopicRules` has it. That needs feature level 7.
+  let actsOnRecords: Bool
 
   private static let never: String = String(Int64.max)
 
@@ -31,17 +33,22 @@ struct TopicSetting: Sendable {
   static let retentionBytes: Self = Self("retention.bytes", .long(from: .min), "-1")
   static let retentionMs: Self = Self("retention.ms", .long(from: -1), "-1")
   static let maxBatchBytes: Self = Self(
-    "max.message.bytes", .int(), "", broker: "message.max.bytes")
+    "max.message.bytes", .int(), "", broker: "message.max.bytes", actsOnRecords: true)
   static let timestampType: Self = Self(
-    "message.timestamp.type", .oneOf(["CreateTime", "LogAppendTime"]), "CreateTime")
-  static let maxAge: Self = Self("message.timestamp.before.max.ms", .long(), never)
-  static let maxLead: Self = Self("message.timestamp.after.max.ms", .long(), never)
-  static let maxTimeDifference: Self = Self("message.timestamp.difference.max.ms", .long(), never)
-  /// These act from feature level 7.
-  static let aboutTimestamps: [Self] = [timestampType, maxAge, maxLead, maxTimeDifference]
+    "message.timestamp.type", .oneOf(["CreateTime", "LogAppendTime"]), "CreateTime",
+    actsOnRecords: true)
+  static let maxAge: Self = Self(
+    "message.timestamp.before.max.ms", .long(), never, actsOnRecords: true)
+  static let maxAhead: Self = Self(
+    "message.timestamp.after.max.ms", .long(), never, actsOnRecords: true)
+  static let maxTimeDifference: Self = Self(
+    "message.timestamp.difference.max.ms", .long(), never, actsOnRecords: true)
 
   static let all: [Self] =
-    [policy, retentionBytes, retentionMs, maxBatchBytes] + aboutTimestamps + withoutEffect
+    [
+      policy, retentionBytes, retentionMs, maxBatchBytes, timestampType, maxAge, maxAhead,
+      maxTimeDifference,
+    ] + withoutEffect
 
   private static let withoutEffect: [Self] = [
     Self("compression.gzip.level", .int(-1...9), "-1", broker: "compression.gzip.level"),
@@ -77,7 +84,11 @@ struct TopicSetting: Sendable {
       "unclean.leader.election.enable", .boolean, "false", broker: "unclean.leader.election.enable"),
   ]
 
-  init(_ name: String, _ kind: Kind, _ defaultValue: String, broker: String? = nil) {
+  init(
+    _ name: String, _ kind: Kind, _ defaultValue: String, broker: String? = nil,
+    actsOnRecords: Bool = false
+  ) {
+    self.actsOnRecords = actsOnRecords
     (self.name, self.kind, self.defaultValue) = (name, kind, defaultValue)
     (brokerName, label) = (broker ?? "log." + name, LogSettings.topicPrefix + name)
   }
@@ -122,10 +133,9 @@ struct TopicSetting: Sendable {
   /// Returns a valid value as it is.
   func checked(_ given: String?) throws(TopicError) -> String {
     let maxBytes: Int = isList ? LogSettings.maxLabelBytes : 64
-    let isText: Bool =
-      given.map { $0.utf8.count <= maxBytes && $0.utf8.allSatisfy { $0 < 0x7f } } ?? false
-    let (isValid, expected): (Bool, String) = judge(isText ? given ?? "" : "?,?")
-    guard isValid, let given else {
+    guard let given, given.utf8.count <= maxBytes, given.utf8.allSatisfy({ $0 < 0x7f }),
+      accepts(Self.words(given))
+    else {
       throw TopicError(
         .invalidConfig, "\(name) must be \(expected), not \(given.map(TopicError.quoted) ?? "null")"
       )
@@ -133,30 +143,32 @@ struct TopicSetting: Sendable {
     return given
   }
 
-  private func judge(_ text: String) -> (isValid: Bool, expected: String) {
-    let words: [String] = Self.words(text)
+  private func accepts(_ words: [String]) -> Bool {
     let word: String = words.count == 1 ? words[0] : ""
-    switch kind {
-    case .int(let range):
-      return (Int64(word).map(range.contains) == true, "\(range.lowerBound) to \(range.upperBound)")
-    case .long(let lowest):
-      let expected: String = lowest < 0 ? "a number, or -1 for no limit" : "0 to \(Int64.max)"
-      return (Int64(word).map { $0 >= lowest } == true, expected)
-    case .ratio: return (Double(word).map((0...1).contains) == true, "0 to 1")
-    case .boolean: return (Bool(word.lowercased()) != nil, "true or false")
-    case .text: return (!word.isEmpty, "one word")
-    case .oneOf(let choices): return (choices.contains(word), choices.joined(separator: " or "))
-    case .someOf(let choices):
-      let isValid: Bool = !words.isEmpty && words.allSatisfy(choices.contains)
-      return (isValid, "one or more of " + choices.joined(separator: ", "))
+    return switch kind {
+    case .int(let range): Int64(word).map(range.contains) == true
+    case .long(let lowest): Int64(word).map { $0 >= lowest } == true
+    case .ratio: Double(word).map((0...1).contains) == true
+    case .boolean: Bool(word.lowercased()) != nil
+    case .text: !word.isEmpty
+    case .oneOf(let choices): choices.contains(word)
+    case .someOf(let choices): !words.isEmpty && words.allSatisfy(choices.contains)
     case .replicas:
-      let arePairs: Bool = words.allSatisfy {
-        $0.split(separator: ":").map { UInt32($0) != nil } == [true, true]
-      }
-      return (
-        word == "*" || arePairs,
-        "* or pairs such as 0:1, in at most \(LogSettings.maxLabelBytes) bytes"
-      )
+      word == "*"
+        || words.allSatisfy { $0.split(separator: ":").map { UInt32($0) != nil } == [true, true] }
+    }
+  }
+
+  private var expected: String {
+    switch kind {
+    case .int(let range): "\(range.lowerBound) to \(range.upperBound)"
+    case .long(let lowest): lowest < 0 ? "a number, or -1 for no limit" : "0 to \(Int64.max)"
+    case .ratio: "0 to 1"
+    case .boolean: "true or false"
+    case .text: "one word"
+    case .oneOf(let choices): choices.joined(separator: " or ")
+    case .someOf(let choices): "one or more of " + choices.joined(separator: ", ")
+    case .replicas: "* or pairs such as 0:1, in at most \(LogSettings.maxLabelBytes) bytes"
     }
   }
 }
