@@ -92,9 +92,12 @@ test-kafka: deps-test release ## sarama, rsyslog and quixstreams on the Kafka po
 	$(OPTIMIZED) scripts/test/kafka.sh
 	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/kafka/kafka_failover.py --rounds $${ROUNDS:-30}
 
-test-kafka-java: deps-test release ## Kafka's Java client and a Connect worker, from the folder JARS; CHECK runs one of the two
+test-kafka-java: deps-test release ## Kafka's Java client, Connect, tools, Streams and MirrorMaker, from the release in KAFKA; JARS: only the first two; CHECK: one check
 	@scripts/deps.sh java
-	$(OPTIMIZED) $(PYTHON) Tests/Kafka/java.py '$(JARS)' $(CHECK)
+	$(OPTIMIZED) $(PYTHON) Tests/Kafka/java.py '$(or $(JARS),$(KAFKA)/libs)' $(CHECK)
+	$(if $(KAFKA),$(OPTIMIZED) $(PYTHON) Tests/Kafka/tools.py '$(KAFKA)' $(CHECK))
+	$(if $(KAFKA),$(OPTIMIZED) $(PYTHON) Tests/Kafka/streams_application.py '$(KAFKA)' $(CHECK))
+	$(if $(KAFKA),$(OPTIMIZED) $(PYTHON) Tests/Kafka/moving.py '$(KAFKA)' $(CHECK))
 
 check: deps-test ## format, layers, protos, documents, linters; then builds, and compares with what was released
 	@scripts/check/all.sh

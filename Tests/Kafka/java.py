@@ -60,6 +60,16 @@ def the_client_produces_resumes_and_manages(cluster, jars):
 
 
 @check
+def an_idempotent_producer_goes_on_in_a_recreated_topic(cluster, jars):
+    run(*java(jars), HERE / "JavaRecreation.java", properties(cluster, connection(cluster)), "recreated")
+
+
+@check
+def the_clients_see_the_time_of_the_append(cluster, jars):
+    run(*java(jars), HERE / "JavaAppendTime.java", properties(cluster, connection(cluster)), "stamped")
+
+
+@check
 def the_consumer_goes_back_to_the_end_of_a_backup(_, jars):
     with servers.Workspace() as folder:
         cluster, output = backed_up(folder), folder.path / "output"
@@ -136,7 +146,7 @@ def connect_copies_a_file_through_a_failover_and_a_restart(cluster, jars):
 
 if __name__ == "__main__":
     if len(sys.argv) < 2 or not list(pathlib.Path(sys.argv[1]).glob("kafka-clients-*.jar")):
-        sys.exit("JARS must name a folder with kafka-clients-*.jar, such as `libs` of a Kafka release")
+        sys.exit("KAFKA must name the folder of a Kafka release, or JARS a folder with kafka-clients-*.jar")
     checks.give_up_after(300)
     with servers.Workspace() as workspace:
         sys.exit(check.run(kafkas.cluster(workspace, elections=True), pathlib.Path(sys.argv[1]), only=sys.argv[2:]))

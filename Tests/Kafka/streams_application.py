@@ -1,0 +1,88 @@
+"""A Kafka Streams application with a repartition topic and a changelog, on the Kafka port.
+
+    streams_application.py KAFKA [CHECK ...]     KAFKA: the folder of a Kafka release
+"""
+
+import collections
+import contextlib
+import pathlib
+import subprocess
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
+
+import checks
+import kafkas
+import release
+import servers
+from checks import equal, true, within
+from java import connection, java, properties
+from kafkaclients import stored, write
+from programs import HERE
+
+check = checks.Checks()
+SENTENCES = [b"to be or not to be", b"that is the question"] * 50
+WORDS = collections.Counter(b" ".join(SENTENCES).split())
+PARTITIONS = 3
+
+
+@contextlib.contextmanager
+def application(cluster, home, state):
+    """Yields the process. `state` names the folder of its stores."""
+    settings = {**connection(cluster), "application.id": "counter", "state.dir": cluster.workspace.path / state,
+                "commit.interval.ms": 200, "repartition.purge.interval.ms": 200,
+                # Streams does not leave its group, so the next process waits this long.
+                "session.timeout.ms": 6000, "heartbeat.interval.ms": 500}
+    command = [*java(home / "libs"), HERE / "JavaWordCount.java", properties(cluster, settings)]
+    with subprocess.Popen(command, stdout=sys.stderr) as process:
+        try:
+            yield process
+            process.terminate()
+            process.wait(checks.HANG)
+        finally:
+            process.kill()
+
+
+def count(cluster, process, rounds):
+    """Writes the sentences once more. Returns the counts when none is below that of so many rounds."""
+    def counts():
+        equal(process.poll(), None, "the application's exit code")
+        found = {record.key: int(record.value) for record in stored(cluster.leader(), "counts")}
+        return all(found.get(word, 0) >= rounds * each for word, each in WORDS.items()) and found
+    write(cluster, "sentences", [{"value": sentence, "partition": number % PARTITIONS}
+                                 for number, sentence in enumerate(SENTENCES)], enable_idempotence=True)
+    return within(45, counts, f"the words of round {rounds} are counted")
+
+
+def is_purged(cluster):
+    with cluster.raw() as raw:
+        ends = [[raw.list_offset("counter-words-repartition", time, partition).offset for time in (-2, -1)]
+                for partition in range(PARTITIONS)]
+    return all(first == end for first, end in ends)
+
+
+@check
+def streams_counts_words_and_restores_its_state(home):
+    def exact(rounds):
+        return {word: rounds * each for word, each in WORDS.items()}
+    with servers.Workspace() as workspace:
+        cluster = kafkas.cluster(workspace, elections=True)
+        cluster.create("sentences", PARTITIONS)
+        cluster.create("counts")
+        with application(cluster, home, "first") as process:
+            equal(count(cluster, process, 1), exact(1))
+            within(30, lambda: is_purged(cluster), "Streams deletes the repartitioned records that it has counted")
+        # With an empty folder and a purged repartition topic, the counts can only come from the changelog.
+        with application(cluster, home, "second") as process:
+            equal(count(cluster, process, 2), exact(2))
+            cluster.leader().kill()
+            count(cluster, process, 3)
+            process.kill()
+        with application(cluster, home, "second") as process:
+            found = count(cluster, process, 4)
+            true(found.keys() == WORDS.keys(), f"the words are {list(found)}")
+
+
+if __name__ == "__main__":
+    checks.give_up_after(200)
+    sys.exit(check.run(release.named(sys.argv), only=sys.argv[2:]))
