@@ -16,7 +16,7 @@ public struct LogOptions: Sendable, Equatable {
   public var isReadOnly: Bool?
   /// When the log is deleted, in nanoseconds since 1970; `.max` for never, also not when it is idle.
   public var expires: UInt64?
-  /// Labels to set. An empty value removes the label. A log can have 16, with 1 KiB in all.
+  /// Labels to set. An empty value removes the label. A log can have 16, with 1 KiB in all, besides Kafka's topic settings.
   public var labels: [String: String] = [:]
   /// Makes a new log one of 1 to 1,000 partitions, which are the logs "name", "name@1" and so on. Later their number can grow.
   public var partitions: UInt32?

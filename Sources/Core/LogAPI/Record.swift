@@ -11,7 +11,7 @@ package struct Record: ProtobufMessage {
   /// Type of the record: always 0, which stands for data.
   package var type: UInt32 = 0
   package var key: [UInt8] = []
-  /// Timestamp of the record in nanoseconds since 1970, at most 5 minutes ahead of the server's clock. If the client
+  /// Timestamp of the record in nanoseconds since 1970, in a request at most 5 minutes ahead of the server's clock. If the client
   /// sent 0, the server sets the time of the append.
   package var timestampUnixNano: UInt64 = 0
   /// Application headers, in order. Names may repeat.

@@ -31,7 +31,7 @@ package enum FeatureLevel {
   /// The level from which groups can pause, wait out an outage, and take their dead letters back.
   package static let redrive: UInt32 = 7
   /// The level from which the name of a log may have more than 128 characters, or begin with `__`.
-  package static let longNames: UInt32 = 7
+  package static let extendedNames: UInt32 = 7
   /// The level from which the settings of Kafka's topics have labels of their own.
   package static let topicSettings: UInt32 = 7
   /// The level from which records may be stamped far ahead, and a part's highest timestamp may cover only its links.

@@ -108,7 +108,7 @@ package final class FrameBatch {
   /// - Parameters:
   ///   - tree: the earlier parts of the log.
   ///   - bytesBefore: their size.
-  ///   - maxTimestampSoFar: their highest record timestamp.
+  ///   - maxTimestampSoFar: their highest record timestamp, or at least that of the parts to which the new one links.
   package func beginPart(after tree: PartTree, bytesBefore: UInt64, maxTimestampSoFar: UInt64) {
     precondition(isOpen, "no frame is open")
     let links = tree.nextLinks

@@ -30,7 +30,7 @@ package struct PartLink: Sendable, Equatable {
 ///       28     4  CRC-32C of the records
 ///       32     8  `bytes` of all earlier parts of the log
 ///       40     8  log time, ns since 1970
-///       48     8  highest record timestamp of the log up to this part
+///       48     8  highest record timestamp of the log up to this part, or at least of it and those that it links to
 ///       56     4  number of links
 ///       60        links to earlier parts (`PartTree`): index 8, end offset 8, position 4, length 4; then the records
 package struct PartHeader: Sendable, Equatable {

@@ -87,9 +87,9 @@ extension Replica {
     var builder = EntryBuilder(
       frames, after: latest, term: core.hard.term, committed: committedIndex,
       clock: time(at: now) ?? 0)
-    if let mayCreate = settings.mayCreate {
+    if let mayCreate = settings.mayCreate, supports(.logs) {
       builder.mayCreate = { [level = latest.featureLevel] in
-        level >= LogTable.level(ofName: $1) && mayCreate($0, $1)
+        (level >= FeatureLevel.extendedNames || !LogTable.isExtended($1)) && mayCreate($0, $1)
       }
     }
     builder.limits = settings.subjectLimits.at(featureLevel: latest.featureLevel)

@@ -100,7 +100,7 @@ struct ListedLog {
         var sum: CursorInfo = CursorInfo(state, of: name, offsets: log.offsets)
         let earlier: (sum: CursorInfo, begun: Int, records: UInt64) =
           found[state.name] ?? (CursorInfo(), 0, 0)
-        sum.nextOffset &+= earlier.sum.nextOffset
+        sum.nextOffset += min(earlier.sum.nextOffset, .max - sum.nextOffset)
         sum.lag &+= earlier.sum.lag
         sum.lost &+= earlier.sum.lost
         sum.updatedUnixNano = max(sum.updatedUnixNano, earlier.sum.updatedUnixNano)

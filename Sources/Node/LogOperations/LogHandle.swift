@@ -78,7 +78,7 @@ package struct LogHandle: Sendable {
   }
 
   /// The first record at or after `time`, in nanoseconds since 1970. If there is none, the end of `offsets` without a
-  /// timestamp. May wait for the disk.
+  /// timestamp. A deleted record can make the result an earlier one: see `PartReader`. May wait for the disk.
   func offset(at time: UInt64) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64?) {
     let engine = group.log.engine
     let found =
@@ -88,24 +88,6 @@ package struct LogHandle: Sendable {
         try engine.offset(at: time, from: offsets.lowerBound, below: offsets.upperBound)
       }
     return (found?.offset ?? offsets.upperBound, found?.timestamp)
-  }
-
-  /// The first record with the highest timestamp, in whole milliseconds; nil if there is no record. May wait for the disk.
-  func latestRecord() throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)? {
-    let unit: UInt64 = 1_000_000
-    var (times, best): (Range<UInt64>, (offset: UInt64, timestamp: UInt64)?) = (
-      0..<UInt64.max / unit, nil
-    )
-    while !times.isEmpty {
-      let middle: UInt64 = times.lowerBound + (times.upperBound - times.lowerBound) / 2
-      if case (let offset, let time?) = try offset(at: middle * unit), time >= middle * unit {
-        best = (offset, time)
-        times = min(time / unit + 1, times.upperBound)..<times.upperBound
-      } else {
-        times = times.lowerBound..<middle
-      }
-    }
-    return best
   }
 
   /// The first record in the entry `index` or a later one, and its entry; nil if there is none. May wait for the disk.

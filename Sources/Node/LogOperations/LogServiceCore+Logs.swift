@@ -29,7 +29,7 @@ extension LogServiceCore {
     let log: LogHandle = try log(named: name)
     do throws(CommitLogError) {
       var response: FindOffsetResponse = FindOffsetResponse()
-      let found = try log.latestRecord()
+      let found = try log.latestRecord(in: runner)
       (response.offset, response.timestampUnixNano) = found ?? (log.offsets.upperBound, 0)
       response.atEnd = found == nil
       return response
@@ -60,6 +60,8 @@ extension LogServiceCore {
 
   /// Default and maximum number of logs in a response.
   private static let logsPerPage = 1_000
+  /// Clients accept 4 MiB. Only logs with labels of Kafka settings get there.
+  private static let bytesPerPage: Int = 3 << 20
 
   /// - Parameter permits: whether the caller may describe a log.
   package func listLogs(
@@ -72,8 +74,13 @@ extension LogServiceCore {
     guard LogName.isLogPrefix(request.prefix) else { return response }
     let limit = request.limit == 0 ? Self.logsPerPage : min(Int(request.limit), Self.logsPerPage)
     let found = logs(request.prefix, after: request.after, limit: limit + 1, permits: permits)
-    response.logs = found.prefix(limit).map(describe)
-    response.more = found.count > limit
+    var bytes: Int = 0
+    for log in found.prefix(limit) where bytes < Self.bytesPerPage {
+      let info: LogInfo = describe(log)
+      bytes += info.serialized().count
+      response.logs.append(info)
+    }
+    response.more = found.count > response.logs.count
     return response
   }
 

@@ -51,7 +51,7 @@ struct TopicCursor: Sendable {
       (state.name, state.log) = (name, log.id)
       state.nextOffset = offsets[log.id] ?? log.offsets.lowerBound
       let one: CursorInfo = CursorInfo(state, of: log)
-      sum.nextOffset &+= one.nextOffset
+      sum.nextOffset += min(one.nextOffset, .max - sum.nextOffset)
       sum.lag &+= one.lag
       sum.lost &+= one.lost
       sum.partitionCursors.append(one)

@@ -70,9 +70,10 @@ extension LogServiceCore {
 
   /// Throws unless all servers know a log with this name.
   func requireLevel(forName name: String) async throws(OperationError) {
-    guard LogTable.level(ofName: name) == FeatureLevel.longNames else { return }
-    try await requireLevel(FeatureLevel.longNames, for: Self.longNames)
+    guard LogTable.isExtended(name) else { return }
+    try await requireLevel(FeatureLevel.extendedNames, for: Self.extendedNames)
   }
 
-  static let longNames: String = "names of over 128 characters, and those that begin with __,"
+  /// For the error about the feature level.
+  static let extendedNames: String = "names with over 128 characters or a leading __"
 }

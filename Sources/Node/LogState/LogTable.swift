@@ -6,9 +6,9 @@ package struct LogTable: Sendable, Equatable {
   /// Maximum number of named logs.
   package static let limit = 100_000
 
-  /// The feature level from which a log may be created with this valid name.
-  package static func level(ofName name: String) -> UInt32 {
-    name.utf8.count > 128 || name.hasPrefix("__") ? FeatureLevel.longNames : FeatureLevel.namedLogs
+  /// Whether a log with this valid name needs `FeatureLevel.extendedNames`.
+  package static func isExtended(_ name: String) -> Bool {
+    name.utf8.count > 128 || name.hasPrefix("__")
   }
 
   private struct Name: Keyed {

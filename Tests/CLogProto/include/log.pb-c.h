@@ -241,7 +241,7 @@ struct  Log__V1__Record
   uint32_t type;
   ProtobufCBinaryData key;
   /*
-   * 0 in a request = set by the leader; at most 5 minutes ahead of the leader
+   * in a request: 0 = set by the leader; at most 5 minutes ahead of the leader
    */
   uint64_t timestamp_unix_nano;
   /*
@@ -1162,7 +1162,7 @@ struct  Log__V1__LogConfig
    */
   char *content_type;
   /*
-   * at most 16, with 1 KiB in all; in a request, an empty value removes the label
+   * at most 16 with 1 KiB in all, besides topic settings ("kafka:"); in a request, an empty value removes the label
    */
   size_t n_labels;
   Log__V1__LogConfig__LabelsEntry **labels;

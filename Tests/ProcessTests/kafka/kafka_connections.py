@@ -223,6 +223,7 @@ def a_bad_request_closes_only_its_connection(cluster):
         for reason, who, data in [
             ("too_large", None, struct.pack(">i", (32 << 10) + 1)),
             ("too_large", "root", struct.pack(">i", (100 << 20) + 1)),
+            ("too_large", "root", struct.pack(">ih", (16 << 20) + 1, 3)),
             ("too_large", "root", struct.pack(">i", -1)),
             ("malformed", "root", framed(b"")),
             ("malformed", "root", framed(header(3, 8) + struct.pack(">i", 2**31 - 1))),

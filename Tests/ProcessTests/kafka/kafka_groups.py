@@ -146,6 +146,7 @@ def offsets_are_checked_one_by_one_and_go_with_their_topic(cluster):
     cluster.create("brief", 2)
     equal((offsets(raw, name), name in listed(raw)), ({("orders", 0): 2}, True))
     member = Member(cluster, name).enter()
+    equal(error(member.connection.commit(name, "brief", 5, generation=member.generation, member=member.names["member_id"])), "OFFSET_OUT_OF_RANGE")
     equal((delete_offset(raw, name, "orders"), delete(raw, name)), ("GROUP_SUBSCRIBED_TO_TOPIC", "NON_EMPTY_GROUP"))
     equal([member.commit(1, 1), member.leave(), delete_offset(raw, name, "orders")], [None] * 3)
     equal(offsets(raw, name), {("orders", 1): 1})

@@ -146,6 +146,18 @@ def a_forgotten_producer_sets_its_sequence_once_and_with_its_oldest_batch(cluste
 
 
 @check
+def a_producer_that_keeps_its_connection_goes_on_without_a_retry(cluster):
+    """sarama loses count when it retries."""
+    cluster.create("again")
+    with cluster.raw() as connection:
+        producer = new_id(connection)
+        equal(write(connection, "again", producer, 0, 1), [0, 1])
+        connection.ask("DeleteTopics", topic_names=["again"])
+        cluster.create("again")
+        equal(write(connection, "again", producer, 2, 3, 4), [0, 1, 2])
+
+
+@check
 def a_request_may_have_nearly_100_mib(cluster):
     cluster.create("huge", 99)
     with cluster.raw() as connection:

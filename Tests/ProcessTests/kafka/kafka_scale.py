@@ -171,6 +171,14 @@ def a_record_for_a_waiting_session_costs_nothing_for_each_partition(cluster):
 
 
 @check
+def a_long_name_costs_a_fetch_nothing_for_each_partition(cluster):
+    def fetch(length):
+        with cluster.raw() as raw:
+            equal(set(Session(raw, "n" * length, 12).ask(dict.fromkeys(range(200), 0)).values()), {"UNKNOWN_TOPIC_OR_PARTITION"})
+    grows("a name", [cluster.cost(fetch, length) for length in (3000, 30_000)], at_most=2)
+
+
+@check
 def each_request_may_name_all_partitions(cluster):
     raw, topics = cluster.raw(), [f"wide{number}" for number in range(scaled(11, 100))]
     fine = [None] * 1000 * len(topics)

@@ -14,8 +14,10 @@ import servers
 from checks import equal, true, within
 from kafka_topics import DELETE, SET, TOPIC, describe, edit, truncate
 from kafkaclients import values
+from logclient import Client
 from partitions import connect
 from rawkafka import Record, batch, error, records
+from stubs import log_pb2, log_pb2_grpc
 
 check = checks.Checks()
 MIB = 1 << 20
@@ -65,6 +67,31 @@ def all_settings_read_back_as_they_were_set_beside_all_labels(_, client, kafka):
     for name, value in (("compression.gzip.level", "10"), ("leader.replication.throttled.replicas", "0"),
                         ("message.timestamp.type", "Now"), ("segment.ms", "é"), ("message.format.version", "")):
         equal(edit(kafka, "all", name, SET, value), "INVALID_CONFIG", name)
+
+
+@check
+def a_retention_of_0_empties_a_topic(_, __, kafka):
+    equal((error(kafka.create("purged", 1, {"retention.ms": "0"})), error(kafka.produce("purged", batch(b"v")))), (None, None))
+    within(30, lambda: kafka.list_offset("purged", -2).offset == 1, "the record is deleted")
+    equal(own_settings(kafka, "purged"), {"retention.ms": "0"})
+
+
+@check
+def the_highest_timestamp_is_found_after_a_higher_one_is_deleted(_, __, kafka):
+    for time_ms in 90, 50, 80, 80, 10:
+        equal(error(kafka.produce("default", stamped(time_ms))), None)
+    equal(truncate(kafka, "default", 1), [1])
+    found = kafka.list_offset("default", -3)
+    equal((found.offset, found.timestamp), (2, 80))
+
+
+@check
+def a_record_from_the_future_waits_since_its_append(cluster, _, kafka):
+    equal((error(kafka.create("late")), error(kafka.produce("late", stamped(YEAR_2100_MS)))), (None, None))
+    equal(error(kafka.commit("waiting", "late", 0)), None)
+    channel = Client(cluster.leader()).channel
+    since = log_pb2_grpc.GroupsStub(channel).DescribeGroup(log_pb2.DescribeGroupRequest(group="waiting"), checks.HANG)
+    true(abs(since.oldest_waiting_unix_nano // 10**6 - now()) < HOUR_MS, f"it waits since {since.oldest_waiting_unix_nano}")
 
 
 @check

@@ -127,7 +127,7 @@ def groups_are_listed_by_state_and_asked_about_together(cluster):
         found = alice.ask("FindCoordinator", 6, coordinator_keys=["busy", "billing"]).coordinators
         equal([(one.key, error(one), one.port > 0) for one in found],
               [("busy", "GROUP_AUTHORIZATION_FAILED", False), ("billing", None, True)])
-        groups = [{"group_id": name, "topics": None} for name in ("busy", "billing")]
+        groups = [{"group_id": name, "topics": None} for name in ("busy", "billing", "billing")]
         for kafka, expected in (root, [(None, 0), (None, 1)]), (alice, [("GROUP_AUTHORIZATION_FAILED", 0), (None, 0)]):
             equal([(error(one), len(one.topics)) for one in kafka.ask("OffsetFetch", 9, groups=groups).groups], expected)
 

@@ -64,12 +64,12 @@ package struct KafkaBatch: Sendable {
     }
   }
 
-  /// The producer's fields of a batch, before it is validated; nil if it is too short.
+  /// The producer's fields and the record count of a batch, before it is validated; nil if it is too short.
   package static func producer(of bytes: ArraySlice<UInt8>) -> (
-    id: Int64, epoch: Int16, sequence: Int32
+    id: Int64, epoch: Int16, sequence: Int32, count: Int32
   )? {
     var reader: KafkaReader = KafkaReader(bytes.dropFirst(producerStart))
-    return try? (reader.int64(), reader.int16(), reader.int32())
+    return try? (reader.int64(), reader.int16(), reader.int32(), reader.int32())
   }
 
   /// Iterates over the payload, which the caller has decompressed if necessary.

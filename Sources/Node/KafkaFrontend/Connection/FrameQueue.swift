@@ -36,6 +36,12 @@ struct FrameQueue {
       try grow(to: body.count + count)
       body.append(contentsOf: UnsafeRawBufferPointer(rebasing: bytes[position..<position + count]))
       position += count
+      if size > PortLimits.otherRequestBytes, body.prefix(2).contains(where: { $0 != 0 }) {
+        throw CloseReason(
+          .tooLarge,
+          "a request other than Produce has \(size) bytes; the limit is \(PortLimits.otherRequestBytes)"
+        )
+      }
       guard body.count == size else { break }
       memory.count(Self.overheadBytes)
       frames.append(exchange(&body, with: []))

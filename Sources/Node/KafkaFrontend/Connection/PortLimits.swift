@@ -2,8 +2,9 @@ import NIOCore
 
 /// Limits on what a client may send, and how slowly.
 enum PortLimits {
-  /// As in Kafka.
+  /// As in Kafka, for Produce. Other requests are copied while they are decoded and answered.
   static let requestBytes = 100 << 20
+  static let otherRequestBytes: Int = 16 << 20
   /// Enough for an access token.
   static let unauthenticatedRequestBytes = 32 << 10
   /// A further Produce waits while a connection has this many open, or uses this much memory.

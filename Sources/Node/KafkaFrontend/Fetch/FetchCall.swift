@@ -8,7 +8,7 @@ import NIOCore
 /// One Fetch request. It looks at the partitions that are due in its `FetchSession`, reads those with records, and responds when
 /// it has enough or has waited long enough.
 final class FetchCall {
-  private typealias Partition = FetchSession.Partition
+  private typealias Partition = SessionPartition
 
   /// What the response has of one partition of the source.
   private struct Output {
@@ -47,7 +47,7 @@ final class FetchCall {
 
   init(
     _ request: KafkaFetchRequest, _ call: KafkaCall<KafkaFetchResponse>, _ session: FetchSession,
-    named: [FetchSession.Partition]?
+    named: [SessionPartition]?
   ) {
     (self.call, self.session, self.named) = (call, session, named)
     minBytes = session.isEmpty ? 0 : min(Int(request.minBytes), Self.limit.minBytes)

@@ -11,7 +11,9 @@ final class FetchHandlers {
   }
 
   private func fetch(_ request: KafkaFetchRequest, _ call: KafkaCall<KafkaFetchResponse>) {
-    guard call.admit(partitionCounts: request.topics.map(\.partitions.count)) else { return }
+    let counts: [Int] =
+      request.topics.map(\.partitions.count) + request.forgottenTopicsData.map(\.partitions.count)
+    guard call.admit(partitionCounts: counts) else { return }
     let session: FetchSession = call.connectionState(FetchSession.self) {
       FetchSession(call.loop, call.connectionMemory)
     }

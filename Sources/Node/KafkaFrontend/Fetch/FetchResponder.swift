@@ -10,7 +10,7 @@ final class FetchResponder {
 
   private let call: KafkaCall<KafkaFetchResponse>
   private let session: FetchSession
-  /// The partitions that were read, and their records, by `FetchSession.Partition.seen.place`.
+  /// The partitions that were read, and their records, by `SessionPartition.seen.place`.
   private let reads: [PartitionSource.Partition]
   private var batches: [KafkaBatchBuilder]
   /// That of all partitions.
@@ -28,10 +28,10 @@ final class FetchResponder {
   }
 
   /// - Parameter isFull: whether a partition is reported even if nothing has changed.
-  func respond(with partitions: [FetchSession.Partition], isFull: Bool) {
+  func respond(with partitions: [SessionPartition], isFull: Bool) {
     call.map(partitions, answer) { [self] answers in
       var response: KafkaFetchResponse = KafkaFetchResponse { $0.sessionId = session.id }
-      var (last, count): (FetchSession.Topic?, Int) = (nil, 0)
+      var (last, count): (SessionTopic?, Int) = (nil, 0)
       for (partition, answer) in zip(partitions, answers) {
         if answer.errorCode != .none { session.makeDue(partition) }
         let before: (Int64, Int64) = exchange(
@@ -40,9 +40,9 @@ final class FetchResponder {
           isFull || answer.errorCode != .none || !answer.records.isEmpty
             || before != partition.reported
         else { continue }
-        if exchange(&last, with: partition.topic) != partition.topic {
+        if exchange(&last, with: partition.topic) !== partition.topic {
           response.responses.append(
-            .init { ($0.topic, $0.topicId) = (partition.topic.name, partition.topic.id) })
+            .init { ($0.topic, $0.topicId) = (partition.topic.name.text, partition.topic.name.id) })
         }
         response.responses[response.responses.count - 1].partitions.append(answer)
         count += 1
@@ -51,7 +51,7 @@ final class FetchResponder {
     }
   }
 
-  private func answer(_ partition: FetchSession.Partition) -> Answer {
+  private func answer(_ partition: SessionPartition) -> Answer {
     var answer: Answer = Answer { $0.partitionIndex = partition.asked.partition }
     let place: Int? = partition.seen.request == session.request ? partition.seen.place : nil
     let log: LogHandle
@@ -76,7 +76,7 @@ final class FetchResponder {
   }
 
   /// The log as it was read or, if it was not, as it is now.
-  private func log(of partition: FetchSession.Partition, read: PartitionSource.Partition?)
+  private func log(of partition: SessionPartition, read: PartitionSource.Partition?)
     throws(KafkaErrorCode) -> LogHandle
   {
     let topic: String = try topics.name(of: partition.topic).get()

@@ -4,19 +4,19 @@ import LogAPI
 /// Finds and authorizes the topics of a Fetch's partitions, once for each run of partitions with the same topic.
 struct FetchedTopics {
   private let call: AnyKafkaCall
-  private var last: (topic: FetchSession.Topic, name: Result<String, KafkaErrorCode>)?
+  private var last: (topic: SessionTopic, name: Result<String, KafkaErrorCode>)?
 
   init(_ call: AnyKafkaCall) { self.call = call }
 
-  mutating func name(of topic: FetchSession.Topic) -> Result<String, KafkaErrorCode> {
-    if let last, last.topic == topic { return last.name }
-    let name: Result<String, KafkaErrorCode> = find(topic)
+  mutating func name(of topic: SessionTopic) -> Result<String, KafkaErrorCode> {
+    if let last, last.topic === topic { return last.name }
+    let name: Result<String, KafkaErrorCode> = find(topic.name)
     last = (topic, name)
     return name
   }
 
-  private func find(_ topic: FetchSession.Topic) -> Result<String, KafkaErrorCode> {
-    guard let name = call.version >= 13 ? call.loop.core.topic(id: topic.id) : topic.name else {
+  private func find(_ topic: SessionTopic.Name) -> Result<String, KafkaErrorCode> {
+    guard let name = call.version >= 13 ? call.loop.core.topic(id: topic.id) : topic.text else {
       return .failure(call.loop.isLeading ? .unknownTopicId : .notLeaderOrFollower)
     }
     guard LogName.isValid(name) else { return .failure(.unknownTopicOrPartition) }

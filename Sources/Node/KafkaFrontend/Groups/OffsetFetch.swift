@@ -30,9 +30,16 @@ enum OffsetFetch {
     let groups: [KafkaOffsetFetchRequest.Group] =
       call.version >= 8
       ? request.groups : [.init { ($0.groupId, $0.topics) = (request.groupId, request.topics) }]
-    call.map(groups) {
-      Question(id: $0.groupId, topics: $0.topics, refusal: call.refusal(ofGroup: $0.groupId))
-    } then: { questions in
+    // Each group once, so that a response is no larger than all offsets and the request.
+    var seen: Set<String> = []
+    call.map(groups) { group -> Question? in
+      guard KafkaGroupName.escaping(group.groupId).map({ seen.insert($0).inserted }) ?? true else {
+        return nil
+      }
+      return Question(
+        id: group.groupId, topics: group.topics, refusal: call.refusal(ofGroup: group.groupId))
+    } then: { all in
+      let questions: [Question] = all.compactMap { $0 }
       let failure = { (code: KafkaErrorCode) in response(questions.map { $0.failure(code) }) }
       let admitted: [Question] = questions.filter { $0.refusal == nil }
       guard !admitted.isEmpty else {
@@ -80,7 +87,7 @@ enum OffsetFetch {
       bytes += topics.lazy.flatMap(\.partitions).reduce(0) {
         $0 + 20 + ($1.metadata?.utf8.count ?? 0)
       }
-      // Only a request that repeats groups or partitions gets there.
+      // Only a request that repeats partitions gets there.
       guard bytes <= CursorTable.maxOffsetBytes else {
         return (response(questions.map { $0.failure(.invalidRequest) }), 0)
       }

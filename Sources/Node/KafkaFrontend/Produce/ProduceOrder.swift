@@ -19,13 +19,16 @@ final class ProduceOrder: KafkaConnectionState {
   func add(_ run: ProduceRun) { open.append(run) }
 
   /// Takes each batch, also one that will be refused unread. Returns whether it is its producer's oldest for certain.
-  func arrived(_ stamp: ProducerStamp, for log: String) -> Bool { resends.arrived(stamp, for: log) }
+  func arrived(_ stamp: ProducerStamp, count: UInt32, for log: String) -> Bool {
+    resends.arrived(stamp, count: count, for: log)
+  }
 
-  /// Takes each batch's outcome. Returns whether the client must be told to retry instead.
-  func hides(_ outcome: SequenceErrorFilter.Outcome, of stamp: ProducerStamp?, in log: String)
+  /// Takes each batch's outcome: nil if it is stored. Returns whether the client must be told to retry instead.
+  func hides(_ refusal: BatchRefusal?, of stamp: ProducerStamp?, in log: String)
     -> Bool
   {
-    if outcome == .other, let stamp { resends.settled(stamp, for: log) }
+    let outcome: SequenceErrorFilter.Outcome = refusal?.effect ?? .other
+    if outcome == .other, let stamp { resends.settled(stamp, for: log, isStored: refusal == nil) }
     return filter.hides(outcome, in: log)
   }
 

@@ -60,27 +60,27 @@ final class ProduceRun {
     order.add(self)
     call.holdLaterRequests()
     call.onCancel = { [self] in window.cancel(self) }
-    call.map(request.topics) { [order] topic -> [Partition] in
-      topic.partitions.map {
-        var new: Partition = Partition(
-          topic: topic.name, index: $0.index, log: LogName.partition($0.index, of: topic.name),
-          batch: $0.records ?? [], stamp: $0.records.flatMap(Self.stamp))
-        if let log = new.log, let stamp = new.stamp {
-          new.isOldest = order.arrived(stamp, for: log)
-        }
-        return new
-      }
+    call.map(request.topics) { [self] topic -> [Partition] in
+      topic.partitions.map { arrived($0, of: topic.name) }
     } then: { [self] topics in
       partitions = Array(topics.joined())
       window.enqueue(self)
     }
   }
 
-  private static func stamp(of batch: ArraySlice<UInt8>) -> ProducerStamp? {
-    guard let (id, epoch, sequence) = KafkaBatch.producer(of: batch), id >= 0, epoch >= 0,
-      sequence >= 0
-    else { return nil }
-    return ProducerStamp(id: UInt64(id), epoch: UInt32(epoch), sequence: UInt64(sequence))
+  private func arrived(_ data: KafkaProduceRequest.Partition, of topic: String) -> Partition {
+    var new: Partition = Partition(
+      topic: topic, index: data.index, log: LogName.partition(data.index, of: topic),
+      batch: data.records ?? [])
+    guard let log = new.log, let (id, epoch, sequence, count) = KafkaBatch.producer(of: new.batch),
+      id >= 0, epoch >= 0, sequence >= 0
+    else { return new }
+    let stamp: ProducerStamp = ProducerStamp(
+      id: UInt64(id), epoch: UInt32(epoch), sequence: UInt64(sequence))
+    (new.stamp, new.isOldest) = (
+      stamp, order.arrived(stamp, count: UInt32(clamping: count), for: log)
+    )
+    return new
   }
 
   // MARK: Appending
@@ -205,7 +205,7 @@ final class ProduceRun {
   func hideSequenceErrors() {
     for place in partitions.indices {
       guard let log = partitions[place].log,
-        order.hides(refusal(place)?.effect ?? .other, of: partitions[place].stamp, in: log)
+        order.hides(refusal(place), of: partitions[place].stamp, in: log)
       else { continue }
       partitions[place].outcome = .failure(.later("an earlier batch has to be sent again first"))
     }

@@ -23,9 +23,12 @@ struct TopicAdministrator: Sendable {
     guard !LogName.isReserved(topic.name) else {
       throw TopicError(.invalidTopicException, "the name \"\(topic.name)\" is reserved")
     }
-    guard core.runner.logs.featureLevel >= LogTable.level(ofName: topic.name) else {
+    guard
+      core.runner.logs.featureLevel >= FeatureLevel.extendedNames
+        || !LogTable.isExtended(topic.name)
+    else {
       throw TopicError(
-        .invalidTopicException, "this name needs feature level \(FeatureLevel.longNames)")
+        .invalidTopicException, "this name needs feature level \(FeatureLevel.extendedNames)")
     }
     guard core.partitionCount(of: topic.name) == nil else {
       throw TopicError(.topicAlreadyExists, "the topic \"\(topic.name)\" already exists")

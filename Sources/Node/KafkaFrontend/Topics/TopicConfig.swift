@@ -131,7 +131,7 @@ struct TopicConfig: Sendable {
   private func change(of setting: TopicSetting, from old: Int64) -> Int64 {
     if keepsAll { return -1 }
     guard old != 0 || isSet(setting), let new = limit(setting), new != old,
-      self[setting] != String(old)
+      old == 0 || self[setting] != String(old)
     else { return 0 }
     return new
   }

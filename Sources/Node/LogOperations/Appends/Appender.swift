@@ -218,15 +218,16 @@ package final class Appender: @unchecked Sendable {
       endTurnSoon()
     }
     // A leader of an earlier version would ignore the conditions.
-    let isLong: Bool =
-      request.creates != nil && LogTable.level(ofName: request.log) == FeatureLevel.longNames
-    let level: UInt32 = isLong ? FeatureLevel.longNames : FeatureLevel.streams
+    let isExtended: Bool =
+      request.creates != nil && LogTable.isExtended(request.log)
+    let level: UInt32 = isExtended ? FeatureLevel.extendedNames : FeatureLevel.streams
     var isSupported: Bool { log == nil || runner.logs.featureLevel >= level }
     if isSupported { return append() }
     barrier.catchUp { [core] refusal in
       guard !isSupported else { return append() }
       let lack: OperationError =
-        isLong ? core.needsLevel(level, for: LogServiceCore.longNames) : core.needsStreamLevel
+        isExtended
+        ? core.needsLevel(level, for: LogServiceCore.extendedNames) : core.needsStreamLevel
       done(.failure(refusal ?? lack))
     }
   }

@@ -29,7 +29,7 @@ struct GroupLag {
     let waiting = sample.filter { $0.position >= positions[Int($0.slot)] }
     let unread = between - min(between, UInt64(sample.count))
     records = ahead.records + UInt64(waiting.count)
-    oldest = waiting.first?.record.timestamp ?? (unread > 0 ? oldest : ahead.oldest)
+    oldest = try waiting.first.map(lookup.waitingSince) ?? (unread > 0 ? oldest : ahead.oldest)
     guard unread > 0, next < highest else { return }
 
     let distances = sample.reduce(0.0) { sum, found in

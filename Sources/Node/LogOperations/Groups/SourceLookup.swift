@@ -93,7 +93,17 @@ struct SourceLookup {
       }
     }
     guard first < end else { return (count, 0) }
-    return (count, try records(from: first, limit: 1).found.first?.record.timestamp ?? 0)
+    return (count, try records(from: first, limit: 1).found.first.map(waitingSince) ?? 0)
+  }
+
+  /// A record's timestamp, or the time of its append if it is stamped later than its log's last append.
+  func waitingSince(_ found: Found) throws(CommitLogError) -> UInt64 {
+    let (offset, stamp): (UInt64, UInt64) = (found.record.offset, found.record.timestamp)
+    guard let log = state.named[found.log], stamp > log.lastTime else { return stamp }
+    let part = try PartReader(engine).first(of: log.parts, from: offset) { part, _ in
+      part.endOffset > offset
+    }
+    return part?.header.logTime ?? log.lastTime
   }
 
   /// For several logs: the number of records from the entry `index` on, and the position of the first entry with one, or

@@ -26,7 +26,7 @@ package struct ProducerSequence: Equatable, Sendable, Keyed {
   }
 
   private struct Batch: Equatable, Sendable {
-    /// Number of the epoch's earlier records. Clients send it modulo `wrap`.
+    /// Counts the epoch's records, from the number of its first remembered batch on. Clients send it modulo `wrap`.
     let sequence: UInt64
     let count: UInt64
     let offset: UInt64
@@ -34,7 +34,7 @@ package struct ProducerSequence: Equatable, Sendable, Keyed {
 
   /// Kafka's clients have at most this many unanswered batches for a partition.
   package static let remembered = 5
-  package static let wrap: UInt64 = 1 << 31
+  private static let wrap: UInt64 = 1 << 31
 
   package let key: Key
   /// By the leaders' `IdleClock`; not before the last batch.
@@ -53,7 +53,7 @@ package struct ProducerSequence: Equatable, Sendable, Keyed {
     return last.sequence &+ last.count
   }
 
-  /// `tooOld` means that the batch is in the log, at an offset that is no longer remembered.
+  /// `tooOld` means that the batch precedes the remembered ones: it was stored, in this log or before it was forgotten.
   package func validate(_ stamp: ProducerStamp, count: UInt64) -> ProducerTable.Verdict {
     guard let oldest = batches.first else {
       return stamp.sequence == 0 ? .append : .refuse(.unknown)
@@ -80,8 +80,14 @@ package struct ProducerSequence: Equatable, Sendable, Keyed {
       histories.id(before: last.offset + last.count, of: key.log) != histories.current
     else { return nil }
     let next: UInt64 = next(in: stamp.epoch)
-    let ahead: UInt64 = (stamp.sequence &- next) % Self.wrap
-    return ahead < Self.wrap / 2 || stamp.epoch > epoch ? next + ahead : nil
+    guard stamp.epoch == epoch else { return stamp.sequence }
+    return Self.distance(from: next, to: stamp.sequence).map { next + $0 }
+  }
+
+  /// How far a sequence number is ahead of another; nil if it is behind.
+  package static func distance(from first: UInt64, to second: UInt64) -> UInt64? {
+    let ahead: UInt64 = (second &- first) % wrap
+    return ahead < wrap / 2 ? ahead : nil
   }
 
   mutating func add(_ change: ProducerBatches) {

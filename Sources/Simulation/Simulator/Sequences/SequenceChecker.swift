@@ -62,12 +62,7 @@ struct SequenceChecker {
     }
     values[change.log, default: []] += batch.records.map(\.value)
     storedBatches += 1
-    if client.lastStored == nil, client.lives > 0,
-      batch.isAcknowledged || stamp.epoch != client.epoch
-        || client.epochsWithGap.contains(stamp.epoch)
-    {
-      client.isMisled = true
-    }
+    if client.lastStored == nil, client.lives > 0 { client.resumes(with: batch, in: stamp.epoch) }
     if !client.isMisled { checkOrder(batch, of: client) }
     batch.stores.append((offset, index, client.lives))
     client.lastStored = (batch, change.log)

@@ -38,8 +38,9 @@ final class SequenceClient {
   let subject: String
   /// How often the servers have forgotten it, for idling or with its log. Order and uniqueness hold in between.
   private(set) var lives: Int = 0
-  /// Whether a request that it has long given up has set its sequence. As in Kafka, that ends its guarantees.
-  var isMisled: Bool = false
+  /// Whether its sequence was set by a request that it had given up, or past a batch that the servers had stored and forgotten
+  /// while the answer was on its way. As in Kafka, that ends its guarantees.
+  private(set) var isMisled: Bool = false
   /// Since it was last forgotten.
   var lastStored: (batch: Batch, log: UInt64)?
   /// The epochs in which it has given up a batch, so that the later ones deserve sequence errors.
@@ -55,9 +56,19 @@ final class SequenceClient {
     next = ProducerStamp(id: id, epoch: 0, sequence: 0)
   }
 
-  var epoch: UInt32 { next.epoch }
-
   func forget() { (lives, lastStored) = (lives + 1, nil) }
+
+  /// Takes the first batch that is stored after it was forgotten.
+  func resumes(with first: Batch, in epoch: UInt32) {
+    let stored: [Batch] = open.filter { !$0.stores.isEmpty }
+    if first.isAcknowledged || epoch != next.epoch || epochsWithGap.contains(epoch)
+      || stored.contains(where: { $0.number < first.number && !$0.isAcknowledged })
+    {
+      isMisled = true
+    }
+    // It does not send a later batch again whose acknowledgement it has got.
+    if stored.contains(where: { $0.number > first.number }) { epochsWithGap.insert(epoch) }
+  }
 
   func addBatch(_ number: UInt64, at now: UInt64, _ random: inout SeededRandom) {
     guard open.count < 5 else { return }

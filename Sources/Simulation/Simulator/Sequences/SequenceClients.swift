@@ -108,7 +108,7 @@ struct SequenceClients {
     }
     while var outcome = seat.inFlight.first?.outcome, !random.oneIn(4) {
       let attempt = seat.inFlight.removeFirst()
-      if outcome == .other { seat.resends.settled(attempt.stamp, for: client.log) }
+      if outcome == .other { seat.resends.settled(attempt.stamp, for: client.log, isStored: true) }
       if seat.filter.hides(outcome, in: client.log), mutant != .sequenceErrorAfterRefusal {
         outcome = .retried
       }
@@ -128,7 +128,8 @@ struct SequenceClients {
       let delay = random.below(random.oneIn(50) ? Plan.second : Self.interval / 3)
       let attempt = SequenceAttempt(
         batch, of: client, to: seat.node, at: max(now, seat.inFlight.last?.arrival ?? 0) + delay)
-      attempt.isOldest = seat.resends.arrived(attempt.stamp, for: client.log)
+      attempt.isOldest = seat.resends.arrived(
+        attempt.stamp, count: UInt32(batch.count), for: client.log)
       attempt.mayOvertake = !seat.former.isEmpty || seat.inFlight.last?.mayOvertake == true
       checker.noteSent(batch)
       seat.inFlight.append(attempt)
