@@ -70,6 +70,21 @@ def the_clients_see_the_time_of_the_append(cluster, jars):
 
 
 @check
+def each_request_of_a_broker_gets_a_response_that_kafka_parses(cluster, jars):
+    if not list(jars.glob("kafka-clients-3.9*.jar")):
+        return print("NOT TRIED: all requests, because they need the jars of Kafka 3.9")
+    answered = set()
+    with subprocess.Popen([*java(jars), HERE / "JavaRequests.java"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          text=True) as process:
+        for _, api, _, data in (line.split() for line in process.stdout if line.startswith("request ")):
+            with cluster.raw() as raw:
+                raw.socket.sendall((len(data) // 2).to_bytes(4, "big") + bytes.fromhex(data))
+                print(raw.frame().hex(), file=process.stdin, flush=True)
+            answered.add(api)
+    equal((process.returncode, len(answered)), (0, 63), "the exit code, and the kinds of requests")
+
+
+@check
 def the_consumer_goes_back_to_the_end_of_a_backup(_, jars):
     with servers.Workspace() as folder:
         cluster, output = backed_up(folder), folder.path / "output"
