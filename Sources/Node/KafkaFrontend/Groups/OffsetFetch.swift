@@ -30,10 +30,13 @@ enum OffsetFetch {
     let groups: [KafkaOffsetFetchRequest.Group] =
       call.version >= 8
       ? request.groups : [.init { ($0.groupId, $0.topics) = (request.groupId, request.topics) }]
-    // Each group once, so that a response is no larger than all offsets and the request.
+    // All offsets of a group only once, so that a response is no larger than all offsets and the request.
     var seen: Set<String> = []
     call.map(groups) { group -> Question? in
-      guard KafkaGroupName.escaping(group.groupId).map({ seen.insert($0).inserted }) ?? true else {
+      guard
+        group.topics != nil
+          || KafkaGroupName.escaping(group.groupId).map({ seen.insert($0).inserted }) ?? true
+      else {
         return nil
       }
       return Question(

@@ -96,14 +96,14 @@ struct SourceLookup {
     return (count, try records(from: first, limit: 1).found.first.map(waitingSince) ?? 0)
   }
 
-  /// A record's timestamp, or the time of its append if it is stamped later than its log's last append.
+  /// A record's timestamp, or the time of its append if that is earlier.
   func waitingSince(_ found: Found) throws(CommitLogError) -> UInt64 {
     let (offset, stamp): (UInt64, UInt64) = (found.record.offset, found.record.timestamp)
-    guard let log = state.named[found.log], stamp > log.lastTime else { return stamp }
+    guard let log = state.named[found.log] else { return stamp }
     let part = try PartReader(engine).first(of: log.parts, from: offset) { part, _ in
       part.endOffset > offset
     }
-    return part?.header.logTime ?? log.lastTime
+    return min(stamp, part?.header.logTime ?? log.lastTime)
   }
 
   /// For several logs: the number of records from the entry `index` on, and the position of the first entry with one, or
