@@ -30,7 +30,8 @@ def recreate(cluster, topic, partitions=1):
 def librdkafka_goes_on_in_order_also_with_fewer_partitions(cluster):
     cluster.create("c", 4)
     errors = []
-    producer = confluent.Producer(cluster.librdkafka(enable_idempotence=True, batch_num_messages=7, sticky_partitioning_linger_ms=0))
+    settings = cluster.librdkafka(enable_idempotence=True, batch_num_messages=7, sticky_partitioning_linger_ms=0)
+    producer = confluent.Producer(settings)
 
     def write(**fields):
         for value in VALUES:

@@ -131,7 +131,8 @@ def the_bounds_of_a_topic_refuse_timestamps(_, __, kafka):
     def outcomes():
         return [error(kafka.produce("bound", stamped(now() + hours * HOUR_MS))) is None for hours in (-5, -2, 0, 2, 5)]
     equal((error(kafka.create("bound")), outcomes()), (None, [True] * 5))
-    for name, hours, expected in (("difference", 3, [0, 1, 1, 1, 0]), ("after", 1, [0, 1, 1, 0, 0]), ("before", 6, [1, 1, 1, 0, 0])):
+    for name, hours, expected in (("difference", 3, [0, 1, 1, 1, 0]), ("after", 1, [0, 1, 1, 0, 0]),
+                                  ("before", 6, [1, 1, 1, 0, 0])):
         equal(edit(kafka, "bound", f"message.timestamp.{name}.max.ms", SET, str(hours * HOUR_MS)), None)
         equal(outcomes(), [bool(one) for one in expected], name)
     equal(error(kafka.produce("bound", stamped(YEAR_2100_MS))), "INVALID_TIMESTAMP")

@@ -121,7 +121,8 @@ def groups_are_listed_by_state_and_asked_about_together(cluster):
     with cluster.raw() as root, cluster.raw(who="alice") as alice:
         Member(cluster, "busy").enter()
         equal(error(root.commit("billing", "orders", 0)), None)
-        for fields, expected in [({}, {"busy": "Stable", "billing": "Empty"}), ({"states_filter": ["stable"]}, {"busy": "Stable"}),
+        for fields, expected in [({}, {"busy": "Stable", "billing": "Empty"}),
+                                 ({"states_filter": ["stable"]}, {"busy": "Stable"}),
                                  ({"types_filter": ["Consumer"]}, {})]:
             equal({one.group_id: one.group_state for one in root.ask("ListGroups", **fields).groups}, expected)
         found = alice.ask("FindCoordinator", 6, coordinator_keys=["busy", "billing"]).coordinators
