@@ -125,9 +125,9 @@ def a_follower_catches_up_with_the_largest_state(workspace, divisor):
     begun = time.monotonic()
     late.start(PATIENCE)
     within(PATIENCE, lambda: list(late.data.glob("logs/*/*.checkpoint")), "the snapshot is installed")
-    Client(cluster.leader(within=PATIENCE)).produce(name(1), b"after")
+    Client(cluster.leader(within=PATIENCE)).produce(name(1, 249), b"after")
     cluster.client("cluster", "health", "--wait", "--timeout", "200s", timeout=PATIENCE)
-    within(PATIENCE, lambda: Client(late).read(name(1)) == [b"after"], "the follower has caught up")
+    within(PATIENCE, lambda: Client(late).read(name(1, 249)) == [b"after"], "the follower has caught up")
     print(f"  {len(more) // MIB} MiB of state; caught up after {time.monotonic() - begun:.0f} s", file=sys.stderr)
     for node in cluster.nodes:
         node.kill()
