@@ -53,11 +53,11 @@ package enum KafkaRequestFuzz {
     var reader = KafkaReader(bytes)
     guard let first = encoded(try? decode(&reader)) else { return }
     let used = bytes.dropLast(reader.remaining)
-    try require(
-      reader.elementCount <= bytes.count,
-      "\(reader.elementCount) elements in \(bytes.count) bytes")
-    // The counts of a declined request are checked against bytes that it does not read.
-    guard types.contains(where: { $0.api.rawValue == Int16(bytes[1]) }) else { return }
+    // A declined request is not read to its end. An element of a flexible version may have one byte.
+    let isServed: Bool = types.contains { $0.api.rawValue == Int16(bytes[1]) }
+    let size: Int = isServed ? used.count : bytes.count
+    try require(reader.elementCount <= size, "\(reader.elementCount) elements in \(size) bytes")
+    guard isServed else { return }
     reader = KafkaReader(([0xff] + used).dropFirst())
     try require(first == encoded(try? decode(&reader)), "bytes around a request change it")
     reader = KafkaReader(used.dropLast())

@@ -98,7 +98,7 @@ def groups_are_listed_described_reset_and_deleted(cluster, tool):
         take(consumer, 10)
         true("idle" not in tool("consumer-groups --list --state Stable", "^busy Stable$"), "an empty group is listed as stable")
         true("busy" not in tool("consumer-groups --list --state Empty", "^idle Empty$"), "a stable group is listed as empty")
-        tool("consumer-groups --describe --group busy --members --verbose", r"^busy \S+ /?127.0.0.1 worker 1 .*0")
+        tool("consumer-groups --describe --group busy --members --verbose", r"^busy \S+ /127.0.0.1 worker 1 .*0")
         tool("consumer-groups --describe --group busy --state", r"^busy .* range Stable 1$")
         tool("consumer-groups --delete --group busy", "GroupNotEmptyException", code=None)
     tool("consumer-groups --reset-offsets --group idle --topic grouped --shift-by -4 --execute", "idle grouped 0 6$")

@@ -81,8 +81,8 @@ def closed_for(cluster, reason, connection):
 @check
 def a_client_without_credentials_learns_only_the_versions(cluster):
     with closed_for(cluster, "authentication", cluster.raw(who=None)) as connection:
-        count = len(connection.ask("ApiVersions").api_keys)
-        true(count > len(rawkafka.VERSIONS), f"{count} requests are listed")
+        count = len(rawkafka.VERSIONS) + 20  # with the declined requests that are advertised
+        equal(len(connection.ask("ApiVersions").api_keys), count)
         connection.socket.sendall(framed(header(18, 99)))
         equal(struct.unpack_from(">ihi", connection.frame()), (7, 35, count), "answer to a future version")
         connection.send("Metadata", topics=[])
