@@ -84,6 +84,23 @@ import Testing
     #expect(!authorizer.allows(subject: decomposed, action: .produce, object: "default"))
   }
 
+  @Test func `the subjects leave out roles, also nested ones`() throws {
+    let authorizer = Authorizer(try Policy(parsing: Self.policy, file: "policy.csv"))
+    #expect(authorizer.subjects.sorted() == ["alice", "carol", "eve", "root"])
+  }
+
+  @Test(arguments: [
+    ("p, team, jobs, group", ["alice", "team"]),
+    ("p, staff, *, group", ["alice", "staff", "team"]),
+    ("p, staff, *, group\np, team, *, group, deny", ["alice", "staff"]),
+    ("p, alice, *, group", ["alice"]),
+  ])
+  func `a role is a subject if it may use consumer groups`(rules: String, names: [String]) throws {
+    let text = "g, alice, team\ng, team, staff\n" + rules
+    let authorizer = Authorizer(try Policy(parsing: text, file: "f"))
+    #expect(authorizer.subjects.sorted() == names)
+  }
+
   @Test func `an object name of 64 KiB is matched against patterns`() throws {
     let authorizer = Authorizer(try Policy(parsing: "p, a, aa*, produce", file: "f"))
     let long = String(repeating: "a", count: 65_536)

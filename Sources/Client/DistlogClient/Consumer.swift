@@ -115,7 +115,8 @@ extension DistlogClient {
       if ![.earliest, .offset(cursor.nextOffset), .cursor(name)].contains(options.start) {
         warnings.once("the start applies only to a new cursor: \"\(name)\" goes on where it was")
       }
-      return cursor
+      guard isTopic else { return cursor }
+      return try await takeOver(cursor, inTopic: options.log)
     }
     // Stored before the first record is read: a start such as "latest" would mean a later offset after a crash.
     if isTopic {

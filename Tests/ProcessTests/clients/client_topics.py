@@ -183,6 +183,22 @@ def a_cursor_over_all_partitions_has_the_true_lag(cluster):
 
 
 @check
+def a_plain_cursor_that_is_taken_over_holds_added_partitions(cluster):
+    topics = "by-command", "by-python", "by-nobody"
+    with library(cluster, "by-python") as (python, _):
+        for topic in topics:
+            python.create_log(topic, partitions=1, retention_records=1, retain_for_cursors=True)
+            python.produce("done", log=topic)
+            python.commit("c", 1, log=topic)
+        equal((run(cluster, "consume", "by-command", ALL, "--cursor", "c")[0], read(python, cursor="c")), ([], []))
+        for topic in topics:
+            python.update_log(topic, partitions=2)
+            python.produce(*numbers(5), log=f"{topic}@1")
+        within(30, lambda: python.offset("earliest", log="by-nobody@1") == 4, "retention runs")
+        equal([read(python, cursor="c", log=topic) for topic in topics], [numbers(5), numbers(5), ["4"]])
+
+
+@check
 def a_cursor_passes_deleted_records_only_if_it_may(cluster):
     filled(cluster, "loss")
     words = "consume", "loss", ALL, "--cursor", "c"

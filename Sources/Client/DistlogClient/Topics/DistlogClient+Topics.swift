@@ -64,16 +64,35 @@ extension DistlogClient {
     let _: DeleteCursorResponse = try await callLeader(.deleteCursor, request.serialized())
   }
 
+  /// Commits a cursor where it stands. It may be a plain one, which holds no partitions that are added later.
+  func takeOver(_ found: Cursor, inTopic topic: String) async throws(DistlogError) -> Cursor {
+    do throws(DistlogError) {
+      return try await placeCursor(
+        found.name, inTopic: topic, at: .cursor(found.name), allowsRewind: false,
+        takingOver: found)
+    } catch {
+      // The read reports a loss itself, and needs no room on the server.
+      guard ["OFFSET_TRUNCATED", "DISK_FULL", "TOO_MANY_FILES"].contains(error.reason) else {
+        throw error
+      }
+      return found
+    }
+  }
+
   func placeCursor(
-    _ name: String, inTopic topic: String, at start: ConsumeOptions.Start, allowsRewind: Bool
+    _ name: String, inTopic topic: String, at start: ConsumeOptions.Start, allowsRewind: Bool,
+    takingOver found: Cursor? = nil
   ) async throws(DistlogError) -> Cursor {
     var options: ConsumeOptions = ConsumeOptions()
     (options.log, options.start, options.stop) = (topic, start, .end)
     (options.readsAllPartitions, options.isLinearizable) = (true, true)
+    options.ownsCursor = found != nil
     guard let first = try await session(options).next(), first.count == 0 else {
       throw .unexpectedResponse("no position for the start of the read")
     }
-    return try await commit(first.position, to: name, inTopic: topic, allowsRewind: allowsRewind)
+    return try await commit(
+      first.position, to: name, inTopic: topic, allowsRewind: allowsRewind,
+      metadata: found?.metadata ?? "")
   }
 
   func commit(

@@ -297,7 +297,14 @@ class CursorKeeper:
             cursor = await client.cursor(name, log=log, all_partitions=True)
             if cursor and start != "earliest":
                 _log.warning('`start` applies only to a new cursor: "%s" goes on where it was', name)
-            cursor = cursor or await client._commit_position(name, log, await locate_in_topic(client._cluster, log, start), owner)
+            # One that exists is committed where it stands: a plain cursor holds no partitions that are added later.
+            try:
+                position: bytes = await locate_in_topic(client._cluster, log, start, name if cursor else "")
+                cursor = await client._commit_position(name, log, position, cursor.metadata if cursor else owner)
+            except DistlogError as error:
+                # The read reports a loss itself, and needs no room on the server.
+                if cursor is None or error.reason not in ("OFFSET_TRUNCATED", "DISK_FULL", "TOO_MANY_FILES"):
+                    raise
             return TopicKeeper(client, cursor, owner, interval, log)
         cursor = await client.cursor(name, log=log) or await client.commit(
             name, await client.offset(start, log=log), log=log, expected_revision=0, metadata=owner)

@@ -170,9 +170,9 @@ async def locate(cluster: Cluster, log: str, start: Start, log_id: int = 0) -> A
     return response
 
 
-async def locate_in_topic(cluster: Cluster, topic: str, start: Start) -> bytes:
-    """The position that a start means now. The first response of a read has it, and no records."""
-    read: Read = Read(cluster, start, "end", b"", "fail", "", topic, all_partitions=True)
+async def locate_in_topic(cluster: Cluster, topic: str, start: Start, cursor: str = "") -> bytes:
+    """The position that a start or a cursor means now. The first response of a read has it, and no records."""
+    read: Read = Read(cluster, start, "end", b"", "fail", cursor, topic, all_partitions=True)
     async with aclosing(follow(cluster, await read.request())) as responses:
         first: Any = await anext(responses)
     if first.records:
