@@ -7326,7 +7326,7 @@ const ProtobufCMessageDescriptor log__v1__log_config__labels_entry__descriptor =
   (ProtobufCMessageInit) log__v1__log_config__labels_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[12] =
+static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[13] =
 {
   {
     "retention_bytes",
@@ -7472,11 +7472,24 @@ static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[12]
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "keep_batches",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogConfig, keep_batches),
+    &log__v1__toggle__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__log_config__field_indices_by_name[] = {
   7,   /* field[7] = content_type */
   9,   /* field[9] = expire_idle_ms */
   10,   /* field[10] = expires_unix_nano */
+  12,   /* field[12] = keep_batches */
   8,   /* field[8] = labels */
   4,   /* field[4] = max_record_bytes */
   11,   /* field[11] = partitions */
@@ -7494,7 +7507,7 @@ static const ProtobufCIntRange log__v1__log_config__number_ranges[5 + 1] =
   { 10, 5 },
   { 12, 6 },
   { 16, 7 },
-  { 0, 12 }
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor log__v1__log_config__descriptor =
 {
@@ -7504,7 +7517,7 @@ const ProtobufCMessageDescriptor log__v1__log_config__descriptor =
   "Log__V1__LogConfig",
   "log.v1",
   sizeof(Log__V1__LogConfig),
-  12,
+  13,
   log__v1__log_config__field_descriptors,
   log__v1__log_config__field_indices_by_name,
   5,  log__v1__log_config__number_ranges,

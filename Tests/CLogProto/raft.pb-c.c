@@ -5399,7 +5399,7 @@ const ProtobufCMessageDescriptor raft__v1__log_settings__labels_entry__descripto
   (ProtobufCMessageInit) raft__v1__log_settings__labels_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[11] =
+static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[12] =
 {
   {
     "retention_bytes",
@@ -5533,12 +5533,25 @@ static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "keep_batches",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogSettings, keep_batches),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_settings__field_indices_by_name[] = {
   5,   /* field[5] = content_type */
   7,   /* field[7] = expires */
   9,   /* field[9] = idle_ms */
   8,   /* field[8] = is_closed */
+  11,   /* field[11] = keep_batches */
   6,   /* field[6] = labels */
   10,   /* field[10] = partitions */
   4,   /* field[4] = read_only */
@@ -5550,7 +5563,7 @@ static const unsigned raft__v1__log_settings__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__log_settings__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 11 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor =
 {
@@ -5560,7 +5573,7 @@ const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor =
   "Raft__V1__LogSettings",
   "raft.v1",
   sizeof(Raft__V1__LogSettings),
-  11,
+  12,
   raft__v1__log_settings__field_descriptors,
   raft__v1__log_settings__field_indices_by_name,
   1,  raft__v1__log_settings__number_ranges,

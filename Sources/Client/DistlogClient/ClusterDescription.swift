@@ -84,6 +84,8 @@ public struct LogDescription: Sendable, Equatable {
   public var labels: [String: String]
   /// Number of partitions, of which this log is one; 0 for a plain log. Offsets and sizes are those of this one.
   public var partitions: UInt32
+  /// Whether Kafka's record batches are stored as they were sent.
+  public var keepsBatches: Bool
 
   init(_ info: LogInfo) {
     name = info.name
@@ -107,6 +109,7 @@ public struct LogDescription: Sendable, Equatable {
       $0.expireIdleMs > 0 ? .milliseconds($0.expireIdleMs) : nil
     }
     partitions = info.config?.partitions ?? 0
+    keepsBatches = info.config?.keepBatches == .on
     contentType = info.config?.contentType ?? ""
     labels = Dictionary(info.config?.labels.pairs.map { ($0, $1) } ?? []) { $1 }
   }

@@ -20,6 +20,9 @@ public struct LogOptions: Sendable, Equatable {
   public var labels: [String: String] = [:]
   /// Makes a new log one of 1 to 1,000 partitions, which are the logs "name", "name@1" and so on. Later their number can grow.
   public var partitions: UInt32?
+  /// Whether Kafka's record batches are stored as they were sent, so that Kafka's consumers need their codec. Needs feature
+  /// level 7, from which a new log has it on.
+  public var keepsBatches: Bool?
 
   /// Creates options that change nothing.
   public init() {}
@@ -34,15 +37,19 @@ public struct LogOptions: Sendable, Equatable {
     if expires == .max { config.expireIdleMs = -1 }
     config.labels = StringMap(labels.map { ($0, $1) })
     config.partitions = partitions ?? 0
+    config.keepBatches = keepsBatches.map { Toggle($0) } ?? .unspecified
     return config
   }
 
-  /// Throws if the server has ignored `partitions`.
+  /// Throws if the server has ignored `partitions` or `keepsBatches`.
   fileprivate func check(_ info: LogInfo, mayDiffer: Bool = false) throws(DistlogError)
     -> LogDescription
   {
     guard partitions ?? 0 == 0 || info.config?.partitions ?? 0 > 0 || mayDiffer else {
       throw .unexpectedResponse("the log has got no partitions, which need servers of version 1.1")
+    }
+    if keepsBatches == true, !mayDiffer, info.config?.keepBatches == Toggle.unspecified {
+      throw .unexpectedResponse("the log keeps no batches: that needs servers of version 1.2")
     }
     return LogDescription(info)
   }

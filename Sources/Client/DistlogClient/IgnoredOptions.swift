@@ -61,6 +61,7 @@ extension LogOptions {
       "retention records": limit(retentionRecords, log.retentionRecords),
       "retention for cursors": differs(retainsForCursors, log.retainsForCursors),
       "read-only": differs(isReadOnly, log.isReadOnly),
+      "keeping of batches": differs(keepsBatches, log.keepsBatches),
       "expiry": expires != 0 && differs(expires.map { $0 < .max }, log.expires > 0),
       "labels": labels.contains { log.labels[$0.key, default: ""] != $0.value },
       "partitions": partitions != 0 && differs(partitions, log.partitions),

@@ -79,6 +79,8 @@ package struct LogConfig: TableDrivenMessage {
   package var expireIdleMs: Int64 = 0
   /// Number of partitions; 0 for a plain log.
   package var partitions: UInt32 = 0
+  /// Whether Kafka's record batches are stored as they were sent.
+  package var keepBatches: Toggle = .unspecified
 
   package init() {}
 
@@ -107,6 +109,7 @@ package struct LogConfig: TableDrivenMessage {
     .sint64(18, "expire_idle_ms", \.expireIdleMs),
     .fixed64(19, "expires_unix_nano", \.expiresUnixNano),
     .uint32(20, "partitions", \.partitions),
+    .toggle(21, "keep_batches", \.keepBatches),
   ]
 }
 

@@ -87,7 +87,7 @@ extension Replica {
       guard supports(.logs), !request.setsIdleTime || latest.featureLevel >= FeatureLevel.streams,
         !request.setsPartitions || latest.featureLevel >= FeatureLevel.partitions
       else { throw .featureLevel }
-      logQueue.add(request, id)
+      logQueue.add(request.limited(toLevel: latest.featureLevel), id)
       return nil
     case .finishUpgrade:
       let level = commonLevel

@@ -112,6 +112,7 @@ extension LogServiceCore {
     config.expiresUnixNano = settings.expires
     config.expireIdleMs = settings.idleMs
     config.partitions = settings.partitions
+    config.keepBatches = Toggle(settings.keepsBatches)
     return config
   }
 }

@@ -141,6 +141,7 @@ extension LogDescription {
     object.set("instanceId", instanceID)
     object.set("retentionRecords", retentionRecords)
     object.set("readOnly", isReadOnly)
+    object.set("keepBatches", keepsBatches)
     object.set("closed", isClosed)
     object.set("expires", time: expires)
     if let expiresWhenIdle { object.set("expireIdleMs", expiresWhenIdle.inNanoseconds / 1_000_000) }
@@ -192,6 +193,7 @@ extension LogDescription {
       table.add(["retention records", DecimalText.grouped(Int(retentionRecords))])
     }
     if retainsForCursors { table.add(["retention", "waits for cursors"]) }
+    if keepsBatches { table.add(["Kafka batches", "kept as sent"]) }
     if isClosed || isReadOnly { table.add(["state", isClosed ? "closed" : "read-only"]) }
     if expires > 0 { table.add(["expires", time(expires)]) }
     if let expiresWhenIdle {

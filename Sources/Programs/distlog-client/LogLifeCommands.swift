@@ -30,6 +30,9 @@ struct LogSettingOptions: ParsableArguments {
   @Option(help: "Reject appends.")
   var readOnly: OnOff?
 
+  @Option(help: "Store the batches of Kafka's producers as they were sent, with their compression.")
+  var keepBatches: OnOff?
+
   @Option(
     parsing: .unconditional,
     help: ArgumentHelp("Delete the whole log after this time, or none.", valueName: "duration"),
@@ -87,6 +90,7 @@ struct LogSettingOptions: ParsableArguments {
     options.retentionRecords = retentionRecords?.number(or: -1, \.count)
     options.retainsForCursors = retainForCursors.map { $0 == .on }
     options.isReadOnly = readOnly.map { $0 == .on }
+    options.keepsBatches = keepBatches.map { $0 == .on }
     options.expires = expiresIn?.number(or: .max) {
       WallClock.now + UInt64($0.duration.inNanoseconds)
     }

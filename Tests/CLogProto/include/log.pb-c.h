@@ -1178,10 +1178,14 @@ struct  Log__V1__LogConfig
    * 1 to 1,000 logs, "name", "name@1" and so on, with one configuration; can only grow; 0 = a plain log
    */
   uint32_t partitions;
+  /*
+   * store Kafka's record batches as they were sent; needs feature level 7, from which CreateLog defaults to on
+   */
+  Log__V1__Toggle keep_batches;
 };
 #define LOG__V1__LOG_CONFIG__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__log_config__descriptor) \
-    , 0, 0, 0, 0, 0, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED }
 
 
 struct  Log__V1__LogInfo

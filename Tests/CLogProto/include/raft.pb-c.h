@@ -993,10 +993,14 @@ struct  Raft__V1__LogSettings
    * of the topic of which the log is a partition; 0 = a plain log; needs feature level 6
    */
   uint32_t partitions;
+  /*
+   * 1 = on, -1 = off, 0 = off and never chosen; needs feature level 7
+   */
+  int64_t keep_batches;
 };
 #define RAFT__V1__LOG_SETTINGS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_settings__descriptor) \
-    , 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0, 0 }
 
 
 /*

@@ -8,16 +8,18 @@ import time
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
 
+from grpc import StatusCode as Code
+
 import checks
 import kafkas
 import servers
 from checks import equal, true, within
-from kafka_topics import DELETE, SET, TOPIC, describe, edit, truncate
+from kafka_topics import DELETE, SET, TOPIC, describe, edit, grow, replace, truncate
 from kafkaclients import values
 from logclient import Client
 from partitions import connect
 from rawkafka import Record, batch, error, records
-from stubs import log_pb2, log_pb2_grpc
+from stubs import expect, log_pb2, log_pb2_grpc
 
 check = checks.Checks()
 MIB = 1 << 20
@@ -67,6 +69,38 @@ def all_settings_read_back_as_they_were_set_beside_all_labels(_, client, kafka):
     for name, value in (("compression.gzip.level", "10"), ("leader.replication.throttled.replicas", "0"),
                         ("message.timestamp.type", "Now"), ("segment.ms", "é"), ("message.format.version", "")):
         equal(edit(kafka, "all", name, SET, value), "INVALID_CONFIG", name)
+
+
+@check
+def new_logs_keep_batches_unless_they_are_uncompressed(cluster, client, kafka):
+    for topic, settings, keeps in (("sent", {}, True), ("lz4", {"compression.type": "lz4"}, True),
+                                   ("plain", {"compression.type": "uncompressed"}, False)):
+        equal((error(kafka.create(topic, 1, settings)), grow(kafka, topic, 2)), (None, None))
+        equal([client.describe_log(log).keeps_batches for log in (topic, f"{topic}@1")], [keeps] * 2, topic)
+        equal(client.create_log(topic, if_not_exists=True).keeps_batches, keeps, "after a second creation")
+        equal(client.update_log(topic, retention_records=5).keeps_batches, keeps, "after another change")
+    equal([client.create_log("on").keeps_batches, client.create_log("off", keep_batches=False).keeps_batches], [True, False])
+    equal([b"kept as sent" in cluster.client("log", "show", log) for log in ("on", "off")], [True, False])
+
+
+@check
+def the_compression_type_and_the_setting_of_the_log_follow_each_other(cluster, client, kafka):
+    def state():
+        return describe(kafka, "both")["compression.type"], client.describe_log("both").keeps_batches
+    equal((error(kafka.create("both")), state()), (None, ("producer", True)))
+    for operation, value in (SET, "uncompressed"), (DELETE, None), (SET, "zstd"):
+        equal(edit(kafka, "both", "compression.type", operation, value), None)
+        equal(state(), (value or "producer", value != "uncompressed"))
+    for switch, expected in ("off", ("uncompressed", False)), ("on", ("producer", True)):
+        cluster.client("log", "set", "both", "--keep-batches", switch)
+        equal((state(), replace(kafka, "both", own_settings(kafka, "both")), state()), (expected, None, expected))
+
+
+@check
+def the_default_log_never_keeps_batches(cluster, client, kafka):
+    expect(lambda: Client(cluster.leader()).update("default", keep_batches=log_pb2.TOGGLE_ON),
+           Code.INVALID_ARGUMENT, "INVALID_ARGUMENT")
+    equal((edit(kafka, "default", "compression.type", SET, "zstd"), client.describe_log("default").keeps_batches), (None, False))
 
 
 @check

@@ -13,7 +13,8 @@ import released_formats
 import released_level_6
 import servers
 from checks import equal
-from kafka_topics import SET, describe, edit
+from kafka_topics import SET, describe, edit, replace
+from logclient import Client
 from rawkafka import Record, batch, error
 from stubs import expect, log_pb2, log_pb2_grpc
 
@@ -39,6 +40,32 @@ def new_names_settings_timestamps_and_offsets_wait_for_level_7(workspace):
         # This folder has been restored.
         equal(outcomes(), [None, None, None, None, "OFFSET_OUT_OF_RANGE"])
         equal((describe(kafka, "small")["max.message.bytes"], error(kafka.produce("small", batch(bytes(500))))), ("100", None))
+
+
+@check
+def old_topics_keep_batches_only_after_a_change_at_level_7(workspace):
+    with tarfile.open(released_formats.FIXTURES / "level-6.tar.gz") as archive:
+        archive.extractall(workspace.path / "batches")
+    server, client = released_formats.start(workspace, workspace.path / "batches" / "data", 6)
+    shown = {"early-topic": "uncompressed", "late-topic": "lz4", "zstd": "zstd", "log": "uncompressed"}
+    with released_level_6.kafka(server) as kafka:
+        def state(topic):
+            return describe(kafka, topic)["compression.type"], client.describe(topic).config.keep_batches
+        equal(error(kafka.create("zstd", 1, {"compression.type": "zstd"})), None)
+        equal(edit(kafka, "late-topic", "compression.type", SET, "lz4"), None)
+        client.create("log")
+        expect(lambda: client.create("new", keep_batches=log_pb2.TOGGLE_ON), Code.FAILED_PRECONDITION, "FEATURE_LEVEL")
+        expect(lambda: client.update("log", keep_batches=log_pb2.TOGGLE_ON), Code.FAILED_PRECONDITION, "FEATURE_LEVEL")
+        log_pb2_grpc.ClusterStub(client.channel).FinishUpgrade(log_pb2.FinishUpgradeRequest(), timeout=checks.HANG)
+        for topic, value in shown.items():
+            client.update(topic, keep_batches=log_pb2.TOGGLE_OFF)
+            equal([replace(kafka, topic, describe(kafka, topic)), edit(kafka, topic, "compression.type", SET, value)], [None] * 2)
+            equal(state(topic), (value, log_pb2.TOGGLE_OFF), f"{topic} with restated settings")
+            equal((replace(kafka, topic, {}), state(topic)), (None, ("uncompressed", log_pb2.TOGGLE_OFF)), topic)
+            equal(edit(kafka, topic, "compression.type", SET, "producer"), None)
+    equal(server.terminate(), 0, "the exit code")
+    client = Client(server.start())
+    equal({client.describe(log).config.keep_batches for log in [*shown, "early-topic@2"]}, {log_pb2.TOGGLE_ON})
 
 
 if __name__ == "__main__":

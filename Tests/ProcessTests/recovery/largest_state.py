@@ -50,7 +50,7 @@ def tables(divisor):
 
     logs = 100_000 // divisor
     labels = {name(n, 32): name(n, 32) for n in range(16)} | {f"kafka:{name(n, 26)}": name(n, 10) for n in range(48)}
-    settings = raft.LogSettings(content_type=name(0), labels=labels)
+    settings = raft.LogSettings(content_type=name(0), labels=labels, keep_batches=1)
     stream = raft.StreamState(order=name(0), producers=[{"id": name(n), "epoch": LARGE, "sequence": LARGE} for n in range(2)])
     yield each("logs", 100_000, lambda n: {
         "id": n, "name": name(n, 249), "settings": settings, "stream": stream, "creator": subject(n)})

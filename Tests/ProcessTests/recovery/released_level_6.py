@@ -205,6 +205,7 @@ def clients_go_on(server, client, held, is_restored):
         answer = connection.ask("OffsetForLeaderEpoch", topics=[{"topic": "rewound", "partitions": [asked]}])
         equal(answer.topics[0].partitions[0].end_offset, 1, "the end of the epoch before the restore")
         for copy in COPIES:
+            equal(client.describe(f"{copy}-topic").config.keep_batches, pb.TOGGLE_OFF, "whether an old topic keeps batches")
             for sequence in 0, 2, 4:  # two repeated batches, and a new one
                 produce_nulls(connection, f"{copy}-topic", held[copy]["producer"], sequence)
             equal(error(connection.ask("Heartbeat", **held[copy]["Kafka member"])), "UNKNOWN_MEMBER_ID" if is_restored else None)

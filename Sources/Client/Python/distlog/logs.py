@@ -36,6 +36,8 @@ class LogOptions(TypedDict, total=False):
     """An empty value removes the label."""
     partitions: int
     """Makes a new log one of 1 to 1,000 partitions, the logs "name", "name@1" and so on. Later their number can grow."""
+    keep_batches: bool
+    """Stores Kafka's record batches as they were sent. Needs feature level 7, from which a new log has it on."""
 
 
 @dataclass(frozen=True)
@@ -64,6 +66,7 @@ class LogInfo:
     labels: dict[str, str]
     partitions: int
     """Number of partitions, of which this log is one; 0 for a plain log."""
+    keeps_batches: bool = False
 
 
 class LogCalls:
@@ -133,6 +136,9 @@ class LogCalls:
         if "partitions" in fields.get("config", {}) and not info.partitions and not fields.get("if_not_exists"):
             text = "the log has got no partitions, which need servers of version 1.1"
             raise DistlogError(grpc.StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", text)
+        if fields.get("config", {}).get("keep_batches") == _ON and not info.keeps_batches and not fields.get("if_not_exists"):
+            text = "the log keeps no batches: that needs servers of version 1.2"
+            raise DistlogError(grpc.StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", text)
         return info
 
 
@@ -150,7 +156,7 @@ def _config(options: Mapping[str, Any]) -> dict[str, Any]:
                 raise ValueError(f"`{name}` is {value}: it must be more than 0, or None for no limit")
             field, factor = ("retention_ms", 1000) if name == "retention_seconds" else (name, 1)
             config[field] = -1 if value is None else math.ceil(value * factor)
-        elif name in ("retain_for_cursors", "read_only"):
+        elif name in ("retain_for_cursors", "read_only", "keep_batches"):
             config[name] = _ON if value else _OFF
         elif name == "expires":
             config["expires_unix_nano"] = _NEVER if value is None else nanoseconds(value)
@@ -176,4 +182,4 @@ def _info(info: Any) -> LogInfo:
         retention_records=max(config.retention_records, 0) or None, expires=config.expires_unix_nano or None,
         expires_after_idle_seconds=max(config.expire_idle_ms, 0) / 1000 or None, max_record_bytes=config.max_record_bytes,
         segment_bytes=config.segment_bytes, content_type=config.content_type, labels=dict(config.labels),
-        partitions=config.partitions)
+        partitions=config.partitions, keeps_batches=config.keep_batches == _ON)

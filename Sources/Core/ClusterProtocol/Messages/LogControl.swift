@@ -99,6 +99,11 @@ package struct LogSettings: ProtobufMessage, Equatable {
   package var idleMs: Int64 = 0
   /// Number of partitions of the topic that the log belongs to; 0 for a plain log. Needs feature level 6.
   package var partitions: UInt32 = 0
+  /// 1 = on, -1 = off, 0 = off and never chosen, as in the logs of version 1.1. Needs feature level 7.
+  package var keepBatches: Int64 = 0
+
+  /// Whether Kafka's record batches are stored as they were sent. Never for the default log.
+  package var keepsBatches: Bool { keepBatches > 0 }
 
   package init() {}
 
@@ -117,6 +122,7 @@ package struct LogSettings: ProtobufMessage, Equatable {
     FieldDescription(7, "labels", .message, of: "raft.v1.LogSettings.LabelsEntry", repeated: true),
     FieldDescription(8, "expires", .fixed64), FieldDescription(9, "is_closed", .bool),
     FieldDescription(10, "idle_ms", .sint64), FieldDescription(11, "partitions", .uint32),
+    FieldDescription(12, "keep_batches", .sint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -133,6 +139,7 @@ package struct LogSettings: ProtobufMessage, Equatable {
       case .varint(9): isClosed = try reader.bool()
       case .varint(10): idleMs = try reader.sint64()
       case .varint(11): partitions = try reader.uint32()
+      case .varint(12): keepBatches = try reader.sint64()
       default: try reader.skip(tag)
       }
     }
@@ -150,5 +157,6 @@ package struct LogSettings: ProtobufMessage, Equatable {
     writer.bool(9, isClosed)
     writer.zigZag(10, idleMs)
     writer.varint(11, partitions)
+    writer.zigZag(12, keepBatches)
   }
 }

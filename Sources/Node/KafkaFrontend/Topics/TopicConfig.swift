@@ -22,22 +22,31 @@ struct TopicConfig: Sendable {
 
   /// A higher limit means none: 2^53 bytes, or 278 years.
   private static let highest: (bytes: Int64, milliseconds: Int64) = (1 << 53, 1 << 43)
+  private static let uncompressed: String = "uncompressed"
 
   private let stored: LogSettings
   /// Those that depend on the server, by name.
   private let defaults: [String: String]
   /// Whether the cluster has `FeatureLevel.topicSettings`.
   private let hasLevel: Bool
+  private let canKeepBatches: Bool
   /// The values that the topic sets, as they were given, by name.
   private var own: [String: String] = [:]
   private var edited: Set<String> = []
+  /// The value of `compression` before any edit; nil for a new topic.
+  private var formerCompression: String?
 
   /// - Parameter log: nil for a new topic.
   init(of log: LogHandle?, _ core: LogServiceCore) {
     let retention: (bytes: Int64, milliseconds: Int64) = core.defaultRetention
     stored = log?.settings ?? LogSettings()
     hasLevel = core.runner.logs.featureLevel >= FeatureLevel.topicSettings
+    let hasBatches: Bool = core.runner.logs.featureLevel >= FeatureLevel.batches
+    canKeepBatches = hasBatches && log?.id != 0
+    // An old topic keeps the default of version 1.1, so that "producer" is a change.
+    let hasNewDefault: Bool = hasBatches && log?.settings.keepBatches != 0
     defaults = [
+      TopicSetting.compression.name: hasNewDefault ? "producer" : Self.uncompressed,
       TopicSetting.retentionBytes.name: String(retention.bytes),
       TopicSetting.retentionMs.name: String(retention.milliseconds),
       TopicSetting.maxBatchBytes.name: String(core.limits.recordBytes),
@@ -46,6 +55,7 @@ struct TopicConfig: Sendable {
     ]
     let labels: TopicLabels = TopicLabels(stored.labels)
     for setting in TopicSetting.all { own[setting.name] = labels.text(of: setting) }
+    if log != nil { readCompression() }
     if keepsAll {
       let bytes = stored.retentionBytes == 0 ? retention.bytes : stored.retentionBytes
       let age = stored.retentionMs == 0 ? retention.milliseconds : stored.retentionMs
@@ -91,6 +101,7 @@ struct TopicConfig: Sendable {
       retentionBytes: change(of: .retentionBytes, from: stored.retentionBytes),
       retentionMs: change(of: .retentionMs, from: stored.retentionMs))
     if keepsAll { config.retentionRecords = -1 }
+    config.keepBatches = keepBatches
     let labels: TopicLabels = TopicLabels(stored.labels)
     for setting in TopicSetting.all {
       for (label, value) in labels.changes(
@@ -106,6 +117,26 @@ struct TopicConfig: Sendable {
       throw TopicError(.invalidConfig, OperationError(.log(error)).message)
     }
     return config
+  }
+
+  // MARK: Batches
+
+  private var compression: String { TopicSetting.words(self[.compression]).first ?? "" }
+
+  /// A choice through another port overrides the label. Without any choice, a value that version 1.1 has stored is still
+  /// shown: tools would otherwise set it again, and consumers would suddenly need a codec.
+  private mutating func readCompression() {
+    if stored.keepBatches != 0, stored.keepsBatches == (compression == Self.uncompressed) {
+      own[TopicSetting.compression.name] = stored.keepsBatches ? nil : Self.uncompressed
+    }
+    formerCompression = compression
+  }
+
+  /// Only a changed `compression.type` acts.
+  private var keepBatches: Toggle {
+    guard compression != formerCompression else { return .unspecified }
+    if compression == Self.uncompressed { return .off }
+    return canKeepBatches ? .on : .unspecified
   }
 
   // MARK: Retention

@@ -32,6 +32,9 @@ struct TopicSetting: Sendable {
   static let policy: Self = Self("cleanup.policy", .someOf(["compact", "delete"]), "delete")
   static let retentionBytes: Self = Self("retention.bytes", .long(from: .min), "-1")
   static let retentionMs: Self = Self("retention.ms", .long(from: -1), "-1")
+  static let compression: Self = Self(
+    "compression.type", .oneOf(["producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"]),
+    "uncompressed", broker: "compression.type")
   static let maxBatchBytes: Self = Self(
     "max.message.bytes", .int(), "", broker: "message.max.bytes", actsOnRecords: true)
   static let timestampType: Self = Self(
@@ -47,15 +50,12 @@ struct TopicSetting: Sendable {
   static let all: [Self] =
     [
       policy, retentionBytes, retentionMs, maxBatchBytes, timestampType, maxAge, maxAhead,
-      maxTimeDifference,
+      maxTimeDifference, compression,
     ] + withoutEffect
 
   private static let withoutEffect: [Self] = [
     Self("compression.gzip.level", .int(-1...9), "-1", broker: "compression.gzip.level"),
     Self("compression.lz4.level", .int(1...17), "9", broker: "compression.lz4.level"),
-    Self(
-      "compression.type", .oneOf(["producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"]),
-      "uncompressed", broker: "compression.type"),
     Self("compression.zstd.level", .int(-131_072...22), "3", broker: "compression.zstd.level"),
     Self("delete.retention.ms", .long(), never, broker: "log.cleaner.delete.retention.ms"),
     Self("file.delete.delay.ms", .long(), "0", broker: "log.segment.delete.delay.ms"),

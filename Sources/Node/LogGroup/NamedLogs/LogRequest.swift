@@ -35,6 +35,20 @@ package struct LogRequest: Sendable {
     }
   }
 
+  /// The request for a cluster with this feature level. Below `FeatureLevel.batches`, no log stores that setting.
+  func limited(toLevel level: UInt32) -> LogRequest {
+    guard level < FeatureLevel.batches else { return self }
+    switch action {
+    case .create(var settings, let ifNotExists):
+      settings.keepBatches = 0
+      return LogRequest(name, .create(settings, ifNotExists: ifNotExists), by: subject)
+    case .update(var settings):
+      settings.keepBatches = 0
+      return LogRequest(name, .update(settings), by: subject)
+    case .close, .truncate, .delete: return self
+    }
+  }
+
   /// The change of the log that the request names. It is empty if there is nothing to do.
   func change(of logs: LogTable) throws(LogRefusal) -> LogChange {
     guard let log = logs[name] else {
@@ -42,6 +56,7 @@ package struct LogRequest: Sendable {
       var initial = LogSettings()
       try initial.merge(settings)
       initial.contentType = settings.contentType
+      initial.keepBatches = settings.keepBatches
       return logs.creation(of: name, initial)
     }
     var change = LogChange(of: log.id)
@@ -105,6 +120,10 @@ extension LogSettings {
     if change.expires != 0 { expires = change.expires == .max ? 0 : change.expires }
     if change.idleMs != 0 { idleMs = max(0, change.idleMs) }
     if change.partitions != 0 { partitions = change.partitions }
+    // A restated "off" must not change what Kafka's clients are shown of an old topic.
+    if change.keepBatches != 0, change.keepsBatches != keepsBatches {
+      keepBatches = change.keepBatches
+    }
     for (name, value) in change.labels.pairs { labels[name] = value.isEmpty ? nil : value }
     func fit(settings: Bool, count: Int, bytes: Int) -> Bool {
       let sizes: [Int] = labels.pairs.filter { (Self.topicSetting($0.key) != nil) == settings }.map

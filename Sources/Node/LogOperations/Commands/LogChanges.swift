@@ -20,9 +20,12 @@ extension CreateLogRequest: LogCommand {
       throw .invalid("name", "the name \"\(name)\" is reserved")
     }
     try await core.requireLevel(forName: name)
-    let settings = try (config ?? LogConfig()).settings(isNew: true, now: core.clock())
+    var settings = try (config ?? LogConfig()).settings(isNew: true, now: core.clock())
     if settings.partitions > 0 { try await core.requirePartitions() }
     try await core.requireLevel(forLabelsOf: settings)
+    let choice: Int64 = try await core.keepBatches(of: config, for: name)
+    // The leader drops this default if the feature level is too low.
+    settings.keepBatches = choice == 0 ? 1 : choice
     return try await core.describe(
       name, after: .create(settings, ifNotExists: ifNotExists), by: rights)
   }
@@ -44,7 +47,7 @@ extension UpdateLogRequest: LogCommand {
   package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
     -> LogInfo
   {
-    let settings = try (config ?? LogConfig()).settings(isNew: false, now: core.clock())
+    var settings = try (config ?? LogConfig()).settings(isNew: false, now: core.clock())
     if LogName.isPermanent(name), settings.expires != 0 || settings.idleMs > 0 {
       let field = settings.expires != 0 ? "config.expires_unix_nano" : "config.expire_idle_ms"
       throw .permanentLog(field: field, cannot: "expire")
@@ -56,6 +59,7 @@ extension UpdateLogRequest: LogCommand {
       try await core.requirePartitions()
     }
     try await core.requireLevel(forLabelsOf: settings)
+    settings.keepBatches = try await core.keepBatches(of: config, for: name)
     return try await core.describe(name, after: .update(settings), by: rights)
   }
 }
@@ -127,6 +131,21 @@ extension LogServiceCore {
   /// Followers check this, too: a leader of an older version would ignore the number of partitions.
   fileprivate func requirePartitions() async throws(OperationError) {
     try await requireLevel(FeatureLevel.partitions, for: "partitions")
+  }
+
+  /// The value of `LogSettings.keepBatches` that a request asks for. Throws if the log cannot have it.
+  fileprivate func keepBatches(of config: LogConfig?, for name: String)
+    async throws(OperationError) -> Int64
+  {
+    let field: String = "config.keep_batches"
+    let toggle: Toggle = config?.keepBatches ?? Toggle.unspecified
+    if toggle == Toggle.on {
+      guard !LogName.isPermanent(LogName.meant(by: name)) else {
+        throw .permanentLog(field: field, cannot: "keep batches")
+      }
+      try await requireLevel(FeatureLevel.batches, for: "logs that keep batches")
+    }
+    return try toggle.setting(field)
   }
 
   fileprivate func requireLevel(forLabelsOf settings: LogSettings) async throws(OperationError) {

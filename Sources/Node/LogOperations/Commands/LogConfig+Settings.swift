@@ -74,7 +74,7 @@ extension LogConfig {
 
 extension Toggle {
   /// The value as in `LogSettings`.
-  fileprivate func setting(_ field: String) throws(OperationError) -> Int64 {
+  func setting(_ field: String) throws(OperationError) -> Int64 {
     switch self {
     case .unspecified: 0
     case .on: 1
