@@ -12,10 +12,12 @@ import Raft
 final class KafkaLoop {
   let service: ServiceLoop
   let configuration: KafkaServer.Configuration
+  let readShares: ReadShares
 
   init(_ service: ServiceLoop, _ configuration: KafkaServer.Configuration) {
     self.service = service
     self.configuration = configuration
+    readShares = ReadShares(service, configuration.followers)
   }
 
   var eventLoop: any EventLoop { service.eventLoop }

@@ -232,6 +232,7 @@ package struct AgentConfiguration: Sendable {
   private func kafkaSettings(_ read: Reader) throws(ConfigurationError) -> KafkaSettings? {
     let usesTLS = try read.choice("kafka.tls", Switch.self) == .on
     let connections = try read.integer("limits.kafkaConnections", 1...100_000)
+    let readFrom: KafkaSettings.ReadFrom = try read.choice("kafka.readFrom", KafkaSettings.ReadFrom.self)
     let partitions = try read.integer("kafka.partitions", 1...Int(LogName.maxPartitions))
     let given =
       read.values["advertise.kafka"].text.isEmpty ? nil : try read.address("advertise.kafka")
@@ -247,7 +248,7 @@ package struct AgentConfiguration: Sendable {
       "must name this server: clients cannot connect to \(announced)")
     return KafkaSettings(
       listen: address, advertised: announced, usesTLS: usesTLS, connections: connections,
-      partitions: partitions)
+      partitions: partitions, readFrom: readFrom)
   }
 
   private mutating func setDeprecated(_ key: String, _ read: Reader) throws(ConfigurationError) {

@@ -2,6 +2,12 @@ package import GroupRunner
 
 /// The settings of the port for Kafka's clients.
 package struct KafkaSettings: Sendable {
+  /// The servers that serve consumers.
+  package enum ReadFrom: String, CaseIterable, Sendable {
+    case leader
+    case anyServer = "any"
+  }
+
   package var listen: PeerAddress
   /// Its port is 0 if any free port may be used.
   package var advertised: PeerAddress
@@ -9,4 +15,5 @@ package struct KafkaSettings: Sendable {
   package var connections: Int
   /// For topics that are created without a partition count.
   package var partitions: Int
+  package var readFrom: ReadFrom
 }

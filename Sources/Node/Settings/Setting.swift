@@ -55,6 +55,7 @@ extension Setting {
     http.origins                |                | Origins of the web pages that may use listen.http, such as https://app.example.com, separated by commas (default: none).
     kafka.tls                   | on             | TLS on listen.kafka, on or off; off only on a loopback address, where clients are then called anonymous.
     kafka.partitions            | 1              | Partitions of a topic that a Kafka client creates without a count.
+    kafka.readFrom              | leader         | The servers that serve Kafka's consumers: leader, or any that is up to date; set it on all servers.
     kafka.offsetRetention       | 7d             | How long the offsets of a Kafka group without members are kept; 0s = for ever.
     auth.subject                | cn             | Certificate field that identifies a client: cn, san-dns, san-uri or dn.
     auth.jwt.jwks               |                | JSON file or https URL: the keys (JWK set) that verify access tokens (default: no tokens).

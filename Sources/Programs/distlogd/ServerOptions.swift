@@ -64,6 +64,8 @@ struct ServerOptions: ParsableCommand {
   var kafkaTls: String?
   @Option(name: .long, help: help("kafka.partitions"))
   var kafkaPartitions: String?
+  @Option(name: .long, help: help("kafka.readFrom"))
+  var kafkaReadFrom: String?
   @Option(name: .long, help: help("kafka.offsetRetention"))
   var kafkaOffsetRetention: String?
   @Option(name: .long, help: help("limits.kafkaConnections"))
@@ -188,7 +190,7 @@ struct ServerOptions: ParsableCommand {
       "trace.otlp": traceOtlp, "trace.ratio": traceRatio, "trace.ca": traceCa,
       "listen.kafka": listenKafka, "advertise.kafka": advertiseKafka, "kafka.tls": kafkaTls,
       "kafka.partitions": kafkaPartitions, "kafka.offsetRetention": kafkaOffsetRetention,
-      "limits.kafkaConnections": limitsKafkaConnections,
+      "kafka.readFrom": kafkaReadFrom, "limits.kafkaConnections": limitsKafkaConnections,
     ]
   }
 

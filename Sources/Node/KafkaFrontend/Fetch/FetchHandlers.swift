@@ -20,7 +20,9 @@ final class FetchHandlers {
     if let refusal = session.admit(request, hasTopicIDs: call.version >= 13) {
       return call.respond(KafkaFetchResponse { $0.errorCode = refusal })
     }
-    session.update(by: request, call) { FetchCall(request, call, session, named: $0).begin() }
+    ReplicaSelector.of(call).begin(call) {
+      session.update(by: request, call) { FetchCall(request, call, session, named: $0).begin() }
+    }
   }
 
   private func listOffsets(

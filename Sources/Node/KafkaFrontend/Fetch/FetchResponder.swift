@@ -32,12 +32,16 @@ final class FetchResponder {
     call.map(partitions, answer) { [self] answers in
       var response: KafkaFetchResponse = KafkaFetchResponse { $0.sessionId = session.id }
       var (last, count): (SessionTopic?, Int) = (nil, 0)
-      for (partition, answer) in zip(partitions, answers) {
-        if answer.errorCode != .none { session.makeDue(partition) }
+      let selector: ReplicaSelector = ReplicaSelector.of(call)
+      for (partition, own) in zip(partitions, answers) {
+        var answer: Answer = own
+        let isSentAway: Bool = selector.amend(&answer, for: partition)
+        let isUnserved: Bool = isSentAway || answer.errorCode != .none
+        if isUnserved { session.makeDue(partition) }
         let before: (Int64, Int64) = exchange(
           &partition.reported, with: (answer.logStartOffset, answer.highWatermark))
         guard
-          isFull || answer.errorCode != .none || !answer.records.isEmpty
+          isFull || isUnserved || !answer.records.isEmpty
             || before != partition.reported
         else { continue }
         if exchange(&last, with: partition.topic) !== partition.topic {

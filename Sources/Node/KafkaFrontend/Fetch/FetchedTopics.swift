@@ -4,9 +4,13 @@ import LogAPI
 /// Finds and authorizes the topics of a Fetch's partitions, once for each run of partitions with the same topic.
 struct FetchedTopics {
   private let call: AnyKafkaCall
+  private let selector: ReplicaSelector
   private var last: (topic: SessionTopic, name: Result<String, KafkaErrorCode>)?
 
-  init(_ call: AnyKafkaCall) { self.call = call }
+  init(_ call: AnyKafkaCall) {
+    self.call = call
+    selector = ReplicaSelector.of(call)
+  }
 
   mutating func name(of topic: SessionTopic) -> Result<String, KafkaErrorCode> {
     if let last, last.topic === topic { return last.name }
@@ -22,6 +26,6 @@ struct FetchedTopics {
     guard LogName.isValid(name) else { return .failure(.unknownTopicOrPartition) }
     guard call.authorize(.consume, on: name) else { return .failure(.topicAuthorizationFailed) }
     guard call.version >= 4 else { return .failure(.unsupportedVersion) }
-    return call.loop.isLeading ? .success(name) : .failure(.notLeaderOrFollower)
+    return selector.mayServe ? .success(name) : .failure(.notLeaderOrFollower)
   }
 }
