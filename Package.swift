@@ -47,6 +47,7 @@ let io: [Target] = [
   layer("IO", "HTTP2", uses: "CNghttp2"),
   layer("IO", "Gzip", uses: "CZlib"),
   layer("IO", "Compression", uses: "CSnappy", "CLz4", "CZstd", "Gzip"),
+  layer("IO", "KafkaRecords", uses: "KafkaWire", "CommitLog", "Compression"),
   layer("IO", "Serving", uses: "Protobuf", "GRPCWire", "Metrics", products: [nioCore]),
   layer(
     "IO", "RPC",
@@ -116,8 +117,8 @@ let node: [Target] = [
   layer(
     "Node", "KafkaFrontend",
     uses: "Protobuf", "GRPCWire", "Metrics", "KafkaWire", "Raft", "ClusterProtocol", "LogAPI",
-    "CommitLog", "TLS", "Compression", "Serving", "RPC", "LogState", "LogGroup", "GroupAccess",
-    "LogOperations", "AccessGate",
+    "CommitLog", "TLS", "Compression", "KafkaRecords", "Serving", "RPC", "LogState", "LogGroup",
+    "GroupAccess", "LogOperations", "AccessGate",
     products: nio + logging),
   layer(
     "Node", "Ports",
@@ -131,8 +132,8 @@ let node: [Target] = [
     products: nio),
   layer(
     "Node", "Joining",
-    uses: "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "RPC", "LogGroup", "GroupAccess",
-    "GroupRunner", "Settings",
+    uses: "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "KafkaRecords", "RPC", "LogGroup",
+    "GroupAccess", "GroupRunner", "Settings",
     products: logging),
   layer(
     "Node", "Agent",
@@ -154,8 +155,8 @@ let programs: [Target] = [
   program(
     "distlogd",
     uses: "AccessControl", "JSON", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
-    "AccessTokens", "RPC", "HTTP1", "ClientProgram", "LogState", "LogGroup", "GroupRunner",
-    "Settings", "Observability", "Ports", "Joining", "Agent",
+    "AccessTokens", "KafkaRecords", "RPC", "HTTP1", "ClientProgram", "LogState", "LogGroup",
+    "GroupRunner", "Settings", "Observability", "Ports", "Joining", "Agent",
     products: arguments + logging + nio),
   program(
     "distlog-client",
@@ -176,7 +177,7 @@ let tests: [Target] = [
   testSupport(
     "FuzzTargets",
     uses: "Protobuf", "GRPCWire", "AccessControl", "KafkaWire", "LogAPI", "CommitLog",
-    "AccessTokens", "HTTP2", "Compression"),
+    "AccessTokens", "HTTP2", "KafkaRecords"),
   test("FuzzTests", uses: "FuzzTargets"),
   test("ProtobufTests", uses: "Protobuf"),
   test(

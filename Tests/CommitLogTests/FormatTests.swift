@@ -29,7 +29,7 @@ import Testing
     #expect(written == 1 && error == nil)
     var bytes: [UInt8] = []
     var cursor = LogCursor(nextOffset: base)
-    _ = try EngineReader(log).read(
+    _ = try LogReader(log).read(
       &cursor, limit: .max, maxRecords: .max, maxBytes: .max, mayBlock: true
     ) { bytes = [UInt8]($0.bytes) }
     return bytes

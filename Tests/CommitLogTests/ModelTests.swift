@@ -9,7 +9,7 @@ struct ModelRun {
   var random: SeededRandom
   var disk = SimulatedDisk()
   var log: SimulatedLog
-  var reader: EngineReader<SimulatedDisk>
+  var reader: LogReader<SimulatedDisk>
   var cursor = LogCursor(nextOffset: 0)
   var model = LogModel()
   var crashes = 0
@@ -17,7 +17,7 @@ struct ModelRun {
   init(seed: UInt64) throws {
     random = SeededRandom(seed: seed)
     log = try SimulatedLog("/log", disk: disk, options: ModelRun.options(clock))
-    reader = EngineReader(log)
+    reader = LogReader(log)
   }
 
   static func options(_ clock: TestClock) -> CommitLog.Options {
@@ -60,7 +60,7 @@ struct ModelRun {
     guard !model.offsets.isEmpty else { return }
     let offset = model.start + UInt64(random.below(model.offsets.count))
     let count = 1 + random.below(5)
-    let found = try EngineReader(log).read(from: offset, maxRecords: count, maxBytes: 1 << 20)
+    let found = try LogReader(log).read(from: offset, maxRecords: count, maxBytes: 1 << 20)
     let wanted = Array(model.records.dropFirst(Int(offset - model.start)).prefix(count))
     try expect(found == wanted, "at \(offset): \(found) instead of \(wanted)")
   }
@@ -136,7 +136,7 @@ struct ModelRun {
 
   private mutating func open() throws {
     log = try SimulatedLog("/log", disk: disk, options: ModelRun.options(clock))
-    reader = EngineReader(log)
+    reader = LogReader(log)
     cursor = LogCursor(nextOffset: cursor.nextOffset)
   }
 }

@@ -21,7 +21,7 @@ private final class Flag: Sendable {
 
   @Test func `a reader continues after new segments, and after truncation at either end`() throws {
     let (log, _, _) = try log(6)
-    let reader = EngineReader(log)
+    let reader = LogReader(log)
     var cursor = LogCursor(nextOffset: 4)
     var seen: [String] = []
     func readAll() throws {
@@ -55,7 +55,7 @@ private final class Flag: Sendable {
     let clock = TestClock()
     let log = try SimulatedLog("/log", disk: SimulatedDisk(), options: .small(clock))
     _ = try log.append((0..<20).map { Record(value: [UInt8](repeating: $0, count: 10)) })
-    let reader = EngineReader(log)
+    let reader = LogReader(log)
     for (records, bytes, limit, expected) in [
       (5, 10_000, UInt64.max, 5), (100, 1, .max, 1), (100, 10_000, 7, 7), (100, 10_000, .max, 20),
       (0, 0, .max, 1),
@@ -81,7 +81,7 @@ private final class Flag: Sendable {
     let log = try SimulatedLog(
       "/log", disk: disk, options: .small(clock, segmentBytes: 4 << 20, entries: 100))
     _ = try log.append((0..<1800).map { _ in Record(value: [UInt8](repeating: 1, count: 128)) })
-    let reader = EngineReader(log)
+    let reader = LogReader(log)
     var cursor = LogCursor(nextOffset: 0)
     var pieces = 0
     let before = disk.readCounter.statistics

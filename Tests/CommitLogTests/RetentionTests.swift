@@ -198,10 +198,10 @@ import Testing
     throws
   {
     let (_, log, _, _) = try prepared(Retention(bytes: 1))
-    let below = EngineReader(log)
+    let below = LogReader(log)
     var behind = LogCursor(nextOffset: 0)
     var ahead = LogCursor(nextOffset: 21)
-    let follower = EngineReader(log)
+    let follower = LogReader(log)
     _ = try below.read(&behind, limit: .max, maxRecords: 1, maxBytes: 1, mayBlock: true) { _ in }
     _ = try follower.read(&ahead, limit: .max, maxRecords: 1, maxBytes: 1, mayBlock: true) { _ in }
     _ = try apply(log)

@@ -58,7 +58,7 @@ enum FrameFuzz {
     guard let records = log.records(from: offsets.lowerBound) else { return }
     var served: [LogAPI.Record] = []
     var cursor = LogCursor(nextOffset: offsets.lowerBound)
-    let reader = EngineReader(log.engine)
+    let reader = LogReader(log.engine)
     while served.count < records.count {
       var isWire = true
       let outcome = try? reader.read(

@@ -6,7 +6,7 @@ struct FuzzLog {
   let disk: FuzzDisk
   let engine: LogEngine<FuzzDisk>
   private let path: String
-  private let reader: EngineReader<FuzzDisk>
+  private let reader: LogReader<FuzzDisk>
 
   /// Throws if the log cannot be opened.
   init(
@@ -17,7 +17,7 @@ struct FuzzLog {
     var options = Self.options
     options.acknowledgesOnWrite = acknowledgesOnWrite
     engine = try LogEngine(path, disk: disk, options: options)
-    reader = EngineReader(engine)
+    reader = LogReader(engine)
   }
 
   /// Small segments, and a clock that shows the same times in every run.

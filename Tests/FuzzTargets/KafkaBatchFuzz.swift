@@ -1,4 +1,4 @@
-import Compression
+import KafkaRecords
 package import KafkaWire
 
 /// Reads the input as a record batch, in any codec, and builds a batch of the same records.
@@ -64,12 +64,7 @@ package enum KafkaBatchFuzz {
   }
 
   private static func forEachRecord(of batch: KafkaBatch, _ body: (KafkaRecord) -> Void) throws {
-    let codecs: [KafkaBatch.Codec: Codec] = [
-      .gzip: .gzip, .snappy: .snappy, .lz4: .lz4, .zstd: .zstd,
-    ]
-    let payload = try batch.payload.withUnsafeBytes {
-      try codecs[batch.codec]?.decompress($0, maxBytes: maxBytes) ?? Array($0)
-    }
+    let payload = try batch.decompressed(maxBytes: maxBytes).bytes
     precondition(payload.count <= maxBytes, "decompressed to \(payload.count) bytes")
     try payload.withUnsafeBytes {
       var records = batch.records(in: $0)

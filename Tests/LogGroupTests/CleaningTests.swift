@@ -57,7 +57,7 @@ import Testing
     throws
   {
     let group = try filled()
-    let times = try EngineReader(group[1].engine).read(from: 0, maxRecords: .max, maxBytes: .max)
+    let times = try LogReader(group[1].engine).read(from: 0, maxRecords: .max, maxBytes: .max)
       .map(\.timestamp)
     group.changeLog("gone", .delete)
     try group.maintain()

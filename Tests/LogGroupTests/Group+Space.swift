@@ -77,14 +77,14 @@ extension Group {
     if let log = log.flatMap({ node.applied.logs[$0] }) {
       var cursor = LogCursor(nextOffset: offsets.lowerBound)
       while cursor.nextOffset < offsets.upperBound {
-        _ = try PartReader(node.engine).read(
+        _ = try LogReader(node.engine).read(
           &cursor, of: log.parts, limit: .max, maxRecords: .max, maxBytes: .max, mayBlock: true
         ) {
           records += $0.decoded
         }
       }
     } else if log == nil {
-      records = try EngineReader(node.engine).read(
+      records = try LogReader(node.engine).read(
         from: offsets.lowerBound, maxRecords: .max, maxBytes: .max)
     }
     #expect(records.map(\.value.last) == offsets.map { UInt8(truncatingIfNeeded: $0) })

@@ -48,7 +48,7 @@ import Testing
 
   private func records(_ node: Group.Node, _ name: String?) throws -> [UInt8] {
     guard let name else {
-      return try EngineReader(node.engine).read(
+      return try LogReader(node.engine).read(
         from: node.engine.offsets.lowerBound, maxRecords: .max, maxBytes: .max
       )
       .map { $0.value[0] }
@@ -56,7 +56,7 @@ import Testing
     let log = try #require(node.applied.logs[name])
     var (cursor, values) = (LogCursor(nextOffset: log.offsets.lowerBound), [UInt8]())
     while cursor.nextOffset < log.offsets.upperBound {
-      _ = try PartReader(node.engine).read(
+      _ = try LogReader(node.engine).read(
         &cursor, of: log.parts, limit: .max, maxRecords: .max, maxBytes: .max, mayBlock: true
       ) { values += $0.decoded.map { $0.value[0] } }
     }
@@ -99,7 +99,7 @@ import Testing
   @Test func `packing frees the space of dead records and keeps the live ones`() throws {
     let (group, _, _) = try filled()
     let before = group[1].engine.sizeBytes
-    let times = try EngineReader(group[1].engine).read(from: 0, maxRecords: .max, maxBytes: .max)
+    let times = try LogReader(group[1].engine).read(from: 0, maxRecords: .max, maxBytes: .max)
       .map(\.timestamp)
     try pack(group, 1)
     #expect(group[1].engine.sizeBytes < before / 3 && group[1].engine.segmentCount == 2)
@@ -428,7 +428,7 @@ import Testing
     try #require(group[1].engine.offsets.lowerBound == 0 && copy.offsets.count > 1)
     #expect(copy.offsets.lowerBound > 0, "the backup has a hole")
     for offset in copy.offsets {
-      #expect(try EngineReader(copy).read(from: offset, maxRecords: 1, maxBytes: .max).count == 1)
+      #expect(try LogReader(copy).read(from: offset, maxRecords: 1, maxBytes: .max).count == 1)
     }
   }
 

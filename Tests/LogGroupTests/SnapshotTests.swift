@@ -159,7 +159,7 @@ private final class Pair {
 
   func values(of node: Node) throws(CommitLogError) -> [String] {
     let start = node.engine.offsets.lowerBound
-    return try EngineReader(node.engine).read(from: start, maxRecords: 10_000, maxBytes: 1 << 20)
+    return try LogReader(node.engine).read(from: start, maxRecords: 10_000, maxBytes: 1 << 20)
       .map { "\($0.offset) " + String(decoding: $0.value, as: UTF8.self) }
   }
 }

@@ -62,6 +62,7 @@ final class LocalGroup: GroupAccess {
   var available: Range<UInt64> { runner.available }
   var defaultBytes: UInt64 { runner.defaultBytes }
 
+  func followers() async -> [(status: FollowerStatus, silence: UInt64)] { [] }
   func members(_ status: RaftStatus?) -> [GroupMember] { runner.members(status) }
   func log(id: UInt64) -> NamedLog? { runner.log(id: id) }
   func cursors() async -> [CursorState] { await runner.cursors() }

@@ -22,7 +22,7 @@ import Testing
       var cursor = LogCursor(nextOffset: 0)
       while cursor.nextOffset < Self.end {
         _ = try reader.read(&cursor, limits, mayBlock: true) { run in
-          var chunk = SlotChunk(run.firstOffset..<run.firstOffset + UInt64(run.count))
+          var chunk = SlotChunk(run.firstOffset..<run.endOffset)
           chunk.add(run, at: run.firstOffset, of: (0, "default"), GroupSource(origin))
           chunks.append(chunk)
         }

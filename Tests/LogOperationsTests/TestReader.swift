@@ -110,6 +110,6 @@ extension TestServer {
 }
 
 func storedValues(_ bytes: [UInt8]) -> [String] {
-  bytes.withUnsafeBytes { RecordRun(bytes: $0, firstOffset: 0, count: 0).decoded }
+  bytes.withUnsafeBytes { RecordRun($0, 0..<0).decoded }
     .map { String(decoding: $0.value, as: UTF8.self) }
 }

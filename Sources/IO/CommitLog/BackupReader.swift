@@ -124,7 +124,7 @@ struct BackupReader {
         guard piece.bytes <= rest.count else { return false }
         guard lastPiece < (piece.index, piece.part.position),
           (1..<header.firstIndex).contains(piece.index),
-          piece.isWhole(in: rest), RecordFormat.flaw(of: piece.records(in: rest)) == nil
+          piece.isWhole(in: rest), RecordFormat.flaw(of: piece.part, piece.content(in: rest)) == nil
         else { throw damaged("the packed records of entry \(piece.index) are invalid") }
         try body(piece, UnsafeRawBufferPointer(rebasing: rest[..<piece.bytes]))
         lastPiece = (piece.index, piece.part.position)

@@ -116,7 +116,7 @@ extension CommitLog {
 
 extension EngineReader {
   /// Implements `CommitLog.read`.
-  package func read(
+  func read(
     from offset: UInt64, maxRecords: Int, maxBytes: Int
   ) throws(CommitLogError) -> [Record] {
     while true {

@@ -20,9 +20,10 @@ extension CommitLog {
     let end = meta.flatMap { $0.current.isClean ? $0.current.nextOffset : nil }
     var expected = from
     var failure: (any Error)?
-    let goesOn = try dumpPacked(folder: path, log: 0, skipped: skipped) { run in
-      guard run.firstOffset + UInt64(run.count) > from else { return true }
-      expected = run.firstOffset + UInt64(run.count)
+    let goesOn = try dumpPacked(folder: path, log: 0, skipped: skipped) { part, content in
+      guard part.endOffset > from else { return true }
+      expected = part.endOffset
+      let run: RecordRun = RecordRun(content, part.offsets)
       do {
         return try run.decoded.allSatisfy { try $0.offset < from || record($0) }
       } catch {
@@ -47,10 +48,40 @@ extension CommitLog {
     }
   }
 
-  /// Passes the packed records of the log with this id to `body`, until it returns false; then the result is false, too.
+  /// Like `dump`, for the named log with this id. Its record `start.offset` is in the entry `start.index` or a later one.
+  package static func dump(
+    log: UInt64, folder path: String, from start: (offset: UInt64, index: UInt64),
+    _ decoder: any BatchDecoder,
+    _ record: (Record) -> Bool, skipped: (String) -> Void
+  ) throws {
+    var next: UInt64 = start.offset
+    func pass(_ part: PartHeader, _ content: UnsafeRawBufferPointer) -> Bool {
+      guard part.log == log, part.endOffset > next else { return true }
+      defer { next = part.endOffset }
+      do {
+        return try part.withRecords(of: content, decoder) {
+          $0.decoded.allSatisfy { $0.offset < next || record($0) }
+        }
+      } catch {
+        skipped("\(error.what); skipping its records")
+        return true
+      }
+    }
+    guard try dumpPacked(folder: path, log: log, skipped: skipped, pass) else { return }
+    try dumpEntries(folder: path) { _ in
+      start.index
+    } _: { header, body in
+      (header.parts(in: body) ?? []).allSatisfy { pass($0, $0.content(in: body)) }
+    } skipped: {
+      skipped($0)
+    }
+  }
+
+  /// Passes the packed parts of the log with this id to `body`, until it returns false; then the result is false, too.
   /// Otherwise like `dump`.
-  package static func dumpPacked(
-    folder path: String, log: UInt64, skipped: (String) -> Void, _ body: (RecordRun) -> Bool
+  private static func dumpPacked(
+    folder path: String, log: UInt64, skipped: (String) -> Void,
+    _ body: (PartHeader, _ content: UnsafeRawBufferPointer) -> Bool
   ) throws -> Bool {
     let disk = LinuxDisk(readOnly: true)
     let (identity, logFolder) = try ids(DataFolder(path: path), disk) { _ in }
@@ -71,7 +102,7 @@ extension CommitLog {
       }
       try pack.check { piece, bytes in
         if piece.part.log == log, piece.index < meta?.firstIndex ?? .max {
-          goesOn = body(piece.records(in: bytes))
+          goesOn = body(piece.part, piece.content(in: bytes))
         }
         return goesOn
       } failed: {

@@ -38,4 +38,6 @@ package enum FeatureLevel {
   package static let futureTimestamps: UInt32 = 7
   /// The level from which a Kafka offset may be beyond the end of its log.
   package static let offsetsAhead: UInt32 = 7
+  /// The level from which a part may have a batch as its producer has sent it.
+  package static let batches: UInt32 = 7
 }

@@ -144,6 +144,19 @@ package final class FrameBatch {
     if timestamp > part.maxTimestamp { part.maxTimestamp = timestamp }
   }
 
+  /// Fills the open part, which must be empty. Nothing else can be added to it.
+  package func fillPart(with batch: SentBatch) {
+    precondition(part.recordCount == 0, "the part has \(part.recordCount) records already")
+    (part.batch, part.term, part.recordCount) = (batch.format, header.term, UInt32(batch.count))
+    part.maxTimestamp = max(
+      part.maxTimestamp, batch.format.hasAppendTime ? header.logTime : batch.maxTimestamp)
+    reserve(PartHeader.batchBytes + batch.bytes.count)
+    used += PartHeader.batchBytes
+    UnsafeMutableRawBufferPointer(start: memory + used, count: batch.bytes.count).copyMemory(
+      from: batch.bytes)
+    used += batch.bytes.count
+  }
+
   /// Finishes the open part, which must have records, and returns its header.
   package func endPart() -> PartHeader {
     precondition(part.recordCount > 0, "a part has no records")

@@ -93,6 +93,8 @@ struct Inspector<D: Disk> {
   private(set) var result = Inspection()
   /// Called with the number of bytes checked so far, and the total.
   let progress: (UInt64, UInt64) -> Void
+  /// Without one, only the checksums of batches are verified.
+  var decoder: (any BatchDecoder)?
 
   /// A store file with a readable or rebuilt header.
   struct Store {
@@ -365,7 +367,7 @@ struct Inspector<D: Disk> {
         scanned.entries += Inspector.entry(relative, position)
         scanned.frames += 1
         result.namedRecords += header.namedRecords(in: body)
-        if let flaw = RecordFormat.flaw(of: header, body) {
+        if let flaw = RecordFormat.flaw(of: header, body, decoder) {
           bad.append(
             Finding(
               file: store.file.path, position: position, offset: header.baseOffset, what: flaw,

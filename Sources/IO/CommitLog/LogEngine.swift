@@ -6,6 +6,7 @@ package final class LogEngine<D: Disk>: Sendable {
   package let options: CommitLog.Options
   package let disk: D
   package let reserve: Reserve<D>
+  package let cache: RecordCache = RecordCache()
   /// How many read calls it took to open the log, and how many bytes they read.
   package let openStatistics: ReadStatistics
   private let writer: Mutex<LogWriter<D>>

@@ -17,6 +17,8 @@ extension CommitLog {
     package var acknowledgesOnWrite = true
     /// Whether the log uses a `Reserve`, which its owner has to refill regularly.
     package var keepsReserve = false
+    /// Without one, the records of a `SentBatch` cannot be read.
+    package var decoder: (any BatchDecoder)?
     /// Generates the ids of a new data folder.
     package var newIdentity: @Sendable () -> LogIdentity = {
       LogIdentity(clusterID: .random(), storageID: .random(), logInstanceID: .random())

@@ -31,12 +31,17 @@ package struct PartLink: Sendable, Equatable {
 ///       32     8  `bytes` of all earlier parts of the log
 ///       40     8  log time, ns since 1970
 ///       48     8  highest record timestamp of the log up to this part, or at least of it and those that it links to
-///       56     4  number of links
-///       60        links to earlier parts (`PartTree`): index 8, end offset 8, position 4, length 4; then the records
+///       56     2  number of links
+///       58     1  encoding: 0 records, 1 a `SentBatch`, 2 one whose records have the log time
+///       59     1  codec of the batch
+///       60        links to earlier parts (`PartTree`): index 8, end offset 8, position 4, length 4
+///                 only with a batch: term 8, decoded size 4
+///                 the records or the batch
 package struct PartHeader: Sendable, Equatable {
   static let size = 60
   /// Maximum size of a header with its links, in bytes: three for each level of a `PartTree`.
-  static let maxBytes = size + 3 * 32 * PartLink.size
+  static let maxBytes = size + 3 * 32 * PartLink.size + batchBytes
+  static let batchBytes: Int = 12
 
   package var log: UInt64 = 0
   package var baseOffset: UInt64 = 0
@@ -49,13 +54,21 @@ package struct PartHeader: Sendable, Equatable {
   var recordsChecksum: UInt32 = 0
   /// Bytes between the start of the frame and the part. Not stored.
   package var position: UInt32 = 0
+  /// Nil if the part has records in the log's own encoding. Each of those has its term.
+  var batch: SentBatch.Format?
+  var term: UInt64 = 0
 
   package init() {}
 
   package var endOffset: UInt64 { baseOffset + UInt64(recordCount) }
   /// The disk space that counts for the part's log. A part at the start of a body is charged for the frame's header.
   package var bytes: UInt64 { UInt64(length) + UInt64(position == FrameHeader.size ? position : 0) }
-  var recordsStart: Int { Self.size + Int(linkCount) * PartLink.size }
+  package var offsets: Range<UInt64> { baseOffset..<endOffset }
+  var recordsStart: Int { linksEnd + (batch == nil ? 0 : Self.batchBytes) }
+  var contentBytes: Int { Int(length) - recordsStart }
+  /// 0 without a batch.
+  var decodedBytes: Int { Int(batch?.decodedBytes ?? 0) }
+  private var linksEnd: Int { Self.size + Int(linkCount) * PartLink.size }
 
   /// Parses and verifies the header and links at the start of `bytes`; nil if they are incomplete or damaged.
   init?(checking bytes: UnsafeRawBufferPointer, at position: Int) {
@@ -68,8 +81,15 @@ package struct PartHeader: Sendable, Equatable {
     bytesBefore = base.little64(32)
     logTime = base.little64(40)
     maxTimestamp = base.little64(48)
-    linkCount = base.little32(56)
+    linkCount = UInt32(base.little16(56))
     self.position = UInt32(position)
+    if base.little16(58) != 0 {
+      guard (1...2).contains(bytes[58]), log != 0, linksEnd + Self.batchBytes <= bytes.count,
+        case let decoded = base.little32(linksEnd + 8), decoded <= FrameHeader.maxBodyBytes
+      else { return nil }
+      term = base.little64(linksEnd)
+      batch = .init(decodedBytes: decoded, codec: bytes[59], hasAppendTime: bytes[58] == 2)
+    }
     guard recordsStart <= min(bytes.count, Int(length), Self.maxBytes), recordCount > 0,
       max(baseOffset, bytesBefore) < CountLimit.end,
       CRC32C.checksum(UnsafeRawBufferPointer(rebasing: bytes[4..<recordsStart])) == base.little32(0)
@@ -87,6 +107,11 @@ package struct PartHeader: Sendable, Equatable {
     bytes.store64(logTime, 40)
     bytes.store64(maxTimestamp, 48)
     bytes.store32(linkCount, 56)
+    if let batch {
+      bytes.store16(UInt16(batch.codec) << 8 | (batch.hasAppendTime ? 2 : 1), 58)
+      bytes.store64(term, linksEnd)
+      bytes.store32(batch.decodedBytes, linksEnd + 8)
+    }
     bytes.store32(
       CRC32C.checksum(UnsafeRawBufferPointer(start: bytes + 4, count: recordsStart - 4)), 0)
   }
@@ -107,12 +132,10 @@ package struct PartHeader: Sendable, Equatable {
       length: bytes.little32(20))
   }
 
-  /// The records of this part, from the body of its frame.
-  package func records(in body: UnsafeRawBufferPointer) -> RecordRun {
+  /// The records or the batch of this part, from the body of its frame.
+  func content(in body: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
     let start = Int(position) - FrameHeader.size
-    return RecordRun(
-      bytes: UnsafeRawBufferPointer(rebasing: body[start + recordsStart..<start + Int(length)]),
-      firstOffset: baseOffset, count: Int(recordCount))
+    return UnsafeRawBufferPointer(rebasing: body[start + recordsStart..<start + Int(length)])
   }
 }
 
@@ -149,6 +172,9 @@ extension FrameHeader {
 /// parts to which none links yet are the roots, at most three for each power of four. So a part is found with one read for
 /// each level, and reading all parts in order takes 1.25 reads for each.
 package struct PartTree: Sendable, Equatable {
+  /// Stands for the default log, which has the id 0. Readers find its records by the index files.
+  package static var `default`: PartTree { PartTree(log: 0) }
+
   package let log: UInt64
   /// Number of parts that the log has ever had.
   package private(set) var count: UInt64
@@ -156,6 +182,8 @@ package struct PartTree: Sendable, Equatable {
   package private(set) var roots: PartRoots
   /// Offset after the log's last record.
   package private(set) var endOffset: UInt64
+  /// The entry with that record; nil if the log never had one.
+  package var lastEntry: UInt64? { roots.last?.index }
 
   package init(log: UInt64, count: UInt64 = 0, roots: [PartLink] = []) {
     self.log = log

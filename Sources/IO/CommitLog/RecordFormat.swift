@@ -24,6 +24,32 @@ package struct RecordFields {
   }
 }
 
+/// Builds `RecordFields.headers`, in memory that serves one record after the other.
+package struct EncodedHeaders: ~Copyable {
+  private var writer: WireWriter = WireWriter()
+
+  package init() {}
+
+  package mutating func removeAll() { writer.removeAll() }
+
+  package mutating func add(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer?) {
+    writer.nested(10) { writer in
+      writer.bytes(1, name)
+      if let value { writer.bytes(2, value) } else { writer.bool(3, true) }
+    }
+  }
+
+  /// After the last header.
+  package mutating func addFlags(hasEmptyKey: Bool, hasNullValue: Bool) {
+    writer.bool(12, hasEmptyKey)
+    writer.bool(13, hasNullValue)
+  }
+
+  package func withUnsafeBytes<Value>(_ body: (UnsafeRawBufferPointer) -> Value) -> Value {
+    writer.withUnsafeBytes(body)
+  }
+}
+
 /// The encoding of records in a frame's body: consecutive `records` fields (field 8) of log.v1.ConsumeResponse, in
 /// proto3 encoding (Protos/log.proto). Stored records are sent to consumers as they are.
 enum RecordFormat {
@@ -203,17 +229,20 @@ enum RecordFormat {
   /// Encodes a record's `RecordFields.headers`.
   static func headersAndFlags(of record: Record) -> [UInt8] {
     guard !record.headers.isEmpty || record.hasEmptyKey || record.hasNullValue else { return [] }
-    var writer = WireWriter()
+    var encoded: EncodedHeaders = EncodedHeaders()
     for header in record.headers {
-      writer.nested(10) { content in
-        content.string(1, header.name)
-        content.bytes(2, header.value)
-        content.bool(3, header.hasNullValue && header.value.isEmpty)
+      var name: String = header.name
+      let isNull: Bool = header.hasNullValue && header.value.isEmpty
+      name.withUTF8 { name in
+        header.value.withUnsafeBytes {
+          encoded.add(UnsafeRawBufferPointer(name), isNull ? nil : $0)
+        }
       }
     }
-    writer.bool(12, record.hasEmptyKey && record.key.isEmpty)
-    writer.bool(13, record.hasNullValue && record.value.isEmpty)
-    return writer.bytes()
+    encoded.addFlags(
+      hasEmptyKey: record.hasEmptyKey && record.key.isEmpty,
+      hasNullValue: record.hasNullValue && record.value.isEmpty)
+    return encoded.withUnsafeBytes { Array($0) }
   }
 }
 
@@ -255,19 +284,29 @@ extension Record.Header {
 
 extension RecordFormat {
   /// What is wrong with the records of a frame that has valid checksums; nil if they are valid.
-  static func flaw(of header: FrameHeader, _ body: UnsafeRawBufferPointer) -> String? {
+  static func flaw(
+    of header: FrameHeader, _ body: UnsafeRawBufferPointer, _ decoder: (any BatchDecoder)? = nil
+  ) -> String? {
     guard header.kind.hasRecords else { return nil }
     guard let parts = header.parts(in: body) else {
       return "the header of a named log's records cannot be read"
     }
-    return ([header.records(in: body)] + parts.map { $0.records(in: body) }).lazy.compactMap(flaw)
-      .first
+    return flaw(of: header.records(in: body))
+      ?? parts.lazy.compactMap { flaw(of: $0, $0.content(in: body), decoder) }.first
+  }
+
+  /// Without a decoder, a batch counts as valid.
+  static func flaw(
+    of part: PartHeader, _ content: UnsafeRawBufferPointer, _ decoder: (any BatchDecoder)? = nil
+  ) -> String? {
+    guard part.batch == nil || decoder != nil else { return nil }
+    do { return try part.withRecords(of: content, decoder, flaw(of:)) } catch { return error.what }
   }
 
   static func flaw(of run: RecordRun) -> String? {
     let body = run.bytes
     var place = 0
-    for offset in run.firstOffset..<run.firstOffset + UInt64(run.count) {
+    for offset in run.offsets {
       guard let record = read(body, &place) else {
         return "the record at offset \(offset) cannot be read"
       }
@@ -277,32 +316,5 @@ extension RecordFormat {
     }
     return place == body.count
       ? nil : "\(body.count - place) bytes follow the last record of a frame"
-  }
-}
-
-/// The encoded records of a `RecordRun`, one by one.
-package struct StoredRecords: Sequence, IteratorProtocol {
-  package struct Element {
-    /// The record as field 8 of log.v1.ConsumeResponse, with tag and length.
-    package let field: UnsafeRawBufferPointer
-    /// The record as an encoded log.v1.Record.
-    package let content: UnsafeRawBufferPointer
-  }
-
-  private let bytes: UnsafeRawBufferPointer
-  private var position = 0
-
-  package init(_ run: RecordRun) { bytes = run.bytes }
-
-  package mutating func next() -> Element? {
-    guard position < bytes.count else { return nil }
-    var content = position + 1
-    guard let end = RecordFormat.end(ofRecordAt: position, in: bytes),
-      RecordFormat.readVarint(bytes, &content) != nil
-    else { preconditionFailure("a verified run of records is malformed at byte \(position)") }
-    defer { position = end }
-    return Element(
-      field: UnsafeRawBufferPointer(rebasing: bytes[position..<end]),
-      content: UnsafeRawBufferPointer(rebasing: bytes[content..<end]))
   }
 }

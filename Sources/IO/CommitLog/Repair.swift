@@ -215,7 +215,8 @@ extension Inspector {
 extension CommitLog {
   /// Checks every byte of the data folder `path` and changes nothing. Throws `locked` if a process has the folder open.
   package static func inspect(
-    folder path: String, progress: @escaping (_ done: UInt64, _ all: UInt64) -> Void = { _, _ in }
+    folder path: String, decoder: (any BatchDecoder)? = nil,
+    progress: @escaping (_ done: UInt64, _ all: UInt64) -> Void = { _, _ in }
   ) throws(CommitLogError) -> Inspection {
     let disk = LinuxDisk(readOnly: true)
     guard disk.exists(DataFolder(path: path).logsFolder) else {
@@ -224,19 +225,22 @@ extension CommitLog {
     let lock = try disk.lock(DataFolder(path: path).lockFile, folder: path)
     defer { withExtendedLifetime(lock) {} }
     var inspector = Inspector(disk, path: path, progress: progress)
+    inspector.decoder = decoder
     return try inspector.run()
   }
 
   /// Does what `inspection` announces, and returns a sentence for each step. Saves removed data in a new folder whose
   /// path begins with `saved`. Throws if the folder is in use, or has changed since the inspection.
   package static func repair(
-    folder path: String, _ inspection: Inspection, saved: String, options: Options = Options()
+    folder path: String, _ inspection: Inspection, saved: String,
+    decoder: (any BatchDecoder)? = nil, options: Options = Options()
   ) throws(CommitLogError) -> [String] {
     let folder = DataFolder(path: path)
     let disk = LinuxDisk()
     var lock: LinuxFile? = try disk.lock(folder.lockFile, folder: path)
     // Inspect the folder again, because a server may have run since the inspection.
     var inspector = Inspector(disk, path: path)
+    inspector.decoder = decoder
     guard try inspector.run().findings == inspection.findings else {
       throw .notADataFolder(
         folder: path, why: "it has changed since the check; nothing was repaired, check it again"

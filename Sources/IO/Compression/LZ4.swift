@@ -2,6 +2,24 @@ import CLz4
 
 /// LZ4 frames. Besides the output, the library holds two blocks of at most 4 MiB.
 enum LZ4: Decompressor {
+  /// For valid input: one frame of independent blocks, without a dictionary. The Java client reads no others.
+  static func isPortable(_ input: UnsafeRawBufferPointer) -> Bool {
+    guard input.count > 4, input.starts(with: [0x04, 0x22, 0x4d, 0x18]), input[4] & 0x21 == 0x20
+    else { return false }
+    func size(_ bytes: Int, if flag: UInt8) -> Int { input[4] & flag == 0 ? 0 : bytes }
+    let (contentSize, blockChecksum, checksum): (Int, Int, Int) = (
+      size(8, if: 0x08), size(4, if: 0x10), size(4, if: 0x04)
+    )
+    var position: Int = 7 + contentSize
+    while position + 4 <= input.count {
+      let block: UInt32 =
+        input.loadUnaligned(fromByteOffset: position, as: UInt32.self).littleEndian & 0x7fff_ffff
+      guard block > 0 else { return position + 4 + checksum == input.count }
+      position += 4 + Int(block) + blockChecksum
+    }
+    return false
+  }
+
   static func decompress(
     _ input: UnsafeRawBufferPointer, into output: UnsafeMutableRawBufferPointer
   ) throws(DecompressionError) -> Int? {

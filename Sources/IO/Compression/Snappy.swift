@@ -31,6 +31,17 @@ enum Snappy: Decompressor {
     return written
   }
 
+  /// For valid input: a raw block, or blocks after a single header of version 1.
+  static func isPortable(_ input: UnsafeRawBufferPointer) -> Bool {
+    guard input.starts(with: magic) else { return true }
+    var size: Int = headerBytes
+    try? forEachBlock(of: input) { block in
+      size += lengthBytes + block.count
+      return SNAPPY_OK
+    }
+    return size == input.count && input.starts(with: magic + [0, 0, 0, 1, 0, 0, 0, 1])
+  }
+
   private static func forEachBlock(
     of input: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> snappy_status
   ) throws(DecompressionError) {

@@ -14,6 +14,15 @@ enum Zstd: Decompressor {
     return ZSTD_getErrorCode(result) == ZSTD_error_dstSize_tooSmall ? nil : try size(result)
   }
 
+  /// For valid input: one frame whose window has at most 128 MiB, the default limit of streaming decoders.
+  static func isPortable(_ input: UnsafeRawBufferPointer) -> Bool {
+    guard ZSTD_findFrameCompressedSize(input.baseAddress, input.count) == input.count else {
+      return false
+    }
+    let isSingleSegment: Bool = input[4] & 0x20 != 0
+    return isSingleSegment || input[5] <= (27 - 10) << 3
+  }
+
   /// Keeps input away from the library's decoders for the formats that preceded the standard.
   private static func requireStandardFrames(_ input: UnsafeRawBufferPointer)
     throws(DecompressionError)

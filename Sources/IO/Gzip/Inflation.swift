@@ -25,6 +25,14 @@ package enum Inflation {
   package static func inflate(
     _ input: UnsafeRawBufferPointer, limit: Int
   ) -> Result<[UInt8], Failure> {
+    var members: Int = 1
+    return inflate(input, limit: limit, members: &members)
+  }
+
+  /// - Parameter members: rises with each member after the first.
+  package static func inflate(_ input: UnsafeRawBufferPointer, limit: Int, members: inout Int)
+    -> Result<[UInt8], Failure>
+  {
     guard let count = UInt32(exactly: input.count) else { return .failure(.tooLarge) }
     var state = z_stream()
     state.next_in = input.baseAddress?.assumingMemoryBound(to: UInt8.self)
@@ -34,12 +42,12 @@ package enum Inflation {
       let code = distlog_inflate_init(stream)
       precondition(code == Z_OK, "zlib cannot be initialized: error \(code)")
       defer { inflateEnd(stream) }
-      return read(stream, limit: limit)
+      return read(stream, limit: limit, &members)
     }
   }
 
   private static func read(
-    _ stream: UnsafeMutablePointer<z_stream>, limit: Int
+    _ stream: UnsafeMutablePointer<z_stream>, limit: Int, _ members: inout Int
   ) -> Result<[UInt8], Failure> {
     let step = UnsafeMutableBufferPointer<UInt8>.allocate(capacity: stepBytes)
     defer { step.deallocate() }
@@ -55,7 +63,9 @@ package enum Inflation {
       case Z_OK: continue
       case Z_STREAM_END where stream.pointee.avail_in == 0: return .success(output)
       // A gzip file is a series of members (RFC 1952 section 2.2).
-      case Z_STREAM_END: inflateReset(stream)
+      case Z_STREAM_END:
+        inflateReset(stream)
+        members += 1
       case Z_BUF_ERROR: return .failure(.malformed("the data ends too early"))
       default:
         guard let text = stream.pointee.msg else {

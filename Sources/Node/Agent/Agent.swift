@@ -68,6 +68,7 @@ package final class Agent: Sendable {
     var runner: GroupRunner?
     var service: LogService?
     var scrub: ScrubTask?
+    var eviction: RepeatedTask?
     var reloader: Reloader?
     var surroundings: Task<Void, Never>?
     var membership: MembershipKeeper?
@@ -158,6 +159,7 @@ package final class Agent: Sendable {
     let membership = MembershipKeeper(
       configuration, at: ports.advertised, kafka: ports.kafkaAddresses?.advertised, runner,
       endpoint, logger)
+    limit(runner.log.engine.cache)
     await serve(runner)
     running.withLock {
       $0.membership = membership
@@ -187,6 +189,19 @@ package final class Agent: Sendable {
     return await metrics.text(ports.rpc, runner, version: configuration.version)
       + ports.kafkaMetrics
       + GroupHealth.metrics(groups + rest, missed: missed, at: wallClock())
+  }
+
+  /// Gives the readers' cache a share of the memory budget, which it returns when it is idle.
+  private func limit(_ cache: RecordCache) {
+    // Like another server, it limits itself and cannot be closed.
+    let account: MemoryBudget.Account = MemoryBudget.Account(caller: "", isPeer: true) {}
+    cache.limit(to: min(64 << 20, configuration.memoryBytes / 4)) { [budget = ports.rpc?.memory] in
+      budget?.count($0, for: account)
+    }
+    let eviction: RepeatedTask = eventLoops[0].scheduleRepeatedTask(
+      initialDelay: .zero, delay: .seconds(2)
+    ) { _ in cache.evictIdle() }
+    running.withLock { $0.eviction = eviction }
   }
 
   private func serve(_ runner: GroupRunner) async {
@@ -306,6 +321,7 @@ package final class Agent: Sendable {
   private func tearDown(drain: TimeAmount) async -> Result<Void, any Error> {
     let parts = running.withLock { $0 }
     parts.surroundings?.cancel()
+    parts.eviction?.cancel()
     await parts.reloader?.stop()
     readiness.drain()
     parts.keepingMembership?.cancel()

@@ -59,7 +59,7 @@ struct ConsumeReply: ReadReply {
 
   /// Sends consecutive records (a run) in one message.
   private func sendBatch(_ run: RecordRun, _ position: Position, on call: ServerCall) {
-    let next = run.firstOffset + UInt64(run.count)
+    let next = run.endOffset
     call.send(capacity: run.bytes.count + Self.numbersBytes) { buffer in
       var writer = ResponseWriter(buffer)
       writer.bytes(run.bytes)
@@ -71,14 +71,12 @@ struct ConsumeReply: ReadReply {
   /// Sends each record of a run in a message of its own.
   private func sendSingles(_ run: RecordRun, _ position: Position, on call: ServerCall) {
     var position = position
-    var offset = run.firstOffset
     for stored in StoredRecords(run) {
-      offset += 1
       call.send(capacity: stored.field.count + Self.numbersBytes) { buffer in
         var writer = ResponseWriter(buffer)
         writer.bytes(stored.field)
         buffer[0] = Self.recordTag
-        Self.write(position, next: offset, to: &writer)
+        Self.write(position, next: stored.offset + 1, to: &writer)
         return writer.count
       }
       position.lost = 0

@@ -4,7 +4,7 @@ package import LogAPI
 package import LogGroup
 package import LogState
 package import NIOCore
-import Raft
+package import Raft
 package import Serving
 
 /// What operations on logs need of this server's Raft group. Any thread may use it. `GroupRunner` documents each member.
@@ -19,6 +19,7 @@ package protocol GroupAccess: AnyObject, Sendable {
   var longestElection: Duration { get }
   var tracer: Tracer? { get }
   func members(_ status: RaftStatus?) -> [GroupMember]
+  func followers() async -> [(status: FollowerStatus, silence: UInt64)]
   func wait(within limit: TimeAmount?, until isReached: @escaping @Sendable (RaftStatus) -> Bool)
     async
 

@@ -34,7 +34,7 @@ extension GroupRunner {
     guard !offsets.isEmpty, named.start.index < log.engine.firstKeptIndex else { return offsets }
     // This server lacks the oldest records, usually because it has installed a snapshot, but not yet the entry that deletes them.
     do throws(CommitLogError) {
-      let first = try PartReader(log.engine).first(of: named.parts, from: offsets.lowerBound) {
+      let first = try LogReader(log.engine).first(of: named.parts, from: offsets.lowerBound) {
         _, _ in true
       }
       return max(

@@ -1,6 +1,7 @@
 import ClusterProtocol
 package import CommitLog
 package import GroupRunner
+import KafkaRecords
 package import LogGroup
 package import Logging
 import Raft
@@ -41,6 +42,7 @@ package struct ReplicaOpener: Sendable {
     var options = CommitLog.Options()
     options.segmentBytes = configuration.segmentBytes
     options.retention = configuration.retention
+    options.decoder = KafkaBatchDecoder()
     options.note = { note in
       logger.warning("found a problem in the log's files", metadata: ["note": "\(note)"])
     }

@@ -88,6 +88,8 @@ class AnyKafkaCall {
   /// The port on which the request arrived.
   var localPort: Int { connection.localPort }
 
+  var roundTrip: TimeAmount { connection.roundTrip }
+
   /// For what outlasts the call.
   var connectionMemory: ConnectionMemory { connection.memory }
 

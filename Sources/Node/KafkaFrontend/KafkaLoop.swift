@@ -17,7 +17,7 @@ final class KafkaLoop {
   init(_ service: ServiceLoop, _ configuration: KafkaServer.Configuration) {
     self.service = service
     self.configuration = configuration
-    readShares = ReadShares(service, configuration.followers)
+    readShares = ReadShares(service)
   }
 
   var eventLoop: any EventLoop { service.eventLoop }

@@ -4,14 +4,10 @@ package import Logging
 package import NIOCore
 package import NIOPosix
 package import RPC
-package import Raft
 package import TLS
 
 /// The port for Kafka's clients, with or without TLS.
 package final class KafkaServer: Sendable {
-  /// Each follower's progress, and the nanoseconds since its last response.
-  package typealias Followers = @Sendable (LogServiceCore) async -> [(status: FollowerStatus, silence: UInt64)]
-
   package struct Configuration: Sendable {
     let host: String
     /// 0: any free port.
@@ -27,8 +23,7 @@ package final class KafkaServer: Sendable {
     /// Whether Metadata creates missing topics.
     package var createsTopics = false
     package var defaultPartitions: Int32 = 1
-    /// Nil if only the leader serves consumers.
-    package var followers: Followers?
+    package var readsFromFollowers: Bool = false
     /// For how long a client may leave a response unread.
     package var responseStall = TimeAmount.minutes(10)
     /// These two are only reported to clients.

@@ -32,9 +32,7 @@ struct EntryBuilder {
   private var parts: [PartHeader] = []
   /// The change of a log with which the open entry begins; empty if there is none.
   private var control: [UInt8] = []
-  private let producers: ProducerTable
-  /// The producers with requests in this batch, each in its state after the latest of these requests.
-  private var touched: [UInt64: ProducerTable.Producer] = [:]
+  private var producers: ChangedProducers
   /// The named logs, without the parts of this batch.
   private var logs: LogTable
   /// The logs with parts in this batch. Kept apart, because a change of `logs` would copy their neighbors.
@@ -64,7 +62,7 @@ struct EntryBuilder {
     require(batch.isEmpty, "EntryBuilder needs an empty frame batch, but got one with entries")
     self.batch = batch
     tail = state.tail
-    producers = state.producers
+    producers = ChangedProducers(state.producers, committed: committed)
     logs = state.logs
     defaultRefusal = state.settings.appendRefusal("default")
     self.term = term
@@ -117,7 +115,7 @@ struct EntryBuilder {
       if target.refusal == nil, !target.isMissing { lastTarget = (request.log, target.log) }
     }
     let stamp = condition?.producer
-    if let stamp, let known = validate(stamp, request.count, subject, log: target.log) {
+    if let stamp, let known = producers.validate(stamp, request.count, subject, log: target.log) {
       return known
     }
     if let failure = failure(of: target, expecting: condition?.expectedOffset) {
@@ -129,7 +127,7 @@ struct EntryBuilder {
     if open == nil { begin(next) }
     let placed = append(records, to: target.log)
     if let stamp {
-      note(stamp, request.count, at: placed.firstOffset, log: target.log)
+      producers.note(stamp, request.count, at: placed.firstOffset, in: nextIndex, log: target.log)
       open?.stamp?.sequence += UInt64(request.count)
     }
     return placement(placed, in: target.log)
@@ -184,8 +182,10 @@ struct EntryBuilder {
     )
     // Records that are routed by key may all have gone to one log. `repeated` checks the logs.
     if let stamp,
-      case let earlier = producer(stamp.id)?.appended.last(where: { $0.sequence == stamp.sequence }),
-      let known = validate(stamp, count, subject, log: earlier?.log ?? ProducerTable.severalLogs)
+      case let earlier = producers[stamp.id]?.appended.last(where: { $0.sequence == stamp.sequence }
+      ),
+      let known = producers.validate(
+        stamp, count, subject, log: earlier?.log ?? ProducerTable.severalLogs)
     {
       guard case .duplicate = known else { return requests.map { _ in known } }
       return repeated(requests, targets, stamp)
@@ -211,7 +211,9 @@ struct EntryBuilder {
         begin(Open(isNamed: true, stamp: nil, log: 0))
       }
     }
-    if let stamp { note(stamp, count, at: 0, log: ProducerTable.severalLogs) }
+    if let stamp {
+      producers.note(stamp, count, at: 0, in: nextIndex, log: ProducerTable.severalLogs)
+    }
     end()
     return placements
   }
@@ -240,7 +242,7 @@ struct EntryBuilder {
     _ requests: [AppendBatch.AtomicRequest], _ targets: [Target], _ stamp: ProducerStamp
   ) -> [AppendBatch.Placement] {
     let count = requests.reduce(0) { $0 + $1.records.count }
-    let index = producer(stamp.id)?.appended.last {
+    let index = producers[stamp.id]?.appended.last {
       $0.sequence == stamp.sequence && $0.count == count
     }?.index
     let entry = index.flatMap { at in entries.last { $0.header.index == at } ?? earlierEntry(at) }
@@ -296,7 +298,9 @@ struct EntryBuilder {
     for run in runs where run.log == 0 { _ = append(run.records, to: 0) }
     let body = changes.serialized()
     if !body.isEmpty { batch.append(control: body) }
-    for run in runs where run.log != 0 { _ = append(run.records, to: run.log) }
+    for (log, records) in runs where log != 0 {
+      if let sent = records.batch { append(sent, to: log) } else { _ = append(records, to: log) }
+    }
     // Only now, so that it counts for the size of no log.
     control = body
     end()
@@ -359,39 +363,7 @@ struct EntryBuilder {
       ? tail.nextOffset : id == partLog ? batch.nextOffsetInPart : log(id)?.parts.endOffset ?? 0
   }
 
-  /// Maximum uncommitted entries per producer. Less than `ProducerTable.remembered`, so that repeats are recognized.
-  private static let maxUncommitted = 48
-
-  private func producer(_ id: UInt64) -> ProducerTable.Producer? {
-    touched[id] ?? producers.producers[id]
-  }
-
-  /// Checks whether a producer's request can be appended at the current end of the log (rule 24). Returns nil if it can,
-  /// otherwise the answer, which the client may get only when all entries now in the log are committed.
-  private func validate(
-    _ stamp: ProducerStamp, _ count: Int, _ subject: String, log: UInt64
-  ) -> AppendBatch.Placement? {
-    let producer = producer(stamp.id)
-    switch ProducerTable.validate(
-      stamp, count: UInt64(count), subject: subject, log: log, of: producer)
-    {
-    case .append: break
-    case .duplicate(let offset): return .duplicate(firstOffset: offset)
-    case .refuse(let why): return .refused(.producer(why))
-    }
-    guard let producer, producer.entries(after: committed) >= Self.maxUncommitted else {
-      return nil
-    }
-    return .refused(.producerTooFast)
-  }
-
   // MARK: Building
-
-  private mutating func note(_ stamp: ProducerStamp, _ count: Int, at offset: UInt64, log: UInt64) {
-    if touched[stamp.id] == nil { touched[stamp.id] = producers.producers[stamp.id] }
-    touched[stamp.id]?.append(
-      stamp.sequence, count: UInt64(count), baseOffset: offset, index: tail.nextIndex, log: log)
-  }
 
   /// Appends the entry that creates a log.
   private mutating func create(_ name: String, by subject: String) -> Target {
@@ -464,6 +436,12 @@ struct EntryBuilder {
       tail.nextOffset += 1
     }
     return (first, timestamp ?? 0)
+  }
+
+  private mutating func append(_ sent: SentBatch, to log: UInt64) {
+    beginPart(of: log)
+    batch.fillPart(with: sent)
+    endPart()
   }
 
   private mutating func beginPart(of id: UInt64) {

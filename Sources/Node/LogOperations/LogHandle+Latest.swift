@@ -30,7 +30,7 @@ extension LogHandle {
   private func scanEnd(of group: any GroupAccess, after found: Stamped?) throws(CommitLogError)
     -> Stamped?
   {
-    let reader: LogReader = LogReader(log: group.log)
+    let reader: LogReader<LinuxDisk> = LogReader(log: group.log)
     var (best, end, step, bytes): (Stamped?, UInt64, UInt64, Int) = (
       found, offsets.upperBound, 1, 0
     )

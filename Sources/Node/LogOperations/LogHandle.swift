@@ -65,7 +65,8 @@ package struct LogHandle: Sendable {
   /// The size of its records on one server.
   package var bytes: UInt64 { named?.bytes ?? group.defaultBytes }
   /// What `LogReader` needs to find the log's records.
-  package var parts: PartTree? { named?.parts }
+  package var parts: PartTree { named?.parts ?? .default }
+  package var keepsBatches: Bool { named?.settings.keepsBatches ?? false }
 
   /// Takes the log's newest committed state. Throws if it was deleted.
   mutating func refresh() throws(OperationError) {
@@ -78,41 +79,15 @@ package struct LogHandle: Sendable {
   }
 
   /// The first record at or after `time`, in nanoseconds since 1970. If there is none, the end of `offsets` without a
-  /// timestamp. A deleted record can make the result an earlier one: see `PartReader`. May wait for the disk.
+  /// timestamp. A deleted record can make the result an earlier one. May wait for the disk.
   func offset(at time: UInt64) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64?) {
-    let engine = group.log.engine
-    let found =
-      if let parts {
-        try PartReader(engine).offset(at: time, of: parts, from: offsets.lowerBound)
-      } else {
-        try engine.offset(at: time, from: offsets.lowerBound, below: offsets.upperBound)
-      }
+    let found = try LogReader(log: group.log).offset(at: time, of: parts, in: offsets)
     return (found?.offset ?? offsets.upperBound, found?.timestamp)
   }
 
   /// The first record in the entry `index` or a later one, and its entry; nil if there is none. May wait for the disk.
   func first(fromEntry index: UInt64) throws(CommitLogError) -> (offset: UInt64, entry: UInt64)? {
-    let (engine, start) = (group.log.engine, offsets.lowerBound)
-    if let parts {
-      let part = try PartReader(engine).first(of: parts, from: start) { $1 >= index }
-      return part.map { (max(start, $0.header.baseOffset), $0.index) }
-    }
-    let offset = index == 0 ? start : try engine.firstOffset(of: nil, in: offsets, fromEntry: index)
-    return offset < offsets.upperBound ? (offset, try engine.lastIndex(before: offset) + 1) : nil
-  }
-
-  /// Reads records only to bring them into the page cache. Waits for the disk.
-  func warm(from cursor: LogCursor, below limit: UInt64, bytes maxBytes: Int) {
-    var (cursor, bytes) = (cursor, 0)
-    let reader = LogReader(log: group.log)
-    repeat {
-      // Errors are ignored here: the event loop reads the same records again, and reports the error.
-      let outcome = try? reader.read(
-        &cursor, of: parts, limit: limit, maxRecords: .max, maxBytes: maxBytes, mayBlock: true
-      ) { bytes += $0.bytes.count }
-      guard outcome == .run else { break }
-      // The parts of a named log may be scattered: the kernel's read-ahead does not bring the next ones.
-    } while named != nil && bytes < min(maxBytes, 32 << 10)
+    try LogReader(log: group.log).first(of: parts, in: offsets, fromEntry: index)
   }
 
   /// Adds the log's size and times to `info`. May wait for the disk.

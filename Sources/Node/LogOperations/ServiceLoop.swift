@@ -18,6 +18,7 @@ package final class ServiceLoop: @unchecked Sendable {
   package private(set) var isDraining = false
   package let core: LogServiceCore
   /// Reads the log for all consumers of this event loop, which share its cache of verified data.
+  let logReader: LogReader<LinuxDisk>
   package let reader: RunBatcher
   private var calls: [ObjectIdentifier: any OpenCall] = [:]
   /// Those of `calls` that have had to wait for their client to read.
@@ -35,7 +36,8 @@ package final class ServiceLoop: @unchecked Sendable {
     logWaiters = LogWaiters(eventLoop, core.runner)
     barrier = ReadBarrier(eventLoop, core.runner)
     appender = Appender(eventLoop, core, barrier)
-    reader = RunBatcher(LogReader(log: core.runner.log))
+    logReader = LogReader(log: core.runner.log)
+    reader = RunBatcher(logReader)
     appender.loop = self
   }
 

@@ -105,12 +105,7 @@ package final class Ports: Sendable {
     port.connectionsPerLoop = max(1, kafkaConnections / Array(group.makeIterator()).count)
     port.createsTopics = configuration.createsLogs
     port.defaultPartitions = Int32(settings.partitions)
-    if settings.readFrom == .anyServer {
-      port.followers = { @Sendable core in
-        guard let runner = core.runner as? GroupRunner else { return [] }
-        return await runner.followers()
-      }
-    }
+    port.readsFromFollowers = settings.readFrom == .anyServer
     port.responseStall = TimeAmount(configuration.consumerStall)
     port.dataFolder = configuration.dataFolder
     port.offsetRetention = .nanoseconds(Int64(clamping: configuration.groupLimits.offsetRetention))

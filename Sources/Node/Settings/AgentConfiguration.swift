@@ -232,7 +232,8 @@ package struct AgentConfiguration: Sendable {
   private func kafkaSettings(_ read: Reader) throws(ConfigurationError) -> KafkaSettings? {
     let usesTLS = try read.choice("kafka.tls", Switch.self) == .on
     let connections = try read.integer("limits.kafkaConnections", 1...100_000)
-    let readFrom: KafkaSettings.ReadFrom = try read.choice("kafka.readFrom", KafkaSettings.ReadFrom.self)
+    let readFrom: KafkaSettings.ReadFrom = try read.choice(
+      "kafka.readFrom", KafkaSettings.ReadFrom.self)
     let partitions = try read.integer("kafka.partitions", 1...Int(LogName.maxPartitions))
     let given =
       read.values["advertise.kafka"].text.isEmpty ? nil : try read.address("advertise.kafka")

@@ -78,7 +78,7 @@ struct RandomRead: ParsableCommand {
   }
 
   private func measure(
-    _ log: CommitLog, batch size: Int, through reader: LogReader
+    _ log: CommitLog, batch size: Int, through reader: LogReader<LinuxDisk>
   ) throws -> LatencyHistogram {
     try measure(log, batch: size) { offset in
       var cursor = LogCursor(nextOffset: offset)

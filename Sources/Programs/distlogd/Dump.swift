@@ -3,6 +3,7 @@ import ClientProgram
 import CommitLog
 import Foundation
 import JSON
+import KafkaRecords
 import LogGroup
 import LogState
 
@@ -47,7 +48,9 @@ struct Dump: ParsableCommand {
     do {
       if log == "default" {
         try CommitLog.dump(folder: folder, from: from, print, skipped: skipped)
-      } else if try !LogTable.dump(log, folder: folder, from: from, print, skipped: skipped) {
+      } else if try !LogTable.dump(
+        log, folder: folder, from: from, KafkaBatchDecoder(), print, skipped: skipped)
+      {
         FileHandle.standardError.write(Data("distlogd: \(folder) has no log \"\(log)\"\n".utf8))
         throw ArgumentParser.ExitCode.validationFailure
       }

@@ -3,6 +3,7 @@ import ClientProgram
 import CommitLog
 import Foundation
 import JSON
+import KafkaRecords
 import LogGroup
 
 /// Checks every byte of a data folder whose server is stopped, and repairs the folder if asked to.
@@ -53,7 +54,8 @@ struct Verify: ParsableCommand {
   private func inspect(
     progress: @escaping (UInt64, UInt64) -> Void
   ) throws(CommitLogError) -> Inspection {
-    var inspection = try CommitLog.inspect(folder: folder, progress: progress)
+    var inspection = try CommitLog.inspect(
+      folder: folder, decoder: KafkaBatchDecoder(), progress: progress)
     try inspection.checkOldestCheckpoint(in: folder)
     return inspection
   }
@@ -71,7 +73,8 @@ struct Verify: ParsableCommand {
     // UTC, such as 20260131T120000Z.
     let time = Date().formatted(.iso8601.dateSeparator(.omitted).timeSeparator(.omitted))
     let done = Exit.orLeave { () throws(CommitLogError) in
-      try CommitLog.repair(folder: folder, inspection, saved: "\(folder)/saved-\(time)")
+      try CommitLog.repair(
+        folder: folder, inspection, saved: "\(folder)/saved-\(time)", decoder: KafkaBatchDecoder())
     }
     for sentence in done { note(sentence) }
     guard Exit.orLeave(finishRepair) else {

@@ -187,7 +187,7 @@ extension Simulation {
 
   /// Reads a whole log and compares each record with the responses that clients got.
   mutating func checkRecords(_ name: String, _ engine: LogEngine<SimulatedDisk>, end: UInt64) {
-    let reader = EngineReader(engine)
+    let reader = LogReader(engine)
     var offset = engine.offsets.lowerBound
     var isSeen = Array(repeating: false, count: workload.isIdempotent.count)
     while offset < end {

@@ -41,7 +41,7 @@ extension Simulation {
         workload.consumers[number].next = try firstOffset(number, node, replica)
       }
       guard let next = workload.consumers[number].next, next < replica.committedEnd else { return }
-      let records = try EngineReader(replica.engine).read(
+      let records = try LogReader(replica.engine).read(
         from: next, maxRecords: Simulation.maxRecordsRead, maxBytes: 64 << 10)
       for record in records where record.offset < replica.committedEnd {
         checkConsumed(record, node, number)

@@ -306,7 +306,7 @@ extension Simulation {
   /// Reads all records of all named logs on a node.
   mutating func readLogs(_ node: Int, mustBeComplete: Bool = false) {
     guard let replica = nodes[node].replica else { return }
-    let reader = PartReader(replica.engine)
+    let reader = LogReader(replica.engine)
     for log in replica.applied.logs.all {
       var cursor = LogCursor(nextOffset: log.offsets.lowerBound)
       while cursor.nextOffset < log.offsets.upperBound {

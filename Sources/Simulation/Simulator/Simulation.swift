@@ -228,6 +228,7 @@ package struct Simulation {
       clusterID: UniqueID(high: 7, low: 7),
       storageID: UniqueID(high: id(node).high, low: id(node).low),
       logInstanceID: UniqueID(high: 9, low: 9))
+    settings.log.decoder = LineBatch()
     settings.log.newIdentity = { identity }
     settings.upgradeDelay = startsUpgraded ? 0 : 2_000_000_000
     settings.promotionDelay = 500_000_000

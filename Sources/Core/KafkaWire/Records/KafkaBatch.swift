@@ -9,12 +9,16 @@ package struct KafkaBatch: Sendable {
   /// The byte positions from which the batch's length and its checksum are computed.
   static let lengthStart = 12
   static let checksumStart = 21
+  static let appendTimeFlag: UInt8 = 0x08
+  private static let maxTimestampStart: Int = 35
   private static let producerStart: Int = 43
 
   package let baseOffset: Int64
   package let codec: Codec
   package let isTransactional: Bool
   package let isControl: Bool
+  /// Whether an attribute besides the codec is set.
+  package let hasFlags: Bool
   package let baseTimestamp: Int64
   package let maxTimestamp: Int64
   /// -1 unless the producer is idempotent.
@@ -51,6 +55,7 @@ package struct KafkaBatch: Sendable {
     self.codec = codec
     isTransactional = attributes & 0x10 != 0
     isControl = attributes & 0x20 != 0
+    hasFlags = attributes & ~0x07 != 0
     let offsetCount = Int(try reader.int32()) + 1
     baseTimestamp = try reader.int64()
     maxTimestamp = try reader.int64()
@@ -70,6 +75,18 @@ package struct KafkaBatch: Sendable {
   )? {
     var reader: KafkaReader = KafkaReader(bytes.dropFirst(producerStart))
     return try? (reader.int64(), reader.int16(), reader.int32(), reader.int32())
+  }
+
+  /// Sets the highest timestamp of an encoded batch, and renews its checksum.
+  /// - Parameter isAppendTime: makes clients take it for all records.
+  package static func stamp(
+    _ batch: UnsafeMutableRawBufferPointer, _ timestamp: Int64, isAppendTime: Bool,
+    checksum: (UnsafeRawBufferPointer) -> UInt32
+  ) {
+    if isAppendTime { batch[checksumStart + 1] |= appendTimeFlag }
+    batch.storeBytes(of: timestamp.bigEndian, toByteOffset: maxTimestampStart, as: Int64.self)
+    let sum: UInt32 = checksum(UnsafeRawBufferPointer(rebasing: batch[checksumStart...]))
+    batch.storeBytes(of: sum.bigEndian, toByteOffset: checksumStart - 4, as: UInt32.self)
   }
 
   /// Iterates over the payload, which the caller has decompressed if necessary.

@@ -1,4 +1,4 @@
-/// Builds the uncompressed batches of format 2 for one partition of a Fetch, copying each record once.
+/// Builds the batches of format 2 for one partition of a Fetch, from single records and whole batches. Copies each once.
 package struct KafkaBatchBuilder: Sendable {
   /// What the header of one batch says.
   private struct Span {
@@ -9,6 +9,10 @@ package struct KafkaBatchBuilder: Sendable {
     var lastOffset: Int64 = 0
     var baseTimestamp: Int64 = 0
     var maxTimestamp: Int64 = .min
+    /// Whether the batch came with its header.
+    var isCopy: Bool = false
+    /// For a copy: the time that all its records get.
+    var appendTime: Int64?
   }
 
   /// The size of the finished batches: 0 without records.
@@ -24,7 +28,7 @@ package struct KafkaBatchBuilder: Sendable {
   /// - Parameters:
   ///   - capacity: the bytes that the first record allocates. The batches may grow beyond them.
   ///   - hasAppendTimes: marks the timestamps as LogAppendTime. Clients then take that of the batch for all its records, so
-  ///     each new timestamp begins a batch. Otherwise there is only one.
+  ///     each new timestamp begins a batch.
   package init(capacity: Int = 0, hasAppendTimes: Bool = false) {
     (self.capacity, self.hasAppendTimes) = (capacity, hasAppendTimes)
   }
@@ -40,7 +44,8 @@ package struct KafkaBatchBuilder: Sendable {
     typealias Writer = RecordFieldWriter
     precondition(
       recordCount == 0 || offset > last.lastOffset, "offset \(offset) after \(last.lastOffset)")
-    let begins: Bool = recordCount == 0 || hasAppendTimes && timestamp != last.baseTimestamp
+    let begins: Bool =
+      recordCount == 0 || last.isCopy || hasAppendTimes && timestamp != last.baseTimestamp
     let timestampDelta = begins ? 0 : Int(timestamp &- last.baseTimestamp)
     let offsetDelta = begins ? 0 : Int(offset - last.baseOffset)
     var length = 1 + Writer.size(of: timestampDelta) + Writer.size(of: offsetDelta)
@@ -78,6 +83,22 @@ package struct KafkaBatchBuilder: Sendable {
     return true
   }
 
+  /// Adds a valid batch whose records get these offsets.
+  package mutating func append(
+    batch: UnsafeRawBufferPointer, offsets: Range<Int64>, appendTime: Int64?
+  ) {
+    let (start, end): (Int, Int) = (byteCount, byteCount + batch.count)
+    if end > storage.count { grow(to: max(end, capacity, 2 * storage.count)) }
+    storage.withUnsafeMutableBytes {
+      UnsafeMutableRawBufferPointer(rebasing: $0[start..<end]).copyMemory(from: batch)
+    }
+    if recordCount > 0 { earlier.append(last) }
+    last = Span(
+      start: start, baseOffset: offsets.lowerBound, lastOffset: offsets.upperBound - 1,
+      isCopy: true, appendTime: appendTime)
+    (byteCount, recordCount) = (end, recordCount + offsets.count)
+  }
+
   /// Returns the batches and empties the builder. `checksum` computes CRC32C.
   package mutating func finish(
     leaderEpoch: Int32 = -1, checksum: (UnsafeRawBufferPointer) -> UInt32
@@ -102,8 +123,18 @@ package struct KafkaBatchBuilder: Sendable {
     _ span: Span, _ batch: UnsafeMutableRawBufferPointer, _ leaderEpoch: Int32,
     _ checksum: (UnsafeRawBufferPointer) -> UInt32
   ) {
+    var start: RecordFieldWriter = RecordFieldWriter(batch, at: 0)
+    start.fixed(span.baseOffset)
+    start.fixed(Int32(batch.count - KafkaBatch.lengthStart))
+    start.fixed(leaderEpoch)
+    start.fixed(KafkaBatch.magic)
+    if let time = span.appendTime {
+      KafkaBatch.stamp(batch, time, isAppendTime: true, checksum: checksum)
+    }
+    guard !span.isCopy else { return }
+
     var writer = RecordFieldWriter(batch, at: KafkaBatch.checksumStart)
-    writer.fixed(Int16(hasAppendTimes ? 0x08 : 0))  // Attributes: uncompressed.
+    writer.fixed(Int16(hasAppendTimes ? KafkaBatch.appendTimeFlag : 0))  // Attributes: uncompressed.
     writer.fixed(Int32(span.lastOffset - span.baseOffset))
     writer.fixed(span.baseTimestamp)
     writer.fixed(span.maxTimestamp)
@@ -111,13 +142,7 @@ package struct KafkaBatchBuilder: Sendable {
     writer.fixed(Int16(-1))
     writer.fixed(Int32(-1))
     writer.fixed(span.count)
-
-    writer = RecordFieldWriter(batch, at: 0)
-    writer.fixed(span.baseOffset)
-    writer.fixed(Int32(batch.count - KafkaBatch.lengthStart))
-    writer.fixed(leaderEpoch)
-    writer.fixed(KafkaBatch.magic)
-    writer.fixed(checksum(UnsafeRawBufferPointer(rebasing: batch[KafkaBatch.checksumStart...])))
+    start.fixed(checksum(UnsafeRawBufferPointer(rebasing: batch[KafkaBatch.checksumStart...])))
   }
 
   /// The added bytes are not cleared: `finish` removes those that no record has overwritten.

@@ -4,6 +4,8 @@ package struct KafkaRecordIterator {
   private let count: Int
   private let baseTimestamp: Int64
   private var index = 0
+  /// Whether the records so far have the offset deltas 0, 1, 2 and so on, no attributes, and the shortest varints.
+  package private(set) var isCanonical: Bool = true
 
   init(_ payload: UnsafeRawBufferPointer, count: Int, baseTimestamp: Int64) {
     self.payload = RecordFieldReader(payload)
@@ -27,9 +29,9 @@ package struct KafkaRecordIterator {
 
   private mutating func record() throws(KafkaWireError) -> KafkaRecord {
     var fields = RecordFieldReader(try payload.bytes())
-    _ = try fields.byte()  // Attributes, of which none is defined.
-    let timestamp = baseTimestamp &+ Int64(try fields.varint())
-    _ = try fields.varint()  // The offset delta: the log assigns offsets in order.
+    let attributes: UInt8 = try fields.byte()
+    let (timestamp, hasWrapped) = baseTimestamp.addingReportingOverflow(Int64(try fields.varint()))
+    let offsetDelta: Int = try fields.varint()
     let key = try fields.nullableBytes()
     let value = try fields.nullableBytes()
     let headerCount = try fields.varint()
@@ -40,6 +42,11 @@ package struct KafkaRecordIterator {
     }
     guard fields.remaining == 0 else {
       throw .invalidBatch("\(fields.remaining) bytes follow the headers")
+    }
+    if attributes != 0 || offsetDelta != index || hasWrapped || fields.hasPadding
+      || payload.hasPadding
+    {
+      isCanonical = false
     }
     return KafkaRecord(timestamp: timestamp, key: key, value: value, headers: headers)
   }

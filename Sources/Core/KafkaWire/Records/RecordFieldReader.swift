@@ -2,6 +2,8 @@
 struct RecordFieldReader {
   private let buffer: UnsafeRawBufferPointer
   private var position = 0
+  /// Whether a varint was longer than its value needs.
+  private(set) var hasPadding: Bool = false
 
   init(_ buffer: UnsafeRawBufferPointer) { self.buffer = buffer }
 
@@ -22,6 +24,7 @@ struct RecordFieldReader {
       let byte = try byte()
       guard shift < 63 || byte <= 1 else { throw .invalidVarint }
       zigzag |= UInt(byte & 0x7f) &<< shift
+      if byte == 0, shift > 0 { hasPadding = true }
       if byte < 0x80 { return Int(zigzag >> 1) ^ -Int(zigzag & 1) }
       shift += 7
     }

@@ -48,16 +48,14 @@ package struct Piece: Sendable {
     if let rest { bytes += rest }
   }
 
-  /// The records, from the bytes of the piece.
-  package func records(in bytes: UnsafeRawBufferPointer) -> RecordRun {
-    RecordRun(
-      bytes: UnsafeRawBufferPointer(rebasing: bytes[Self.size + part.recordsStart..<self.bytes]),
-      firstOffset: part.baseOffset, count: Int(part.recordCount))
+  /// The records or the batch, from the bytes of the piece.
+  func content(in bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+    UnsafeRawBufferPointer(rebasing: bytes[Self.size + part.recordsStart..<self.bytes])
   }
 
   /// Whether `bytes`, which begin with this piece, have its records undamaged.
   func isWhole(in bytes: UnsafeRawBufferPointer) -> Bool {
-    bytes.count >= self.bytes && CRC32C.checksum(records(in: bytes).bytes) == part.recordsChecksum
+    bytes.count >= self.bytes && CRC32C.checksum(content(in: bytes)) == part.recordsChecksum
   }
 }
 

@@ -108,7 +108,7 @@ struct SegmentPieces<File: DiskFile> {
 
 extension PartHeader {
   /// The header of a part with the default log's records in a frame, without their checksum.
-  fileprivate init(defaultRecordsOf frame: FrameHeader) {
+  init(defaultRecordsOf frame: FrameHeader) {
     self.init()
     baseOffset = frame.baseOffset
     recordCount = frame.recordCount

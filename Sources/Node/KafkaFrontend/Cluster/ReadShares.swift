@@ -12,15 +12,11 @@ final class ReadShares {
   private static let grace: Duration = .milliseconds(50)
 
   private let service: ServiceLoop
-  private let followers: KafkaServer.Followers?
   private var shares: [Int32?] = []
   private var measured: NIODeadline = .distantPast
   private var isMeasuring: Bool = false
 
-  init(_ service: ServiceLoop, _ followers: KafkaServer.Followers?) {
-    self.service = service
-    self.followers = followers
-  }
+  init(_ service: ServiceLoop) { self.service = service }
 
   /// The broker number of each reachable member with a Kafka address. It is nil for the leader and for a follower that lags,
   /// so that a moment's lag moves no other server's partitions. Empty without a recent measurement.
@@ -31,7 +27,6 @@ final class ReadShares {
   }
 
   private func renew() {
-    guard let ask = followers else { return }
     isMeasuring = true
     let core: LogServiceCore = service.core
     let result: EventLoopPromise<[Int32?]> = service.eventLoop.makePromise(of: [Int32?].self)
@@ -40,16 +35,24 @@ final class ReadShares {
       self.measured = .now()
       self.isMeasuring = false
     }
-    Task { result.succeed(await ReadShares.measure(core, ask)) }
+    Task { result.succeed(await ReadShares.measure(core)) }
   }
 
-  private static func measure(_ core: LogServiceCore, _ ask: KafkaServer.Followers) async -> [Int32?] {
+  private static func measure(_ core: LogServiceCore) async -> [Int32?] {
     let status: RaftStatus = core.runner.status
     let began: UInt64 = NIODeadline.now().uptimeNanoseconds
     // Its round of heartbeats shows a frozen follower even if nothing is written.
     guard await core.runner.linearizableEnd() != nil else { return [] }
+    let first: [Int32?] = await shares(core, asOf: status, since: began)
+    guard first.count(where: { $0 == nil }) > 1 else { return first }
     try? await Task.sleep(for: grace)
-    let progress: [(status: FollowerStatus, silence: UInt64)] = await ask(core)
+    return await shares(core, asOf: status, since: began)
+  }
+
+  private static func shares(_ core: LogServiceCore, asOf status: RaftStatus, since began: UInt64)
+    async -> [Int32?]
+  {
+    let progress: [(status: FollowerStatus, silence: UInt64)] = await core.runner.followers()
     let elapsed: UInt64 = NIODeadline.now().uptimeNanoseconds - began
     var found: [Int32?] = []
     for member in status.members where member.brokerNumber > 0 && !member.kafkaAddress.isEmpty {

@@ -1,4 +1,5 @@
 import AccessGate
+import Glibc
 import KafkaWire
 import NIOCore
 import RPC
@@ -31,6 +32,8 @@ final class KafkaConnection: ChannelDuplexHandler {
   /// The client's name for limits: that of its credentials or, without any, its host.
   private(set) var callerName: String
   private(set) var lastActive = NIODeadline.now()
+  /// As the kernel has measured it in the TCP handshake.
+  private(set) var roundTrip: TimeAmount = .zero
   private let connected = NIODeadline.now()
   private let tls: TLSSession?
   private var context: ChannelHandlerContext?
@@ -72,6 +75,9 @@ final class KafkaConnection: ChannelDuplexHandler {
   func channelActive(context: ChannelHandlerContext) {
     openAccount()
     port.add(self)
+    (context.channel as? any SocketOptionProvider)?.getTCPInfo().assumeIsolated().whenSuccess {
+      self.roundTrip = .microseconds(Int64($0.tcpi_rtt))
+    }
   }
 
   func channelRead(context: ChannelHandlerContext, data: NIOAny) {

@@ -1,4 +1,5 @@
 import CommitLog
+import Glibc  //TUNE
 import KafkaWire
 import LogAPI
 import LogOperations
@@ -19,6 +20,8 @@ final class FetchCall {
 
   /// Upper limits for what a request asks for. Clients accept a smaller or earlier response.
   private static let limit = (maxBytes: 8 << 20, minBytes: 1 << 20, waitMs: Int64(30_000))
+  /// A client decodes a response of this size within its processor's cache.
+  private static let enoughBytes: Int = getenv("T_ENOUGH").map { Int(atoi($0)) } ?? 1 << 20  //TUNE
   /// More partitions with records stay due, for the next request.
   private static let maxRead: Int = 10_000
   /// Memory for the state of one partition that is read, in bytes.
@@ -30,6 +33,7 @@ final class FetchCall {
 
   private let call: KafkaCall<KafkaFetchResponse>
   private let session: FetchSession
+  private let selector: ReplicaSelector
   /// The partitions of the response; nil if it has only those that have changed.
   private let named: [Partition]?
   private let reading: ReadSession<PartitionSource>
@@ -50,12 +54,15 @@ final class FetchCall {
     named: [SessionPartition]?
   ) {
     (self.call, self.session, self.named) = (call, session, named)
+    selector = ReplicaSelector.of(call)
     minBytes = session.isEmpty ? 0 : min(Int(request.minBytes), Self.limit.minBytes)
     deadline = .now() + .milliseconds(max(0, min(Int64(request.maxWaitMs), Self.limit.waitMs)))
     var context = ReadContext(call.loop.service, subject: call.subject, address: call.clientHost)
     context.runFairly = call.runFairly
     let maxBytes = min(Int(request.maxBytes), Self.limit.maxBytes) - KafkaBatch.headerBytes
-    reading = ReadSession(PartitionSource(maxBytes: maxBytes, context))
+    let codec: KafkaBatch.Codec = call.version >= 10 ? .zstd : .lz4
+    reading = ReadSession(
+      PartitionSource(maxBytes: maxBytes, maxCodec: UInt8(codec.rawValue), context))
   }
 
   func begin() {
@@ -103,6 +110,13 @@ final class FetchCall {
     }
     // A negative offset becomes one beyond any log's end.
     let offset: UInt64 = UInt64(bitPattern: asked.fetchOffset)
+    if let log, offset >= log.offsets.lowerBound, offset <= log.offsets.upperBound,
+      case .success(let topicName) = topic, selector.redirect(partition, of: topicName)
+    {
+      held.append(partition)
+      minBytes = 0
+      return false
+    }
     if let log, offset == log.offsets.upperBound, !mayExpire, !log.isClosed {
       session.watch(partition, atEndOf: log)
       return false
@@ -111,9 +125,13 @@ final class FetchCall {
     lacksMemory = !call.reserve(Self.partitionBytes)
     partition.seen.place = outputs.count
     outputs.append(Output())
+    var cursor: LogCursor = LogCursor(nextOffset: offset)
+    if let stop = partition.stop.take(), stop.log == log?.id, stop.cursor.nextOffset == offset {
+      cursor = stop.cursor
+    }
     reading.source.add(
       .init(
-        name, log, from: offset, maxBytes: Int(asked.partitionMaxBytes) - KafkaBatch.headerBytes))
+        name, log, from: cursor, maxBytes: Int(asked.partitionMaxBytes) - KafkaBatch.headerBytes))
     return mayExpire
   }
 
@@ -122,6 +140,9 @@ final class FetchCall {
   private func read() {
     guard !isClosed else { return }
     let end = NIODeadline.now() + Self.turn
+    // Each request costs a round trip, which is worth a byte a nanosecond, and a look at each partition.
+    reading.source.enoughBytes = max(
+      Self.enoughBytes, 2 * minBytes, Int(call.roundTrip.nanoseconds), outputs.count * (16 << 10))
     do throws(OperationError) {
       while !lacksMemory {
         switch try reading.read(take) {
@@ -152,21 +173,24 @@ final class FetchCall {
   }
 
   private func take(_ batch: PartitionSource.Batch) {
-    guard case .stored(let run) = batch.records.records else {
-      preconditionFailure("a Fetch has no filter")
-    }
+    // A later run must not follow one that was dropped.
+    guard !lacksMemory else { return }
+    let run: StoredRun = batch.run
     let (place, before) = (batch.place, outputs[batch.place].batch.byteCount)
     if before == 0 {
       outputs[place].hasAppendTimes =
         TopicRules(of: reading.source.partitions[place].log).hasAppendTimes
     }
-    let headers: Int = outputs[place].hasAppendTimes ? run.count : before == 0 ? 1 : 0
-    let needed = before + headers * KafkaBatch.headerBytes + run.bytes.count
+    var needed: Int = before + run.byteCount
+    if case .records(let records) = run {
+      needed += (outputs[place].hasAppendTimes ? records.count : 1) * KafkaBatch.headerBytes
+    }
     if case let reserved = outputs[place].reservedBytes, needed > reserved {
       // A builder doubles its memory when it is full.
       let sizes =
         before == 0
-        ? [KafkaBatch.headerBytes + batch.expectedBytes, needed] : [max(needed, 2 * reserved)]
+        ? [max(needed, KafkaBatch.headerBytes + batch.expectedBytes), needed]
+        : [max(needed, 2 * reserved)]
       guard let size = sizes.first(where: { call.reserve($0 - reserved) }) else {
         return lacksMemory = true
       }
@@ -197,6 +221,19 @@ final class FetchCall {
     reading.close()
     timer.take()?.cancel()
     (call.onCancel, call.onDrain, session.onDue) = (nil, nil, nil)
-    for partition in exchange(&held, with: []) { session.putBack(partition) }
+    var unserved: [Partition] = []
+    for partition in exchange(&held, with: []) {
+      if let place = partition.seen.place, case let read = reading.source.partitions[place],
+        read.hasUnread
+      {
+        if session.keepsStops, let log = read.log { partition.stop = (log.id, read.cursor) }
+        if outputs[place].batch.byteCount == 0 {
+          unserved.append(partition)
+          continue
+        }
+      }
+      session.putBack(partition, isNext: false)
+    }
+    for partition in unserved.reversed() { session.putBack(partition, isNext: true) }
   }
 }

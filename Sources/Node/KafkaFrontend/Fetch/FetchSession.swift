@@ -12,7 +12,7 @@ final class FetchSession: KafkaConnectionState {
   /// What the answer for a partition depends on, besides its log.
   private struct Conditions: Equatable {
     let term: UInt64
-    let isLeading: Bool
+    let mayServe: Bool
     let rules: UInt64
     let expiry: Int
   }
@@ -40,6 +40,8 @@ final class FetchSession: KafkaConnectionState {
   init(_ loop: KafkaLoop, _ memory: ConnectionMemory) { (self.loop, self.memory) = (loop, memory) }
 
   var isEmpty: Bool { count == 0 }
+  /// Whether partitions remember where their reads have stopped, in memory that is not counted.
+  var keepsStops: Bool { count <= 256 }
   var hasDue: Bool { !due.isEmpty }
 
   // MARK: A request's changes
@@ -75,7 +77,7 @@ final class FetchSession: KafkaConnectionState {
       let named: [SessionPartition]? = new.sessionEpoch > 0 ? nil : Array(lists.joined())
       call.map(named == nil ? new.forgottenTopicsData : [], forget) { [self] _ in
         call.map(named.map(others) ?? [], remove) { [self] _ in
-          checkConditions()
+          checkConditions(mayServe: ReplicaSelector.of(call).mayServe)
           done(named)
         }
       }
@@ -132,9 +134,9 @@ final class FetchSession: KafkaConnectionState {
     if partition.state != .due { memory.count(-partition.bytes) }
   }
 
-  private func checkConditions() {
+  private func checkConditions(mayServe: Bool) {
     let now: Conditions = Conditions(
-      term: loop.core.runner.status.term, isLeading: loop.isLeading,
+      term: loop.core.runner.status.term, mayServe: mayServe,
       rules: loop.configuration.gate.rulesHash, expiry: loop.core.runner.expiryVersion)
     guard exchange(&conditions, with: now) != now else { return }
     for partition in all { makeDue(partition) }
@@ -162,9 +164,10 @@ final class FetchSession: KafkaConnectionState {
     loop.service.logWaiters.wait(partition, for: log.id, past: log.offsets.upperBound)
   }
 
-  func putBack(_ partition: SessionPartition) {
+  /// - Parameter isNext: whether it keeps its turn, because the response had no room for its records.
+  func putBack(_ partition: SessionPartition, isNext: Bool) {
     (partition.state, takenCount) = (.due, takenCount - 1)
-    due.append(partition)
+    if isNext { due.prepend(partition) } else { due.append(partition) }
   }
 
   func makeDue(_ partition: SessionPartition) {

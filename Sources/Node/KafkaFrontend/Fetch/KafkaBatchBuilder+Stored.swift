@@ -3,13 +3,21 @@ import KafkaWire
 import LogAPI
 
 extension KafkaBatchBuilder {
-  /// Converts stored records.
-  mutating func append(_ run: RecordRun) {
+  mutating func append(_ run: StoredRun) {
+    switch run {
+    case .records(let records): convert(records)
+    case .batch(let bytes, let offsets, let appendTime):
+      append(
+        batch: bytes, offsets: Int64(offsets.lowerBound)..<Int64(offsets.upperBound),
+        appendTime: appendTime.map { Int64($0 / 1_000_000) })
+    }
+  }
+
+  private mutating func convert(_ run: RecordRun) {
     var headers: [KafkaHeader] = []
-    var offset = Int64(run.firstOffset)
     for stored in StoredRecords(run) {
       guard let record = RecordView(stored: stored.content) else {
-        preconditionFailure("the verified record \(offset) is malformed")
+        preconditionFailure("the verified record \(stored.offset) is malformed")
       }
       if !headers.isEmpty { headers.removeAll(keepingCapacity: true) }
       if record.headerCount > 0 {
@@ -19,10 +27,9 @@ extension KafkaBatchBuilder {
         }
       }
       append(
-        offset: offset, timestamp: Int64(record.timestamp / 1_000_000),
+        offset: Int64(stored.offset), timestamp: Int64(record.timestamp / 1_000_000),
         key: record.key.isEmpty && !record.hasEmptyKey ? nil : record.key,
         value: record.hasNullValue ? nil : record.value, headers: headers)
-      offset += 1
     }
   }
 }

@@ -46,7 +46,7 @@ final class ReplicaSelector: KafkaConnectionState {
 
   /// Prepares for a Fetch. Calls `done` unless the call ends before.
   func begin(_ call: AnyKafkaCall, then done: @escaping () -> Void) {
-    isEnabled = loop.configuration.followers != nil && call.version >= Self.firstVersion
+    isEnabled = loop.configuration.readsFromFollowers && call.version >= Self.firstVersion
     hasCaughtUp = false
     shares = []
     redirects = [:]
@@ -65,13 +65,16 @@ final class ReplicaSelector: KafkaConnectionState {
     guard !shares.isEmpty else { return false }
     var place: UInt = UInt(truncatingIfNeeded: partition.asked.partition)
     for byte in topic.utf8 { place &+= UInt(byte) }
-    guard let broker = shares[Int(place % UInt(shares.count))], mark(partition) else { return false }
+    guard let broker = shares[Int(place % UInt(shares.count))], mark(partition) else {
+      return false
+    }
     redirects[ObjectIdentifier(partition)] = broker
     return true
   }
 
   /// Adds the redirect to an answer, or replaces a follower's error. Returns whether it sends the client to another server.
-  func amend(_ answer: inout KafkaFetchResponse.Partition, for partition: SessionPartition) -> Bool {
+  func amend(_ answer: inout KafkaFetchResponse.Partition, for partition: SessionPartition) -> Bool
+  {
     guard isEnabled else { return false }
     if answer.errorCode == KafkaErrorCode.none {
       answer.preferredReadReplica = redirects[ObjectIdentifier(partition)] ?? -1
@@ -87,7 +90,9 @@ final class ReplicaSelector: KafkaConnectionState {
       return true
     }
     memory.count(-Self.markBytes)
-    if let leader = loop.core.runner.status.leaderEntry, leader.id != loop.ownID, !leader.kafkaAddress.isEmpty {
+    if let leader = loop.core.runner.status.leaderEntry, leader.id != loop.ownID,
+      !leader.kafkaAddress.isEmpty
+    {
       answer.preferredReadReplica = Int32(clamping: leader.brokerNumber)
     }
     return true
@@ -97,7 +102,9 @@ final class ReplicaSelector: KafkaConnectionState {
 
   private func catchUp(_ call: AnyKafkaCall, then done: @escaping () -> Void) {
     let status: RaftStatus = loop.core.runner.status
-    guard !status.isStalled, !status.isCutOffFromLeader, !loop.service.isDraining else { return done() }
+    guard !status.isStalled, !status.isCutOffFromLeader, !loop.service.isDraining else {
+      return done()
+    }
     // Cleared by the first outcome, so that a read that hangs does not keep the request in memory.
     var pending: (call: AnyKafkaCall, done: () -> Void)? = (call: call, done: done)
     let finish: (Bool) -> Void = { isCurrent in
@@ -106,7 +113,9 @@ final class ReplicaSelector: KafkaConnectionState {
       self.hasCaughtUp = isCurrent
       waiter.call.runFairly { if !waiter.call.isOver { waiter.done() } }
     }
-    let timer: Scheduled<Void> = loop.eventLoop.assumeIsolated().scheduleTask(in: Self.maxLag) { finish(false) }
+    let timer: Scheduled<Void> = loop.eventLoop.assumeIsolated().scheduleTask(in: Self.maxLag) {
+      finish(false)
+    }
     loop.service.catchUp { refusal in
       timer.cancel()
       finish(refusal == nil)
@@ -116,7 +125,9 @@ final class ReplicaSelector: KafkaConnectionState {
   /// Returns false if the partition has a mark already, or there is no room for one.
   private func mark(_ partition: SessionPartition) -> Bool {
     let key: Int = Self.key(of: partition)
-    guard !marks.contains(key), marks.count < Self.maxMarks, memory.reserve(Self.markBytes) else { return false }
+    guard !marks.contains(key), marks.count < Self.maxMarks, memory.reserve(Self.markBytes) else {
+      return false
+    }
     marks.insert(key)
     marksExpire = NIODeadline.now() + Self.pause
     return true

@@ -1,3 +1,4 @@
+import CommitLog
 import KafkaWire
 import LogOperations
 import LogState
@@ -45,6 +46,9 @@ final class SessionPartition: TailWaiter {
   var reported: (start: Int64, end: Int64) = (-1, -1)
   /// The last request that has looked at it, and its place among the partitions that this request reads.
   var seen: (request: Int, place: Int?) = (0, nil)
+
+  /// Where the last request has stopped before the end of a log. The next one need not search for that place.
+  var stop: (log: UInt64, cursor: LogCursor)?
 
   /// Only the session changes these.
   var state: State = .watched

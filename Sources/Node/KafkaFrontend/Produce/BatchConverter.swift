@@ -1,13 +1,23 @@
 import CommitLog
 import Compression
 import GRPCWire
+import KafkaRecords
 import KafkaWire
 import LogGroup
 import LogState
 import Protobuf
 
-/// Validates Kafka's record batches, and copies their records to an `AppendBatch`. Allocates nothing for a record.
+/// Adds Kafka's valid record batches to an `AppendBatch`, as they are or as records. Allocates nothing for a record.
 struct BatchConverter: ~Copyable {
+  /// What a pass over a batch's records has found.
+  private struct Summary {
+    /// The most that they take in an entry.
+    var bytes: Int = 0
+    var maxTimestamp: Int64 = -1
+    /// Whether a consumer would read the same records from the batch itself.
+    var isFaithful: Bool = true
+  }
+
   /// In how many traces a batch appears at most.
   private static let maxTraces: Int = 16
   /// Byte position of the low half of a batch's attributes.
@@ -20,8 +30,7 @@ struct BatchConverter: ~Copyable {
   /// Both decompressed and as it is stored.
   private let maxBatchBytes: Int
   private let isTracing: Bool
-  /// `RecordFields.headers` of the current record.
-  private var headers = WireWriter()
+  private var headers: EncodedHeaders = EncodedHeaders()
 
   init(maxBatchBytes: Int, isTracing: Bool) {
     (self.maxBatchBytes, self.isTracing) = (maxBatchBytes, isTracing)
@@ -42,11 +51,45 @@ struct BatchConverter: ~Copyable {
     let batch: KafkaBatch
     do { batch = try KafkaBatch(bytes) { CRC32C.checksum($0) } } catch { throw BatchRefusal(error) }
     let stamp = try Self.stamp(of: batch)
-    let payload = try decompressed(batch)
+    let (payload, isPortable) = try decompressed(batch)
     let size = try payload.span.bytes.withUnsafeBytes { payload throws(BatchRefusal) in
-      try copy(batch.records(in: payload), rules, to: target)
+      if rules.keepsBatches, isPortable, !batch.hasFlags,
+        case let summary = try check(batch.records(in: payload), rules, copyingTo: nil),
+        Self.keep(bytes, batch, summary, rules, in: target)
+      {
+        return bytes.count
+      }
+      return try check(batch.records(in: payload), rules, copyingTo: target).bytes
     }
     return (size, stamp)
+  }
+
+  /// Adds the batch itself, unless it would mislead a consumer or take more space than its records.
+  private static func keep(
+    _ bytes: ArraySlice<UInt8>, _ batch: KafkaBatch, _ summary: Summary, _ rules: BatchRules,
+    in target: AppendBatch
+  ) -> Bool {
+    let slack: Int =
+      batch.recordCount * (ProduceLimits.bytesOfRecord - ProduceLimits.minBytesOfRecord)
+    guard summary.isFaithful, bytes.count + SentBatch.overheadBytes <= summary.bytes - slack else {
+      return false
+    }
+    var bytes: ArraySlice<UInt8> = bytes
+    if batch.maxTimestamp != summary.maxTimestamp {
+      bytes.withUnsafeMutableBytes {
+        KafkaBatch.stamp($0, summary.maxTimestamp, isAppendTime: false) { CRC32C.checksum($0) }
+      }
+    }
+    let format: SentBatch.Format = .init(
+      decodedBytes: UInt32(summary.bytes), codec: UInt8(batch.codec.rawValue),
+      hasAppendTime: rules.hasAppendTimes)
+    bytes.withUnsafeBytes {
+      target.add(
+        SentBatch(
+          $0, format, count: batch.recordCount,
+          maxTimestamp: KafkaRecord.storedTime(summary.maxTimestamp)))
+    }
+    return true
   }
 
   private static func stamp(of batch: KafkaBatch) throws(BatchRefusal) -> ProducerStamp? {
@@ -61,72 +104,49 @@ struct BatchConverter: ~Copyable {
       sequence: UInt64(batch.baseSequence))
   }
 
-  private mutating func decompressed(_ batch: KafkaBatch) throws(BatchRefusal) -> ArraySlice<UInt8>
-  {
-    let codec: Codec
-    switch batch.codec {
-    case .none: return batch.payload
-    case .gzip: codec = .gzip
-    case .snappy: codec = .snappy
-    case .lz4: codec = .lz4
-    case .zstd: codec = .zstd
-    }
-    let (input, maxBytes) = (batch.payload, maxBatchBytes)
+  private mutating func decompressed(_ batch: KafkaBatch) throws(BatchRefusal) -> (
+    ArraySlice<UInt8>, isPortable: Bool
+  ) {
     do {
-      let output = try input.span.bytes.withUnsafeBytes { input throws(DecompressionError) in
-        try codec.decompress(input, maxBytes: maxBytes)
-      }
-      expandedBytes = output.count
-      return output[...]
+      let (bytes, isPortable) = try batch.decompressed(maxBytes: maxBatchBytes)
+      if batch.codec != .none { expandedBytes = bytes.count }
+      return (bytes, isPortable)
     } catch {
-      expandedBytes = maxBytes
+      expandedBytes = maxBatchBytes
       guard case .tooLarge = error else { throw .init(.invalidRecord, "\(error)") }
       expandedBytes += 1
-      throw .init(.messageTooLarge, "the batch expands to more than \(maxBytes) bytes")
+      throw .init(.messageTooLarge, "the batch expands to more than \(maxBatchBytes) bytes")
     }
   }
 
-  private mutating func copy(
-    _ records: consuming KafkaRecordIterator, _ rules: BatchRules, to target: AppendBatch
+  private mutating func check(
+    _ records: consuming KafkaRecordIterator, _ rules: BatchRules, copyingTo target: AppendBatch?
   )
-    throws(BatchRefusal) -> Int
+    throws(BatchRefusal) -> Summary
   {
-    let empty = UnsafeRawBufferPointer(start: nil, count: 0)
-    var total = 0
-    defer { expandedBytes = max(expandedBytes, total) }
+    var summary: Summary = Summary()
+    let limit: Int = maxBatchBytes
+    defer { expandedBytes = max(expandedBytes, summary.bytes) }
     while true {
       let next: KafkaRecord?
       do { next = try records.next() } catch { throw BatchRefusal(error) }
-      guard let record = next else { return total }
-      let (value, key) = (record.value ?? empty, record.key ?? empty)
+      guard let record = next else { break }
       let timestamp = try rules.nanoseconds(record.timestamp)
-      try rules.checkRecord(bytes: value.count + key.count + Self.size(of: record.headers))
+      try rules.check(record)
       if isTracing, !record.headers.isEmpty { noteTrace(in: record.headers) }
-      encodeHeadersAndFlags(of: record)
-      total += value.count + key.count + headers.count + ProduceLimits.bytesOfRecord
-      guard total <= maxBatchBytes else {
-        throw .init(
-          .messageTooLarge, "the batch takes more than \(maxBatchBytes) bytes in the log")
+      if timestamp == 0, !rules.hasAppendTimes { summary.isFaithful = false }
+      summary.maxTimestamp = max(summary.maxTimestamp, record.timestamp)
+      record.withFields(timestamp: timestamp, &headers) {
+        summary.bytes +=
+          $0.value.count + $0.key.count + $0.headers.count + ProduceLimits.bytesOfRecord
+        if summary.bytes <= limit { target?.add($0) }
       }
-      headers.withUnsafeBytes {
-        target.add(
-          RecordFields(value: value, key: key, headers: $0, timestamp: timestamp, crc32c: 0))
+      guard summary.bytes <= limit else {
+        throw .init(.messageTooLarge, "the batch takes more than \(limit) bytes in the log")
       }
     }
-  }
-
-  @inline(__always)
-  private static func size(of headers: KafkaRecord.Headers) throws(BatchRefusal) -> Int {
-    guard headers.count <= ProduceLimits.headers else {
-      throw .init(
-        .invalidRecord,
-        "a record has \(headers.count) headers; the limit is \(ProduceLimits.headers)")
-    }
-    var (size, rest) = (0, headers)
-    while rest.count > 0, let header = rest.next() {
-      size += header.key.count + (header.value?.count ?? 0)
-    }
-    return size
+    if !records.isCanonical { summary.isFaithful = false }
+    return summary
   }
 
   private mutating func noteTrace(in headers: KafkaRecord.Headers) {
@@ -139,20 +159,5 @@ struct BatchConverter: ~Copyable {
     else { return }
     if let state = value("tracestate") { context.setState(state) }
     traces.append(context)
-  }
-
-  /// The field numbers are those of log.v1.Record and log.v1.Header.
-  @inline(__always)
-  private mutating func encodeHeadersAndFlags(of record: KafkaRecord) {
-    headers.removeAll()
-    var rest = record.headers
-    while rest.count > 0, let header = rest.next() {
-      headers.nested(10) { writer in
-        writer.bytes(1, header.key)
-        if let value = header.value { writer.bytes(2, value) } else { writer.bool(3, true) }
-      }
-    }
-    headers.bool(12, record.key?.isEmpty == true)
-    headers.bool(13, record.value == nil)
   }
 }

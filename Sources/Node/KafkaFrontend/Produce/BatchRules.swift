@@ -1,5 +1,6 @@
 import CommitLog
 import GroupAccess
+import KafkaRecords
 import KafkaWire
 import LogAPI
 import LogOperations
@@ -10,6 +11,8 @@ struct BatchRules: Sendable {
 
   /// Whether records get the time of their append.
   let hasAppendTimes: Bool
+  /// Whether batches may be stored as they were sent.
+  let keepsBatches: Bool
   /// The server's clock, in milliseconds.
   let now: Int64
   private let batchBytes: Int?
@@ -18,7 +21,9 @@ struct BatchRules: Sendable {
   private let timestamps: ClosedRange<Int64>
 
   init(of topic: String, _ core: LogServiceCore) {
-    let rules: TopicRules = TopicRules(of: core.log(topic: topic, partition: 0))
+    let log: LogHandle? = core.log(topic: topic, partition: 0)
+    let rules: TopicRules = TopicRules(of: log)
+    keepsBatches = log?.keepsBatches ?? false
     (hasAppendTimes, batchBytes) = (rules.hasAppendTimes, rules.batchBytes)
     recordBytes = batchBytes == nil ? core.limits.recordBytes : LogAPI.Record.maxBytes
     now = Int64(core.clock() / Self.nanosecondsInMillisecond)
@@ -39,7 +44,17 @@ struct BatchRules: Sendable {
   }
 
   @inline(__always)
-  func checkRecord(bytes: Int) throws(BatchRefusal) {
+  func check(_ record: KafkaRecord) throws(BatchRefusal) {
+    var headers: KafkaRecord.Headers = record.headers
+    guard headers.count <= ProduceLimits.headers else {
+      throw .init(
+        .invalidRecord,
+        "a record has \(headers.count) headers; the limit is \(ProduceLimits.headers)")
+    }
+    var bytes: Int = (record.value?.count ?? 0) + (record.key?.count ?? 0)
+    while headers.count > 0, let header = headers.next() {
+      bytes += header.key.count + (header.value?.count ?? 0)
+    }
     guard bytes > recordBytes else { return }
     let limit: String =
       batchBytes == nil
@@ -58,6 +73,6 @@ struct BatchRules: Sendable {
         "the timestamp \(milliseconds) is not within \(timestamps.lowerBound) to \(timestamps.upperBound)"
       )
     }
-    return max(1, UInt64(milliseconds) * Self.nanosecondsInMillisecond)
+    return KafkaRecord.storedTime(milliseconds)
   }
 }

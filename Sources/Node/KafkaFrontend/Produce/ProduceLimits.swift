@@ -6,6 +6,8 @@ enum ProduceLimits {
   static let batchBytes = 8 << 20
   /// The most that storage adds to a record's value, key and encoded headers.
   static let bytesOfRecord = 41
+  /// The least that it adds.
+  static let minBytesOfRecord: Int = 15
   static let headers = 1_024
   /// When the batches of a request have expanded to this size and to twice its own, the client has to send the others again.
   static let expandedBytes = 64 << 20

@@ -7,27 +7,12 @@ extension LogEngine {
   /// once they have left the disk, nothing else shows whether a group had passed them. May wait for the disk.
   /// - Parameter log: its committed state; nil for the default log, whose record must be committed.
   package func deletedEnd(before start: UInt64, of log: NamedLog?) -> UInt64 {
-    guard start > log?.offsets.lowerBound ?? 0, let index = try? entry(before: start, of: log)
+    let reader: LogReader<D> = LogReader(self)
+    guard start > log?.offsets.lowerBound ?? 0,
+      let place = try? reader.place(before: start, of: log?.parts ?? .default),
+      let count = try? reader.recordCount(in: place.entry, before: start, of: log?.id ?? 0)
     else { return 0 }
-    let pieces = try? PieceReader(self).read(index...index) {
-      $0.log == log?.id ?? 0 && $0.baseOffset < start && start <= $0.endOffset
-    }
-    var end: UInt64 = 0
-    _ = pieces?.allSatisfy { piece, _ in
-      end =
-        GroupPosition.of(index: index, record: piece.recordsBefore)
-        + (start - piece.part.baseOffset)
-      return true
-    }
-    return end
-  }
-
-  private func entry(before start: UInt64, of log: NamedLog?) throws(CommitLogError) -> UInt64? {
-    let index =
-      if let log { try PartReader(self).link(before: start, of: log.parts)?.index ?? 0 } else {
-        try lastIndex(before: start - 1) + 1
-      }
-    return index >= max(1, firstKeptIndex) ? index : nil
+    return GroupPosition.of(index: place.entry) + UInt64(count)
   }
 }
 

@@ -133,18 +133,9 @@ extension LogEngine {
   package func firstOffset(
     of log: NamedLog?, in offsets: Range<UInt64>, fromEntry index: UInt64
   ) throws(CommitLogError) -> UInt64 {
-    var (low, high) = (offsets.lowerBound, offsets.upperBound)
-    if let log {
-      guard low < high, index > log.start.index else { return low }
-      guard index <= log.parts.roots.last?.index ?? 0 else { return high }
-      let part = try PartReader(self).first(of: log.parts, from: low) { $1 >= index }
-      return max(low, part?.header.baseOffset ?? high)
-    }
-    low = min(high, max(low, self.offsets.lowerBound))
-    while low < high {
-      let middle = low + (high - low) / 2
-      if try lastIndex(before: middle) + 1 < index { low = middle + 1 } else { high = middle }
-    }
-    return low
+    if let log, offsets.isEmpty || index <= log.start.index { return offsets.lowerBound }
+    if let log, index > log.parts.lastEntry ?? 0 { return offsets.upperBound }
+    return try LogReader(self).firstOffset(
+      of: log?.parts ?? .default, in: offsets, fromEntry: index)
   }
 }

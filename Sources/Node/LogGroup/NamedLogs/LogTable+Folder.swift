@@ -6,27 +6,15 @@ import Raft
 extension LogTable {
   /// Like `CommitLog.dump`, for a named log. Returns false if the folder has no log of this name.
   package static func dump(
-    _ name: String, folder path: String, from start: UInt64?, _ record: (Record) -> Bool,
+    _ name: String, folder path: String, from start: UInt64?, _ decoder: any BatchDecoder,
+    _ record: (Record) -> Bool,
     skipped: (String) -> Void
   ) throws -> Bool {
     // Damage is reported when the records are read.
     guard let log = try read(folder: path, skipped: { _ in })[name] else { return false }
-    var first = max(start ?? 0, log.offsets.lowerBound)
-    let goesOn = try CommitLog.dumpPacked(folder: path, log: log.id, skipped: skipped) { run in
-      defer { first = max(first, run.firstOffset + UInt64(run.count)) }
-      return run.decoded.allSatisfy { $0.offset < first || record($0) }
-    }
-    guard goesOn else { return true }
-    try CommitLog.dumpEntries(folder: path) { _ in
-      log.start.index
-    } _: { header, body in
-      (header.parts(in: body) ?? []).allSatisfy { part in
-        part.log != log.id
-          || part.records(in: body).decoded.allSatisfy { $0.offset < first || record($0) }
-      }
-    } skipped: {
-      skipped($0)
-    }
+    let first: UInt64 = max(start ?? 0, log.offsets.lowerBound)
+    try CommitLog.dump(
+      log: log.id, folder: path, from: (first, log.start.index), decoder, record, skipped: skipped)
     return true
   }
 

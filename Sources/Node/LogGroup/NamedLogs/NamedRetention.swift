@@ -41,7 +41,7 @@ extension ReplicaDisk {
       let first = Int(run.applied % UInt64(due.count) * 7919) % due.count
       due = Array((due[first...] + due[..<first]).prefix(Self.maxTrims))
     }
-    let reader = PartReader(engine)
+    let reader = LogReader(engine)
     var trims: [LogTrim] = []
     var lastOld = LastOld()
     for log in due {
@@ -131,7 +131,7 @@ extension ReplicaDisk {
   /// The first offset that a log's limits keep. As with the default log, at least the bytes of the limit are kept.
   /// - Parameter lastOld: the last entry that may expire.
   func firstKept(
-    of log: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: PartReader<D>
+    of log: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: LogReader<D>
   ) throws(CommitLogError) -> UInt64 {
     let (limits, end) = (retention(log.settings), log.offsets.upperBound)
     let oldestTime = limits.oldestTime(at: run.now)
@@ -163,7 +163,7 @@ extension ReplicaDisk {
   /// The oldest parts of a log that this server lacks, after a snapshot; nil if it lacks none. Other servers
   /// may have them, so the limits judge them like one part, which is not newer than `time` and the entry `index`.
   func missing(
-    of log: NamedLog, _ reader: PartReader<D>
+    of log: NamedLog, _ reader: LogReader<D>
   ) throws(CommitLogError) -> (endOffset: UInt64, bytesAfter: UInt64, time: UInt64, index: UInt64)?
   {
     let firstIndex = engine.firstKeptIndex
@@ -183,7 +183,7 @@ extension ReplicaDisk {
 
   /// Where a log has to start.
   private func start(
-    of log: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: PartReader<D>
+    of log: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: LogReader<D>
   ) throws(CommitLogError) -> NamedLogStart {
     let end = log.offsets.upperBound
     let offset = max(

@@ -8,14 +8,15 @@ extension OrderReader {
     throws(CommitLogError) -> [UInt64]
   {
     var inEntry: [UInt64: UInt64] = [:]
-    for piece in position.record > 0 ? try pieces(of: ids, in: position.index) : []
-    where piece.recordsBefore < position.record {
-      let passed: UInt32 = min(piece.part.recordCount, position.record - piece.recordsBefore)
-      inEntry[piece.part.log] = piece.part.baseOffset + UInt64(passed)
+    for run in position.record > 0 ? try runs(of: ids, in: position.index) : []
+    where run.recordsBefore < position.record {
+      inEntry[run.log] = run.offsets.prefix(Int(position.record - run.recordsBefore)).upperBound
     }
     return try ids.map { (id) throws(CommitLogError) in
       let start: UInt64 = position.starts.first { $0.log == id }?.offset ?? 0
-      return max(start, inEntry[id] ?? 0, try offset(of: id, afterPartsBefore: position, logs))
+      let passed: UInt64 = try reader.offset(
+        before: (position.index, position.part), of: logs.parts(of: id), in: logs.offsets(of: id))
+      return max(start, inEntry[id] ?? 0, passed)
     }
   }
 
@@ -26,8 +27,7 @@ extension OrderReader {
     let offsets: Range<UInt64> = logs.offsets(of: id)
     let first: UInt64 = max(offset, offsets.lowerBound)
     guard first < offsets.upperBound else { return nil }
-    guard let log = logs.named[id: id] else { return try engine.lastIndex(before: first) + 1 }
-    return try parts.link(before: first + 1, of: log.parts)?.index
+    return try reader.place(before: first + 1, of: logs.parts(of: id))?.entry
   }
 
   /// Moves a position before the oldest records of the logs to the last `count` of them.
@@ -56,52 +56,26 @@ extension OrderReader {
       if found > count { low = high - step } else { (high, later) = (high - step, found) }
     }
     position.index = high
-    for piece in later < count ? try pieces(of: ids, in: low).reversed() : [] where later < count {
-      let live: Range<UInt64> = (piece.part.baseOffset..<piece.part.endOffset)
-        .clamped(to: logs.offsets(of: piece.part.log))
+    for run in later < count ? try runs(of: ids, in: low).reversed() : [] where later < count {
+      let live: Range<UInt64> = run.offsets.clamped(to: logs.offsets(of: run.log))
       let taken: UInt64 = min(UInt64(live.count), count - later)
       later += taken
       position.index = low
-      position.record = piece.recordsBefore + piece.part.recordCount - UInt32(taken)
-      position.part = piece.part.position
+      position.record = run.recordsBefore + run.count - UInt32(taken)
+      position.part = run.position
     }
   }
 
-  /// The end of a log's last part that lies wholly before a position. If deleted parts have left the disk, it may be less.
-  private func offset(of id: UInt64, afterPartsBefore position: OrderPosition, _ logs: Logs)
-    throws(CommitLogError) -> UInt64
-  {
-    guard let log = logs.named[id: id] else {
-      let stored: UInt64 = min(engine.firstOffset, logs.offsets.lowerBound)
-      guard position.index >= engine.firstKeptIndex else { return 0 }
-      return try engine.firstOffset(
-        of: nil, in: stored..<logs.offsets.upperBound, fromEntry: position.index)
-    }
-    var offset: UInt64 = 0
-    var links: ArraySlice<PartLink> = ArraySlice(log.parts.roots)
-    while let link = links.popFirst() {
-      if (link.index, link.position) < (position.index, position.part) {
-        offset = link.endOffset
-      } else {
-        links = try parts.links(in: link, of: id)?[...] ?? []
-      }
-    }
-    return offset
-  }
-
-  private func pieces(of ids: [UInt64], in index: UInt64) throws(CommitLogError) -> [Piece] {
-    guard index >= engine.firstKeptIndex else { return [] }
+  /// Their records cannot be read afterwards.
+  private func runs(of ids: [UInt64], in index: UInt64) throws(CommitLogError) -> [EntryRun] {
     let wanted: Set<UInt64> = Set(ids)
-    var found: [Piece] = []
-    _ = try PieceReader(engine).read(index...index) { wanted.contains($0.log) }
-      .allSatisfy { piece, _ in
-        found.append(piece)
-        return true
-      }
+    var found: [EntryRun] = []
+    try reader.forEachRun(in: index, where: { log, _ in wanted.contains(log) }) { found.append($0) }
     return found
   }
 }
 
 extension OrderReader.Logs {
   package func offsets(of id: UInt64) -> Range<UInt64> { named[id: id]?.offsets ?? offsets }
+  func parts(of id: UInt64) -> PartTree { named[id: id]?.parts ?? .default }
 }

@@ -9,7 +9,7 @@ package struct OrderPosition: Sendable, Equatable {
   package var index: UInt64 { didSet { part = 0 } }
   /// Number of the entry's records, of all logs, that lie before the place.
   package var record: UInt32 = 0
-  /// The parts that begin before this byte of the entry's frame lie before the place. A pack may lack them, and their number of records.
+  /// The parts that begin before this byte of the entry's frame lie before the place. A partial entry may lack them, and their number of records.
   package var part: UInt32 = 0
   /// Where logs started when the consumer began with their oldest records. It has not lost the records before. Has only
   /// logs whose start it has not reached yet.
@@ -45,6 +45,11 @@ package struct OrderPosition: Sendable, Equatable {
   }
 
   package init(index: UInt64) { self.index = index }
+
+  /// Moves to the start of an entry, if that is ahead.
+  fileprivate mutating func advance(to entry: UInt64) {
+    if entry > index { (index, record) = (entry, 0) }
+  }
 }
 
 /// Reads the committed records of several logs in the order of their commits. Used on one thread, which may wait for the disk.
@@ -89,18 +94,16 @@ package final class OrderReader<D: Disk> {
     }
   }
 
+  package let reader: LogReader<D>
   let engine: LogEngine<D>
-  private let entries: EntryReader<D>
-  private(set) lazy var parts = PartReader(engine)
-  private(set) lazy var finder = PartFinder(engine)
-  /// For the id of a log: its start, and the part with the record before that.
-  private var lastDeleted: [UInt64: (start: UInt64, link: PartLink?)] = [:]
-  /// The position and the entry of the logs for which `skipRemoved` has last made sure that packs hide no lost records.
+  /// For the id of a log: its start, and the run with the record before that.
+  private var lastDeleted: [UInt64: (start: UInt64, place: RunPlace?)] = [:]
+  /// The position and the entry of the logs for which `skipRemoved` has last made sure that partial entries hide no lost records.
   private var checked: (position: OrderPosition, index: UInt64)?
 
   package init(_ engine: LogEngine<D>) {
     self.engine = engine
-    entries = EntryReader(engine)
+    reader = LogReader(engine)
   }
 
   /// The place before the oldest record of the wanted logs.
@@ -111,7 +114,7 @@ package final class OrderReader<D: Disk> {
     try forEachStart(logs, isWanted) { _, offsets, index in
       if !offsets.isEmpty { position.index = min(position.index, index) }
     }
-    position.index = max(position.index, engine.firstKeptIndex)
+    position.index = max(position.index, reader.firstKeptEntry)
     position.deletedAsOf = logs.index
     position.reportedAsOf = logs.index
     try noteStarts(in: &position, logs, isWanted)
@@ -125,7 +128,7 @@ package final class OrderReader<D: Disk> {
     var trimmed: [(start: OrderPosition.Start, index: UInt64)] = []
     try forEachStart(logs, trimmedFrom: position.index, isWanted) { log, offsets, index in
       // A start that is not looked up yet may be in any later entry.
-      let last = log?.start.isRough == true ? log?.parts.roots.last?.index : nil
+      let last = log?.start.isRough == true ? log?.parts.lastEntry : nil
       trimmed.append((.init(log: log?.id ?? 0, offset: offsets.lowerBound), last ?? index))
     }
     trimmed.sort { $0.index > $1.index }
@@ -149,27 +152,27 @@ package final class OrderReader<D: Disk> {
       let index = min(logs.index, try engine.lastIndex(before: start)) + 1
       if counts(logs.offsets, index) { try body(nil, logs.offsets, index) }
     }
-    let isPacked = engine.lastPacked > 0
+    let isPartial = reader.hasPartialEntries
     for log in logs.named.all {
-      let isEmptied = log.offsets.isEmpty && !log.parts.roots.isEmpty
-      // A start that is not looked up yet may be in any later entry. Segments still have the records before it; packs do not.
-      let isVague = isEmptied || log.start.isRough && first != nil && isPacked
-      let index = isVague ? log.parts.roots.last?.index ?? 0 : log.start.index
+      let isEmptied = log.offsets.isEmpty && log.parts.lastEntry != nil
+      // A start that is not looked up yet may be in any later entry. Only whole entries still have the records before it.
+      let isVague = isEmptied || log.start.isRough && first != nil && isPartial
+      let index = isVague ? log.parts.lastEntry ?? 0 : log.start.index
       if counts(log.offsets, index), isWanted(LogLabel(log)) { try body(log, log.offsets, index) }
     }
   }
 
-  /// Moves a position that lies before the first records on this server to those. If it lies in packs, it is moved past
-  /// all deleted records: packs may lack them, so they cannot be counted.
+  /// Moves a position that lies before the first records on this server to those. If it lies in a partial entry, it is moved past
+  /// all deleted records: such entries may lack them, so they cannot be counted.
   /// - Returns: whether records of a wanted log may have been skipped.
   package func skipRemoved(
     _ position: inout OrderPosition, _ logs: Logs, _ isWanted: (LogLabel) -> Bool
   ) throws(CommitLogError) -> Bool {
     checked = nil
-    guard position.index < engine.firstIndex else { return false }
-    let (first, isPacked) = (engine.firstKeptIndex, engine.lastPacked > 0)
-    guard !isPacked || position.neededIndex <= logs.index else { return false }
-    if isPacked { try engine.checkReadable(position.index) }
+    guard position.index < reader.firstWholeEntry else { return false }
+    let (first, isPartial) = (reader.firstKeptEntry, reader.hasPartialEntries)
+    guard !isPartial || position.neededIndex <= logs.index else { return false }
+    if isPartial { try engine.checkReadable(position.index) }
     // This server has installed a snapshot, and does not know yet that the records before it are deleted.
     var mayHaveLost = false
     if position.index < first {
@@ -185,17 +188,17 @@ package final class OrderReader<D: Disk> {
       else {
         return
       }
-      let last = isPacked ? min(index, try self.index(before: offsets.lowerBound, of: log)) : index
+      let last = isPartial ? min(index, try self.index(before: offsets.lowerBound, of: log)) : index
       mayHaveLost =
         last >= position.index
-        && (known != nil || (isPacked ? last : min(last, first - 1)) > position.excusedThrough)
-      if mayHaveLost, isPacked, last == position.index {
+        && (known != nil || (isPartial ? last : min(last, first - 1)) > position.excusedThrough)
+      if mayHaveLost, isPartial, last == position.index {
         mayHaveLost = try !hasPassed(position, before: offsets.lowerBound, of: log)
       }
     }
     if position.index < first { (position.index, position.record) = (first, 0) }
     position.deletedAsOf = max(position.deletedAsOf, logs.index)
-    guard isPacked else { return mayHaveLost }
+    guard isPartial else { return mayHaveLost }
     if mayHaveLost { try noteStarts(in: &position, logs, isWanted) }
     checked = (position, logs.index)
     return mayHaveLost
@@ -210,46 +213,42 @@ package final class OrderReader<D: Disk> {
   /// The entry with the last deleted record of a log that starts at `start`, or a later one.
   package func index(before start: UInt64, of log: NamedLog?) throws(CommitLogError) -> UInt64 {
     guard let log else {
-      guard start > engine.firstOffset else { return engine.firstKeptIndex - 1 }
+      guard start > engine.firstOffset else { return reader.firstKeptEntry - 1 }
       do throws(CommitLogError) {
         return try engine.lastIndex(before: start - 1) + 1
       } catch .offsetTruncated {
         return .max
       }
     }
-    return try link(before: start, of: log)?.index ?? 0
+    return try place(before: start, of: log)?.entry ?? 0
   }
 
-  private func link(before start: UInt64, of log: NamedLog) throws(CommitLogError) -> PartLink? {
-    if let known = lastDeleted[log.id], known.start == start { return known.link }
+  private func place(before start: UInt64, of log: NamedLog) throws(CommitLogError) -> RunPlace? {
+    if let known = lastDeleted[log.id], known.start == start { return known.place }
     if lastDeleted.count >= LogTable.limit { lastDeleted = [:] }
-    let link = try parts.link(before: start, of: log.parts)
-    lastDeleted[log.id] = (start, link)
-    return link
+    let place = try reader.place(before: start, of: log.parts)
+    lastDeleted[log.id] = (start, place)
+    return place
   }
 
-  /// Whether a position is known to be after the last deleted record of a log, which may be in the same packed entry.
+  /// Whether a position is known to be after the last deleted record of a log, which may be in the same partial entry.
   func hasPassed(
     _ position: OrderPosition, before start: UInt64, of log: NamedLog?
   ) throws(CommitLogError) -> Bool {
-    if let log, let link = try link(before: start, of: log), link.index == position.index,
-      link.position < position.part
+    if let log, let place = try place(before: start, of: log), place.entry == position.index,
+      place.position < position.part
     {
       return true
     }
-    let pieces = try PieceReader(engine).read(position.index...position.index) {
-      $0.log == log?.id ?? 0 && $0.baseOffset < start && start <= $0.endOffset
-    }
-    return !pieces.bytes.isEmpty
-      && pieces.allSatisfy { piece, _ in
-        UInt64(piece.recordsBefore) + start - piece.part.baseOffset <= position.record
-      }
+    return try reader.recordCount(in: position.index, before: start, of: log?.id ?? 0).map {
+      $0 <= position.record
+    } ?? false
   }
 
   /// Passes records from `position` on to `take`, and advances `position`. Ends after the entry `last`, after about 1 MiB
   /// of entries, or when `take` does not take all. It returns how many records it has taken; nil: not even the lost ones.
   /// Throws `offsetTruncated` if `skipRemoved` is needed.
-  /// - Parameter passDeleted: gets the parts of deleted logs in segments, with the numbers of their records in the entry.
+  /// - Parameter passDeleted: gets the runs of deleted logs in whole entries, with the numbers of their records in the entry.
   /// - Parameter only: covers the wanted logs. Then most other entries are not read, and `passDeleted` is not called.
   package func read(
     _ position: inout OrderPosition, through last: UInt64, _ logs: Logs,
@@ -257,84 +256,76 @@ package final class OrderReader<D: Disk> {
     passDeleted: (_ log: UInt64, _ index: UInt64, _ records: Range<Int>) -> Void = { _, _, _ in }
   ) throws(CommitLogError) {
     guard position.neededIndex <= logs.index else { return }
-    if let checked = checked.take(), checked == (position, logs.index),
-      case let end = min(last, logs.index, engine.firstIndex - 1), position.index <= end
-    {
-      return try readPieces(&position, through: end, isPacked: true, logs, isWanted, only, take)
+    let (last, lastPartial): (UInt64, UInt64) = (min(last, logs.index), reader.firstWholeEntry - 1)
+    let isChecked: Bool = checked.take().map { $0 == (position, logs.index) } ?? false
+    let isPartial: Bool = isChecked && position.index <= min(last, lastPartial)
+    var scan: EntryScan = EntryScan(
+      from: position.index, through: isPartial ? min(last, lastPartial) : last, asOf: logs.index,
+      isPartial: isPartial)
+    if let only { scan.only = { only.logs(in: logs.named) } }
+    let passesAll: Bool = scan.passesAll
+    defer {
+      position.advance(to: scan.next)
+      // The disk lacks records that `skipRemoved` has taken for live.
+      if let needed = scan.neededEntry { position.deletedAsOf = needed }
     }
-    if let only {
-      let end = min(last, logs.index)
-      return try readPieces(&position, through: end, isPacked: false, logs, isWanted, only, take)
-    }
-    let wantsDefault = isWanted(.default)
-    var bytes = 0
-    try entries.read(from: position.index, through: min(last, logs.index)) {
-      $0.kind == .parts || $0.kind == .data && wantsDefault
-    } _: { header, body in
-      if wantsDefault, header.recordCount > 0,
-        !position.offer(header.records(in: body), of: nil, at: 0, after: 0, logs, take)
-      {
-        return false
+    try reader.scan(&scan) { id in
+      id == 0 ? isWanted(.default) : logs.named[id: id].map { isWanted(LogLabel($0)) } ?? false
+    } _: { (run) throws(CommitLogError) in
+      position.advance(to: run.entry)
+      let log: NamedLog? = run.log == 0 ? nil : logs.named[id: run.log]
+      guard run.log == 0 || log != nil else {
+        position.deletedAsOf = logs.index
+        passDeleted(run.log, run.entry, Int(run.recordsBefore)..<Int(run.recordsBefore + run.count))
+        return true
       }
-      var before = Int(header.recordCount)
-      for part in header.kind == .parts ? header.parts(in: body) ?? [] : [] {
-        if let log = logs.named[id: part.log] {
-          if isWanted(LogLabel(log)),
-            !position.offer(
-              part.records(in: body), of: log, at: part.position, after: before, logs, take)
-          {
-            return false
-          }
-        } else {
-          position.deletedAsOf = logs.index
-          passDeleted(part.log, header.index, before..<before + Int(part.recordCount))
-        }
-        before += Int(part.recordCount)
-      }
-      position.index += 1
-      position.record = 0
-      bytes += header.frameBytes
-      return bytes < 1 << 20
+      if passesAll, let log, !isWanted(LogLabel(log)) { return true }
+      return try offer(run, of: log, at: &position, isPartial: isPartial, logs, take)
     }
   }
-}
 
-extension OrderPosition {
-  /// Passes the records of `whole` that are neither behind this position nor deleted to `take`, and moves past those taken.
+  /// Passes the records of `whole` that are neither behind the position nor deleted to `take`, and moves past those taken.
   /// Returns whether that were all.
-  /// - Parameter part: position of their part in its frame.
-  /// - Parameter before: number of the records that precede `whole` in the entry at this position.
-  /// - Parameter isPacked: whether the entry is in a pack. There `skipRemoved` needs the starts of the logs at each step.
-  mutating func offer<D>(
-    _ whole: RecordRun, of log: NamedLog?, at part: UInt32, after before: Int,
-    isPacked: Bool = false,
-    _ logs: OrderReader<D>.Logs,
-    _ take: (OrderReader<D>.Found) -> Int?
-  ) -> Bool {
-    var passed = max(0, Int(record) - before)
-    if !cursors.isEmpty, let cursor = cursors[log?.id ?? 0], cursor > whole.firstOffset {
-      passed = max(passed, Int(clamping: cursor - whole.firstOffset))
+  /// - Parameter isPartial: whether the entry is. Then `skipRemoved` needs the starts of the logs at each step.
+  private func offer(
+    _ whole: EntryRun, of log: NamedLog?, at position: inout OrderPosition, isPartial: Bool,
+    _ logs: Logs, _ take: (Found) -> Int?
+  ) throws(CommitLogError) -> Bool {
+    let (first, count, before) = (
+      whole.offsets.lowerBound, Int(whole.count), Int(whole.recordsBefore)
+    )
+    var passed = max(0, Int(position.record) - before)
+    if !position.cursors.isEmpty, let cursor = position.cursors[whole.log], cursor > first {
+      passed = max(passed, Int(clamping: cursor - first))
     }
-    guard passed < whole.count else { return true }
+    guard passed < count else { return true }
     let offsets = log?.offsets ?? logs.offsets
-    let deleted = Int(
-      min(UInt64(whole.count), max(offsets.lowerBound, whole.firstOffset) - whole.firstOffset))
+    let deleted = Int(min(UInt64(count), max(offsets.lowerBound, first) - first))
     let skipped = max(passed, deleted)
-    var place = self
+    let next = whole.offsets.dropFirst(skipped).lowerBound
+    var place = position
     place.record = UInt32(before + skipped)
-    var lost = index > excusedThrough ? UInt64(skipped - passed) : 0
-    if let known = starts.firstIndex(where: { $0.log == log?.id ?? 0 }) {
-      let (start, next) = (starts[known].offset, whole.firstOffset + UInt64(skipped))
+    var lost = position.index > position.excusedThrough ? UInt64(skipped - passed) : 0
+    if let known = position.starts.firstIndex(where: { $0.log == whole.log }) {
+      let start = position.starts[known].offset
       lost = min(UInt64(skipped - passed), next - min(next, start))
-      if next >= start, !isPacked { place.starts.remove(at: known) }
+      if next >= start, !isPartial { place.starts.remove(at: known) }
     }
-    guard skipped < whole.count || lost > 0 else { return true }
-    let run = whole.dropFirst(skipped)
-    let found = OrderReader<D>.Found(
-      log: LogLabel(log), partitions: log?.partitions ?? 0, offsets: offsets, lost: lost, run: run,
-      position: place, part: part)
-    guard let taken = take(found) else { return false }
-    self = found.position(after: taken)
-    return taken == run.count
+    guard skipped < count || lost > 0 else { return true }
+    var hasTakenAll = false
+    func give(_ run: RecordRun) {
+      let found = Found(
+        log: LogLabel(log), partitions: log?.partitions ?? 0, offsets: offsets, lost: lost,
+        run: run,
+        position: place, part: whole.position)
+      guard let taken = take(found) else { return }
+      (position, hasTakenAll) = (found.position(after: taken), taken == run.count)
+    }
+    if skipped < count {
+      try reader.withRecords(of: whole) { give($0.dropFirst(skipped)) }
+    } else {
+      give(RecordRun(UnsafeRawBufferPointer(start: nil, count: 0), next..<next))
+    }
+    return hasTakenAll
   }
 }

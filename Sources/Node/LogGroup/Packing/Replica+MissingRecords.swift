@@ -44,7 +44,7 @@ extension ReplicaDisk {
     try checkpointed.withLock { (_) throws(CommitLogError) in
       guard lacksRecords(liveness), liveness.index >= engine.firstIndex - 1 else { return }
       var isMissing = liveness.isAhead || liveness.offsets.lowerBound < engine.firstOffset
-      let reader = PartReader(engine)
+      let reader = LogReader(engine)
       for log in liveness.logs.all where !isMissing && !log.offsets.isEmpty {
         isMissing = try missing(of: log, reader) != nil
       }

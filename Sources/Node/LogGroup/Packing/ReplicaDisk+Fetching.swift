@@ -63,7 +63,7 @@ extension ReplicaDisk {
 
   /// Puts an empty pack in the place of a missing one whose records are all dead. Returns records that prevent this.
   func closeDeadGaps(_ run: PackingRun) throws(CommitLogError) -> LostRecords? {
-    let (logs, reader) = (run.liveness.logs, PartReader(engine))
+    let (logs, reader) = (run.liveness.logs, LogReader(engine))
     // The newest first: later parts lead to the earlier ones.
     for gap in engine.packs.filter(\.isGap).map(\.indexes).reversed()
     where gap.upperBound < min(engine.firstIndex, run.liveness.index + 1) {

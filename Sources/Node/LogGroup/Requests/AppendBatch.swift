@@ -200,6 +200,18 @@ package final class AppendBatch: @unchecked Sendable {
     open = (request.start, request.count + 1)
   }
 
+  /// Copies all records of the current request, which must then be kept for a named log.
+  package func add(_ batch: SentBatch) {
+    precondition(open?.count == 0, "no empty request is open")
+    precondition(isSequenced, "only Kafka's producers send batches")
+    let size: Int = BatchRecords.bytes(of: batch)
+    if used + size > capacity { grow(to: used + size) }
+    BatchRecords.write(batch, to: memory + used)
+    (open, used) = ((used, batch.count), used + size)
+    // These records do not grow in their entry.
+    recordCount -= batch.count
+  }
+
   package func drop() {
     guard let request = open else { preconditionFailure("no request was begun") }
     used = request.start

@@ -2,9 +2,13 @@ package import CommitLog
 
 /// An iterator over the records of a request in an `AppendBatch`. Valid until the batch is changed.
 ///
-/// A record is stored as three lengths, checksum and timestamp, then the bytes of value, key and headers.
+/// A record is stored as three lengths, checksum and timestamp, then the bytes of value, key and headers. A request may instead have
+/// one `SentBatch`: eight bytes that begin with `batchMark`, the struct, and its bytes.
 package struct BatchRecords {
   static let headerBytes = 24
+  /// No value has this length.
+  private static let batchMark: UInt32 = .max
+  private static let batchHeaderBytes: Int = 8 + MemoryLayout<SentBatch>.stride
 
   private var place: UnsafeRawPointer
   /// Number of remaining records.
@@ -13,6 +17,15 @@ package struct BatchRecords {
   init(at place: UnsafeRawPointer, count: Int) {
     self.place = place
     self.count = count
+  }
+
+  /// Unless this is nil, the records cannot be iterated.
+  var batch: SentBatch? {
+    guard count > 0, place.load(as: UInt32.self) == Self.batchMark else { return nil }
+    var batch: SentBatch = place.load(fromByteOffset: 8, as: SentBatch.self)
+    batch.bytes = UnsafeRawBufferPointer(
+      start: place + Self.batchHeaderBytes, count: batch.bytes.count)
+    return batch
   }
 
   package mutating func next() -> RecordFields? {
@@ -60,6 +73,15 @@ package struct BatchRecords {
   /// Bytes that `write` needs for a record, including the padding after it.
   static func bytes(of record: RecordFields) -> Int {
     (headerBytes + record.value.count + record.key.count + record.headers.count + 7) & ~7
+  }
+
+  static func bytes(of batch: SentBatch) -> Int { (batchHeaderBytes + batch.bytes.count + 7) & ~7 }
+
+  static func write(_ batch: SentBatch, to header: UnsafeMutableRawPointer) {
+    header.storeBytes(of: batchMark, as: UInt32.self)
+    header.storeBytes(of: batch, toByteOffset: 8, as: SentBatch.self)
+    UnsafeMutableRawBufferPointer(start: header + batchHeaderBytes, count: batch.bytes.count)
+      .copyMemory(from: batch.bytes)
   }
 
   static func write(_ record: RecordFields, to header: UnsafeMutableRawPointer) {

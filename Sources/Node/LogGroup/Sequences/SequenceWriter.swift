@@ -1,4 +1,5 @@
 import ClusterProtocol
+import CommitLog
 import LogState
 import Raft
 
@@ -30,7 +31,10 @@ struct SequenceWriter {
 
   mutating func place(_ requests: AppendBatch, in builder: inout EntryBuilder) {
     requests.placeEach { request, condition, subject, records in
-      let size = request.bytes + subject.utf8.count + Self.bytesOfBatch
+      // Readers of several logs decode whole entries.
+      let size =
+        max(request.bytes, Int(records.batch?.format.decodedBytes ?? 0)) + subject.utf8.count
+        + Self.bytesOfBatch
       if bytes + size > EntryBuilder.maxBytes { flush(to: &builder) }
       bytes += size
       let placement = place(

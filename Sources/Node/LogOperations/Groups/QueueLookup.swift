@@ -59,12 +59,9 @@ struct QueueLookup {
       pass(min(start, run.offsets.upperBound) - first)
       return []
     }
-    var cursor: LogCursor = LogCursor(nextOffset: first)
-    var letters: [Record] = []
-    _ = try LogReader(log: lookup.runner.log).read(
-      &cursor, of: log.parts, limit: log.offsets.upperBound,
-      maxRecords: min(limit, Int(clamping: run.count)), maxBytes: 1 << 20, mayBlock: true
-    ) { letters += $0.decoded }
+    let letters: [Record] = try LogReader(log: lookup.runner.log).records(
+      of: log.parts, from: first, limit: log.offsets.upperBound,
+      maxRecords: min(limit, Int(clamping: run.count)))
     guard !letters.isEmpty else { return nil }
     defer { pass(UInt64(letters.count)) }
     return zip(place..., letters).compactMap { place, letter -> SourceLookup.Found? in

@@ -68,12 +68,8 @@ struct ReplaySearch {
       offset >= first.offset
     else { return false }
     // The letter may be from a deleted log of the same name.
-    var cursor: LogCursor = LogCursor(nextOffset: offset)
-    var records: [Record] = []
-    _ = try LogReader(log: lookup.runner.log).read(
-      &cursor, of: log.parts, limit: log.offsets.upperBound, maxRecords: 1, maxBytes: 1 << 20,
-      mayBlock: true
-    ) { records += $0.decoded }
+    let records: [Record] = try LogReader(log: lookup.runner.log).records(
+      of: log.parts, from: offset, limit: log.offsets.upperBound, maxRecords: 1)
     return records.first?.timestamp == letter.record.timestamp
       && records.first?.value == letter.record.value
   }

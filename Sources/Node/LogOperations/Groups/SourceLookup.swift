@@ -71,10 +71,10 @@ struct SourceLookup {
   func skipping() -> (_ position: UInt64) -> UInt64 {
     guard source.log == nil, let list = TopicList(names: source.names, prefixes: source.prefixes)
     else { return { $0 } }
-    let finder = PartFinder(engine)
-    var upcoming: [(log: NamedLog, entry: UInt64)] = list.logs(in: state.named).map { ($0, 0) }
+    let reader = LogReader(engine)
+    var upcoming: [SearchedLog] = list.logs(in: state.named)
     return { [last = state.index] position in
-      let entry = finder.firstEntry(among: &upcoming, from: GroupPosition.index(position))
+      let entry = reader.firstEntry(among: &upcoming, from: GroupPosition.index(position))
       return max(position, GroupPosition.of(index: min(entry, last + 1)))
     }
   }
@@ -100,7 +100,7 @@ struct SourceLookup {
   func waitingSince(_ found: Found) throws(CommitLogError) -> UInt64 {
     let (offset, stamp): (UInt64, UInt64) = (found.record.offset, found.record.timestamp)
     guard let log = state.named[found.log] else { return stamp }
-    let part = try PartReader(engine).first(of: log.parts, from: offset) { part, _ in
+    let part = try LogReader(engine).first(of: log.parts, from: offset) { part, _ in
       part.endOffset > offset
     }
     return min(stamp, part?.header.logTime ?? log.lastTime)
@@ -180,7 +180,7 @@ struct SourceLookup {
     _ = try LogReader(log: runner.log).read(
       &cursor, of: log.parts, limit: end, maxRecords: limit, maxBytes: 1 << 20, mayBlock: true
     ) { add(log, $0, $0.firstOffset) }
-    return (found, position + UInt64(found.count))
+    return (found, cursor.nextOffset)
   }
 
   /// For several logs: passes the source's live records in the entry of a position to `body`, from that position on.
@@ -188,18 +188,16 @@ struct SourceLookup {
     from position: UInt64, _ body: (LogHandle, RecordRun, _ start: UInt64) -> Void
   ) throws(CommitLogError) {
     let index = GroupPosition.index(position)
-    guard index >= engine.firstKeptIndex else { return }
-    let pieces = try PieceReader(engine).read(index...index) { part in
-      state.named.name(of: part.log).map(source.contains) ?? false
-    }
-    _ = pieces.allSatisfy { piece, bytes in
-      guard let log = log(id: piece.part.log) else { return true }
-      let run = piece.records(in: bytes)
-      let start = GroupPosition.of(index: index, record: piece.recordsBefore)
-      let deleted = max(log.offsets.lowerBound, run.firstOffset) - run.firstOffset
+    let reader = LogReader(engine)
+    try reader.forEachRun(in: index) { id, _ in
+      state.named.name(of: id).map(source.contains) ?? false
+    } _: { (run) throws(CommitLogError) in
+      guard let log = log(id: run.log) else { return }
+      let start = GroupPosition.of(index: index, record: run.recordsBefore)
+      let deleted = max(log.offsets.lowerBound, run.offsets.lowerBound) - run.offsets.lowerBound
       let passed = max(deleted, max(position, start) - start)
-      if passed < run.count { body(log, run.dropFirst(Int(passed)), start + passed) }
-      return true
+      guard passed < run.count else { return }
+      try reader.withRecords(of: run) { body(log, $0.dropFirst(Int(passed)), start + passed) }
     }
   }
 }

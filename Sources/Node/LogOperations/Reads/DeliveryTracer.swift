@@ -35,13 +35,11 @@ struct DeliveryTracer {
 
   func sent(_ run: RecordRun) {
     var groups: [Group] = []
-    var offset = run.firstOffset
     for stored in StoredRecords(run) {
-      defer { offset += 1 }
       guard let record = RecordView(stored: stored.content), let parent = record.traceParent else {
         continue
       }
-      guard add(parent, at: offset, to: &groups, record.addingTraceState) else { break }
+      guard add(parent, at: stored.offset, to: &groups, record.addingTraceState) else { break }
     }
     end(groups)
   }

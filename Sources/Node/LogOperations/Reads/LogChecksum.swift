@@ -36,7 +36,7 @@ package struct LogChecksum: Sendable {
   /// The checksum after one more step. Waits for the disk.
   package func advanced() throws(OperationError) -> LogChecksum {
     var sum = self
-    let reader = LogReader(log: core.runner.log)
+    let reader = LogReader(core.runner.log.engine, verifiesAlways: true)
     do throws(CommitLogError) {
       while !sum.isDone, sum.bytes < bytes + Self.stepBytes {
         let outcome = try reader.read(

@@ -319,11 +319,7 @@ package final class LogSource: ReadSource {
       return log.isClosed ? .finished : .atEnd
     case .wouldBlock:
       coldReads += 1
-      return context.step(on: core.coldReads) { [log, cursor] _ in
-        log.warm(from: cursor, below: limits.offset, bytes: limits.bytes)
-      } then: { _ throws(OperationError) in
-        .more
-      }
+      return context.prepare(cursor, of: log, limit: limits.offset, maxBytes: limits.bytes)
     }
   }
 
@@ -354,11 +350,12 @@ extension LogSource.Batch {
   /// Passes the records of a read without a filter to `body`.
   package func forEachStored(_ body: (_ offset: UInt64, RecordView) -> Void) {
     guard case .stored(let run) = records else { preconditionFailure("the read has a filter") }
-    for (offset, stored) in zip(run.firstOffset..., StoredRecords(run)) {
+    for stored in StoredRecords(run) {
       guard let record = RecordView(stored: stored.content) else {
-        preconditionFailure("the verified record \(offset) of log \(position.logID) is malformed")
+        preconditionFailure(
+          "the verified record \(stored.offset) of log \(position.logID) is malformed")
       }
-      body(offset, record)
+      body(stored.offset, record)
     }
   }
 }

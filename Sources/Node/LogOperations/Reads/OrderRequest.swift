@@ -53,7 +53,7 @@ package struct OrderBatch: Sendable {
   /// Passes the record of a batch that has one to `body`.
   package func withRecord(_ body: (RecordView) -> Void) {
     records.withUnsafeBytes { bytes in
-      for stored in StoredRecords(RecordRun(bytes: bytes, firstOffset: 0, count: 1)) {
+      for stored in StoredRecords(RecordRun(bytes, 0..<1)) {
         guard let record = RecordView(stored: stored.content) else {
           preconditionFailure("a verified record of \(log) is malformed")
         }

@@ -164,9 +164,7 @@ struct OrderScan: Sendable {
         var rest = found.run
         repeat {
           let run = rest.prefix(maxRecords: limits.records, maxBytes: limits.bytes)
-          rest = RecordRun(
-            bytes: UnsafeRawBufferPointer(rebasing: rest.bytes[run.bytes.count...]),
-            firstOffset: rest.firstOffset + UInt64(run.count), count: rest.count - run.count)
+          rest = rest.rest(after: run)
           let batch = batch(run, of: found, after: taken)
           if let batch { step.batches.append(batch) }
           bytes += run.bytes.count + (batch?.position.count ?? 0) + 64
@@ -227,7 +225,7 @@ struct OrderScan: Sendable {
     }
     return OrderBatch(
       records: records, log: name, logID: found.log.id, offsets: found.offsets,
-      nextOffset: run.firstOffset + UInt64(run.count),
+      nextOffset: run.endOffset,
       partitions: found.partitions > 1 ? found.partitions : 0, lost: lost,
       position: found.position(after: before + run.count).token(core.runner, topic: selection.topic)
     )

@@ -59,7 +59,7 @@ package final class OrderSource: ReadSource {
     let logs = core.runner.logs
     guard scan.selection.areAllClosed(in: logs.named) else { return false }
     let all = TopicList(names: scan.selection.names, prefixes: scan.selection.prefixes)
-    return all?.logs(in: logs.named).allSatisfy { $0.parts.roots.last?.index ?? 0 < position.index }
+    return all?.logs(in: logs.named).allSatisfy { $0.parts.lastEntry ?? 0 < position.index }
       ?? false
   }
 

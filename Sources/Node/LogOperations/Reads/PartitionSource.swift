@@ -1,4 +1,4 @@
-import CommitLog
+package import CommitLog
 
 /// Many logs, each from an offset of its own, as the source of a `ReadSession` that fills one response. The failure of one
 /// log does not end the read of the others. Does not check the access rules.
@@ -8,34 +8,41 @@ package final class PartitionSource: ReadSource {
     /// As of the last look; nil if it was not found.
     package fileprivate(set) var log: LogHandle?
     package fileprivate(set) var failure: OperationError?
-    fileprivate var next: UInt64
+    package fileprivate(set) var cursor: LogCursor
     /// How many more bytes the response may have of this log.
     fileprivate var room: Int
-    /// Created when the log has records to read.
-    fileprivate var source: LogSource?
 
-    package init(_ name: String, _ log: LogHandle?, from offset: UInt64, maxBytes: Int) {
-      (self.name, self.log, next, room) = (name, log, offset, maxBytes)
+    package init(_ name: String, _ log: LogHandle?, from cursor: LogCursor, maxBytes: Int) {
+      (self.name, self.log, self.cursor, room) = (name, log, cursor, maxBytes)
     }
+
+    package var hasUnread: Bool { failure == nil && next < log?.offsets.upperBound ?? 0 }
+    fileprivate var next: UInt64 { cursor.nextOffset }
   }
 
   package struct Batch {
     /// The position in `partitions`.
     package let place: Int
-    package let records: LogSource.Batch
-    /// An estimate of the size of this batch and the following ones of its log.
+    package let run: StoredRun
+    /// An estimate of the size of this run and the following ones of its log.
     package let expectedBytes: Int
   }
 
   /// Size of one read. It stays in the processor's cache while it is converted.
   private static let stepBytes = 64 << 10
-  /// A response ends after so many records that were read but did not fit.
+  /// A step ends after so many small runs.
+  private static let stepRuns: Int = 32
+  /// A response ends after so many runs that did not fit.
   private static let maxMisses = 64
 
   package let context: ReadContext
   package private(set) var partitions: [Partition] = []
-  private var room: Int
-  private var hasRecords = false
+  /// The read ends with the run that reaches this size.
+  package var enoughBytes: Int = .max
+  private let maxBytes: Int
+  private let maxCodec: UInt8
+  private var deliveredBytes: Int = 0
+  private var coldReads: Int = 0
   /// Whether a log has failed or reached a limit. The read then ends with the current pass over the logs.
   private var isLastPass = false
   private var hasCaughtUp = false
@@ -46,8 +53,11 @@ package final class PartitionSource: ReadSource {
   /// The places of the logs that the current pass still has to read, the next one last.
   private var unread: [Int] = []
 
-  /// Sizes are those of stored records. The first record is delivered whatever its size.
-  package init(maxBytes: Int, _ context: ReadContext) { (room, self.context) = (maxBytes, context) }
+  /// Sizes are those of stored bytes. The first record or batch is delivered whatever its size. Logs are read in their order.
+  /// - Parameter maxCodec: batches with a higher one are delivered as records.
+  package init(maxBytes: Int, maxCodec: UInt8, _ context: ReadContext) {
+    (self.maxBytes, self.maxCodec, self.context) = (maxBytes, maxCodec, context)
+  }
 
   /// Adds a log that the source does not have, from the next pass on.
   package func add(_ partition: Partition) {
@@ -107,11 +117,7 @@ package final class PartitionSource: ReadSource {
         (partitions[place].failure, isLastPass) = (error, true)
       }
     }
-    // Any log may come first, so that none starves if the others fill each response.
-    if unread.count > 1 {
-      let first = Int.random(in: unread.indices)
-      unread = Array(unread[first...] + unread[..<first])
-    }
+    unread.reverse()
     return .more
   }
 
@@ -145,44 +151,63 @@ package final class PartitionSource: ReadSource {
 
   /// Returns nil if the pass is done with this log.
   private func read(_ place: Int, _ deliver: (Batch) -> Void) throws(OperationError) -> ReadStep? {
-    let (next, limit) = (partitions[place].next, min(room, partitions[place].room))
-    guard let log = partitions[place].log, next < log.offsets.upperBound else { return nil }
-    let waiting = Int(clamping: log.offsets.upperBound - next)
-    let source =
-      if let source = partitions[place].source { source } else { try open(log, at: next) }
-    partitions[place].source = source
-    source.limits = BatchLimits(records: waiting, bytes: max(1, min(limit, Self.stepBytes)))
-    var fits = true
-    let step = try source.read { batch in
-      guard case .stored(let run) = batch.records else { return }
-      let size = run.bytes.count
-      fits = size <= limit || !hasRecords
-      guard fits else { return }
-      let estimate = (size / run.count + 1) * min(waiting, max(0, limit))
-      deliver(Batch(place: place, records: batch, expectedBytes: max(size, min(limit, estimate))))
-      partitions[place].next += UInt64(run.count)
-      partitions[place].room -= size
-      (room, hasRecords) = (room - size, true)
+    try partitions[place].log?.refresh()
+    guard let log = partitions[place].log else { return nil }
+    guard partitions[place].next >= log.offsets.lowerBound else {
+      throw .offsetTruncated(offset: partitions[place].next, start: log.offsets.lowerBound)
     }
-    guard fits else {
-      // The source has moved past the record.
-      (partitions[place].source, isLastPass) = (nil, true)
-      misses += 1
-      if limit == room || misses >= Self.maxMisses { unread = [] }
-      return nil
+    let before: Int = deliveredBytes
+    for _ in 0..<Self.stepRuns where deliveredBytes - before < Self.stepBytes / 2 {
+      let step: ReadStep? = try readRun(place, of: log, deliver)
+      if deliveredBytes >= enoughBytes || misses >= Self.maxMisses {
+        (unread, isLastPass) = ([], true)
+        return nil
+      }
+      guard case .more = step else { return step }
     }
-    switch step {
-    case .more, .later: return step
-    case .atEnd, .finished: return nil
-    }
+    return .more
   }
 
-  private func open(_ log: LogHandle, at offset: UInt64) throws(OperationError) -> LogSource {
-    var request = ReadRequest(log.name, from: .offset(HistoryOffset(offset, history: nil)))
-    request.logID = log.id
-    let source = LogSource(request, BatchLimits(records: 1, bytes: 1), context)
-    // A start at an offset needs no other thread.
-    _ = try source.begin(doubt: nil)
-    return source
+  private func readRun(_ place: Int, of log: LogHandle, _ deliver: (Batch) -> Void)
+    throws(OperationError) -> ReadStep?
+  {
+    var cursor: LogCursor = partitions[place].cursor
+    let (end, waiting): (UInt64, Int) = (
+      log.offsets.upperBound, (cursor.nextOffset..<log.offsets.upperBound).count
+    )
+    let room: Int = min(maxBytes - deliveredBytes, partitions[place].room)
+    let (stepBytes, mostBytes): (Int, Int) = (
+      max(1, min(room, Self.stepBytes)), deliveredBytes == 0 ? .max : room
+    )
+    let filter: BatchFilter = BatchFilter(
+      start: log.offsets.lowerBound, maxCodec: maxCodec, maxBytes: mostBytes)
+    let delivery: DeliveryTracer? = context.deliveryTracer(of: log.name)
+    var size: Int = 0
+    let outcome: ReadOutcome
+    do throws(CommitLogError) {
+      outcome = try context.loop.logReader.read(
+        &cursor, of: log.parts, limit: end, maxBytes: stepBytes, taking: filter,
+        mayBlock: coldReads >= ReaderThread.maxWarmUps
+      ) { run in
+        guard run.byteCount <= mostBytes else { return }
+        size = run.byteCount
+        let estimate: Int = (size / run.offsets.count + 1) * min(waiting, max(0, room))
+        deliver(Batch(place: place, run: run, expectedBytes: max(size, min(room, estimate))))
+        if case .records(let records) = run { delivery?.sent(records) }
+      }
+    } catch {
+      throw context.loop.core.failure(of: error)
+    }
+    coldReads = outcome == .wouldBlock ? coldReads + 1 : 0
+    guard outcome != .wouldBlock else {
+      return context.prepare(cursor, of: log, limit: end, maxBytes: stepBytes, taking: filter)
+    }
+    guard size > 0 else {
+      if deliveredBytes > 0 { (misses, isLastPass) = (misses + 1, true) }
+      return nil
+    }
+    (partitions[place].cursor, deliveredBytes) = (cursor, deliveredBytes + size)
+    partitions[place].room -= size
+    return cursor.nextOffset < end ? .more : nil
   }
 }

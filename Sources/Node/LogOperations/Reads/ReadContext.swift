@@ -1,3 +1,5 @@
+import CommitLog
+import GroupAccess
 import NIOCore
 package import Serving
 
@@ -27,6 +29,22 @@ package struct ReadContext {
     .later { resume in
       thread.run(for: subject, on: loop.eventLoop, work) { value in
         resume { () throws(OperationError) in try rest(value) }
+      }
+    }
+  }
+
+  /// The step after a read that would have blocked. Decoded records stay in the cache until the session has read again.
+  func prepare(
+    _ cursor: LogCursor, of log: LogHandle, limit: UInt64, maxBytes: Int,
+    taking filter: BatchFilter? = nil
+  ) -> ReadStep {
+    .later { resume in
+      loop.core.coldReads.run(for: subject, on: loop.eventLoop) {
+        [storage = loop.core.runner.log] _ in
+        LogReader(log: storage).prepare(
+          cursor, of: log.parts, limit: limit, maxBytes: maxBytes, taking: filter)
+      } then: { decoded in
+        withExtendedLifetime(decoded) { resume { () throws(OperationError) in .more } }
       }
     }
   }

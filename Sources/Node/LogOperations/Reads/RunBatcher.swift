@@ -8,22 +8,21 @@ package import NIOCore
 package final class RunBatcher {
   /// Maximum size of one message to a consumer.
   struct Limits {
-    /// The parts of the named log to read; nil for the default log.
-    var log: PartTree?
+    var log: PartTree = .default
     /// Only records below this offset are returned.
     let offset: UInt64
     let records: Int
     let bytes: Int
   }
 
-  private let reader: LogReader
+  private let reader: LogReader<LinuxDisk>
   private var memory = UnsafeMutableRawBufferPointer.allocate(byteCount: 64 << 10, alignment: 16)
   private var used = 0
   private var records = 0
   /// Whether the closure passed to `read` is using a run. Another read would overwrite the run's bytes.
   private var isReading = false
 
-  init(_ reader: LogReader) {
+  init(_ reader: LogReader<LinuxDisk>) {
     self.reader = reader
   }
 
@@ -50,16 +49,13 @@ package final class RunBatcher {
     }
     guard outcome == .run, records > 0 else { return outcome }
     fill(&cursor, limits)
-    body(
-      RecordRun(
-        bytes: UnsafeRawBufferPointer(rebasing: memory[..<used]), firstOffset: first,
-        count: records))
+    body(RecordRun(UnsafeRawBufferPointer(rebasing: memory[..<used]), first..<cursor.nextOffset))
     return .run
   }
 
-  /// Whether a consumer has to let others go on: thousands of packed records can take longer than an election timeout.
+  /// Whether a consumer has to let others go on: thousands of slow runs can take longer than an election timeout.
   package func hasTakenLong(since began: NIODeadline) -> Bool {
-    NIODeadline.now() - began > .milliseconds(2) && reader.hasPacks
+    NIODeadline.now() - began > .milliseconds(2) && reader.isSlow
   }
 
   /// Adds records while they fit into the message. Stops before records that are damaged or not in memory: the message
@@ -89,7 +85,7 @@ package final class RunBatcher {
   /// Whether a run is large enough for a message of its own, so that it need not be copied.
   private func isEnough(_ run: RecordRun, _ limits: Limits) -> Bool {
     run.bytes.count >= limits.bytes / 2 || run.count >= limits.records
-      || run.firstOffset + UInt64(run.count) >= limits.offset
+      || run.endOffset >= limits.offset
   }
 
   private func copy(_ run: RecordRun) {

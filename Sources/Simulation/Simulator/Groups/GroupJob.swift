@@ -87,7 +87,7 @@ extension Replica<SimulatedDisk> {
     var (cursor, records) = (LogCursor(nextOffset: offsets.lowerBound), [Record]())
     while records.count < offsets.count {
       do throws(CommitLogError) {
-        _ = try PartReader(engine).read(
+        _ = try LogReader(engine).read(
           &cursor, of: log.parts, limit: .max, maxRecords: offsets.count - records.count,
           maxBytes: .max, mayBlock: true
         ) { records += $0.decoded }

@@ -35,11 +35,19 @@ final class SequenceAttempt: AppendCaller {
     }
   }
 
-  func request() -> AppendBatch {
+  /// - Parameter mayKeep: whether the cluster can store a batch as it was sent.
+  func request(mayKeep: Bool) -> AppendBatch {
     let request = AppendBatch()
     request.isSequenced = true
     var condition: AppendBatch.Condition = .init(producer: stamp)
     condition.isOldest = isOldest
+    if mayKeep, batch.number % 2 == 0 {
+      request.begin()
+      request.keep(
+        bytes: LineBatch.add(batch.records, to: request), log: client.log, wantsInlineFailure: true,
+        condition: condition, for: self)
+      return request
+    }
     request.add(
       batch.records, log: client.log, wantsInlineFailure: true, condition: condition, for: self)
     return request

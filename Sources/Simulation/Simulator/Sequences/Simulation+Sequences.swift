@@ -25,7 +25,11 @@ extension Simulation {
       }
       note("n\(node + 1) gets batch \(attempt.batch.number) with \(attempt.stamp)")
       attempt.appliedBefore = replica.applied.position.index
-      carryOut(node, replica.append(attempt.request(), at: instant))
+      carryOut(
+        node,
+        replica.append(
+          attempt.request(mayKeep: replica.applied.featureLevel >= FeatureLevel.batches),
+          at: instant))
       if !reached.contains(node) { reached.append(node) }
     }
     for node in reached { endTurn(node) }

@@ -62,7 +62,7 @@ struct SlotChunk: Sendable {
     let logSlot = source.slot(ofLog: log.name)
     var (start, number) = (UInt32(bytes.count), UInt64(0))
     for stored in StoredRecords(run) {
-      let offset = run.firstOffset + number
+      let offset = stored.offset
       guard let record = RecordView(stored: stored.content) else {
         preconditionFailure("the verified record \(offset) of \(log.name) is malformed")
       }

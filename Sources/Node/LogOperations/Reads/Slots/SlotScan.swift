@@ -121,7 +121,7 @@ struct SlotScan: Sendable {
 
   // MARK: - Losses in several logs
 
-  /// Those of the deleted records in segments that the source has lost since the group's start.
+  /// Those of the deleted records in whole entries that the source has lost since the group's start.
   private func losses(
     among passed: [(log: UInt64, positions: Range<UInt64>)], _ logs: CommittedLogs
   ) -> [SlotChunk.Loss] {
@@ -143,12 +143,11 @@ struct SlotScan: Sendable {
     }
   }
 
-  /// The losses in entries that are packed or removed. There, any position up to a log's last deleted record may have had one.
+  /// The losses in entries that are partial or removed. There, any position up to a log's last deleted record may have had one.
   private func removed(
     _ entries: Range<UInt64>, _ logs: CommittedLogs, _ reader: OrderReader<LinuxDisk>
   ) throws(CommitLogError) -> [SlotChunk.Loss] {
-    let engine = core.runner.log.engine
-    let (first, end) = (entries.lowerBound, min(entries.upperBound, engine.firstIndex))
+    let (first, end) = (entries.lowerBound, min(entries.upperBound, reader.reader.firstWholeEntry))
     guard first < end else { return [] }
     var losses: [SlotChunk.Loss] = []
     func add(_ log: String, _ cause: OrderGap.Cause, before limit: UInt64) {
@@ -172,7 +171,7 @@ struct SlotScan: Sendable {
       }
     }
     // After a snapshot, this server may lack records of whose deletion it does not know yet.
-    guard case let kept = engine.firstKeptIndex, first < kept else { return losses }
+    guard case let kept = reader.reader.firstKeptEntry, first < kept else { return losses }
     for name in core.runner.incompleteLogs(in: logs, where: source.contains) {
       add(name, .truncated, before: Self.position(kept))
     }

@@ -221,8 +221,7 @@ package final class SlotSource: ReadSource {
   private func trace(_ page: SlotPage) {
     page.bytes.withUnsafeBytes { bytes in
       for run in page.runs {
-        let records = RecordRun(
-          bytes: .init(rebasing: bytes[run.bytes]), firstOffset: 0, count: run.records.count)
+        let records = RecordRun(.init(rebasing: bytes[run.bytes]), 0..<UInt64(run.records.count))
         let traced = StoredRecords(records).filter {
           RecordView(stored: $0.content)?.traceParent?.isSampled == true
         }

@@ -1,15 +1,15 @@
 /// Reads whole committed entries in order, for consumers of several logs. Used on one thread, which may wait for the disk.
-package final class EntryReader<D: Disk> {
+final class EntryReader<D: Disk> {
   private let engine: LogEngine<D>
   private var region = ReadRegion(capacity: 0)
   /// Where the bytes in `region` come from. Those after the committed entries are invalid in a later epoch.
   private var source: (segment: UInt64, epoch: UInt64)?
 
-  package init(_ engine: LogEngine<D>) { self.engine = engine }
+  init(_ engine: LogEngine<D>) { self.engine = engine }
 
   /// Passes the verified entries from `first` to `last` to `body`, until it returns false. The body of an entry is empty
   /// unless `isWanted` is true for its header. Throws `offsetTruncated` if the entry `first` was removed.
-  package func read(
+  func read(
     from first: UInt64, through last: UInt64, if isWanted: (FrameHeader) -> Bool,
     _ body: (FrameHeader, UnsafeRawBufferPointer) throws(CommitLogError) -> Bool
   ) throws(CommitLogError) {
@@ -71,30 +71,5 @@ extension LogEngine {
       }
       return try view.firstFrame(where: { $0.logTime >= time })?.header.index
     }
-  }
-}
-
-extension RecordRun {
-  /// The records, as far as they can be decoded.
-  package var decoded: [Record] {
-    var position = 0
-    return Array(AnyIterator { RecordFormat.read(bytes, &position) })
-  }
-
-  /// The run without its first `number` records.
-  package func dropFirst(_ number: Int) -> RecordRun {
-    let start = RecordFormat.start(ofRecord: number, in: bytes) ?? bytes.count
-    return RecordRun(
-      bytes: UnsafeRawBufferPointer(rebasing: bytes[start...]),
-      firstOffset: firstOffset + UInt64(number), count: count - number)
-  }
-
-  /// The first records: at least one, otherwise at most `maxRecords` and `maxBytes`.
-  package func prefix(maxRecords: Int, maxBytes: Int) -> RecordRun {
-    if count <= maxRecords, bytes.count <= maxBytes { return self }
-    let run = RecordFormat.prefix(bytes, from: 0, maxRecords: maxRecords, maxBytes: maxBytes)
-    return RecordRun(
-      bytes: UnsafeRawBufferPointer(rebasing: bytes[..<run.end]), firstOffset: firstOffset,
-      count: run.count)
   }
 }

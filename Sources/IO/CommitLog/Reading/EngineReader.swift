@@ -1,55 +1,3 @@
-/// A reader's position in the log. It is an offset, so it stays valid when segments are added or removed.
-package struct LogCursor: Sendable, Equatable {
-  /// Offset of the next record to read.
-  package private(set) var nextOffset: UInt64
-
-  /// Cached file position of the next record; invalid if the log's end was truncated since.
-  struct Place: Sendable, Equatable {
-    var epoch: UInt64
-    var segment: UInt64
-    var frame: UInt64
-    /// Position of the next record in the frame's body, in bytes.
-    var byte: Int
-  }
-
-  var place: Place?
-  /// In a named log: parts that lead to the next records, the nearest one last.
-  var upcoming: [PartLink] = []
-  /// In a named log: where the record after the last one read begins among the records of its part; 0 if unknown.
-  var byteInPart = 0
-
-  package init(nextOffset: UInt64) {
-    self.nextOffset = nextOffset
-  }
-
-  mutating func move(to offset: UInt64, _ place: Place?) {
-    nextOffset = offset
-    self.place = place
-  }
-}
-
-/// Consecutive encoded records, ready to be sent as the `records` fields of a ConsumeResponse.
-package struct RecordRun {
-  package let bytes: UnsafeRawBufferPointer
-  package let firstOffset: UInt64
-  package let count: Int
-
-  package init(bytes: UnsafeRawBufferPointer, firstOffset: UInt64, count: Int) {
-    self.bytes = bytes
-    self.firstOffset = firstOffset
-    self.count = count
-  }
-}
-
-package enum ReadOutcome: Sendable, Equatable {
-  /// Records were passed to the `body` of the `read` call.
-  case run
-  /// The cursor is at the log's end, or at the `limit` of the `read` call.
-  case atEnd
-  /// The data is not in the page cache. Retry on a thread that may block.
-  case wouldBlock
-}
-
 /// A cached part of a store file. The checksums of the frames in the byte range `verified` have been checked.
 struct ReadSlot {
   /// First index of the segment that the part belongs to. A reference to the segment would keep its file open after its
@@ -73,8 +21,8 @@ private struct CheckedFrame {
   }
 }
 
-/// Reads stored records for many consumers on one thread, and caches recently used frames.
-package final class EngineReader<D: Disk> {
+/// Reads the default log for `LogReader`, and caches recently used frames.
+final class EngineReader<D: Disk> {
   /// Bytes per disk read for a consumer that reads frame after frame. Its first read takes only `firstReadBytes`.
   private static var readBytes: Int { 512 << 10 }
   private static var firstReadBytes: Int { 64 << 10 }
@@ -87,11 +35,11 @@ package final class EngineReader<D: Disk> {
   var maps = FrameMaps()
   /// Buffer for the blocks that `readPart` reads; freed if it grew large.
   var part = ReadRegion(capacity: 0)
-  private lazy var packed = PartReader(engine)
+  private(set) lazy var parts = PartReader(engine)
   private var epoch: UInt64 = 0
   private var uses = 0
 
-  package init(_ engine: LogEngine<D>) {
+  init(_ engine: LogEngine<D>) {
     self.engine = engine
   }
 
@@ -103,7 +51,7 @@ package final class EngineReader<D: Disk> {
 
   /// Passes the next records to `body` and advances the cursor: at least one record, otherwise at most `maxRecords` and
   /// `maxBytes`, all of them below the offset `limit`. The bytes are valid only until `body` returns.
-  package func read(
+  func read(
     _ cursor: inout LogCursor, limit: UInt64, maxRecords: Int, maxBytes: Int, mayBlock: Bool,
     _ body: (RecordRun) throws(CommitLogError) -> Void
   ) throws(CommitLogError) -> ReadOutcome {
@@ -122,7 +70,7 @@ package final class EngineReader<D: Disk> {
           else { return .wouldBlock }
           (cursor.upcoming, cursor.byteInPart) = ([piece.link], 0)
         }
-        return try packed.read(
+        return try parts.read(
           &cursor, of: PartTree(log: 0, roots: cursor.upcoming), limit: limit,
           maxRecords: maxRecords, maxBytes: maxBytes, mayBlock: mayBlock, body)
       }

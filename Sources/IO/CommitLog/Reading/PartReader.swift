@@ -1,6 +1,6 @@
-/// Reads the records of named logs for the consumers of one thread, and caches recently used parts. Only for committed
+/// Reads the records of named logs for `LogReader`, and caches recently used parts. Only for committed
 /// parts, which never change.
-package final class PartReader<D: Disk> {
+final class PartReader<D: Disk> {
   /// A part in memory. Its header and links are verified.
   private final class Slot {
     var link: PartLink?
@@ -8,9 +8,12 @@ package final class PartReader<D: Disk> {
     var region = ReadRegion(capacity: 0)
     /// Whether the records were read and verified, too.
     var isWhole = false
+    /// Whether the last reader has stopped within the records.
+    var isUnfinished: Bool = false
     var lastUse = 0
 
     var bytes: UnsafeRawBufferPointer { region.bytes(from: region.start) }
+    var content: UnsafeRawBufferPointer { .init(rebasing: bytes[header.recordsStart...]) }
 
     subscript(link number: Int) -> PartLink {
       PartHeader.link(number, of: bytes)
@@ -20,62 +23,119 @@ package final class PartReader<D: Disk> {
   /// A part up to this size is read at once. Of a larger one only the links are read, until its records are needed.
   private static var firstReadBytes: Int { 4096 }
   private static var maxSearchBytes: Int { 32 << 20 }
+  /// A batch that decodes to more counts as a read that blocks. Records above this size are worth sharing.
+  private static var largeBytes: Int { 64 << 10 }
 
+  /// Whether stored bytes are read and verified even if the cache has their records.
+  var verifiesAlways: Bool = false
+  /// Whether the last read took its records from a batch.
+  private(set) var hasDecoded: Bool = false
+  /// Unless nil, collects the cached records that reads use, which keeps them in the cache.
+  var held: [RecordBuffer]?
   private let engine: LogEngine<D>
   private let slots = (0..<8).map { _ in Slot() }
   private var uses = 0
 
-  package init(_ engine: LogEngine<D>) { self.engine = engine }
+  init(_ engine: LogEngine<D>) { self.engine = engine }
 
   /// Like `EngineReader.read`, for the named log with these parts.
-  package func read(
+  func read(
     _ cursor: inout LogCursor, of tree: PartTree, limit: UInt64, maxRecords: Int, maxBytes: Int,
     mayBlock: Bool, _ body: (RecordRun) throws(CommitLogError) -> Void
   ) throws(CommitLogError) -> ReadOutcome {
     let offset = cursor.nextOffset
     guard offset < min(limit, tree.endOffset) else { return .atEnd }
     let view = engine.currentView
+    guard let (slot, link) = try locate(&cursor, in: tree, view, mayBlock: mayBlock) else {
+      return .wouldBlock
+    }
+    hasDecoded = slot.header.batch != nil
+    let mayBeShared: Bool = hasDecoded || !slot.isWhole && link.length > Self.largeBytes
+    var shared: RecordBuffer? =
+      mayBeShared && !verifiesAlways ? engine.cache.records(of: slot.header) : nil
+    defer { withExtendedLifetime(shared) {} }
+    if shared == nil {
+      guard mayBlock || slot.header.decodedBytes <= Self.largeBytes,
+        try loadRecords(slot, link, view, mayBlock: mayBlock)
+      else { return .wouldBlock }
+      if hasDecoded { shared = try engine.decoded(slot.header, slot.content) }
+    }
+    if let shared { held?.append(shared) }
+    let records = shared?.bytes ?? slot.content
+    let skipped = Int(offset - slot.header.baseOffset)
+    let most = Int(min(UInt64(max(1, maxRecords)), min(limit, link.endOffset) - offset))
+    guard
+      let start = skipped > 0 && cursor.byteInPart > 0
+        ? cursor.byteInPart : RecordFormat.start(ofRecord: skipped, in: records),
+      // If all remaining records fit, they need not be parsed: their checksum was verified.
+      case let run = offset + UInt64(most) == link.endOffset && records.count - start <= maxBytes
+        ? (end: records.count, count: most)
+        : RecordFormat.prefix(records, from: start, maxRecords: most, maxBytes: maxBytes),
+      run.count > 0
+    else { throw damaged(link, view, "the records in this frame cannot be decoded") }
+    try body(
+      RecordRun(
+        bytes: UnsafeRawBufferPointer(rebasing: records[start..<run.end]), firstOffset: offset,
+        count: run.count))
+    cursor.move(to: offset + UInt64(run.count), nil)
+    cursor.byteInPart = run.end
+    // A reader of single records seldom comes back.
+    slot.isUnfinished = shared == nil && maxRecords > 1 && cursor.nextOffset < link.endOffset
+    if cursor.nextOffset == link.endOffset { finish(slot) }
+    return .run
+  }
+
+  /// Passes the batch with the cursor's offset to `body`. Returns nil if there is none that `filter` takes.
+  func readBatch(
+    _ cursor: inout LogCursor, of tree: PartTree, limit: UInt64, _ filter: BatchFilter,
+    mayBlock: Bool,
+    _ body: (StoredRun) -> Void
+  ) throws(CommitLogError) -> ReadOutcome? {
+    guard cursor.nextOffset < min(limit, tree.endOffset) else { return nil }
+    let view: LogView<D.File> = engine.currentView
+    guard let (slot, link) = try locate(&cursor, in: tree, view, mayBlock: mayBlock) else {
+      return .wouldBlock
+    }
+    let part: PartHeader = slot.header
+    guard let format = part.batch, format.codec <= filter.maxCodec, part.baseOffset >= filter.start,
+      part.endOffset <= limit
+    else { return nil }
+    guard part.contentBytes <= filter.maxBytes else { return .atEnd }
+    guard try loadRecords(slot, link, view, mayBlock: mayBlock) else { return .wouldBlock }
+    body(
+      .batch(
+        slot.content, offsets: part.offsets, appendTime: format.hasAppendTime ? part.logTime : nil))
+    cursor.move(to: part.endOffset, nil)
+    finish(slot)
+    return .run
+  }
+
+  /// The next part goes to the same memory, which is in the processor's cache. Eight large parts would not fit there.
+  private func finish(_ slot: Slot) { if slot.header.length > Self.largeBytes { slot.lastUse = 0 } }
+
+  /// The part with the cursor's offset, which must be before the log's end; nil if reading would block.
+  @inline(__always)
+  private func locate(
+    _ cursor: inout LogCursor, in tree: PartTree, _ view: LogView<D.File>, mayBlock: Bool
+  )
+    throws(CommitLogError) -> (Slot, PartLink)?
+  {
+    let offset = cursor.nextOffset
     while let last = cursor.upcoming.last, last.endOffset <= offset { cursor.upcoming.removeLast() }
     if cursor.upcoming.isEmpty {
       cursor.upcoming += tree.roots.reversed().prefix { $0.endOffset > offset }
     }
     while let link = cursor.upcoming.last {
       guard let slot = try load(link, of: tree.log, for: offset, view, mayBlock: mayBlock) else {
-        return .wouldBlock
+        return nil
       }
-      guard offset >= slot.header.baseOffset else {
-        let before = cursor.upcoming.count
-        for number in (0..<Int(slot.header.linkCount)).reversed()
-        where slot[link: number].endOffset > offset {
-          cursor.upcoming.append(slot[link: number])
-        }
-        guard cursor.upcoming.count > before else {
-          throw damaged(link, view, "a record is missing")
-        }
-        continue
+      if offset >= slot.header.baseOffset { return (slot, link) }
+      let before = cursor.upcoming.count
+      for number in (0..<Int(slot.header.linkCount)).reversed()
+      where slot[link: number].endOffset > offset {
+        cursor.upcoming.append(slot[link: number])
       }
-      guard try loadRecords(slot, link, view, mayBlock: mayBlock) else { return .wouldBlock }
-      let records = UnsafeRawBufferPointer(rebasing: slot.bytes[slot.header.recordsStart...])
-      let skipped = Int(offset - slot.header.baseOffset)
-      let most = Int(min(UInt64(max(1, maxRecords)), min(limit, link.endOffset) - offset))
-      guard
-        let start = skipped > 0 && cursor.byteInPart > 0
-          ? cursor.byteInPart : RecordFormat.start(ofRecord: skipped, in: records),
-        // If all remaining records fit, they need not be parsed: their checksum was verified.
-        case let run = offset + UInt64(most) == link.endOffset && records.count - start <= maxBytes
-          ? (end: records.count, count: most)
-          : RecordFormat.prefix(records, from: start, maxRecords: most, maxBytes: maxBytes),
-        run.count > 0
-      else { throw damaged(link, view, "the records in this frame cannot be decoded") }
-      try body(
-        RecordRun(
-          bytes: UnsafeRawBufferPointer(rebasing: records[start..<run.end]), firstOffset: offset,
-          count: run.count))
-      cursor.move(to: offset + UInt64(run.count), nil)
-      cursor.byteInPart = run.end
-      // The next part goes to the same memory, which is in the processor's cache. Eight large parts would not fit there.
-      if link.length > 64 << 10, cursor.nextOffset == link.endOffset { slot.lastUse = 0 }
-      return .run
+      guard cursor.upcoming.count > before else { throw damaged(link, view, "a record is missing") }
     }
     preconditionFailure("the last root ends after the offset \(offset)")
   }
@@ -83,7 +143,7 @@ package final class PartReader<D: Disk> {
   /// The first part on this disk that matches `fits`, and the index of its entry; nil if there is none. All parts after a
   /// match must match, too. May wait for the disk.
   /// - Parameter start: the log's first offset. Parts before it are not read.
-  package func first(
+  func first(
     of tree: PartTree, from start: UInt64, where fits: (PartHeader, _ index: UInt64) -> Bool
   ) throws(CommitLogError) -> (header: PartHeader, index: UInt64)? {
     let view = engine.currentView
@@ -112,7 +172,7 @@ package final class PartReader<D: Disk> {
 
   /// The offset after a named log's records from `start` on in these entries; nil if they have none. Reads only later entries.
   /// If it cannot, the result is `.max`. May wait for the disk.
-  package func endOfRecords(
+  func endOfRecords(
     of tree: PartTree, from start: UInt64, in indexes: ClosedRange<UInt64>
   ) -> UInt64? {
     var (links, last) = (Array(tree.roots), PartLink?.none)
@@ -132,7 +192,7 @@ package final class PartReader<D: Disk> {
 
   /// The part with the record before `start`, the first offset of a named log. That record is deleted, but later parts
   /// link to it. If those are missing too, the result is a later part. May wait for the disk.
-  package func link(before start: UInt64, of tree: PartTree) throws(CommitLogError) -> PartLink? {
+  func link(before start: UInt64, of tree: PartTree) throws(CommitLogError) -> PartLink? {
     let view = engine.currentView
     var links = Array(tree.roots)
     while let link = links.first(where: { $0.endOffset >= start }) {
@@ -148,7 +208,7 @@ package final class PartReader<D: Disk> {
   ///
   /// A part's highest timestamp covers at least the parts that it links to. It may be that of a deleted record, and then the
   /// search reads parts in vain. After `maxSearchBytes` of those, the result is the next record.
-  package func offset(
+  func offset(
     at timestamp: UInt64, of tree: PartTree, from start: UInt64
   ) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)? {
     let view = engine.currentView
@@ -169,16 +229,19 @@ package final class PartReader<D: Disk> {
       var found: Record?
       _ = try read(&cursor, of: tree, limit: .max, maxRecords: .max, maxBytes: .max, mayBlock: true)
       {
-        found = $0.decoded.first { $0.timestamp >= timestamp || budget <= 0 }
+        var position: Int = 0
+        while found == nil, let record = RecordFormat.read($0.bytes, &position) {
+          if record.timestamp >= timestamp || budget <= 0 { found = record }
+        }
+        budget -= max(Self.firstReadBytes, Int(link.length), $0.bytes.count)
       }
       if let found { return (found.offset, found.timestamp) }
-      budget -= max(Self.firstReadBytes, Int(link.length))
     }
     return nil
   }
 
   /// The links in a part; nil if it is not on this disk. May wait for the disk.
-  package func links(in part: PartLink, of log: UInt64) throws(CommitLogError) -> [PartLink]? {
+  func links(in part: PartLink, of log: UInt64) throws(CommitLogError) -> [PartLink]? {
     guard let slot = try loadIfKept(part, of: log, engine.currentView) else { return nil }
     return (0..<Int(slot.header.linkCount)).map { slot[link: $0] }
   }
@@ -242,8 +305,7 @@ package final class PartReader<D: Disk> {
       }
       if slot.lastUse < oldest.lastUse { oldest = slot }
     }
-    oldest.link = nil
-    if oldest.region.memory.count > 512 << 10 { oldest.region = ReadRegion(capacity: 0) }
+    empty(oldest, for: link)
     let size = min(Int(link.length), Self.firstReadBytes)
     guard link.index >= view.firstIndex else {
       return try loadPacked(link, size: size, for: offset, into: oldest, view, mayBlock: mayBlock)
@@ -274,6 +336,17 @@ package final class PartReader<D: Disk> {
     throw damaged(link, view, "the header of a named log's records is damaged")
   }
 
+  /// Leaves large records that a reader will come back for to the cache.
+  private func empty(_ slot: Slot, for next: PartLink) {
+    let isWanted: Bool =
+      slot.isUnfinished && slot.isWhole && slot.link?.length ?? 0 > Self.largeBytes
+    if isWanted { engine.cache.add(RecordBuffer(slot.content, in: slot.region), of: slot.header) }
+    if isWanted || slot.region.memory.count > max(512 << 10, 2 * Int(next.length)) {
+      slot.region = ReadRegion(capacity: 0)
+    }
+    (slot.link, slot.isUnfinished) = (nil, false)
+  }
+
   /// Reads and verifies the records of the part in a slot. Returns false if reading would block.
   private func loadRecords(
     _ slot: Slot, _ link: PartLink, _ view: LogView<D.File>, mayBlock: Bool
@@ -292,8 +365,7 @@ package final class PartReader<D: Disk> {
         }
       guard isLoaded else { return false }
     }
-    let records = UnsafeRawBufferPointer(rebasing: slot.bytes[slot.header.recordsStart...])
-    guard CRC32C.checksum(records) == slot.header.recordsChecksum else {
+    guard CRC32C.checksum(slot.content) == slot.header.recordsChecksum else {
       slot.link = nil
       throw damaged(link, view, "the checksum of a named log's records is wrong")
     }

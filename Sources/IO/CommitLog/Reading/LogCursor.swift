@@ -1,0 +1,51 @@
+/// A reader's position in the log. It is an offset, so it stays valid when segments are added or removed.
+package struct LogCursor: Sendable, Equatable {
+  /// Offset of the next record to read.
+  package private(set) var nextOffset: UInt64
+
+  /// Cached file position of the next record; invalid if the log's end was truncated since.
+  struct Place: Sendable, Equatable {
+    var epoch: UInt64
+    var segment: UInt64
+    var frame: UInt64
+    /// Position of the next record in the frame's body, in bytes.
+    var byte: Int
+  }
+
+  var place: Place?
+  /// In a named log: parts that lead to the next records, the nearest one last.
+  var upcoming: [PartLink] = []
+  /// In a named log: where the record after the last one read begins among the records of its part; 0 if unknown.
+  var byteInPart = 0
+
+  package init(nextOffset: UInt64) {
+    self.nextOffset = nextOffset
+  }
+
+  mutating func move(to offset: UInt64, _ place: Place?) {
+    nextOffset = offset
+    self.place = place
+  }
+}
+
+package enum ReadOutcome: Sendable, Equatable {
+  /// Records were passed to the `body` of the `read` call.
+  case run
+  /// The cursor is at the log's end, at the `limit` of the `read` call, or before a batch that is too large.
+  case atEnd
+  /// The data is not in the page cache, or takes long to decode. Call `prepare` on a thread that may block, and retry.
+  case wouldBlock
+}
+
+/// Which batches a reader takes as they were sent. It gets the records of the others.
+package struct BatchFilter: Sendable {
+  /// The log's start. A batch that begins before it has deleted records.
+  let start: UInt64
+  let maxCodec: UInt8
+  /// The read ends before a larger batch, without loading it.
+  let maxBytes: Int
+
+  package init(start: UInt64, maxCodec: UInt8, maxBytes: Int) {
+    (self.start, self.maxCodec, self.maxBytes) = (start, maxCodec, maxBytes)
+  }
+}

@@ -1,0 +1,111 @@
+/// Where a run is in the order of all logs, as in `EntryRun`.
+package typealias RunPlace = (entry: UInt64, position: UInt32)
+
+/// Conversions between offsets, entries and times.
+extension LogReader {
+  /// The first of these records with this timestamp or a later one. A deleted record can make the result an earlier one.
+  package func offset(at timestamp: UInt64, of log: PartTree, in offsets: Range<UInt64>)
+    throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)?
+  {
+    guard log.log != 0 else {
+      return try engine.offset(at: timestamp, from: offsets.lowerBound, below: offsets.upperBound)
+    }
+    return try parts.offset(at: timestamp, of: log, from: offsets.lowerBound)
+  }
+
+  /// The first of these records that is in `entry` or a later one, and its entry; nil if there is none.
+  package func first(of log: PartTree, in offsets: Range<UInt64>, fromEntry entry: UInt64)
+    throws(CommitLogError) -> (offset: UInt64, entry: UInt64)?
+  {
+    guard log.log != 0 else {
+      let offset: UInt64 =
+        entry == 0 ? offsets.lowerBound : try firstOffset(of: log, in: offsets, fromEntry: entry)
+      return offset < offsets.upperBound ? (offset, try engine.lastIndex(before: offset) + 1) : nil
+    }
+    guard entry <= log.lastEntry ?? 0 else { return nil }
+    return try parts.first(of: log, from: offsets.lowerBound) { $1 >= entry }
+      .map { (max(offsets.lowerBound, $0.header.baseOffset), $0.index) }
+  }
+
+  /// The offset of that record, or else the end of `offsets`.
+  package func firstOffset(of log: PartTree, in offsets: Range<UInt64>, fromEntry entry: UInt64)
+    throws(CommitLogError) -> UInt64
+  {
+    guard log.log == 0 else {
+      return try first(of: log, in: offsets, fromEntry: entry)?.offset ?? offsets.upperBound
+    }
+    var high: UInt64 = offsets.upperBound
+    var low: UInt64 = min(high, max(offsets.lowerBound, engine.offsets.lowerBound))
+    while low < high {
+      let middle: UInt64 = low + (high - low) / 2
+      if try engine.lastIndex(before: middle) + 1 < entry {
+        low = middle + 1
+      } else {
+        high = middle
+      }
+    }
+    return low
+  }
+
+  /// The run with the record before `offset`. In a named log, that record may be deleted; the result may then be a later run.
+  package func place(before offset: UInt64, of log: PartTree) throws(CommitLogError) -> RunPlace? {
+    guard log.log != 0 else { return (try engine.lastIndex(before: offset - 1) + 1, 0) }
+    return try parts.link(before: offset, of: log).map { ($0.index, $0.position) }
+  }
+
+  /// The number of an entry's records up to the one before `offset`; nil if this server's entry does not have that one.
+  package func recordCount(in entry: UInt64, before offset: UInt64, of log: UInt64)
+    throws(CommitLogError) -> UInt32?
+  {
+    var count: UInt32?
+    try forEachRun(
+      in: entry, where: { $0 == log && $1.lowerBound < offset && offset <= $1.upperBound }
+    ) {
+      count = $0.recordsBefore + UInt32(offset - $0.offsets.lowerBound)
+    }
+    return count
+  }
+
+  /// The end of a log's last run before a place. If deleted runs have left the disk, it may be less.
+  package func offset(before place: RunPlace, of log: PartTree, in offsets: Range<UInt64>)
+    throws(CommitLogError) -> UInt64
+  {
+    guard log.log != 0 else {
+      let stored: UInt64 = min(engine.firstOffset, offsets.lowerBound)
+      guard place.entry >= firstKeptEntry else { return 0 }
+      return try firstOffset(of: log, in: stored..<offsets.upperBound, fromEntry: place.entry)
+    }
+    var (offset, links): (UInt64, ArraySlice<PartLink>) = (0, ArraySlice(log.roots))
+    while let link = links.popFirst() {
+      if (link.index, link.position) < place {
+        offset = link.endOffset
+      } else {
+        links = try parts.links(in: link, of: log.log)?[...] ?? []
+      }
+    }
+    return offset
+  }
+
+  // MARK: Only for named logs
+
+  /// The first entry from `entry` on that may have records of these logs; `.max` if none has. `entry` must not fall between calls.
+  package func firstEntry(among logs: inout [SearchedLog], from entry: UInt64) -> UInt64 {
+    finder.firstEntry(among: &logs, from: entry)
+  }
+
+  /// The sizes and times of the first run from `start` on that matches, and its entry. All runs after a match must match, too.
+  package func first(
+    of log: PartTree, from start: UInt64, where fits: (PartHeader, _ index: UInt64) -> Bool
+  )
+    throws(CommitLogError) -> (header: PartHeader, index: UInt64)?
+  {
+    try parts.first(of: log, from: start, where: fits)
+  }
+
+  /// The offset after the records from `start` on in entries that this server lacks; nil if they have none, `.max` if unknown.
+  package func endOfRecords(of log: PartTree, from start: UInt64, in entries: ClosedRange<UInt64>)
+    -> UInt64?
+  {
+    parts.endOfRecords(of: log, from: start, in: entries)
+  }
+}

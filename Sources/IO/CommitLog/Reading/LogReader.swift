@@ -1,0 +1,101 @@
+/// The one way to read committed records, wherever and however they are stored. Belongs to one thread.
+///
+/// `read` follows one log from an offset, and `scan` several logs from an entry. Each locates, loads, verifies and decodes.
+/// Only `read` can be kept from waiting for the disk. Bytes that a function passes on are valid until its `body` returns.
+package final class LogReader<D: Disk> {
+  /// `prepare` loads this much of a named log. Its parts may be scattered, so the kernel's read-ahead does not bring them.
+  private static var preparedBytes: Int { 32 << 10 }
+
+  let frames: EngineReader<D>
+  private(set) lazy var entries: EntryReader<D> = EntryReader(engine)
+  private(set) lazy var finder: PartFinder<D> = PartFinder(parts)
+  /// How much the current `scan` has read and decoded.
+  var scannedBytes: Int = 0
+
+  var engine: LogEngine<D> { frames.engine }
+  var parts: PartReader<D> { frames.parts }
+
+  /// - Parameter verifiesAlways: reads the disk even for records that other readers have left in the cache.
+  package init(_ engine: LogEngine<D>, verifiesAlways: Bool = false) {
+    frames = EngineReader(engine)
+    if verifiesAlways { parts.verifiesAlways = true }
+  }
+
+  /// Whether even a small run may take tens of microseconds.
+  package var isSlow: Bool { hasPartialEntries || parts.hasDecoded }
+
+  /// Passes the next records to `body` and advances the cursor: at least one record, otherwise at most `maxRecords` and
+  /// `maxBytes`, all of them below the offset `limit`.
+  @_specialize(where D == LinuxDisk)
+  package func read(
+    _ cursor: inout LogCursor, of log: PartTree = .default, limit: UInt64, maxRecords: Int,
+    maxBytes: Int, mayBlock: Bool,
+    _ body: (RecordRun) throws(CommitLogError) -> Void
+  ) throws(CommitLogError) -> ReadOutcome {
+    guard log.log != 0 else {
+      return try frames.read(
+        &cursor, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes, mayBlock: mayBlock, body)
+    }
+    return try parts.read(
+      &cursor, of: log, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes,
+      mayBlock: mayBlock, body)
+  }
+
+  /// The same, but passes a batch that `filter` takes as it is stored. `maxBytes` limits only runs of records.
+  @_specialize(where D == LinuxDisk)
+  package func read(
+    _ cursor: inout LogCursor, of log: PartTree, limit: UInt64, maxBytes: Int,
+    taking filter: BatchFilter?, mayBlock: Bool,
+    _ body: (StoredRun) -> Void
+  ) throws(CommitLogError) -> ReadOutcome {
+    if let filter,
+      let outcome = try parts.readBatch(
+        &cursor, of: log, limit: limit, filter, mayBlock: mayBlock, body)
+    {
+      return outcome
+    }
+    return try read(
+      &cursor, of: log, limit: limit, maxRecords: .max, maxBytes: maxBytes, mayBlock: mayBlock
+    ) { body(.records($0)) }
+  }
+
+  /// Loads and decodes what a read on another thread would have blocked for. That read reports any error.
+  /// - Returns: the decoded records. They stay in the cache while they are held.
+  package func prepare(
+    _ cursor: LogCursor, of log: PartTree, limit: UInt64, maxBytes: Int, taking filter: BatchFilter?
+  ) -> [RecordBuffer] {
+    var (cursor, bytes): (LogCursor, Int) = (cursor, 0)
+    parts.held = []
+    repeat {
+      let outcome: ReadOutcome? = try? read(
+        &cursor, of: log, limit: limit, maxBytes: maxBytes, taking: filter, mayBlock: true
+      ) {
+        bytes += $0.byteCount
+      }
+      guard outcome == .run else { break }
+    } while log.log != 0 && bytes < min(maxBytes, Self.preparedBytes)
+    return parts.held.take() ?? []
+  }
+
+  /// Copies of the records of one run.
+  package func records(of log: PartTree, from offset: UInt64, limit: UInt64, maxRecords: Int)
+    throws(CommitLogError) -> [Record]
+  {
+    var (cursor, records): (LogCursor, [Record]) = (LogCursor(nextOffset: offset), [])
+    _ = try read(
+      &cursor, of: log, limit: limit, maxRecords: maxRecords, maxBytes: 1 << 20, mayBlock: true
+    ) { records = $0.decoded }
+    return records
+  }
+
+  /// Like `CommitLog.read`.
+  package func read(from offset: UInt64, maxRecords: Int, maxBytes: Int) throws(CommitLogError)
+    -> [Record]
+  {
+    try frames.read(from: offset, maxRecords: maxRecords, maxBytes: maxBytes)
+  }
+}
+
+extension LogReader<LinuxDisk> {
+  package convenience init(log: CommitLog) { self.init(log.engine) }
+}

@@ -1,0 +1,97 @@
+/// Consecutive encoded records, ready to be sent as the `records` fields of a ConsumeResponse.
+package struct RecordRun {
+  package let bytes: UnsafeRawBufferPointer
+  /// The next read begins at their end.
+  package let offsets: Range<UInt64>
+
+  package init(_ bytes: UnsafeRawBufferPointer, _ offsets: Range<UInt64>) {
+    (self.bytes, self.offsets) = (bytes, offsets)
+  }
+
+  init(bytes: UnsafeRawBufferPointer, firstOffset: UInt64, count: Int) {
+    self.init(bytes, firstOffset..<firstOffset + UInt64(count))
+  }
+
+  @inlinable package var firstOffset: UInt64 { offsets.lowerBound }
+  @inlinable package var endOffset: UInt64 { offsets.upperBound }
+  @inlinable package var count: Int { Int(endOffset - firstOffset) }
+
+  /// The records, as far as they can be decoded.
+  package var decoded: [Record] {
+    var position: Int = 0
+    return Array(AnyIterator { RecordFormat.read(bytes, &position) })
+  }
+
+  /// The run without its first `number` records.
+  package func dropFirst(_ number: Int) -> RecordRun {
+    let start: Int = RecordFormat.start(ofRecord: number, in: bytes) ?? bytes.count
+    return RecordRun(
+      UnsafeRawBufferPointer(rebasing: bytes[start...]), firstOffset + UInt64(number)..<endOffset)
+  }
+
+  /// The first records: at least one, otherwise at most `maxRecords` and `maxBytes`.
+  package func prefix(maxRecords: Int, maxBytes: Int) -> RecordRun {
+    if count <= maxRecords, bytes.count <= maxBytes { return self }
+    let run: (end: Int, count: Int) = RecordFormat.prefix(
+      bytes, from: 0, maxRecords: maxRecords, maxBytes: maxBytes)
+    return RecordRun(
+      bytes: UnsafeRawBufferPointer(rebasing: bytes[..<run.end]), firstOffset: firstOffset,
+      count: run.count)
+  }
+
+  /// What follows a result of `prefix`.
+  package func rest(after first: RecordRun) -> RecordRun {
+    RecordRun(
+      UnsafeRawBufferPointer(rebasing: bytes[first.bytes.count...]), first.endOffset..<endOffset)
+  }
+}
+
+/// A run in either encoding, for a reader that passes batches on.
+package enum StoredRun {
+  case records(RecordRun)
+  /// A whole `SentBatch`, which may begin before the reader's offset. With an `appendTime`, all its records have that time.
+  case batch(UnsafeRawBufferPointer, offsets: Range<UInt64>, appendTime: UInt64?)
+
+  package var offsets: Range<UInt64> {
+    switch self {
+    case .records(let run): run.offsets
+    case .batch(_, let offsets, _): offsets
+    }
+  }
+
+  package var byteCount: Int {
+    switch self {
+    case .records(let run): run.bytes.count
+    case .batch(let bytes, _, _): bytes.count
+    }
+  }
+}
+
+/// The encoded records of a `RecordRun`, one by one.
+package struct StoredRecords: Sequence, IteratorProtocol {
+  package struct Element {
+    /// The record as field 8 of log.v1.ConsumeResponse, with tag and length.
+    package let field: UnsafeRawBufferPointer
+    /// The record as an encoded log.v1.Record.
+    package let content: UnsafeRawBufferPointer
+    package let offset: UInt64
+  }
+
+  private let bytes: UnsafeRawBufferPointer
+  private var position = 0
+  private var offset: UInt64
+
+  package init(_ run: RecordRun) { (bytes, offset) = (run.bytes, run.firstOffset) }
+
+  package mutating func next() -> Element? {
+    guard position < bytes.count else { return nil }
+    var content = position + 1
+    guard let end = RecordFormat.end(ofRecordAt: position, in: bytes),
+      RecordFormat.readVarint(bytes, &content) != nil
+    else { preconditionFailure("a verified run of records is malformed at byte \(position)") }
+    defer { (position, offset) = (end, offset + 1) }
+    return Element(
+      field: UnsafeRawBufferPointer(rebasing: bytes[position..<end]),
+      content: UnsafeRawBufferPointer(rebasing: bytes[content..<end]), offset: offset)
+  }
+}
