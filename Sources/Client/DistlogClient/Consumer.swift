@@ -88,7 +88,7 @@ extension DistlogClient {
     let limit = ContinuousClock.now + configuration.timeout
     while true {
       do {
-        let cursor = try await existingOrNewCursor(name, options)
+        let (cursor, owesCommit) = try await existingOrNewCursor(name, options)
         var options = options
         if options.readsAllPartitions {
           (options.start, options.ownsCursor) = (.cursor(name), true)
@@ -96,7 +96,9 @@ extension DistlogClient {
           options.start = .offset(cursor.nextOffset)
           if options.logID == 0 { options.logID = cursor.logID }
         }
-        return (options, CursorKeeper(self, name, in: options.log, at: cursor, every: interval))
+        let keeper: CursorKeeper = CursorKeeper(
+          self, name, in: options.log, at: cursor, every: interval, owesCommit: owesCommit)
+        return (options, keeper)
       } catch {
         // If the cursor was created although the response was lost, the next attempt finds it.
         guard error.isTransient, .now < limit else { throw error }
@@ -107,7 +109,7 @@ extension DistlogClient {
 
   private func existingOrNewCursor(
     _ name: String, _ options: ConsumeOptions
-  ) async throws(DistlogError) -> Cursor {
+  ) async throws(DistlogError) -> (cursor: Cursor, owesCommit: Bool) {
     let isTopic: Bool = options.readsAllPartitions
     if let cursor = try await isTopic
       ? cursor(name, inTopic: options.log) : cursor(name, in: options.log)
@@ -115,15 +117,17 @@ extension DistlogClient {
       if ![.earliest, .offset(cursor.nextOffset), .cursor(name)].contains(options.start) {
         warnings.once("the start applies only to a new cursor: \"\(name)\" goes on where it was")
       }
-      guard isTopic else { return cursor }
-      return try await takeOver(cursor, inTopic: options.log)
+      guard isTopic else { return (cursor, false) }
+      return try await takeOver(cursor, inTopic: options.log, orStartAt: options.start)
     }
     // Stored before the first record is read: a start such as "latest" would mean a later offset after a crash.
     if isTopic {
-      return try await placeCursor(
+      let new: Cursor = try await placeCursor(
         name, inTopic: options.log, at: options.start, allowsRewind: false)
+      return (new, false)
     }
     let offset = try await offset(of: options.start, in: options.log)
-    return try await commit(offset, to: name, in: options.log, expectedRevision: 0)
+    let new: Cursor = try await commit(offset, to: name, in: options.log, expectedRevision: 0)
+    return (new, false)
   }
 }

@@ -49,7 +49,7 @@ package final class CursorKeeper: Sendable {
 
   package init(
     _ client: DistlogClient, _ name: String, in log: String, at cursor: Cursor,
-    every interval: Interval
+    every interval: Interval, owesCommit: Bool = false
   ) {
     self.client = client
     self.name = name
@@ -59,7 +59,8 @@ package final class CursorKeeper: Sendable {
     state = Monitor(
       State(
         processed: cursor.nextOffset, committed: cursor.nextOffset, revision: cursor.revision,
-        topic: cursor.partitions.isEmpty ? nil : TopicProgress(opened: cursor)))
+        topic: cursor.partitions.isEmpty
+          ? nil : TopicProgress(opened: cursor, owesCommit: owesCommit)))
   }
 
   /// Notes that all records before `offset` are processed. Throws if the cursor cannot be moved any more.
@@ -125,6 +126,10 @@ package final class CursorKeeper: Sendable {
       do throws(DistlogError) {
         if let topic {
           try await topic.commit(with: client, as: owner)
+          state.change { state in
+            guard !topic.position.isEmpty else { return }
+            state.topic?.owesCommit = false
+          }
           return committed(offset, revision: revision)
         }
         // If the response is lost, the same commit is repeated. The server recognizes it by `metadata`.

@@ -10,9 +10,11 @@ import json
 import logging.handlers
 import pathlib
 import sys
+from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
+import grpc
 import kafka
 
 import checks
@@ -196,6 +198,37 @@ def a_plain_cursor_that_is_taken_over_holds_added_partitions(cluster):
             python.produce(*numbers(5), log=f"{topic}@1")
         within(30, lambda: python.offset("earliest", log="by-nobody@1") == 4, "retention runs")
         equal([read(python, cursor="c", log=topic) for topic in topics], [numbers(5), numbers(5), ["4"]])
+
+
+@check
+def a_takeover_yields_to_others_and_is_made_up_for(cluster):
+    filled(cluster, "race")
+    commit = distlog.aio.Client._commit_position
+
+    def read_after(*events):
+        """Each event precedes one commit of a position. Returns the values, and how many such commits have succeeded."""
+        pending, done = list(events), []
+
+        async def disturbed(self, *arguments, **options):
+            if pending:
+                await pending.pop(0)(self)
+            done.append(await commit(self, *arguments, **options))
+            return done[-1]
+        with mock.patch.object(distlog.aio.Client, "_commit_position", disturbed):
+            return read(python, cursor="c"), len(done)
+
+    def rewind(other):
+        return other.commit("c", 5, log="race@0", allow_rewind=True)
+
+    def refuse(_):
+        raise distlog.DistlogError(grpc.StatusCode.RESOURCE_EXHAUSTED, "DISK_FULL", "no room")
+
+    with library(cluster, "race") as (python, _):
+        read(python, cursor="c")
+        for times in 1, 3:
+            equal(read_after(*[rewind] * times)[0], numbers(15, 20))
+        equal(read_after(lambda other: other.delete_cursor("c", all_partitions=True))[0], numbers(30))
+        equal((read_after(), read_after(refuse)), (([], 1), ([], 1)))
 
 
 @check

@@ -65,18 +65,31 @@ extension DistlogClient {
   }
 
   /// Commits a cursor where it stands. It may be a plain one, which holds no partitions that are added later.
-  func takeOver(_ found: Cursor, inTopic topic: String) async throws(DistlogError) -> Cursor {
-    do throws(DistlogError) {
-      return try await placeCursor(
-        found.name, inTopic: topic, at: .cursor(found.name), allowsRewind: false,
-        takingOver: found)
-    } catch {
-      // The read reports a loss itself, and needs no room on the server.
-      guard ["OFFSET_TRUNCATED", "DISK_FULL", "TOO_MANY_FILES"].contains(error.reason) else {
-        throw error
+  func takeOver(_ first: Cursor, inTopic topic: String, orStartAt start: ConsumeOptions.Start)
+    async throws(DistlogError) -> (cursor: Cursor, owesCommit: Bool)
+  {
+    let name: String = first.name
+    var found: Cursor = first
+    for _ in 0..<3 {
+      do throws(DistlogError) {
+        let taken: Cursor = try await placeCursor(
+          name, inTopic: topic, at: .cursor(name), allowsRewind: false, takingOver: found)
+        return (taken, false)
+      } catch {
+        // The read reports a loss itself, and needs no room on the server.
+        if ["OFFSET_TRUNCATED", "DISK_FULL", "TOO_MANY_FILES"].contains(error.reason) {
+          return (found, true)
+        }
+        guard ["REVISION_MISMATCH", "CURSOR_NOT_FOUND"].contains(error.reason) else { throw error }
       }
-      return found
+      guard let now = try await cursor(name, inTopic: topic) else {
+        let new: Cursor = try await placeCursor(
+          name, inTopic: topic, at: start, allowsRewind: false)
+        return (new, false)
+      }
+      found = now
     }
+    return (found, true)
   }
 
   func placeCursor(
@@ -92,7 +105,7 @@ extension DistlogClient {
     }
     return try await commit(
       first.position, to: name, inTopic: topic, allowsRewind: allowsRewind,
-      metadata: found?.metadata ?? "")
+      metadata: found?.metadata ?? "", expectedRevision: found?.revision)
   }
 
   func commit(

@@ -4,6 +4,8 @@ internal import LogAPI
 struct TopicProgress: Sendable {
   /// The cursor as the consumer has found it.
   let opened: Cursor
+  /// Whether a position must be committed even without lag, because that has failed at the start.
+  var owesCommit: Bool
   /// The position after the last batch that is processed completely; empty before the first.
   var position: [UInt8] = []
   /// The next record, if a part of the following batch is processed.
@@ -21,8 +23,8 @@ struct TopicProgress: Sendable {
         hint: "each consumer needs a cursor of its own")
     }
     // Every entry moves the position, also a commit. An idle consumer must not commit for ever.
-    guard now.lag > 0 || now.lost > 0 || now.partitions.contains(where: { $0.revision == 0 })
-    else { return }
+    let lacksPartition: Bool = now.partitions.contains { $0.revision == 0 }
+    guard owesCommit || now.lag > 0 || now.lost > 0 || lacksPartition else { return }
     if !position.isEmpty {
       _ = try await client.commit(
         position, to: name, inTopic: topic, metadata: owner, expectedRevision: now.revision)

@@ -298,14 +298,25 @@ class CursorKeeper:
             if cursor and start != "earliest":
                 _log.warning('`start` applies only to a new cursor: "%s" goes on where it was', name)
             # One that exists is committed where it stands: a plain cursor holds no partitions that are added later.
-            try:
-                position: bytes = await locate_in_topic(client._cluster, log, start, name if cursor else "")
-                cursor = await client._commit_position(name, log, position, cursor.metadata if cursor else owner)
-            except DistlogError as error:
-                # The read reports a loss itself, and needs no room on the server.
-                if cursor is None or error.reason not in ("OFFSET_TRUNCATED", "DISK_FULL", "TOO_MANY_FILES"):
-                    raise
-            return TopicKeeper(client, cursor, owner, interval, log)
+            for _ in range(3):
+                if cursor is None:
+                    break
+                try:
+                    position: bytes = await locate_in_topic(client._cluster, log, start, name)
+                    cursor = await client._commit_position(name, log, position, cursor.metadata, revision=cursor.revision)
+                    return TopicKeeper(client, cursor, owner, interval, log)
+                except DistlogError as error:
+                    # The read reports a loss itself, and needs no room on the server.
+                    if error.reason in ("OFFSET_TRUNCATED", "DISK_FULL", "TOO_MANY_FILES"):
+                        break
+                    if error.reason not in ("REVISION_MISMATCH", "CURSOR_NOT_FOUND"):
+                        raise
+                cursor = await client.cursor(name, log=log, all_partitions=True)
+            owes_commit: bool = cursor is not None
+            cursor = cursor or await client._commit_position(name, log, await locate_in_topic(client._cluster, log, start), owner)
+            keeper: TopicKeeper = TopicKeeper(client, cursor, owner, interval, log)
+            keeper._owes_commit = owes_commit
+            return keeper
         cursor = await client.cursor(name, log=log) or await client.commit(
             name, await client.offset(start, log=log), log=log, expected_revision=0, metadata=owner)
         if cursor.metadata != owner and start not in ("earliest", cursor.next_offset):
@@ -359,6 +370,8 @@ class CursorKeeper:
 class TopicKeeper(CursorKeeper):
     """Keeps a cursor in all partitions of a topic. `cursor` stays as it was found."""
 
+    # Whether a position must be committed even without lag, because that has failed at the start.
+    _owes_commit: bool = False
     # The position after the last whole response; and log, offset and history inside the next one.
     _progress: tuple[bytes, tuple[str, int, int] | None] = (b"", None)
     _committed: tuple[bytes, tuple[str, int, int] | None] = (b"", None)
@@ -380,9 +393,10 @@ class TopicKeeper(CursorKeeper):
                 return
             now: Cursor = await self._own_cursor()
             # Every entry moves the position, also a commit. An idle consumer must not commit for ever.
-            if now.lag or now.lost or not all(each.revision for each in now.partitions):
+            if self._owes_commit or now.lag or now.lost or not all(each.revision for each in now.partitions):
                 if position:
                     await self._client._commit_position(now.name, self._log, position, self._owner, revision=now.revision)
+                    self._owes_commit = False
                 if inside:
                     log, offset, history = inside
                     await self._client.commit(now.name, offset, log=log if "@" in log else f"{log}@0", metadata=self._owner,
