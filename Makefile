@@ -17,7 +17,7 @@ OPTIMIZED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
 # AREA and ONLY select tests.
 RUN_TESTS = $(PYTHON) Tests/Python/run.py $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
-.PHONY: help deps deps-run deps-test build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-stalls bench-logs old dist install \
+.PHONY: help deps deps-run deps-test build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-kafka bench-stalls bench-logs old dist install \
 	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Where the simulator is built.
@@ -148,9 +148,15 @@ sim: simulator ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated sec
 	@$(SIM_BUILD)/release/distlog-sim --seed $${SEED:-1} --seeds $${SEEDS:-100} \
 	  $${LENGTH:+--seconds $$LENGTH} $${PROFILE:+--profile $$PROFILE} $${NODES:+--nodes $$NODES} $${MUTANTS:+--mutants}
 
-bench: deps-test release certs ## measure three servers; PEERS=<folder>: other systems, too; AGAINST=<commit, version or folder>: is this build slower?
+bench: deps-test release certs ## measure three servers; PEERS=<folder>: other systems, too; KAFKA=<folder>: bench-kafka, too; AGAINST=<commit, version or folder>: is this build slower?
 	scripts/build/release.sh distlog-bench
 	@$(if $(AGAINST),scripts/bench/compare.sh '$(AGAINST)',scripts/bench/bench.sh $(if $(PEERS),'$(PEERS)'))
+	@$(if $(KAFKA),$(MAKE) bench-kafka)
+
+bench-kafka: deps-test release ## measure with a librdkafka client; beside KAFKA=<folder of a distribution> and OLD=<folder with distlogd>; OPTIONS=--help
+	@scripts/deps.sh bench-kafka
+	@$(if $(KAFKA),scripts/deps.sh java)
+	@$(OPTIMIZED) $(PYTHON) -B scripts/bench/kafka_rows.py $(if $(KAFKA),--kafka '$(KAFKA)') $(if $(OLD),--old '$(OLD)') $(OPTIONS)
 
 bench-stalls: deps-test release certs ## hold stalls, latencies and CPU costs to their targets; ONLY=<pattern> of scripts; needs an idle machine
 	$(OPTIMIZED) $(RUN_TESTS) --tier bench

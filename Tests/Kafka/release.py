@@ -1,4 +1,4 @@
-"""The programs of a Kafka release: its tools, and one broker on loopback."""
+"""The programs of a Kafka release: its tools, and brokers on loopback."""
 
 import contextlib
 import os
@@ -64,6 +64,22 @@ class Release:
             finally:
                 process.kill()
 
+    def format(self, file, settings):
+        """Writes a broker's settings to `file`, and prepares its data folder."""
+        (self.folder / file).write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+        self.run("kafka-storage.sh", "format", "--config", file, "--cluster-id", "ZGlzdGxvZy10ZXN0cy0wMQ")
+
+    @contextlib.contextmanager
+    def full_size_broker(self, file):
+        """Yields the process of a broker with Kafka's own options for the heap and the compiler. It prints to `file`.log."""
+        environment = self._options["env"] | {"KAFKA_HEAP_OPTS": "", "KAFKA_JVM_PERFORMANCE_OPTS": ""}
+        with (self.folder / f"{file}.log").open("w") as log, subprocess.Popen(
+                [*BOUND, "kafka-server-start.sh", file], stdout=log, stderr=log, cwd=self.folder, env=environment) as process:
+            try:
+                yield process
+            finally:
+                process.kill()
+
     @contextlib.contextmanager
     def broker(self):
         """Yields the address of a cluster of one broker."""
@@ -74,8 +90,7 @@ class Release:
             "controller.listener.names": "CONTROLLER", "log.dirs": self.folder / "kafka-data",
             "group.initial.rebalance.delay.ms": 0, "offsets.topic.num.partitions": 1, "offsets.topic.replication.factor": 1,
             **{f"transaction.state.log.{name}": 1 for name in ("num.partitions", "replication.factor", "min.isr")}}
-        (self.folder / "broker.properties").write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-        self.run("kafka-storage.sh", "format", "--config", "broker.properties", "--cluster-id", "ZGlzdGxvZy10ZXN0cy0wMQ")
+        self.format("broker.properties", settings)
         with self.running("kafka-server-start.sh broker.properties") as output:
             within(60, lambda: "Kafka Server started" in output(), "Kafka starts")
             yield address

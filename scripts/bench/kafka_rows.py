@@ -1,0 +1,251 @@
+"""Measures distlog and Kafka with one librdkafka client, and prints a Markdown table of medians.
+
+Each single result, and the leader's process id, goes to standard error. Each round of distlog has a new cluster, and its
+variants take turns. Kafka runs afterwards, alone; both of its columns use the same warmed-up brokers.
+"""
+
+import argparse
+import collections
+import dataclasses
+import json
+import os
+import pathlib
+import random
+import shlex
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterable
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Tests/Python"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Tests/Kafka"))
+
+import confluent_kafka
+
+import checks
+import kafka_systems
+import release
+import servers
+from kafka_systems import System
+
+SYSTEMS = {"kafka": "Kafka, default", "kafka-sync": "Kafka, syncing", "old": "old distlog", "distlog": "distlog",
+           "followers": "distlog, `readFrom: any`"}
+CPU = {"servers": "servers' CPU for one, µs", "client": "client's CPU for one, µs"}
+# The titles of each row's figures.
+ROWS = {
+    "small-produce": {"rate": "128 B: produced a second", **CPU},
+    "small-consume": {"rate": "128 B: consumed a second", **CPU},
+    "json-produce": {"rate": "JSON: produced a second", **CPU, "disk": "bytes on a disk", "between": "bytes between servers"},
+    "json-consume": {"rate": "JSON: consumed a second", **CPU, "received": "bytes to a consumer"},
+    "single": {"p50": "one record at a time: p50, ms", "p99": "p99, ms"},
+    "memory": {"resident": "memory of the largest server after these rows, MiB"},
+    "failover": {"max": "no writes after kill -9, default timeouts, ms"},
+}
+PRODUCER = {"enable.idempotence": "true", "acks": "all"}
+MODES = {"produce": PRODUCER, "single": PRODUCER | {"linger.ms": "0"},
+         "consume": {"fetch.queue.backoff.ms": "2", "auto.offset.reset": "error", "enable.auto.commit": "false"}}
+READ_FROM = "--kafka-read-from"
+VALUE_COUNT = 8191  # a prime, and more than fit in a batch: no batch repeats a value
+
+
+def note(text: str) -> None:
+    print(text, file=sys.stderr, flush=True)
+
+
+def rounded(value: float) -> str:
+    return f"{value:,.{0 if value >= 100 else 1 if value >= 10 else 2}f}"
+
+
+def json_value(chance: random.Random) -> str:
+    """An order of a web shop. On average it has about 979 bytes, and about 167 in a batch with zstd."""
+    pick, below = chance.choice, chance.randrange
+    return json.dumps({
+        "id": chance.randbytes(16).hex(), "time": 1_700_000_000_000 + below(10**7),
+        "type": pick(["order.created", "order.paid", "order.shipped", "order.cancelled"]),
+        "session": chance.randbytes(20).hex(), "trace": chance.randbytes(16).hex(),
+        "customer": {"id": below(10**6), "country": pick(["DE", "US", "JP", "BR", "IN"]), "plan": pick(["free", "business"])},
+        "request": {"method": "POST", "path": "/api/v2/orders", "status": 200, "duration_ms": below(900),
+                    "user_agent": f"Mozilla/5.0 (X11; Linux x86_64) Gecko/20100101 Firefox/{below(120, 130)}.0"},
+        "items": [{"sku": f"SKU-{below(10**5):05}", "category": pick(["books", "garden", "kitchen", "electronics"]),
+                   "quantity": below(1, 5), "price_cents": below(10**4), "currency": "EUR", "in_stock": True} for _ in range(4)],
+        "shipping": {"method": pick(["standard", "express"]), "postal_code": f"{below(10**5):05}",
+                     "tag": chance.randbytes(14).hex()},
+        "source": {"service": "checkout-api", "host": f"checkout-{below(20)}"},
+    }, separators=(",", ":"))
+
+
+class Bench:
+    """Runs the client, whose files are in `folder`, and collects its figures."""
+
+    def __init__(self, options: argparse.Namespace, folder: pathlib.Path) -> None:
+        self.options, self.folder = options, folder
+        self.results: dict[tuple[str, str], list[dict[str, float]]] = collections.defaultdict(list)  # by system and row
+        # The system's librdkafka gives only its header. The wheel's is newer, and the same on every machine.
+        libraries = pathlib.Path(confluent_kafka.__file__).parents[1] / "confluent_kafka.libs"
+        subprocess.run(["cc", "-O2", "-Wall", "-o", folder / "kafka_client", pathlib.Path(__file__).with_name("kafka_client.c"),
+                        *libraries.glob("librdkafka*"), f"-Wl,-rpath,{libraries}"], check=True)
+        chance = random.Random(1)
+        (folder / "small").write_text("".join(chance.randbytes(64).hex() + "\n" for _ in range(VALUE_COUNT)))
+        (folder / "json").write_text("".join(json_value(chance) + "\n" for _ in range(VALUE_COUNT)))
+
+    def round(self, name: str, system: System, rows: list[str]) -> None:
+        options = self.options
+        for kind, count in ("small", options.small), ("json", options.json):
+            if f"{kind}-produce" in rows or f"{kind}-consume" in rows:
+                topic = system.create_topic(options.partitions)
+                for mode in ["produce"] + ["consume"] * (options.reads if f"{kind}-consume" in rows else 0):
+                    row = f"{kind}-{mode}"
+                    figures = self._run(f"{name} {row}", system, mode, topic, options.partitions, count, kind)
+                    if row in rows:
+                        self._keep(name, row, figures)
+        if "single" in rows:
+            self._keep(name, "single", self._run(f"{name} single", system, "single", system.create_topic(1), 1, options.single))
+        if "memory" in rows:
+            self._keep(name, "memory", {"resident": system.most_resident_bytes() / 2**20})
+        if "failover" in rows:
+            figures = self._run(f"{name} failover", system, "single", system.create_topic(1), 1, 10, kills=True)
+            self._keep(name, "failover", figures)
+
+    def print_table(self) -> None:
+        names = [name for name in SYSTEMS if any(self.results[name, row] for row in ROWS)]
+        print(f"librdkafka {confluent_kafka.libversion()[0]}, mutual TLS. Cores: {len(os.sched_getaffinity(0))}. "
+              f"Partitions: {self.options.partitions}. Rounds: {self.options.rounds}."
+              + " In brackets: the median ratio to the old distlog in the same round." * ("old" in names))
+        print("\n| | " + " | ".join(SYSTEMS[name] for name in names) + " |\n|---|" + "--:|" * len(names))
+        for row in self.options.rows:
+            for key, title in ROWS[row].items():
+                print(f"| {title} | " + " | ".join(self._cell(name, row, key) for name in names) + " |")
+
+    def _cell(self, name: str, row: str, key: str) -> str:
+        new, old = ([figures[key] for figures in self.results[side, row]] for side in (name, "old"))
+        text = rounded(statistics.median(new)) if new else ""
+        ratios = [value / base for value, base in zip(new, old, strict=False) if base]
+        return f"{text} ({statistics.median(ratios):.2f} x)" if ratios and name in ("distlog", "followers") else text
+
+    def _keep(self, name: str, row: str, figures: dict[str, float]) -> None:
+        self.results[name, row].append(figures)
+        note("  " + "; ".join(f"{title}: {rounded(figures[key])}" for key, title in ROWS[row].items()))
+
+    def _run(self, label: str, system: System, mode: str, topic: str, partitions: int, count: int, kind: str = "small",
+             kills: bool = False) -> dict[str, float]:
+        settings = system.settings() | MODES[mode]
+        if (kind, mode) == ("json", "produce"):
+            settings["compression.type"] = "zstd"
+        command = [*release.BOUND, self.folder / "kafka_client", mode, topic, str(partitions), str(count), self.folder / kind,
+                   *(f"{name}={value}" for name, value in settings.items()), *self.options.X]
+        leader = system.leader(topic)
+        os.sync()  # what Kafka has left unwritten must not slow the next row
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as client:
+            checks.equal(client.stdout.readline(), "ready\n", "the client's first line")
+            before = system.byte_counts(topic, client.pid)
+            note(f"{label}: leader pid {leader.pid}, client pid {client.pid}")
+            used = system.cpu_seconds()
+            if kills:
+                leader.kill()
+            print(file=client.stdin, flush=True)
+            line = client.stdout.readline()
+            used, after = system.cpu_seconds() - used, system.byte_counts(topic, client.pid)
+        checks.equal(client.returncode, 0, "the client's exit code")
+        found = json.loads(line)
+        return {"rate": count / found["seconds"], "servers": used * 1e6 / count, "client": found["client"] * 1e6 / count,
+                **{key: (after[key] - before[key]) / count for key in after},
+                **{key: found[key] * 1e3 for key in ("p50", "p99", "max") if key in found}}
+
+
+def turns(names: list[str], rounds: int) -> list[str]:
+    """Every second round is reversed, so that a machine that slows down favours nobody."""
+    return [name for number in range(rounds) for name in (names[::-1] if number % 2 else names)]
+
+
+def measure_distlog(bench: Bench, options: argparse.Namespace) -> None:
+    for name in turns([name for name in options.systems if not name.startswith("kafka")], options.rounds):
+        programs = options.old if name == "old" else pathlib.Path(servers.program("distlogd")).parent
+        rows, flags = options.rows, [] if name == "old" else shlex.split(options.flags)
+        if name == "followers":
+            rows, flags = [row for row in rows if row.endswith("consume")], [*flags, READ_FROM, "any"]
+            if rows and READ_FROM not in subprocess.check_output([programs / "distlogd", "serve", "--help"], text=True):
+                note(f"followers: skipped, because this distlogd has no {READ_FROM}")
+                continue
+        if rows:
+            with kafka_systems.distlog(programs, bench.folder, flags) as system:
+                bench.round(name, system, rows)
+
+
+def measure_kafka(bench: Bench, options: argparse.Namespace) -> None:
+    names = [name for name in options.systems if name.startswith("kafka")]
+    if not names:
+        return
+    with kafka_systems.kafka(options.kafka, bench.folder) as (system, restart):
+        variants = {"kafka": system, "kafka-sync": dataclasses.replace(system, topic_settings={"flush.messages": "1"})}
+        rows = [row for row in options.rows if row != "failover"]
+        end, count = time.monotonic() + options.warm_up, 0
+        while set(rows) - {"memory"} and time.monotonic() < end:
+            bench.round("warm-up", variants[names[count % len(names)]], rows)
+            system.delete_topics()
+            count += 1
+        for name in turns(names, options.rounds):
+            bench.round(name, variants[name], rows)
+            system.delete_topics()
+        # These come last, because a restarted broker is cold.
+        for name in turns(names, options.rounds) if "failover" in options.rows else []:
+            restart()
+            bench.round(name, variants[name], ["failover"])
+
+
+def some_of(known: Iterable[str]) -> Callable[[str], list[str]]:
+    def parse(text: str) -> list[str]:
+        if unknown := set(text.split(",")) - set(known):
+            raise argparse.ArgumentTypeError(f"{min(unknown)!r} is not one of {', '.join(known)}")
+        return [name for name in known if name in text.split(",")]
+    return parse
+
+
+def positive(text: str) -> int:
+    if int(text) < 1:
+        raise ValueError(text)
+    return int(text)
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__)
+    add = parser.add_argument
+    add("--kafka", type=lambda text: release.named(["", text]), metavar="FOLDER", help="a Kafka distribution")
+    add("--old", type=pathlib.Path, metavar="FOLDER", help="has an older distlogd, to which ratios refer")
+    add("--systems", type=some_of(SYSTEMS), help=f"some of {','.join(SYSTEMS)} (default: all that have their folder)")
+    add("--rows", type=some_of(ROWS), default=list(ROWS), help=f"some of {','.join(ROWS)} (default: all)")
+    for name, default, meaning in (
+            ("rounds", 3, "rounds of each system"), ("reads", 1, "how often a round reads each topic"),
+            ("small", 2_000_000, "records of 128 bytes"), ("json", 500_000, "records of JSON"),
+            ("single", 1000, "records sent one at a time"), ("partitions", 12, "partitions in the rows with rates")):
+        add(f"--{name}", type=positive, default=default, metavar="N", help=f"{meaning} (default: {default})")
+    add("--warm-up", type=float, default=240, metavar="SECONDS", help="Kafka first runs rounds for so long (default: 240)")
+    add("--flags", default="", help="more flags for distlogd, except the old one: --flags='--name value'")
+    add("-X", action="append", default=[], metavar="SETTING=VALUE", help="a setting of librdkafka; may be repeated")
+    add("--folder", type=pathlib.Path, default=os.environ.get("DISTLOG_BENCH_FOLDER") or servers.REPOSITORY / "bench/data",
+        help="where the data goes (default: DISTLOG_BENCH_FOLDER, or bench/data)")
+    options = parser.parse_args()
+    folders = {"kafka": options.kafka, "kafka-sync": options.kafka, "old": options.old}
+    options.systems = options.systems or [name for name in SYSTEMS if folders.get(name, True)]
+    for name in options.systems:
+        if not folders.get(name, True):
+            parser.error(f"the system {name} needs --{name.partition('-')[0]}")
+    if options.old and not (options.old / "distlogd").exists():
+        parser.error(f"there is no distlogd in {options.old}")
+    return options
+
+
+def main() -> None:
+    options = parse_options()
+    os.environ.setdefault("DISTLOG_BIN_DIR", str(servers.REPOSITORY / ".build/release"))
+    options.folder.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(prefix="kafka-", dir=options.folder.resolve()) as folder:
+        bench = Bench(options, pathlib.Path(folder))
+        measure_distlog(bench, options)
+        measure_kafka(bench, options)
+    bench.print_table()
+
+
+if __name__ == "__main__":
+    main()
