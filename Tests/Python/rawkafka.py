@@ -10,6 +10,7 @@ from kafka.record import MemoryRecords
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
 import checks
+import crc32c
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 # The newest version of each request that the server serves.
@@ -25,6 +26,9 @@ VERSIONS = {**NEWEST, "Fetch": 12, "DeleteTopics": 5, "OffsetFetch": 7, "FindCoo
 TIMEOUT_MS = int(checks.HANG * 1000)
 
 Record = collections.namedtuple("Record", "value key headers timestamp", defaults=[None, (), None])
+Header = collections.namedtuple("Header", "base_offset length leader_epoch magic crc attributes last_offset_delta "
+                                          "base_timestamp max_timestamp producer_id epoch sequence count")
+HEADER = struct.Struct(">qiibIhiqqqhii")
 
 
 def error(answer):
@@ -53,6 +57,38 @@ def batch(*records, codec="none", producer_id=-1, epoch=-1, sequence=-1, transac
         record = record if isinstance(record, Record) else Record(record)
         builder.append(place, record.timestamp, record.key, record.value, list(record.headers))
     return bytes(builder.build())
+
+
+def varint(number, padded=False):
+    """With `padded`, it has one byte more than it needs."""
+    number, groups = number << 1 ^ number >> 63, []
+    while number or not groups:
+        groups.append(number & 0x7F)
+        number >>= 7
+    groups += [0] * padded
+    return bytes([group | 0x80 for group in groups[:-1]] + groups[-1:])
+
+
+def header(data):
+    return Header(*HEADER.unpack_from(data))
+
+
+def altered(data, payload=None, **fields):
+    """A batch with other bytes after its header, or other fields of `Header`. Length and checksum fit unless they are given."""
+    payload = data[HEADER.size:] if payload is None else payload
+    head = header(data)._replace(length=HEADER.size - 12 + len(payload))._replace(**fields)
+    return HEADER.pack(*head._replace(crc=fields.get("crc", crc32c.of(HEADER.pack(*head)[21:], payload)))) + payload
+
+
+def batches(partition):
+    """The bytes of each batch in a partition of a Fetch response."""
+    found, rest = [], bytes(partition.records or b"")
+    while rest:
+        size = 12 + header(rest).length
+        checks.true(HEADER.size < size <= len(rest), f"a batch states {size} bytes, and {len(rest)} are left")
+        found.append(rest[:size])
+        rest = rest[size:]
+    return found
 
 
 def records(partition):
