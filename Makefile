@@ -52,7 +52,7 @@ deps-test:
 	@scripts/python-env.sh
 
 build: deps-run ## the quick build of all programs, in .build/debug: not optimized
-	@$(QUICK_BUILD)
+	@$(QUICK_BUILD) distlogd distlog-client distlog-bench distlog-sim
 
 release: deps-run ## build both programs, optimized
 	scripts/build/release.sh distlogd distlog-client
@@ -212,6 +212,8 @@ test-upgrade: deps-test release ## upgrade from the previous release, or from VE
 	  --old "$$(scripts/build/old.sh $(or $(VERSION),$(PREVIOUS)))"
 	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/recovery/upgrade_space.py \
 	  --old "$$(scripts/build/old.sh 1.0.0)"
+	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/recovery/upgrade_kafka.py \
+	  --old "$$(scripts/build/old.sh 1.1.0)"
 	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/kafka/kafka_backup.py \
 	  --old "$$(scripts/build/old.sh 1.0.0)"
 

@@ -120,3 +120,32 @@ extension LogView {
     return try segment.frame(at: Int(index - segment.firstIndex)).header
   }
 }
+
+extension LogEngine {
+  /// The headers of the parts of the entry with this header. Like `headers`, does not verify records.
+  package func parts(of header: FrameHeader) throws(CommitLogError) -> [PartHeader] {
+    try consistently { (view) throws(CommitLogError) in
+      let segment = view.segments[view.segment(ofIndex: header.index)]
+      let frame = try segment.frame(at: Int(header.index - segment.firstIndex))
+      let region = ReadRegion(capacity: 0)
+      var parts: [PartHeader] = []
+      var start = frame.position + UInt64(FrameHeader.size + frame.header.partsStart)
+      while start < frame.end {
+        _ = try region.load(
+          segment.store, at: start, need: PartHeader.maxBytes,
+          want: parts.isEmpty ? PartHeader.maxBytes : 16 << 10, limit: frame.end, mayBlock: true)
+        guard
+          let part = PartHeader(
+            checking: region.bytes(from: start), at: Int(start - frame.position))
+        else {
+          throw .corrupt(
+            file: segment.store.path, position: frame.position, offset: header.baseOffset,
+            what: "the header of a named log's records is damaged")
+        }
+        parts.append(part)
+        start += UInt64(part.length)
+      }
+      return parts
+    }
+  }
+}

@@ -32,7 +32,7 @@ package struct PartLink: Sendable, Equatable {
 ///       40     8  log time, ns since 1970
 ///       48     8  highest record timestamp of the log up to this part, or at least of it and those that it links to
 ///       56     2  number of links
-///       58     1  encoding: 0 records, 1 a `SentBatch`, 2 one whose records have the log time
+///       58     1  0 for records. Bit 0: a `SentBatch`; bit 1: its records have the log time; bit 2: one is traced
 ///       59     1  codec of the batch
 ///       60        links to earlier parts (`PartTree`): index 8, end offset 8, position 4, length 4
 ///                 only with a batch: term 8, decoded size 4
@@ -84,11 +84,12 @@ package struct PartHeader: Sendable, Equatable {
     linkCount = UInt32(base.little16(56))
     self.position = UInt32(position)
     if base.little16(58) != 0 {
-      guard (1...2).contains(bytes[58]), log != 0, linksEnd + Self.batchBytes <= bytes.count,
+      guard bytes[58] & ~0b110 == 1, log != 0, linksEnd + Self.batchBytes <= bytes.count,
         case let decoded = base.little32(linksEnd + 8), decoded <= FrameHeader.maxBodyBytes
       else { return nil }
       term = base.little64(linksEnd)
-      batch = .init(decodedBytes: decoded, codec: bytes[59], hasAppendTime: bytes[58] == 2)
+      batch = .init(decodedBytes: decoded, codec: bytes[59], hasAppendTime: bytes[58] & 2 != 0)
+      batch?.isTraced = bytes[58] & 4 != 0
     }
     guard recordsStart <= min(bytes.count, Int(length), Self.maxBytes), recordCount > 0,
       max(baseOffset, bytesBefore) < CountLimit.end,
@@ -108,7 +109,8 @@ package struct PartHeader: Sendable, Equatable {
     bytes.store64(maxTimestamp, 48)
     bytes.store32(linkCount, 56)
     if let batch {
-      bytes.store16(UInt16(batch.codec) << 8 | (batch.hasAppendTime ? 2 : 1), 58)
+      let flags: UInt16 = (batch.hasAppendTime ? 3 : 1) | (batch.isTraced ? 4 : 0)
+      bytes.store16(UInt16(batch.codec) << 8 | flags, 58)
       bytes.store64(term, linksEnd)
       bytes.store32(batch.decodedBytes, linksEnd + 8)
     }

@@ -6,7 +6,8 @@ final class ReadRegion {
   private(set) var count = 0
 
   init(capacity: Int) {
-    memory = .allocate(byteCount: capacity, alignment: 64)
+    // With a larger alignment, glibc does not reuse a freed block for another of the same size.
+    memory = .allocate(byteCount: capacity, alignment: 16)
   }
 
   deinit { memory.deallocate() }
@@ -42,7 +43,7 @@ final class ReadRegion {
 
   private func moveToFront(_ bytes: UnsafeRawBufferPointer, capacity: Int) {
     if capacity > memory.count {
-      let larger = UnsafeMutableRawBufferPointer.allocate(byteCount: capacity, alignment: 64)
+      let larger = UnsafeMutableRawBufferPointer.allocate(byteCount: capacity, alignment: 16)
       larger.copyMemory(from: bytes)
       memory.deallocate()
       memory = larger

@@ -8,6 +8,8 @@ package struct SentBatch {
     package var codec: UInt8
     /// Whether the time of the append replaces the timestamps in the batch.
     package var hasAppendTime: Bool
+    /// Whether a record belongs to a sampled trace.
+    package var isTraced: Bool = false
 
     package init(decodedBytes: UInt32, codec: UInt8, hasAppendTime: Bool) {
       (self.decodedBytes, self.codec, self.hasAppendTime) = (decodedBytes, codec, hasAppendTime)

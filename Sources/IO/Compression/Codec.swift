@@ -8,11 +8,12 @@ package enum Codec: String, CaseIterable, Sendable {
   package func decompress(_ input: UnsafeRawBufferPointer, maxBytes: Int) throws(DecompressionError)
     -> [UInt8]
   {
-    try decode(input, maxBytes: maxBytes).bytes
+    try decode(input, maxBytes: maxBytes, checks: false).bytes
   }
 
-  /// The same. `isPortable` says that the input is one stream without options that some of Kafka's clients cannot read.
-  package func decode(_ input: UnsafeRawBufferPointer, maxBytes: Int) throws(DecompressionError)
+  /// The same. With `checks`, `isPortable` says that the input is one stream without options that some of Kafka's clients cannot read.
+  package func decode(_ input: UnsafeRawBufferPointer, maxBytes: Int, checks: Bool)
+    throws(DecompressionError)
     -> (bytes: [UInt8], isPortable: Bool)
   {
     guard !input.isEmpty else { throw .truncated(self) }
@@ -29,7 +30,9 @@ package enum Codec: String, CaseIterable, Sendable {
     case .snappy:
       return (try Snappy.decompress(input, maxBytes: maxBytes), Snappy.isPortable(input))
     case .lz4: return (try LZ4.decompress(input, maxBytes: maxBytes), LZ4.isPortable(input))
-    case .zstd: return (try Zstd.decompress(input, maxBytes: maxBytes), Zstd.isPortable(input))
+    case .zstd:
+      let output: [UInt8] = try Zstd.decompress(input, maxBytes: maxBytes)
+      return (output, checks && Zstd.isPortable(input, output))
     }
   }
 }

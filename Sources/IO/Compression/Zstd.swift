@@ -1,4 +1,5 @@
 import CZstd
+import Glibc
 
 /// Zstandard frames (RFC 8878).
 ///
@@ -15,12 +16,38 @@ enum Zstd: Decompressor {
   }
 
   /// For valid input: one frame whose window has at most 128 MiB, the default limit of streaming decoders.
-  static func isPortable(_ input: UnsafeRawBufferPointer) -> Bool {
+  static func isPortable(_ input: UnsafeRawBufferPointer, _ output: [UInt8]) -> Bool {
     guard ZSTD_findFrameCompressedSize(input.baseAddress, input.count) == input.count else {
       return false
     }
     let isSingleSegment: Bool = input[4] & 0x20 != 0
-    return isSingleSegment || input[5] <= (27 - 10) << 3
+    guard !isSingleSegment else { return true }
+    guard input[5] <= (27 - 10) << 3 else { return false }
+    let window: Int = 1 << (10 + Int(input[5] >> 3))
+    return output.count <= window || streams(input, to: output)
+  }
+
+  /// Whether a decoder that keeps only the stated window gets the same bytes. `decompress` also follows matches beyond it.
+  private static func streams(_ input: UnsafeRawBufferPointer, to expected: [UInt8]) -> Bool {
+    guard let stream = ZSTD_createDStream() else { return false }
+    defer { ZSTD_freeDStream(stream) }
+    var source: ZSTD_inBuffer = .init(src: input.baseAddress, size: input.count, pos: 0)
+    var rest: ArraySlice<UInt8> = expected[...]
+    // No larger than the smallest window, or the library would decode in one pass.
+    return withUnsafeTemporaryAllocation(byteCount: 1 << 10, alignment: 1) { step in
+      while let start = step.baseAddress {
+        var target: ZSTD_outBuffer = .init(dst: start, size: step.count, pos: 0)
+        let result: Int = ZSTD_decompressStream(stream, &target, &source)
+        guard ZSTD_isError(result) == 0, target.pos <= rest.count,
+          rest.withUnsafeBytes({
+            memcmp($0.baseAddress ?? UnsafeRawPointer(start), start, target.pos)
+          }) == 0
+        else { break }
+        rest = rest.dropFirst(target.pos)
+        if result == 0 || target.pos == 0 { return result == 0 && rest.isEmpty }
+      }
+      return false
+    }
   }
 
   /// Keeps input away from the library's decoders for the formats that preceded the standard.

@@ -195,7 +195,7 @@ package final class Agent: Sendable {
   private func limit(_ cache: RecordCache) {
     // Like another server, it limits itself and cannot be closed.
     let account: MemoryBudget.Account = MemoryBudget.Account(caller: "", isPeer: true) {}
-    cache.limit(to: min(64 << 20, configuration.memoryBytes / 4)) { [budget = ports.rpc?.memory] in
+    cache.limit(to: max(16 << 20, configuration.memoryBytes / 8)) { [budget = ports.rpc?.memory] in
       budget?.count($0, for: account)
     }
     let eviction: RepeatedTask = eventLoops[0].scheduleRepeatedTask(

@@ -12,6 +12,11 @@ extension LogHandle {
   /// The first record with the highest timestamp; nil if there is no record. If a deleted record's timestamp makes a search by
   /// time end early, it is the best of those that were found and of the last `maxScannedBytes`.
   func latestRecord(in group: any GroupAccess) throws(CommitLogError) -> Stamped? {
+    if let found = try LogReader(log: group.log).latest(
+      of: parts, from: offsets.lowerBound, unit: Self.unit)
+    {
+      return found
+    }
     var (times, best): (Range<UInt64>, Stamped?) = (0..<UInt64.max / Self.unit, nil)
     while !times.isEmpty {
       let middle: UInt64 = times.lowerBound + (times.upperBound - times.lowerBound) / 2

@@ -105,7 +105,7 @@ package struct DeletionTable: Sendable {
     deleted.name = log.name
     deleted.index = index
     deleted.endOffset = log.offsets.upperBound
-    deleted.lastIndex = log.parts.roots.last?.index ?? 0
+    deleted.lastIndex = log.parts.lastEntry ?? 0
     deleted.lastPosition = log.parts.roots.last?.position ?? 0
     deleted.lastRecord = log.lastRecord
     logs.append(deleted)

@@ -39,8 +39,9 @@ def await_brokers(cluster, nodes, hosts=None):
 def a_follower_creates_a_topic_for_a_client_that_may(cluster):
     node = follower(cluster)
     with cluster.raw(node) as root, cluster.raw(node, "writer") as writer:
-        for connection, name, creates in (root, "new", False), (writer, "new", True), (root, "__consumer_offsets", True):
+        for connection, name, creates in (root, "new", False), (writer, "new", False), (root, "__consumer_offsets", True):
             equal(error(metadata(connection, name, creates=creates).topics[0]), "UNKNOWN_TOPIC_OR_PARTITION")
+        equal(error(metadata(writer, "new", creates=True).topics[0]), "TOPIC_AUTHORIZATION_FAILED")
         equal([topic.error_code for topic in metadata(root, "", "a b", "new@1", creates=True).topics], [17] * 3)
         partitions = within(15, lambda: metadata(root, "new", creates=True).topics[0].partitions, "the topic exists")
         equal([(one.partition_index, sorted(one.replica_nodes)) for one in partitions], [(0, [1, 2, 3]), (1, [1, 2, 3])])

@@ -145,6 +145,7 @@ def offsets_are_checked_one_by_one_and_go_with_their_topic(cluster):
     raw.ask("DeleteTopics", topic_names=["brief"], timeout_ms=HOUR)
     cluster.create("brief", 2)
     equal((offsets(raw, name), name in listed(raw)), ({("orders", 0): 2}, True))
+    equal(error(raw.commit(name, "brief", 5)), "OFFSET_OUT_OF_RANGE")
     member = Member(cluster, name).enter()
     stale = member.connection.commit(name, "brief", 5, generation=member.generation, member=member.names["member_id"])
     equal(error(stale), "OFFSET_OUT_OF_RANGE")

@@ -161,6 +161,15 @@ def records_get_the_time_of_their_append(_, __, kafka):
 
 
 @check
+def the_headers_of_batches_count_towards_the_size_of_a_fetch(_, __, kafka):
+    equal(error(kafka.create("headed", configs={"compression.type": "uncompressed"})), None)
+    kafka.produce("headed", stamped(*range(1, 500)))
+    equal(edit(kafka, "headed", "message.timestamp.type", SET, "LogAppendTime"), None)
+    size = len(kafka.fetch("headed", max_bytes=5000).records)
+    true(2500 < size <= 5000, f"the answer has {size} bytes")
+
+
+@check
 def the_bounds_of_a_topic_refuse_timestamps(_, __, kafka):
     def outcomes():
         return [error(kafka.produce("bound", stamped(now() + hours * HOUR_MS))) is None for hours in (-5, -2, 0, 2, 5)]

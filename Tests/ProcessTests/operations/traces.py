@@ -333,6 +333,13 @@ def kafka_requests_and_their_records_are_traced(_):
         calls = within(15, lambda: [span for span in collector.spans if span.name == "kafka/Produce"], "the request has a span")
         equal((calls[0].attributes["distlog.subject"], calls[0].attributes["messaging.client.id"]), ("root", "tests"))
         equal(names(collector.trace(calls[0].trace, len(STAGES) + 1)), sorted([*STAGES, "kafka/Produce"]))
+        trace, traceparent = new_trace()
+        sent = rawkafka.batch(rawkafka.Record(b"x" * 9000, headers=[("traceparent", traceparent.encode())]), codec="zstd")
+        with cluster.raw() as kafka:
+            kafka.create("kept")
+            kafka.produce("kept", sent)
+            equal(len(kafka.fetch("kept").records), len(sent))
+        true("deliver kept" in names(collector.trace(trace, len(STAGES) + 1)), "the delivery of a kept batch has a span")
 
 
 @check

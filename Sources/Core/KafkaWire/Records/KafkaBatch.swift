@@ -77,6 +77,11 @@ package struct KafkaBatch: Sendable {
     return try? (reader.int64(), reader.int16(), reader.int32(), reader.int32())
   }
 
+  /// Before the batch is validated.
+  package static func isCompressed(_ bytes: ArraySlice<UInt8>) -> Bool {
+    (bytes.dropFirst(checksumStart + 1).first ?? 0) & 0x07 != 0
+  }
+
   /// Sets the highest timestamp of an encoded batch, and renews its checksum.
   /// - Parameter isAppendTime: makes clients take it for all records.
   package static func stamp(

@@ -33,6 +33,9 @@ package struct KafkaBatchBuilder: Sendable {
     (self.capacity, self.hasAppendTimes) = (capacity, hasAppendTimes)
   }
 
+  /// Whether the last batch can take further records.
+  package var isOpen: Bool { recordCount > 0 && !last.isCopy }
+
   /// Adds a record, unless the batch would then exceed `maxBytes`, and returns whether it did.
   ///
   /// Offsets must ascend. `timestamp` is in milliseconds.
@@ -45,7 +48,7 @@ package struct KafkaBatchBuilder: Sendable {
     precondition(
       recordCount == 0 || offset > last.lastOffset, "offset \(offset) after \(last.lastOffset)")
     let begins: Bool =
-      recordCount == 0 || last.isCopy || hasAppendTimes && timestamp != last.baseTimestamp
+      !isOpen || hasAppendTimes && timestamp != last.baseTimestamp
     let timestampDelta = begins ? 0 : Int(timestamp &- last.baseTimestamp)
     let offsetDelta = begins ? 0 : Int(offset - last.baseOffset)
     var length = 1 + Writer.size(of: timestampDelta) + Writer.size(of: offsetDelta)

@@ -33,7 +33,7 @@ final class EngineReader<D: Disk> {
   let engine: LogEngine<D>
   var slots: [ReadSlot] = []
   var maps = FrameMaps()
-  /// Buffer for the blocks that `readPart` reads; freed if it grew large.
+  /// Buffer for the blocks that `readMapped` reads; freed if it grew large.
   var part = ReadRegion(capacity: 0)
   private(set) lazy var parts = PartReader(engine)
   private var epoch: UInt64 = 0
@@ -75,7 +75,7 @@ final class EngineReader<D: Disk> {
           maxRecords: maxRecords, maxBytes: maxBytes, mayBlock: mayBlock, body)
       }
       do throws(CommitLogError) {
-        if let outcome = try readPart(
+        if let outcome = try readMapped(
           &cursor, view, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes,
           mayBlock: mayBlock, body)
         {

@@ -11,6 +11,15 @@ package struct EntryRun {
   package var count: UInt32 { part.recordCount }
   /// Orders the runs of an entry, also when deleted ones have left the disk. 0 for the default log.
   package var position: UInt32 { part.position }
+
+  /// The number of its records before an offset.
+  package func count(before offset: UInt64) -> Int {
+    Int(min(part.endOffset, max(offset, part.baseOffset)) - part.baseOffset)
+  }
+  /// The offset at which a read goes on after so many of its records.
+  package func offset(after count: Int) -> UInt64 {
+    min(part.endOffset, part.baseOffset + UInt64(count))
+  }
 }
 
 /// What one call of `LogReader.scan` covers, and how far it has come.
@@ -31,9 +40,6 @@ package struct EntryScan {
   package init(from first: UInt64, through last: UInt64, asOf: UInt64, isPartial: Bool) {
     (next, self.last, self.asOf, self.isPartial) = (first, last, asOf, isPartial)
   }
-
-  /// Whether the scan also passes the runs of named logs that are not wanted.
-  package var passesAll: Bool { !isPartial && only == nil }
 }
 
 /// Reads of several logs, in the order of their commits.
@@ -50,14 +56,19 @@ extension LogReader {
   package var firstKeptEntry: UInt64 { engine.firstKeptIndex }
   package var hasPartialEntries: Bool { engine.lastPacked > 0 }
 
-  /// Passes runs to `body` until it returns false. Throws `offsetTruncated` if the first entry is no longer as `scan` expects.
+  /// Throws `incomplete` if this server has to get a partial entry from another one first.
+  package func checkReadable(_ entry: UInt64) throws(CommitLogError) {
+    try engine.checkReadable(entry)
+  }
+
+  /// Passes the wanted runs to `body` until it returns false. Throws `offsetTruncated` if the first entry is no longer as `scan` expects.
   @_specialize(where D == LinuxDisk)
   package func scan(
     _ scan: inout EntryScan, where isWanted: (_ log: UInt64) -> Bool,
     _ body: (EntryRun) throws(CommitLogError) -> Bool
   ) throws(CommitLogError) {
     scannedBytes = 0
-    guard scan.passesAll else { return try scanPieces(&scan, isWanted, body) }
+    guard !scan.isPartial, scan.only == nil else { return try scanPieces(&scan, isWanted, body) }
     let wantsDefault: Bool = isWanted(0)
     try entries.read(from: scan.next, through: scan.last) {
       $0.kind == .parts || $0.kind == .data && wantsDefault
@@ -70,13 +81,11 @@ extension LogReader {
       }
       var before: UInt32 = header.recordCount
       for part in header.kind == .parts ? header.parts(in: bytes) ?? [] : [] {
-        guard
-          try body(
-            EntryRun(
-              entry: header.index, recordsBefore: before, part: part,
-              content: part.content(in: bytes)))
-        else { return false }
-        before += part.recordCount
+        defer { before += part.recordCount }
+        guard isWanted(part.log) else { continue }
+        let run: EntryRun = EntryRun(
+          entry: header.index, recordsBefore: before, part: part, content: part.content(in: bytes))
+        guard try body(run) else { return false }
       }
       scan.next += 1
       scannedBytes += header.frameBytes

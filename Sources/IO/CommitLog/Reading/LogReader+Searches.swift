@@ -10,7 +10,8 @@ extension LogReader {
     guard log.log != 0 else {
       return try engine.offset(at: timestamp, from: offsets.lowerBound, below: offsets.upperBound)
     }
-    return try parts.offset(at: timestamp, of: log, from: offsets.lowerBound)
+    var passed: UInt64 = 0
+    return try parts.offset(at: timestamp, of: log, from: offsets.lowerBound, passed: &passed)
   }
 
   /// The first of these records that is in `entry` or a later one, and its entry; nil if there is none.
@@ -61,7 +62,7 @@ extension LogReader {
     try forEachRun(
       in: entry, where: { $0 == log && $1.lowerBound < offset && offset <= $1.upperBound }
     ) {
-      count = $0.recordsBefore + UInt32(offset - $0.offsets.lowerBound)
+      count = $0.recordsBefore + UInt32($0.count(before: offset))
     }
     return count
   }
@@ -86,11 +87,44 @@ extension LogReader {
     return offset
   }
 
+  // MARK: Only for the default log, whose state does not have the entry of its start
+
+  /// The last entry before the records from `start` on. A start that retention has moved meanwhile is as good.
+  package func lastEntry(beforeDefaultStart start: UInt64) throws(CommitLogError) -> UInt64 {
+    try engine.lastIndex(before: max(start, engine.offsets.lowerBound))
+  }
+
+  /// The entry with the deleted record before `start`, or a later one.
+  package func lastDeletedEntry(beforeDefaultStart start: UInt64) throws(CommitLogError) -> UInt64 {
+    guard start > engine.firstOffset else { return firstKeptEntry - 1 }
+    do throws(CommitLogError) {
+      return try engine.lastIndex(before: start - 1) + 1
+    } catch .offsetTruncated {
+      return .max
+    }
+  }
+
   // MARK: Only for named logs
 
   /// The first entry from `entry` on that may have records of these logs; `.max` if none has. `entry` must not fall between calls.
   package func firstEntry(among logs: inout [SearchedLog], from entry: UInt64) -> UInt64 {
     finder.firstEntry(among: &logs, from: entry)
+  }
+
+  /// The first record from `start` on with the highest timestamp, in whole units; nil if a few searches do not find it.
+  package func latest(of log: PartTree, from start: UInt64, unit: UInt64) throws(CommitLogError)
+    -> (offset: UInt64, timestamp: UInt64)?
+  {
+    var time: UInt64 = .max
+    // Each miss gives the next time to try, which may be that of a deleted record.
+    for _ in 0..<8 {
+      var passed: UInt64 = 0
+      if let found = try parts.offset(at: time, of: log, from: start, passed: &passed) {
+        return found.timestamp >= time ? found : nil
+      }
+      time = passed / unit * unit
+    }
+    return nil
   }
 
   /// The sizes and times of the first run from `start` on that matches, and its entry. All runs after a match must match, too.

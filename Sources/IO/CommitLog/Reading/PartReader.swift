@@ -14,6 +14,7 @@ final class PartReader<D: Disk> {
 
     var bytes: UnsafeRawBufferPointer { region.bytes(from: region.start) }
     var content: UnsafeRawBufferPointer { .init(rebasing: bytes[header.recordsStart...]) }
+    var links: [PartLink] { (0..<Int(header.linkCount)).map { self[link: $0] } }
 
     subscript(link number: Int) -> PartLink {
       PartHeader.link(number, of: bytes)
@@ -104,7 +105,8 @@ final class PartReader<D: Disk> {
     guard try loadRecords(slot, link, view, mayBlock: mayBlock) else { return .wouldBlock }
     body(
       .batch(
-        slot.content, offsets: part.offsets, appendTime: format.hasAppendTime ? part.logTime : nil))
+        slot.content, offsets: part.offsets, appendTime: format.hasAppendTime ? part.logTime : nil,
+        isTraced: format.isTraced))
     cursor.move(to: part.endOffset, nil)
     finish(slot)
     return .run
@@ -161,7 +163,7 @@ final class PartReader<D: Disk> {
           continue
         }
         found = (slot.header, link.index)
-        links = (0..<Int(slot.header.linkCount)).map { slot[link: $0] }[...]
+        links = slot.links[...]
       } catch .incomplete(let entries) {
         missing = .incomplete(entries: entries)
       }
@@ -183,7 +185,7 @@ final class PartReader<D: Disk> {
       guard let slot = try? loadIfKept(next, of: tree.log, engine.currentView) else {
         return .max
       }
-      links = (0..<Int(slot.header.linkCount)).map { slot[link: $0] }
+      links = slot.links
     }
     return last.flatMap {
       $0.index >= indexes.lowerBound && $0.endOffset > start ? $0.endOffset : nil
@@ -199,7 +201,7 @@ final class PartReader<D: Disk> {
       guard link.endOffset > start, let slot = try loadIfKept(link, of: tree.log, view),
         slot.header.baseOffset >= start
       else { return link }
-      links = (0..<Int(slot.header.linkCount)).map { slot[link: $0] }
+      links = slot.links
     }
     return nil
   }
@@ -208,8 +210,9 @@ final class PartReader<D: Disk> {
   ///
   /// A part's highest timestamp covers at least the parts that it links to. It may be that of a deleted record, and then the
   /// search reads parts in vain. After `maxSearchBytes` of those, the result is the next record.
+  /// - Parameter passed: rises to at least the timestamps of the records before the result.
   func offset(
-    at timestamp: UInt64, of tree: PartTree, from start: UInt64
+    at timestamp: UInt64, of tree: PartTree, from start: UInt64, passed: inout UInt64
   ) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)? {
     let view = engine.currentView
     // The next one is last. A part comes again, with its first offset, after those that it links to.
@@ -217,11 +220,15 @@ final class PartReader<D: Disk> {
     var budget: Int = Self.maxSearchBytes
     while let (link, first) = steps.popLast() {
       guard let first else {
-        guard link.endOffset > start, let slot = try loadIfKept(link, of: tree.log, view),
-          slot.header.maxTimestamp >= timestamp
-        else { continue }
+        guard link.endOffset > start, let slot = try loadIfKept(link, of: tree.log, view) else {
+          continue
+        }
+        guard slot.header.maxTimestamp >= timestamp else {
+          passed = max(passed, slot.header.maxTimestamp)
+          continue
+        }
         steps.append((link, max(start, slot.header.baseOffset)))
-        steps += (0..<Int(slot.header.linkCount)).reversed().map { (slot[link: $0], nil) }
+        steps += slot.links.reversed().map { ($0, nil) }
         continue
       }
       var cursor = LogCursor(nextOffset: first)
@@ -232,6 +239,7 @@ final class PartReader<D: Disk> {
         var position: Int = 0
         while found == nil, let record = RecordFormat.read($0.bytes, &position) {
           if record.timestamp >= timestamp || budget <= 0 { found = record }
+          passed = max(passed, record.timestamp)
         }
         budget -= max(Self.firstReadBytes, Int(link.length), $0.bytes.count)
       }
@@ -243,7 +251,7 @@ final class PartReader<D: Disk> {
   /// The links in a part; nil if it is not on this disk. May wait for the disk.
   func links(in part: PartLink, of log: UInt64) throws(CommitLogError) -> [PartLink]? {
     guard let slot = try loadIfKept(part, of: log, engine.currentView) else { return nil }
-    return (0..<Int(slot.header.linkCount)).map { slot[link: $0] }
+    return slot.links
   }
 
   // MARK: Parts in memory
@@ -383,34 +391,5 @@ final class PartReader<D: Disk> {
       file: segment.store.path,
       position: segment.index[Int(link.index - segment.firstIndex)]?.position ?? 0,
       offset: link.endOffset - 1, what: what)
-  }
-}
-
-extension LogEngine {
-  /// The headers of the parts of the entry with this header. Like `headers`, does not verify records.
-  package func parts(of header: FrameHeader) throws(CommitLogError) -> [PartHeader] {
-    try consistently { (view) throws(CommitLogError) in
-      let segment = view.segments[view.segment(ofIndex: header.index)]
-      let frame = try segment.frame(at: Int(header.index - segment.firstIndex))
-      let region = ReadRegion(capacity: 0)
-      var parts: [PartHeader] = []
-      var start = frame.position + UInt64(FrameHeader.size + frame.header.partsStart)
-      while start < frame.end {
-        _ = try region.load(
-          segment.store, at: start, need: PartHeader.maxBytes,
-          want: parts.isEmpty ? PartHeader.maxBytes : 16 << 10, limit: frame.end, mayBlock: true)
-        guard
-          let part = PartHeader(
-            checking: region.bytes(from: start), at: Int(start - frame.position))
-        else {
-          throw .corrupt(
-            file: segment.store.path, position: frame.position, offset: header.baseOffset,
-            what: "the header of a named log's records is damaged")
-        }
-        parts.append(part)
-        start += UInt64(part.length)
-      }
-      return parts
-    }
   }
 }

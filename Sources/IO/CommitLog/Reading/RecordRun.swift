@@ -50,19 +50,19 @@ package struct RecordRun {
 package enum StoredRun {
   case records(RecordRun)
   /// A whole `SentBatch`, which may begin before the reader's offset. With an `appendTime`, all its records have that time.
-  case batch(UnsafeRawBufferPointer, offsets: Range<UInt64>, appendTime: UInt64?)
+  case batch(UnsafeRawBufferPointer, offsets: Range<UInt64>, appendTime: UInt64?, isTraced: Bool)
 
   package var offsets: Range<UInt64> {
     switch self {
     case .records(let run): run.offsets
-    case .batch(_, let offsets, _): offsets
+    case .batch(_, let offsets, _, _): offsets
     }
   }
 
   package var byteCount: Int {
     switch self {
     case .records(let run): run.bytes.count
-    case .batch(let bytes, _, _): bytes.count
+    case .batch(let bytes, _, _, _): bytes.count
     }
   }
 }

@@ -51,7 +51,7 @@ final class ClusterHandlers {
     }
     confirmLeader(for: call) { [self] brokers, isCurrent in
       func proceed(_ survey: MetadataQuery.Survey) {
-        if let denied = survey.firstDenied { _ = call.authorize("describe", on: denied) }
+        if let denied = survey.firstDenied { _ = call.authorize(denied.action, on: denied.topic) }
         guard isCurrent, !survey.creatable.isEmpty else { return respond(brokers, isCurrent, [:]) }
         if survey.creatable.count > Self.maxCreations {
           loop.core.limitReports.note(

@@ -6,7 +6,7 @@ import LogOperations
 struct MetadataQuery: Sendable {
   /// What has to happen before the response.
   struct Survey: Sendable {
-    var firstDenied: String?
+    var firstDenied: (action: String, topic: String)?
     /// Missing topics that an append over gRPC would create, too.
     var creatable: [String] = []
   }
@@ -14,7 +14,8 @@ struct MetadataQuery: Sendable {
   private typealias Topic = KafkaMetadataResponse.Topic
 
   private enum Finding {
-    case invalid, denied, missing, creatable
+    case invalid, missing, creatable
+    case denied(action: String)
     /// The first partition.
     case found(LogHandle)
   }
@@ -36,7 +37,7 @@ struct MetadataQuery: Sendable {
     var survey = Survey()
     for name in names {
       switch find(name) {
-      case .denied: survey.firstDenied = survey.firstDenied ?? name
+      case .denied(let action): survey.firstDenied = survey.firstDenied ?? (action, name)
       case .creatable: survey.creatable.append(name)
       case .invalid, .missing, .found: break
       }
@@ -68,7 +69,9 @@ struct MetadataQuery: Sendable {
       switch find(name) {
       case .found(let first): return topic(first, brokers)
       case .invalid: code = .invalidTopicException
-      case .denied: code = .topicAuthorizationFailed
+      case .denied(let action):
+        // A server that is behind does not know whether the topic has to be created.
+        code = isCurrent || action == "describe" ? .topicAuthorizationFailed : .leaderNotAvailable
       case .creatable: code = refusals[name] ?? .leaderNotAvailable
       case .missing: code = isCurrent ? .unknownTopicOrPartition : .leaderNotAvailable
       }
@@ -115,11 +118,10 @@ struct MetadataQuery: Sendable {
 
   private func find(_ name: String) -> Finding {
     guard LogName.isValid(name) else { return .invalid }
-    guard isListed(name) || permits("produce", name) else { return .denied }
+    guard isListed(name) || permits("produce", name) else { return .denied(action: "describe") }
     if let first = core.log(topic: name, partition: 0) { return .found(first) }
-    let mayCreate =
-      request.allowAutoTopicCreation && !LogName.isReserved(name) && permits("create", name)
-      && permits("produce", name)
-    return mayCreate ? .creatable : .missing
+    guard request.allowAutoTopicCreation, !LogName.isReserved(name) else { return .missing }
+    guard permits("create", name) else { return .denied(action: "create") }
+    return permits("produce", name) ? .creatable : .denied(action: "produce")
   }
 }

@@ -59,13 +59,16 @@ final class FetchCall {
     deadline = .now() + .milliseconds(max(0, min(Int64(request.maxWaitMs), Self.limit.waitMs)))
     var context = ReadContext(call.loop.service, subject: call.subject, address: call.clientHost)
     context.runFairly = call.runFairly
-    let maxBytes = min(Int(request.maxBytes), Self.limit.maxBytes) - KafkaBatch.headerBytes
+    let maxBytes = min(Int(request.maxBytes), Self.limit.maxBytes)
     let codec: KafkaBatch.Codec = call.version >= 10 ? .zstd : .lz4
     reading = ReadSession(
       PartitionSource(maxBytes: maxBytes, maxCodec: UInt8(codec.rawValue), context))
   }
 
   func begin() {
+    // A client may connect anew for each request.
+    reading.source.startsAnywhere = session.request == 1
+    reading.source.sizeInResponse = { [unowned self] in size(of: $0, at: $1) }
     call.onCancel = close
     call.onDrain = { self.respond() }
     session.onDue = { [reading] in if reading.isWaiting { reading.recordsCommitted() } }
@@ -131,7 +134,7 @@ final class FetchCall {
     }
     reading.source.add(
       .init(
-        name, log, from: cursor, maxBytes: Int(asked.partitionMaxBytes) - KafkaBatch.headerBytes))
+        name, log, from: cursor, maxBytes: Int(asked.partitionMaxBytes)))
     return mayExpire
   }
 
@@ -172,25 +175,27 @@ final class FetchCall {
     timer = call.loop.eventLoop.assumeIsolated().scheduleTask(deadline: time, work)
   }
 
+  /// Converted records are no larger than stored ones, but need the headers of their batches.
+  private func size(of run: StoredRun, at place: Int) -> Int {
+    if outputs[place].batch.byteCount == 0 {
+      outputs[place].hasAppendTimes =
+        TopicRules(of: reading.source.partitions[place].log).hasAppendTimes
+    }
+    guard case .records(let records) = run else { return run.byteCount }
+    let headers: Int =
+      outputs[place].hasAppendTimes ? records.count : outputs[place].batch.isOpen ? 0 : 1
+    return run.byteCount + headers * KafkaBatch.headerBytes
+  }
+
   private func take(_ batch: PartitionSource.Batch) {
     // A later run must not follow one that was dropped.
     guard !lacksMemory else { return }
     let run: StoredRun = batch.run
     let (place, before) = (batch.place, outputs[batch.place].batch.byteCount)
-    if before == 0 {
-      outputs[place].hasAppendTimes =
-        TopicRules(of: reading.source.partitions[place].log).hasAppendTimes
-    }
-    var needed: Int = before + run.byteCount
-    if case .records(let records) = run {
-      needed += (outputs[place].hasAppendTimes ? records.count : 1) * KafkaBatch.headerBytes
-    }
+    let needed: Int = before + batch.bytes
     if case let reserved = outputs[place].reservedBytes, needed > reserved {
       // A builder doubles its memory when it is full.
-      let sizes =
-        before == 0
-        ? [max(needed, KafkaBatch.headerBytes + batch.expectedBytes), needed]
-        : [max(needed, 2 * reserved)]
+      let sizes = before == 0 ? [batch.expectedBytes, needed] : [max(needed, 2 * reserved)]
       guard let size = sizes.first(where: { call.reserve($0 - reserved) }) else {
         return lacksMemory = true
       }

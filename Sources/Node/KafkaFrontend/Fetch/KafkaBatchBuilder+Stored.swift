@@ -6,7 +6,7 @@ extension KafkaBatchBuilder {
   mutating func append(_ run: StoredRun) {
     switch run {
     case .records(let records): convert(records)
-    case .batch(let bytes, let offsets, let appendTime):
+    case .batch(let bytes, let offsets, let appendTime, _):
       append(
         batch: bytes, offsets: Int64(offsets.lowerBound)..<Int64(offsets.upperBound),
         appendTime: appendTime.map { Int64($0 / 1_000_000) })

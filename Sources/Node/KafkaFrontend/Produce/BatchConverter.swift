@@ -20,8 +20,6 @@ struct BatchConverter: ~Copyable {
 
   /// In how many traces a batch appears at most.
   private static let maxTraces: Int = 16
-  /// Byte position of the low half of a batch's attributes.
-  private static let codecPosition = 22
 
   /// How far the last batch has expanded, or may have before it failed. Above the limit if that was the failure.
   private(set) var expandedBytes = 0
@@ -36,10 +34,6 @@ struct BatchConverter: ~Copyable {
     (self.maxBatchBytes, self.isTracing) = (maxBatchBytes, isTracing)
   }
 
-  static func isCompressed(_ batch: ArraySlice<UInt8>) -> Bool {
-    (batch.dropFirst(codecPosition).first ?? 0) & 0x07 != 0
-  }
-
   /// Adds the records to the open request of `target`. Returns the most bytes that they take in an entry.
   mutating func add(_ bytes: ArraySlice<UInt8>, _ rules: BatchRules, to target: AppendBatch)
     throws(BatchRefusal) -> (
@@ -51,11 +45,11 @@ struct BatchConverter: ~Copyable {
     let batch: KafkaBatch
     do { batch = try KafkaBatch(bytes) { CRC32C.checksum($0) } } catch { throw BatchRefusal(error) }
     let stamp = try Self.stamp(of: batch)
-    let (payload, isPortable) = try decompressed(batch)
+    let (payload, isPortable) = try decompressed(batch, rules)
     let size = try payload.span.bytes.withUnsafeBytes { payload throws(BatchRefusal) in
       if rules.keepsBatches, isPortable, !batch.hasFlags,
         case let summary = try check(batch.records(in: payload), rules, copyingTo: nil),
-        Self.keep(bytes, batch, summary, rules, in: target)
+        keep(bytes, batch, summary, rules, in: target)
       {
         return bytes.count
       }
@@ -65,7 +59,7 @@ struct BatchConverter: ~Copyable {
   }
 
   /// Adds the batch itself, unless it would mislead a consumer or take more space than its records.
-  private static func keep(
+  private func keep(
     _ bytes: ArraySlice<UInt8>, _ batch: KafkaBatch, _ summary: Summary, _ rules: BatchRules,
     in target: AppendBatch
   ) -> Bool {
@@ -80,9 +74,10 @@ struct BatchConverter: ~Copyable {
         KafkaBatch.stamp($0, summary.maxTimestamp, isAppendTime: false) { CRC32C.checksum($0) }
       }
     }
-    let format: SentBatch.Format = .init(
+    var format: SentBatch.Format = .init(
       decodedBytes: UInt32(summary.bytes), codec: UInt8(batch.codec.rawValue),
       hasAppendTime: rules.hasAppendTimes)
+    format.isTraced = !traces.isEmpty
     bytes.withUnsafeBytes {
       target.add(
         SentBatch(
@@ -104,11 +99,14 @@ struct BatchConverter: ~Copyable {
       sequence: UInt64(batch.baseSequence))
   }
 
-  private mutating func decompressed(_ batch: KafkaBatch) throws(BatchRefusal) -> (
-    ArraySlice<UInt8>, isPortable: Bool
-  ) {
+  private mutating func decompressed(_ batch: KafkaBatch, _ rules: BatchRules) throws(BatchRefusal)
+    -> (
+      ArraySlice<UInt8>, isPortable: Bool
+    )
+  {
     do {
-      let (bytes, isPortable) = try batch.decompressed(maxBytes: maxBatchBytes)
+      let (bytes, isPortable) = try batch.decompressed(
+        maxBytes: maxBatchBytes, checks: rules.keepsBatches)
       if batch.codec != .none { expandedBytes = bytes.count }
       return (bytes, isPortable)
     } catch {

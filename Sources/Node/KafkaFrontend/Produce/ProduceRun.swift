@@ -47,7 +47,7 @@ final class ProduceRun {
     unsettled = batches.count
     let bytes = batches.reduce(0) { $0 + $1.count + ProduceLimits.bytesOfPartition }
     isSmall =
-      bytes <= ProduceLimits.inlineBytes && !batches.contains { BatchConverter.isCompressed($0) }
+      bytes <= ProduceLimits.inlineBytes && !batches.contains { KafkaBatch.isCompressed($0) }
     maxExpandedBytes = max(ProduceLimits.expandedBytes, 2 * bytes)
     batchBytes = min(ProduceLimits.batchBytes, max(2 << 20, 4 * bytes))
   }

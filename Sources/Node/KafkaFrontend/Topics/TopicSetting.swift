@@ -115,7 +115,12 @@ struct TopicSetting: Sendable {
     }
   }
 
-  var isList: Bool { type == 7 }
+  var isList: Bool {
+    switch kind {
+    case .someOf, .replicas: true
+    default: false
+    }
+  }
 
   /// The items of a value, without the commas and blanks around them.
   static func words(_ text: String) -> [String] {

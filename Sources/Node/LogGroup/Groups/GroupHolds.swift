@@ -112,7 +112,9 @@ extension ReplicaDisk {
       return max(offsets.lowerBound, known.offset)
     }
     // What cannot be looked up is kept.
-    guard let offset = try? engine.firstOffset(of: log, in: offsets, fromEntry: index) else {
+    guard
+      let offset = try? LogReader(engine).firstOffset(ofNamed: log, in: offsets, fromEntry: index)
+    else {
       return 0
     }
     // The search passes records that this server still lacks.
@@ -127,15 +129,14 @@ extension ReplicaDisk {
   }
 }
 
-extension LogEngine {
+extension LogReader {
   /// The first of a log's `offsets` that is in the entry `index` or a later one, or else their end. May wait for the disk.
   /// - Parameter log: nil for the default log.
   package func firstOffset(
-    of log: NamedLog?, in offsets: Range<UInt64>, fromEntry index: UInt64
+    ofNamed log: NamedLog?, in offsets: Range<UInt64>, fromEntry index: UInt64
   ) throws(CommitLogError) -> UInt64 {
     if let log, offsets.isEmpty || index <= log.start.index { return offsets.lowerBound }
-    if let log, index > log.parts.lastEntry ?? 0 { return offsets.upperBound }
-    return try LogReader(self).firstOffset(
+    return try firstOffset(
       of: log?.parts ?? .default, in: offsets, fromEntry: index)
   }
 }

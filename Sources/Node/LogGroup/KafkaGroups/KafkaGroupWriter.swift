@@ -197,10 +197,9 @@ struct KafkaGroupWriter {
     if let next = offset.next {
       let epochs: LeaderEpochs = state.histories.leaderEpochs(of: log)
       if next > log?.offsets.upperBound ?? state.tail.nextOffset {
-        // A member without a leader epoch may have read the deleted log of this name.
+        // A client without a leader epoch may have read the deleted log of this name.
         let mayBeOld: Bool =
-          request.claim.generation >= 0 && offset.leaderEpoch < 0
-          && state.deletions.names.contains(offset.log)
+          offset.leaderEpoch < 0 && state.deletions.names.contains(offset.log)
         guard state.featureLevel >= FeatureLevel.offsetsAhead, !mayBeOld,
           !epochs.mayPrecedeLoss(offset.leaderEpoch)
         else { return .beyondEnd }

@@ -77,7 +77,7 @@ extension ReplicaDisk {
     guard run.ages.hasJustCaughtUp, closed < run.ages.lastAtStart,
       run.logs.all.contains(where: {
         !$0.offsets.isEmpty && retention($0.settings).age > 0
-          && $0.parts.roots.last?.index ?? 0 > closed || $0.idleMs > 0 && $0.lastUse.index > closed
+          && $0.parts.lastEntry ?? 0 > closed || $0.idleMs > 0 && $0.lastUse.index > closed
       })
     else { return }
     try engine.roll()

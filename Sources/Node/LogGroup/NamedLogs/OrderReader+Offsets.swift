@@ -8,9 +8,11 @@ extension OrderReader {
     throws(CommitLogError) -> [UInt64]
   {
     var inEntry: [UInt64: UInt64] = [:]
-    for run in position.record > 0 ? try runs(of: ids, in: position.index) : []
-    where run.recordsBefore < position.record {
-      inEntry[run.log] = run.offsets.prefix(Int(position.record - run.recordsBefore)).upperBound
+    if position.record > 0 {
+      try forEachRun(of: ids, in: position.index) { run in
+        guard run.recordsBefore < position.record else { return }
+        inEntry[run.log] = run.offset(after: Int(position.record - run.recordsBefore))
+      }
     }
     return try ids.map { (id) throws(CommitLogError) in
       let start: UInt64 = position.starts.first { $0.log == id }?.offset ?? 0
@@ -40,7 +42,7 @@ extension OrderReader {
         let offsets: Range<UInt64> = logs.offsets(of: id)
         sum +=
           try offsets.upperBound
-          - engine.firstOffset(of: logs.named[id: id], in: offsets, fromEntry: index)
+          - reader.firstOffset(ofNamed: logs.named[id: id], in: offsets, fromEntry: index)
       }
       return sum
     }
@@ -56,22 +58,26 @@ extension OrderReader {
       if found > count { low = high - step } else { (high, later) = (high - step, found) }
     }
     position.index = high
-    for run in later < count ? try runs(of: ids, in: low).reversed() : [] where later < count {
-      let live: Range<UInt64> = run.offsets.clamped(to: logs.offsets(of: run.log))
-      let taken: UInt64 = min(UInt64(live.count), count - later)
+    guard later < count else { return }
+    var runs: [(live: UInt32, end: UInt32, position: UInt32)] = []
+    try forEachRun(of: ids, in: low) { run in
+      let deleted: UInt32 = UInt32(run.count(before: logs.offsets(of: run.log).lowerBound))
+      runs.append((run.count - deleted, run.recordsBefore + run.count, run.position))
+    }
+    for run in runs.reversed() where later < count {
+      let taken: UInt64 = min(UInt64(run.live), count - later)
       later += taken
       position.index = low
-      position.record = run.recordsBefore + run.count - UInt32(taken)
+      position.record = run.end - UInt32(taken)
       position.part = run.position
     }
   }
 
-  /// Their records cannot be read afterwards.
-  private func runs(of ids: [UInt64], in index: UInt64) throws(CommitLogError) -> [EntryRun] {
+  private func forEachRun(of ids: [UInt64], in index: UInt64, _ body: (EntryRun) -> Void)
+    throws(CommitLogError)
+  {
     let wanted: Set<UInt64> = Set(ids)
-    var found: [EntryRun] = []
-    try reader.forEachRun(in: index, where: { log, _ in wanted.contains(log) }) { found.append($0) }
-    return found
+    try reader.forEachRun(in: index, where: { log, _ in wanted.contains(log) }) { body($0) }
   }
 }
 

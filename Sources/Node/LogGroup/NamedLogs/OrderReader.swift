@@ -95,14 +95,12 @@ package final class OrderReader<D: Disk> {
   }
 
   package let reader: LogReader<D>
-  let engine: LogEngine<D>
   /// For the id of a log: its start, and the run with the record before that.
   private var lastDeleted: [UInt64: (start: UInt64, place: RunPlace?)] = [:]
   /// The position and the entry of the logs for which `skipRemoved` has last made sure that partial entries hide no lost records.
   private var checked: (position: OrderPosition, index: UInt64)?
 
   package init(_ engine: LogEngine<D>) {
-    self.engine = engine
     reader = LogReader(engine)
   }
 
@@ -147,9 +145,8 @@ package final class OrderReader<D: Disk> {
       first.map { offsets.lowerBound > 0 && index >= $0 } ?? true
     }
     if isWanted(.default) {
-      // A start that retention has moved since `logs` was taken is as good.
-      let start = max(logs.offsets.lowerBound, engine.offsets.lowerBound)
-      let index = min(logs.index, try engine.lastIndex(before: start)) + 1
+      let index =
+        min(logs.index, try reader.lastEntry(beforeDefaultStart: logs.offsets.lowerBound)) + 1
       if counts(logs.offsets, index) { try body(nil, logs.offsets, index) }
     }
     let isPartial = reader.hasPartialEntries
@@ -172,7 +169,7 @@ package final class OrderReader<D: Disk> {
     guard position.index < reader.firstWholeEntry else { return false }
     let (first, isPartial) = (reader.firstKeptEntry, reader.hasPartialEntries)
     guard !isPartial || position.neededIndex <= logs.index else { return false }
-    if isPartial { try engine.checkReadable(position.index) }
+    if isPartial { try reader.checkReadable(position.index) }
     // This server has installed a snapshot, and does not know yet that the records before it are deleted.
     var mayHaveLost = false
     if position.index < first {
@@ -212,14 +209,7 @@ package final class OrderReader<D: Disk> {
 
   /// The entry with the last deleted record of a log that starts at `start`, or a later one.
   package func index(before start: UInt64, of log: NamedLog?) throws(CommitLogError) -> UInt64 {
-    guard let log else {
-      guard start > engine.firstOffset else { return reader.firstKeptEntry - 1 }
-      do throws(CommitLogError) {
-        return try engine.lastIndex(before: start - 1) + 1
-      } catch .offsetTruncated {
-        return .max
-      }
-    }
+    guard let log else { return try reader.lastDeletedEntry(beforeDefaultStart: start) }
     return try place(before: start, of: log)?.entry ?? 0
   }
 
@@ -263,23 +253,27 @@ package final class OrderReader<D: Disk> {
       from: position.index, through: isPartial ? min(last, lastPartial) : last, asOf: logs.index,
       isPartial: isPartial)
     if let only { scan.only = { only.logs(in: logs.named) } }
-    let passesAll: Bool = scan.passesAll
+    let wantsDeleted: Bool = !isPartial && only == nil
+    var known: (id: UInt64, log: NamedLog?) = (0, nil)
+    func named(_ id: UInt64) -> NamedLog? {
+      if id != known.id { known = (id, logs.named[id: id]) }
+      return known.log
+    }
     defer {
       position.advance(to: scan.next)
       // The disk lacks records that `skipRemoved` has taken for live.
       if let needed = scan.neededEntry { position.deletedAsOf = needed }
     }
     try reader.scan(&scan) { id in
-      id == 0 ? isWanted(.default) : logs.named[id: id].map { isWanted(LogLabel($0)) } ?? false
+      id == 0 ? isWanted(.default) : named(id).map { isWanted(LogLabel($0)) } ?? wantsDeleted
     } _: { (run) throws(CommitLogError) in
       position.advance(to: run.entry)
-      let log: NamedLog? = run.log == 0 ? nil : logs.named[id: run.log]
+      let log: NamedLog? = named(run.log)
       guard run.log == 0 || log != nil else {
         position.deletedAsOf = logs.index
         passDeleted(run.log, run.entry, Int(run.recordsBefore)..<Int(run.recordsBefore + run.count))
         return true
       }
-      if passesAll, let log, !isWanted(LogLabel(log)) { return true }
       return try offer(run, of: log, at: &position, isPartial: isPartial, logs, take)
     }
   }
@@ -291,18 +285,15 @@ package final class OrderReader<D: Disk> {
     _ whole: EntryRun, of log: NamedLog?, at position: inout OrderPosition, isPartial: Bool,
     _ logs: Logs, _ take: (Found) -> Int?
   ) throws(CommitLogError) -> Bool {
-    let (first, count, before) = (
-      whole.offsets.lowerBound, Int(whole.count), Int(whole.recordsBefore)
-    )
+    let (count, before) = (Int(whole.count), Int(whole.recordsBefore))
     var passed = max(0, Int(position.record) - before)
-    if !position.cursors.isEmpty, let cursor = position.cursors[whole.log], cursor > first {
-      passed = max(passed, Int(clamping: cursor - first))
+    if !position.cursors.isEmpty, let cursor = position.cursors[whole.log] {
+      passed = max(passed, whole.count(before: cursor))
     }
     guard passed < count else { return true }
     let offsets = log?.offsets ?? logs.offsets
-    let deleted = Int(min(UInt64(count), max(offsets.lowerBound, first) - first))
-    let skipped = max(passed, deleted)
-    let next = whole.offsets.dropFirst(skipped).lowerBound
+    let skipped = max(passed, whole.count(before: offsets.lowerBound))
+    let next = whole.offset(after: skipped)
     var place = position
     place.record = UInt32(before + skipped)
     var lost = position.index > position.excusedThrough ? UInt64(skipped - passed) : 0

@@ -121,7 +121,7 @@ extension NamedLog {
   /// The last entry that has written to the log or reported a read, and its log time.
   var lastUse: (index: UInt64, time: UInt64) {
     let stream = stream
-    return (max(stream.usedIndex, parts.roots.last?.index ?? 0), max(stream.usedTime, lastTime))
+    return (max(stream.usedIndex, parts.lastEntry ?? 0), max(stream.usedTime, lastTime))
   }
 
   /// Whether the leader has to be told of a read at this time, in nanoseconds since 1970.

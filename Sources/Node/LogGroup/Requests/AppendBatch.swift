@@ -140,7 +140,7 @@ package final class AppendBatch: @unchecked Sendable {
   package var settledAt: UInt64 = 0
   /// Whether the requests were last passed to the leader, not to this server's disk.
   package internal(set) var wasForwarded = false
-  /// Number of records in all requests.
+  /// Number of records that grow when they are stored: all but those of a `SentBatch`.
   private var recordCount = 0
   private let onReturn: @Sendable (AppendBatch, _ term: UInt64) -> Void
 
@@ -208,8 +208,6 @@ package final class AppendBatch: @unchecked Sendable {
     if used + size > capacity { grow(to: used + size) }
     BatchRecords.write(batch, to: memory + used)
     (open, used) = ((used, batch.count), used + size)
-    // These records do not grow in their entry.
-    recordCount -= batch.count
   }
 
   package func drop() {
@@ -248,7 +246,9 @@ package final class AppendBatch: @unchecked Sendable {
   ) {
     guard let (start, count) = open else { preconditionFailure("no request was begun") }
     open = nil
-    recordCount += count
+    if !isSequenced || BatchRecords(at: memory + start, count: count).batch == nil {
+      recordCount += count
+    }
     if let log, logs.isEmpty || log != logs[logs.count - 1] { logs.append(log) }
     requests.append(
       Request(

@@ -194,7 +194,7 @@ struct SourceLookup {
     } _: { (run) throws(CommitLogError) in
       guard let log = log(id: run.log) else { return }
       let start = GroupPosition.of(index: index, record: run.recordsBefore)
-      let deleted = max(log.offsets.lowerBound, run.offsets.lowerBound) - run.offsets.lowerBound
+      let deleted = UInt64(run.count(before: log.offsets.lowerBound))
       let passed = max(deleted, max(position, start) - start)
       guard passed < run.count else { return }
       try reader.withRecords(of: run) { body(log, $0.dropFirst(Int(passed)), start + passed) }

@@ -24,6 +24,8 @@ package final class PartitionSource: ReadSource {
     /// The position in `partitions`.
     package let place: Int
     package let run: StoredRun
+    /// By `sizeInResponse`.
+    package let bytes: Int
     /// An estimate of the size of this run and the following ones of its log.
     package let expectedBytes: Int
   }
@@ -37,8 +39,12 @@ package final class PartitionSource: ReadSource {
 
   package let context: ReadContext
   package private(set) var partitions: [Partition] = []
+  /// The most that a run adds to the response. All limits count this.
+  package var sizeInResponse: (StoredRun, _ place: Int) -> Int = { run, _ in run.byteCount }
   /// The read ends with the run that reaches this size.
   package var enoughBytes: Int = .max
+  /// Lets any log come first, for a caller that does not know whose turn it is.
+  package var startsAnywhere: Bool = false
   private let maxBytes: Int
   private let maxCodec: UInt8
   private var deliveredBytes: Int = 0
@@ -53,7 +59,7 @@ package final class PartitionSource: ReadSource {
   /// The places of the logs that the current pass still has to read, the next one last.
   private var unread: [Int] = []
 
-  /// Sizes are those of stored bytes. The first record or batch is delivered whatever its size. Logs are read in their order.
+  /// The first record or batch is delivered whatever its size. Logs are read in their order.
   /// - Parameter maxCodec: batches with a higher one are delivered as records.
   package init(maxBytes: Int, maxCodec: UInt8, _ context: ReadContext) {
     (self.maxBytes, self.maxCodec, self.context) = (maxBytes, maxCodec, context)
@@ -118,6 +124,9 @@ package final class PartitionSource: ReadSource {
       }
     }
     unread.reverse()
+    if startsAnywhere, let first = unread.indices.randomElement() {
+      unread = Array(unread[first...] + unread[..<first])
+    }
     return .more
   }
 
@@ -158,56 +167,90 @@ package final class PartitionSource: ReadSource {
     }
     let before: Int = deliveredBytes
     for _ in 0..<Self.stepRuns where deliveredBytes - before < Self.stepBytes / 2 {
-      let step: ReadStep? = try readRun(place, of: log, deliver)
       if deliveredBytes >= enoughBytes || misses >= Self.maxMisses {
         (unread, isLastPass) = ([], true)
         return nil
       }
+      guard partitions[place].hasUnread else { return nil }
+      let step: ReadStep? = try readRun(place, of: log, upTo: Self.stepBytes, deliver)
       guard case .more = step else { return step }
     }
     return .more
   }
 
-  private func readRun(_ place: Int, of log: LogHandle, _ deliver: (Batch) -> Void)
+  private func readRun(
+    _ place: Int, of log: LogHandle, upTo stepBytes: Int, _ deliver: (Batch) -> Void
+  )
     throws(OperationError) -> ReadStep?
   {
     var cursor: LogCursor = partitions[place].cursor
-    let (end, waiting): (UInt64, Int) = (
-      log.offsets.upperBound, (cursor.nextOffset..<log.offsets.upperBound).count
-    )
-    let room: Int = min(maxBytes - deliveredBytes, partitions[place].room)
-    let (stepBytes, mostBytes): (Int, Int) = (
-      max(1, min(room, Self.stepBytes)), deliveredBytes == 0 ? .max : room
-    )
+    let end: UInt64 = log.offsets.upperBound
+    let waiting: Int = (cursor.nextOffset..<end).count
+    let room: Int = max(0, min(maxBytes - deliveredBytes, partitions[place].room))
+    let stepBytes: Int = max(1, min(room, stepBytes))
+    let mostBytes: Int = deliveredBytes == 0 ? .max : room
     let filter: BatchFilter = BatchFilter(
       start: log.offsets.lowerBound, maxCodec: maxCodec, maxBytes: mostBytes)
     let delivery: DeliveryTracer? = context.deliveryTracer(of: log.name)
-    var size: Int = 0
+    var (size, isTraced, smallerStep): (Int, Bool, Int?) = (0, false, nil)
     let outcome: ReadOutcome
     do throws(CommitLogError) {
       outcome = try context.loop.logReader.read(
         &cursor, of: log.parts, limit: end, maxBytes: stepBytes, taking: filter,
         mayBlock: coldReads >= ReaderThread.maxWarmUps
       ) { run in
-        guard run.byteCount <= mostBytes else { return }
-        size = run.byteCount
-        let estimate: Int = (size / run.offsets.count + 1) * min(waiting, max(0, room))
-        deliver(Batch(place: place, run: run, expectedBytes: max(size, min(room, estimate))))
-        if case .records(let records) = run { delivery?.sent(records) }
+        let bytes: Int = sizeInResponse(run, place)
+        if bytes > room, case .records(let records) = run, records.count > 1 {
+          return smallerStep = run.byteCount * room / bytes
+        }
+        guard bytes <= mostBytes else { return }
+        size = bytes
+        let estimate: Int = (size / run.offsets.count + 1) * min(waiting, room)
+        deliver(
+          Batch(
+            place: place, run: run, bytes: size,
+            expectedBytes: max(
+              size, min(room, estimate, size + min(room, enoughBytes - deliveredBytes)))))
+        switch run {
+        case .records(let records): delivery?.sent(records)
+        case .batch(_, _, _, let hasTraces): isTraced = hasTraces
+        }
       }
     } catch {
       throw context.loop.core.failure(of: error)
     }
-    coldReads = outcome == .wouldBlock ? coldReads + 1 : 0
-    guard outcome != .wouldBlock else {
+    if let smallerStep { return try readRun(place, of: log, upTo: smallerStep, deliver) }
+    // A response that is nearly full does not wait for records that may not fit.
+    let waits: Bool = outcome == .wouldBlock && (misses == 0 || room >= Self.stepBytes)
+    coldReads = waits ? coldReads + 1 : 0
+    guard !waits else {
       return context.prepare(cursor, of: log, limit: end, maxBytes: stepBytes, taking: filter)
     }
     guard size > 0 else {
-      if deliveredBytes > 0 { (misses, isLastPass) = (misses + 1, true) }
+      let isFull: Bool = room >= maxBytes - deliveredBytes
+      if deliveredBytes > 0 { (misses, isLastPass) = (isFull ? Self.maxMisses : misses + 1, true) }
       return nil
     }
-    (partitions[place].cursor, deliveredBytes) = (cursor, deliveredBytes + size)
-    partitions[place].room -= size
-    return cursor.nextOffset < end ? .more : nil
+    let before: LogCursor = exchange(&partitions[place].cursor, with: cursor)
+    (partitions[place].room, deliveredBytes) = (
+      partitions[place].room - size, deliveredBytes + size
+    )
+    guard isTraced, let delivery else { return .more }
+    return trace(log, from: before, to: cursor.nextOffset, delivery)
+  }
+
+  /// Decodes a delivered batch, only for the spans of its records.
+  private func trace(
+    _ log: LogHandle, from start: LogCursor, to end: UInt64, _ delivery: DeliveryTracer
+  ) -> ReadStep {
+    let scans: FilteredScan = context.loop.core.scans
+    return context.step(on: scans.thread) { _ in
+      var cursor: LogCursor = start
+      _ = try? scans.reader.read(
+        &cursor, .init(log: log.parts, offset: end, records: .max, bytes: .max), mayBlock: true
+      ) { delivery.sent($0) }
+    } then: { _ throws(OperationError) in
+      .more
+    }
   }
 }

@@ -33,7 +33,7 @@ package struct ReadContext {
     }
   }
 
-  /// The step after a read that would have blocked. Decoded records stay in the cache until the session has read again.
+  /// The step after a read that would have blocked. Decoded records stay in the cache while the session resumes.
   func prepare(
     _ cursor: LogCursor, of log: LogHandle, limit: UInt64, maxBytes: Int,
     taking filter: BatchFilter? = nil

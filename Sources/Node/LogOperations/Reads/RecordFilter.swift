@@ -25,13 +25,11 @@ struct RecordFilter {
   /// Appends the records of `run` that match to `passed`. Returns the offset of the first record at or after the stop
   /// time, or nil if there is none.
   func apply(_ run: RecordRun, _ passed: inout [LogAPI.Record]) -> UInt64? {
-    var offset = run.firstOffset
     for stored in StoredRecords(run) {
       guard var record = try? LogAPI.Record(reading: stored.content) else {
-        preconditionFailure("a verified record at offset \(offset) does not decode")
+        preconditionFailure("a verified record at offset \(stored.offset) does not decode")
       }
-      if let stopTimestamp, record.timestampUnixNano >= stopTimestamp { return offset }
-      offset += 1
+      if let stopTimestamp, record.timestampUnixNano >= stopTimestamp { return stored.offset }
       guard key.isEmpty || record.key == key else { continue }
       if omitsValues { record.value = [] }
       passed.append(record)

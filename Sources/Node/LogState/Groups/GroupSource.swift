@@ -50,7 +50,7 @@ package final class GroupSource: Sendable, Equatable {
     _ table: LogTable, fromEntry index: UInt64, _ body: (UnsafePointer<NamedLog>) -> Void
   ) {
     func isRecent(_ log: UnsafePointer<NamedLog>) -> Bool {
-      log.pointee.parts.roots.last?.index ?? 0 >= index && !log.pointee.offsets.isEmpty
+      log.pointee.parts.lastEntry ?? 0 >= index && !log.pointee.offsets.isEmpty
     }
     guard let few = fewLogs(in: table) else {
       return table.scan { if isRecent($0), contains($0.pointee.name) { body($0) } }

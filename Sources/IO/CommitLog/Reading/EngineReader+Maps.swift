@@ -7,7 +7,7 @@ extension EngineReader {
 
   /// Reads a few records of a frame whose record map is cached, without the rest of the frame. Returns nil if there is
   /// no such map or it does not help; the caller then reads the whole frame.
-  func readPart(
+  func readMapped(
     _ cursor: inout LogCursor, _ view: LogView<D.File>, limit: UInt64, maxRecords: Int,
     maxBytes: Int, mayBlock: Bool, _ body: (RecordRun) throws(CommitLogError) -> Void
   ) throws(CommitLogError) -> ReadOutcome? {
