@@ -20,4 +20,25 @@ package enum CRC32C {
     cplatform_crc32c_portable(sum, bytes.baseAddress, bytes.count)
   }
 
+  /// The checksum of two buffers in a row, from the checksum of each and the size of the second.
+  package static func combine(_ first: UInt32, _ second: UInt32, count: Int) -> UInt32 {
+    // Each byte multiplies the sum before it by x^8. The highest bit stands for x^0.
+    var (sum, factor, rest): (UInt32, UInt32, Int) = (first, 1 << 23, count)
+    while rest > 0 {
+      if rest & 1 == 1 { sum = product(sum, factor) }
+      (factor, rest) = (product(factor, factor), rest >> 1)
+    }
+    return sum ^ second
+  }
+
+  /// Of two polynomials, modulo that of CRC-32C.
+  private static func product(_ left: UInt32, _ right: UInt32) -> UInt32 {
+    var (result, terms, shifted): (UInt32, UInt32, UInt32) = (0, left, right)
+    while terms != 0 {
+      if terms >> 31 == 1 { result ^= shifted }
+      terms <<= 1
+      shifted = shifted & 1 == 0 ? shifted >> 1 : (shifted >> 1) ^ 0x82f6_3b78
+    }
+    return result
+  }
 }

@@ -122,6 +122,39 @@ extension LogView {
 }
 
 extension LogEngine {
+  /// The verified control bytes of the entry with this header and these parts.
+  package func control(of header: FrameHeader, _ parts: [PartHeader]) throws(CommitLogError)
+    -> [UInt8]
+  {
+    if header.recordCount == 0, Int(header.partsLength) > parts.count * (32 << 10),
+      let control = try controlWithoutRecords(of: header, parts)
+    {
+      return control
+    }
+    let frames: StoredFrames = try frames(from: header.index, through: header.index, maxBytes: 0)
+    return frames.isEmpty ? [] : frames.control(0)
+  }
+
+  /// Verifies the body's checksum by those of the parts' records, which are not read. Nil if it differs.
+  private func controlWithoutRecords(of header: FrameHeader, _ parts: [PartHeader])
+    throws(CommitLogError) -> [UInt8]?
+  {
+    try consistently { (view) throws(CommitLogError) -> [UInt8]? in
+      let segment: Segment<D.File> = view.segments[view.segment(ofIndex: header.index)]
+      let start: UInt64 = try segment.frame(at: Int(header.index - segment.firstIndex)).position
+      let control: [UInt8] = try segment.store.readBytes(
+        header.controlBytes, at: start + UInt64(FrameHeader.size))
+      var sum: UInt32 = CRC32C.checksum(control)
+      for part in parts {
+        let bytes: [UInt8] = try segment.store.readBytes(
+          part.recordsStart, at: start + UInt64(part.position))
+        sum = CRC32C.combine(
+          CRC32C.checksum(bytes, continuing: sum), part.recordsChecksum, count: part.contentBytes)
+      }
+      return sum == header.bodyChecksum ? control : nil
+    }
+  }
+
   /// The headers of the parts of the entry with this header. Like `headers`, does not verify records.
   package func parts(of header: FrameHeader) throws(CommitLogError) -> [PartHeader] {
     try consistently { (view) throws(CommitLogError) in

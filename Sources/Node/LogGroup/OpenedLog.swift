@@ -109,10 +109,7 @@ extension LogEngine {
       if let error = header.unknownKind { throw error }
       var entry = PendingEntry(header: header)
       if header.kind == .parts { entry.parts = try parts(of: header) }
-      if header.controlBytes > 0 {
-        let frames = try frames(from: header.index, through: header.index, maxBytes: 0)
-        if !frames.isEmpty { entry.body = frames.control(0) }
-      }
+      if header.controlBytes > 0 { entry.body = try control(of: header, entry.parts) }
       try body(entry)
     }
   }
