@@ -15,7 +15,9 @@ import Testing
   @Test func `the checksums of two buffers combine to that of both`() {
     let bytes = (0..<5000).map { UInt8(truncatingIfNeeded: $0 * $0 / 7) }
     for cut in [0, 1, 904, 4001, 4999, 5000] {
-      let (first, second) = (CRC32C.checksum(Array(bytes[..<cut])), CRC32C.checksum(Array(bytes[cut...])))
+      let (first, second) = (
+        CRC32C.checksum(Array(bytes[..<cut])), CRC32C.checksum(Array(bytes[cut...]))
+      )
       #expect(CRC32C.combine(first, second, count: bytes.count - cut) == CRC32C.checksum(bytes))
     }
   }

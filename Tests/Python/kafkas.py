@@ -38,7 +38,7 @@ class Cluster(clusters.Cluster):
         """Waits until each running server names all the others, and a controller."""
         def knows_all(node):
             with contextlib.suppress(OSError), self.raw(node) as connection:
-                answer = connection.ask("Metadata", topics=[])
+                answer = connection.ask("Metadata", 9, topics=[])  # 1.1 knows this version, too
                 return answer.controller_id >= 0 and len(answer.brokers) >= len(self.up())
         checks.within(15, lambda: all(map(knows_all, self.up())), "all servers know all brokers")
         return self

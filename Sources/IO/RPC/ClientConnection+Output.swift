@@ -3,9 +3,9 @@ import NIOCore
 import TLS
 
 extension ClientConnection {
-  /// Maximum number of plaintext bytes per write: four full TLS records.
-  private static let pieceBytes = 4 * TLSSession.maxRecordBytes
-  private static let maxPiecesPerTurn = 16
+  /// Maximum number of plaintext bytes per write: eight full TLS records.
+  private static let pieceBytes = 8 * TLSSession.maxRecordBytes
+  private static let maxPiecesPerTurn = 8
 
   /// Sends output until the socket accepts no more. Calls that have nothing left to send are asked for more.
   func flush() {

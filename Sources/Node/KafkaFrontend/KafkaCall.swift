@@ -38,7 +38,13 @@ final class KafkaCall<Response: KafkaResponse>: AnyKafkaCall {
 
 /// What a handler keeps for one connection.
 protocol KafkaConnectionState: AnyObject {
+  /// Called when the kernel has all responses, and no request waits.
+  func idle()
   func closed()
+}
+
+extension KafkaConnectionState {
+  func idle() {}
 }
 
 /// The part of a `KafkaCall` that is the same for all kinds of requests.

@@ -1,5 +1,5 @@
 import ClusterProtocol
-import CommitLog
+package import CommitLog
 import GroupAccess
 package import NIOCore
 
@@ -18,7 +18,7 @@ package final class ServiceLoop: @unchecked Sendable {
   package private(set) var isDraining = false
   package let core: LogServiceCore
   /// Reads the log for all consumers of this event loop, which share its cache of verified data.
-  let logReader: LogReader<LinuxDisk>
+  package let logReader: LogReader<LinuxDisk>
   package let reader: RunBatcher
   private var calls: [ObjectIdentifier: any OpenCall] = [:]
   /// Those of `calls` that have had to wait for their client to read.

@@ -16,6 +16,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import grpc
 import lz4.frame
+import zstandard
 from kafka import codec as codecs
 
 import checks
@@ -201,7 +202,7 @@ def no_reader_gets_the_deleted_records_of_a_batch(ports):
 @check
 def zstd_is_converted_for_a_fetch_before_version_10(ports):
     for version in 4, 9, 10:
-        answer = ports.kafka.fetch("kept", version=version)
+        answer = ports.kafka.fetch("kept", version=version, wait_ms=30_000)  # Without a wait, it ends before a large batch.
         same(from_fetch(answer), RECORDS, f"version {version}")
         equal({CODECS[header(one).attributes] for one in batches(answer)}, set(CODECS if version >= 10 else CODECS[:-1]))
     same(from_fetch(ports.kafka.fetch("kept", END - 2, version=9)), RECORDS[-2:], "from within a batch")
@@ -298,6 +299,40 @@ def a_batch_that_clients_could_misread_is_converted(ports):
     offset = ports.kafka.produce("odd", odd(base_timestamp=-1)).base_offset
     same(found := from_fetch(ports.kafka.fetch("odd", offset)), from_grpc(ports.read(log="odd", offset=offset)), "a missing time")
     true(found[0][1].timestamp > 10**12, "a record without a time has not got that of the append")
+
+
+@check
+def batches_that_are_read_ahead_follow_the_next_request(ports):
+    def fill(letter):
+        ports.create("ahead")
+        sent = [batch(*[letter * 2000] * 3, codec="zstd") for _ in range(4)]
+        equal([error(ports.kafka.produce("ahead", one)) for one in sent], [None] * 4)
+        return len(sent[0]) + 20
+
+    def fetch(offset, **options):
+        return [(one.offset, one.value[:1]) for one in records(ports.kafka.fetch("ahead", offset, max_bytes=size, **options))]
+    size = fill(b"a")
+    for offset in 0, 3, 6, 3, 9, 0:
+        equal(fetch(offset), [(offset + more, b"a") for more in range(3)])
+    equal((fetch(3, version=9), len(fetch(0))), ([(3, b"a")], 3))
+    ports.kafka.ask("DeleteTopics", topic_names=["ahead"], timeout_ms=10_000)
+    fill(b"b")
+    equal(fetch(3), [(3, b"b"), (4, b"b"), (5, b"b")])
+    ports.kafka.ask("DeleteRecords", topics=[{"name": "ahead", "partitions": [{"partition_index": 0, "offset": 7}]}],
+                    timeout_ms=10_000)
+    equal((error(ports.kafka.fetch("ahead", 6, max_bytes=size)), fetch(7)), ("OFFSET_OUT_OF_RANGE", [(7, b"b")]))
+
+
+@check
+def a_zstd_frame_is_kept_only_if_its_window_suffices(ports):
+    ports.create("windows")
+    for value, codec in (bytes(400_000), "zstd"), (random.Random(1).randbytes(200_000) * 2, "none"):
+        plain, stream = batch(value), zstandard.ZstdCompressor().compressobj()
+        frame = bytearray(stream.compress(plain[HEADER.size:]) + stream.flush())
+        frame[5] = (17 - 10) << 3
+        offset = ports.kafka.produce("windows", altered(plain, bytes(frame), attributes=CODECS.index("zstd"))).base_offset
+        answer = ports.kafka.fetch("windows", offset)
+        equal((CODECS[header(batches(answer)[0]).attributes], records(answer)[0].value == value), (codec, True))
 
 
 @check

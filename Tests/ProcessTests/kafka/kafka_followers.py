@@ -109,7 +109,7 @@ def python_clients_read_everything_once(cluster, leader, _):
     settings = cluster.python(auto_offset_reset="earliest", fetch_max_wait_ms=50)
 
     async def run(writer, plain):
-        async with aiokafka.AIOKafkaConsumer("python", **settings) as consumer:
+        async with aiokafka.AIOKafkaConsumer("python", client_rack="any", **settings) as consumer:
             spread_rounds = 0
             while spread_rounds < 4:
                 sent = write(writer, "python")

@@ -138,7 +138,7 @@ def the_size_of_a_topic_acts_up_to_the_servers_maximum(cluster, client, kafka):
     true("max.message.bytes is 1000" in write("sized", 1000), "the topic's limit is named")
     equal((edit(kafka, "sized", "max.message.bytes", SET, str(50 * MIB)), write("sized", 3 * MIB, "zstd")), (None, None))
     true(f"maximum is {3 * MIB}" in write("sized", 3 * MIB + 1, "zstd"), "the server's limit is named")
-    true(len(kafka.fetch("sized", 2).records) > len(values(cluster, "sized")[2]) == 3 * MIB, "both ports deliver the record")
+    equal((len(records(kafka.fetch("sized", 2))[0].value), len(values(cluster, "sized")[2])), (3 * MIB, 3 * MIB))
     # As version 1.1 has stored it.
     client.create_log("former", labels={"kafka.max.message.bytes": "1000", "kafka.flush.ms": "7"})
     equal((edit(kafka, "former", "segment.ms", SET, "5"), write("former", 9000)), (None, None))

@@ -20,8 +20,8 @@ package struct KafkaBatchBuilder: Sendable {
   package private(set) var recordCount = 0
   /// Invariant: byteCount <= storage.count.
   private var storage: [UInt8] = []
-  private let capacity: Int
-  private let hasAppendTimes: Bool
+  package let capacity: Int
+  package let hasAppendTimes: Bool
   private var earlier: [Span] = []
   private var last: Span = Span()
 
@@ -86,15 +86,18 @@ package struct KafkaBatchBuilder: Sendable {
     return true
   }
 
-  /// Adds a valid batch whose records get these offsets.
+  /// Adds the valid batch that `fill` writes, unless that returns false. Its records get these offsets.
   package mutating func append(
-    batch: UnsafeRawBufferPointer, offsets: Range<Int64>, appendTime: Int64?
+    batchOf size: Int, offsets: Range<Int64>, appendTime: Int64?,
+    _ fill: (UnsafeMutableRawBufferPointer) -> Bool
   ) {
-    let (start, end): (Int, Int) = (byteCount, byteCount + batch.count)
+    let (start, end): (Int, Int) = (byteCount, byteCount + size)
     if end > storage.count { grow(to: max(end, capacity, 2 * storage.count)) }
-    storage.withUnsafeMutableBytes {
-      UnsafeMutableRawBufferPointer(rebasing: $0[start..<end]).copyMemory(from: batch)
-    }
+    guard
+      storage.withUnsafeMutableBytes({
+        fill(UnsafeMutableRawBufferPointer(rebasing: $0[start..<end]))
+      })
+    else { return }
     if recordCount > 0 { earlier.append(last) }
     last = Span(
       start: start, baseOffset: offsets.lowerBound, lastOffset: offsets.upperBound - 1,
@@ -137,7 +140,7 @@ package struct KafkaBatchBuilder: Sendable {
     guard !span.isCopy else { return }
 
     var writer = RecordFieldWriter(batch, at: KafkaBatch.checksumStart)
-    writer.fixed(Int16(hasAppendTimes ? KafkaBatch.appendTimeFlag : 0))  // Attributes: uncompressed.
+    writer.fixed(Int16(hasAppendTimes ? KafkaBatch.appendTimeFlag : 0))  // Uncompressed.
     writer.fixed(Int32(span.lastOffset - span.baseOffset))
     writer.fixed(span.baseTimestamp)
     writer.fixed(span.maxTimestamp)

@@ -27,6 +27,7 @@ package struct KafkaRecordIterator {
     }
   }
 
+  @inline(__always)
   private mutating func record() throws(KafkaWireError) -> KafkaRecord {
     var fields = RecordFieldReader(try payload.bytes())
     let attributes: UInt8 = try fields.byte()

@@ -7,17 +7,33 @@ struct RecordFieldReader {
 
   init(_ buffer: UnsafeRawBufferPointer) { self.buffer = buffer }
 
-  var remaining: Int { buffer.count - position }
+  var remaining: Int { buffer.count &- position }
 
   @inline(__always)
   mutating func byte() throws(KafkaWireError) -> UInt8 {
     guard remaining > 0 else { throw .truncated(needed: 1, remaining: 0) }
-    defer { position += 1 }
+    defer { position &+= 1 }
     return buffer[position]
   }
 
   @inline(__always)
   mutating func varint() throws(KafkaWireError) -> Int {
+    // Most have one or two bytes.
+    let first: UInt8 = try byte()
+    var zigzag: Int = Int(first)
+    if first >= 0x80 {
+      guard position < buffer.count, case let second = buffer[position], second &- 1 < 0x7f else {
+        position -= 1
+        return try longVarint()
+      }
+      zigzag = Int(first & 0x7f) | Int(second) &<< 7
+      position &+= 1
+    }
+    return (zigzag &>> 1) ^ (0 &- (zigzag & 1))
+  }
+
+  @inline(__always)
+  private mutating func longVarint() throws(KafkaWireError) -> Int {
     var zigzag: UInt = 0
     var shift: UInt = 0
     while true {

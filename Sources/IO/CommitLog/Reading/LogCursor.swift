@@ -31,7 +31,7 @@ package struct LogCursor: Sendable, Equatable {
 package enum ReadOutcome: Sendable, Equatable {
   /// Records were passed to the `body` of the `read` call.
   case run
-  /// The cursor is at the log's end, at the `limit` of the `read` call, or before a batch that is too large.
+  /// The cursor is at the log's end, or at the `limit` of the `read` call.
   case atEnd
   /// The data is not in the page cache, or takes long to decode. Call `prepare` on a thread that may block, and retry.
   case wouldBlock
@@ -42,10 +42,6 @@ package struct BatchFilter: Sendable {
   /// The log's start. A batch that begins before it has deleted records.
   let start: UInt64
   let maxCodec: UInt8
-  /// The read ends before a larger batch, without loading it.
-  let maxBytes: Int
 
-  package init(start: UInt64, maxCodec: UInt8, maxBytes: Int) {
-    (self.start, self.maxCodec, self.maxBytes) = (start, maxCodec, maxBytes)
-  }
+  package init(start: UInt64, maxCodec: UInt8) { (self.start, self.maxCodec) = (start, maxCodec) }
 }

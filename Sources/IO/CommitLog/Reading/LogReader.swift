@@ -71,6 +71,8 @@ package final class LogReader<D: Disk> {
         &cursor, of: log, limit: limit, maxBytes: maxBytes, taking: filter, mayBlock: true
       ) {
         bytes += $0.byteCount
+        guard case .batch(let batch) = $0 else { return }
+        _ = withUnsafeTemporaryAllocation(byteCount: batch.byteCount, alignment: 1, batch.load)
       }
       guard outcome == .run else { break }
     } while log.log != 0 && bytes < min(maxBytes, Self.preparedBytes)

@@ -101,15 +101,44 @@ final class PartReader<D: Disk> {
     guard let format = part.batch, format.codec <= filter.maxCodec, part.baseOffset >= filter.start,
       part.endOffset <= limit
     else { return nil }
-    guard part.contentBytes <= filter.maxBytes else { return .atEnd }
-    guard try loadRecords(slot, link, view, mayBlock: mayBlock) else { return .wouldBlock }
-    body(
-      .batch(
-        slot.content, offsets: part.offsets, appendTime: format.hasAppendTime ? part.logTime : nil,
-        isTraced: format.isTraced))
+    var isLoaded: Bool = true
+    var failure: CommitLogError?
+    let batch: StoredBatch = StoredBatch(
+      offsets: part.offsets, byteCount: part.contentBytes,
+      appendTime: format.hasAppendTime ? part.logTime : nil, isTraced: format.isTraced
+    ) { target in
+      isLoaded = false
+      do throws(CommitLogError) {
+        isLoaded = try self.loadContent(slot, link, view, into: target, mayBlock: mayBlock)
+      } catch { failure = error }
+      return isLoaded
+    }
+    body(.batch(batch))
+    if let failure { throw failure }
+    guard isLoaded else { return .wouldBlock }
     cursor.move(to: part.endOffset, nil)
     finish(slot)
     return .run
+  }
+
+  /// Like `loadRecords`, into other memory. From a segment, sound bytes go there directly.
+  private func loadContent(
+    _ slot: Slot, _ link: PartLink, _ view: LogView<D.File>,
+    into target: UnsafeMutableRawBufferPointer, mayBlock: Bool
+  ) throws(CommitLogError) -> Bool {
+    if slot.bytes.count < link.length, link.index >= view.firstIndex {
+      let store: D.File = view.segments[view.segment(ofIndex: link.index)].store
+      let count: Int? = try store.read(
+        into: target, at: slot.region.start + UInt64(slot.header.recordsStart), mayBlock: mayBlock)
+      if count == target.count,
+        CRC32C.checksum(UnsafeRawBufferPointer(target)) == slot.header.recordsChecksum
+      {
+        return true
+      }
+    }
+    guard try loadRecords(slot, link, view, mayBlock: mayBlock) else { return false }
+    target.copyMemory(from: slot.content)
+    return true
   }
 
   /// The next part goes to the same memory, which is in the processor's cache. Eight large parts would not fit there.

@@ -46,23 +46,33 @@ package struct RecordRun {
   }
 }
 
+/// A whole `SentBatch` that is located, but perhaps not loaded yet. It may begin before the reader's offset.
+package struct StoredBatch {
+  package let offsets: Range<UInt64>
+  package let byteCount: Int
+  /// If set, the time of all its records.
+  package let appendTime: UInt64?
+  package let isTraced: Bool
+  /// Fills `byteCount` bytes of the caller's memory, and verifies them. After false, the read fails or says that it would block.
+  package let load: (UnsafeMutableRawBufferPointer) -> Bool
+}
+
 /// A run in either encoding, for a reader that passes batches on.
 package enum StoredRun {
   case records(RecordRun)
-  /// A whole `SentBatch`, which may begin before the reader's offset. With an `appendTime`, all its records have that time.
-  case batch(UnsafeRawBufferPointer, offsets: Range<UInt64>, appendTime: UInt64?, isTraced: Bool)
+  case batch(StoredBatch)
 
   package var offsets: Range<UInt64> {
     switch self {
     case .records(let run): run.offsets
-    case .batch(_, let offsets, _, _): offsets
+    case .batch(let batch): batch.offsets
     }
   }
 
   package var byteCount: Int {
     switch self {
     case .records(let run): run.bytes.count
-    case .batch(let bytes, _, _, _): bytes.count
+    case .batch(let batch): batch.byteCount
     }
   }
 }

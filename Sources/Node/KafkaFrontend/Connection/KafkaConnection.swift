@@ -146,6 +146,9 @@ final class KafkaConnection: ChannelDuplexHandler {
     } catch {
       close(error)
     }
+    if phase == .serving, calls.isEmpty, writingSince == nil {
+      for state in states.values { state.idle() }
+    }
     isAdvancing = false
     closeIfDone()
     if isReadPaused, !hasWaitingInput {

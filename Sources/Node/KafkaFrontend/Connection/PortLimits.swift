@@ -1,4 +1,3 @@
-import Glibc  //TUNE
 import NIOCore
 
 /// Limits on what a client may send, and how slowly.
@@ -12,7 +11,7 @@ enum PortLimits {
   static let pipelinedRequests = 64
   static let pipelinedBytes = 16 << 20
   /// Maximum size of one write to the socket. No request starts while this much is unsent.
-  static let writeBytes = getenv("T_WRITE").map { Int(atoi($0)) } ?? 128 << 10  //TUNE
+  static let writeBytes = 128 << 10
 
   /// Maximum time from the connection to the end of TLS handshake and SASL.
   static let authentication = TimeAmount.seconds(10)

@@ -1,5 +1,4 @@
 import CommitLog
-import Glibc  //TUNE
 import KafkaWire
 import LogAPI
 import LogOperations
@@ -21,7 +20,7 @@ final class FetchCall {
   /// Upper limits for what a request asks for. Clients accept a smaller or earlier response.
   private static let limit = (maxBytes: 8 << 20, minBytes: 1 << 20, waitMs: Int64(30_000))
   /// A client decodes a response of this size within its processor's cache.
-  private static let enoughBytes: Int = getenv("T_ENOUGH").map { Int(atoi($0)) } ?? 1 << 20  //TUNE
+  private static let enoughBytes: Int = 768 << 10
   /// More partitions with records stay due, for the next request.
   private static let maxRead: Int = 10_000
   /// Memory for the state of one partition that is read, in bytes.
@@ -30,6 +29,7 @@ final class FetchCall {
   private static let turn = TimeAmount.milliseconds(2)
   /// Delay of an empty response for lack of memory, so that the client does not spin.
   private static let memoryPause = TimeAmount.milliseconds(50)
+  private static let traceGrace: TimeAmount = .milliseconds(100)
 
   private let call: KafkaCall<KafkaFetchResponse>
   private let session: FetchSession
@@ -37,6 +37,7 @@ final class FetchCall {
   /// The partitions of the response; nil if it has only those that have changed.
   private let named: [Partition]?
   private let reading: ReadSession<PartitionSource>
+  private let ahead: ReadAhead
   private let deadline: NIODeadline
   private var minBytes: Int
   /// The partitions that the call has looked at, and those of them that it has not left to be watched.
@@ -55,6 +56,9 @@ final class FetchCall {
   ) {
     (self.call, self.session, self.named) = (call, session, named)
     selector = ReplicaSelector.of(call)
+    ahead = call.connectionState(ReadAhead.self) {
+      ReadAhead(call.loop.service, call.connectionMemory)
+    }
     minBytes = session.isEmpty ? 0 : min(Int(request.minBytes), Self.limit.minBytes)
     deadline = .now() + .milliseconds(max(0, min(Int64(request.maxWaitMs), Self.limit.waitMs)))
     var context = ReadContext(call.loop.service, subject: call.subject, address: call.clientHost)
@@ -125,17 +129,42 @@ final class FetchCall {
       return false
     }
     held.append(partition)
+    addToRead(partition, name, log, from: offset)
+    return mayExpire
+  }
+
+  private func addToRead(
+    _ partition: Partition, _ name: String, _ log: LogHandle?, from offset: UInt64
+  ) {
     lacksMemory = !call.reserve(Self.partitionBytes)
-    partition.seen.place = outputs.count
-    outputs.append(Output())
-    var cursor: LogCursor = LogCursor(nextOffset: offset)
+    var (output, cursor): (Output, LogCursor) = (Output(), LogCursor(nextOffset: offset))
     if let stop = partition.stop.take(), stop.log == log?.id, stop.cursor.nextOffset == offset {
       cursor = stop.cursor
     }
+    if outputs.isEmpty,
+      let loaded = ahead.take(for: log.map { request(for: partition, $0, from: offset) }),
+      call.reserve(loaded.batches.capacity)
+    {
+      output = Output(
+        batch: loaded.batches, hasAppendTimes: loaded.batches.hasAppendTimes,
+        reservedBytes: loaded.batches.capacity)
+      (cursor, bytes) = (loaded.cursor, loaded.batches.byteCount)
+    }
     reading.source.add(
-      .init(
-        name, log, from: cursor, maxBytes: Int(asked.partitionMaxBytes)))
-    return mayExpire
+      .init(name, log, from: cursor, maxBytes: Int(partition.asked.partitionMaxBytes)),
+      after: output.batch.byteCount)
+    partition.seen.place = outputs.count
+    outputs.append(output)
+  }
+
+  private func request(for partition: Partition, _ log: LogHandle, from offset: UInt64)
+    -> ReadAhead.Request
+  {
+    ReadAhead.Request(
+      log: log.id, start: log.offsets.lowerBound, offset: offset,
+      maxBytes: min(
+        ReadAhead.maxBytes, reading.source.maxBytes, Int(partition.asked.partitionMaxBytes)),
+      maxCodec: reading.source.maxCodec, hasAppendTimes: TopicRules(of: log).hasAppendTimes)
   }
 
   // MARK: Reading
@@ -154,7 +183,9 @@ final class FetchCall {
         case .pending:
           // Without a record, the call waits for the disk however long that takes. Otherwise it might never get one.
           guard bytes > 0, !isClosed else { return }
-          return schedule(at: deadline) { self.respond() }
+          return schedule(at: deadline + (reading.source.isTracing ? Self.traceGrace : .zero)) {
+            self.respond()
+          }
         case .atEnd where bytes < minBytes && .now() < deadline:
           if hasDue { return call.runFairly { self.lookAtDue(then: self.read) } }
           reading.wait()
@@ -183,7 +214,7 @@ final class FetchCall {
     }
     guard case .records(let records) = run else { return run.byteCount }
     let headers: Int =
-      outputs[place].hasAppendTimes ? records.count : outputs[place].batch.isOpen ? 0 : 1
+      outputs[place].hasAppendTimes ? records.timeChanges : outputs[place].batch.isOpen ? 0 : 1
     return run.byteCount + headers * KafkaBatch.headerBytes
   }
 
@@ -215,6 +246,11 @@ final class FetchCall {
   private func respond(_ failure: KafkaErrorCode? = nil) {
     guard !isClosed else { return }
     close()
+    if bytes > 0, let next = session.nextDue, let stop = next.stop,
+      let log = call.loop.core.log(id: stop.log), log.keepsBatches
+    {
+      ahead.expect(request(for: next, log, from: stop.cursor.nextOffset), at: stop.cursor)
+    }
     let responder: FetchResponder = FetchResponder(
       call, session, reads: reading.source.partitions,
       batches: exchange(&outputs, with: []).map(\.batch), failure: failure)

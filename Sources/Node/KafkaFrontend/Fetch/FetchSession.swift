@@ -42,6 +42,7 @@ final class FetchSession: KafkaConnectionState {
   var isEmpty: Bool { count == 0 }
   /// Whether partitions remember where their reads have stopped, in memory that is not counted.
   var keepsStops: Bool { count <= 256 }
+  var nextDue: SessionPartition? { due.first }
   var hasDue: Bool { !due.isEmpty }
 
   // MARK: A request's changes

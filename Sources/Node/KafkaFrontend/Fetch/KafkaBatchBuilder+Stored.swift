@@ -6,10 +6,11 @@ extension KafkaBatchBuilder {
   mutating func append(_ run: StoredRun) {
     switch run {
     case .records(let records): convert(records)
-    case .batch(let bytes, let offsets, let appendTime, _):
+    case .batch(let batch):
       append(
-        batch: bytes, offsets: Int64(offsets.lowerBound)..<Int64(offsets.upperBound),
-        appendTime: appendTime.map { Int64($0 / 1_000_000) })
+        batchOf: batch.byteCount,
+        offsets: Int64(batch.offsets.lowerBound)..<Int64(batch.offsets.upperBound),
+        appendTime: batch.appendTime.map { Int64($0 / 1_000_000) }, batch.load)
     }
   }
 
@@ -30,6 +31,17 @@ extension KafkaBatchBuilder {
         offset: Int64(stored.offset), timestamp: Int64(record.timestamp / 1_000_000),
         key: record.key.isEmpty && !record.hasEmptyKey ? nil : record.key,
         value: record.hasNullValue ? nil : record.value, headers: headers)
+    }
+  }
+}
+
+extension RecordRun {
+  /// The number of records with another millisecond than the one before, the first included.
+  var timeChanges: Int {
+    var last: UInt64?
+    return StoredRecords(self).count { stored in
+      let time: UInt64 = (RecordView(stored: stored.content)?.timestamp ?? 0) / 1_000_000
+      return exchange(&last, with: time) != time
     }
   }
 }

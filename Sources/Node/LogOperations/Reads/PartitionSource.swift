@@ -45,8 +45,10 @@ package final class PartitionSource: ReadSource {
   package var enoughBytes: Int = .max
   /// Lets any log come first, for a caller that does not know whose turn it is.
   package var startsAnywhere: Bool = false
-  private let maxBytes: Int
-  private let maxCodec: UInt8
+  /// Whether the read waits for the spans of a batch that it has delivered.
+  package private(set) var isTracing: Bool = false
+  package let maxBytes: Int
+  package let maxCodec: UInt8
   private var deliveredBytes: Int = 0
   private var coldReads: Int = 0
   /// Whether a log has failed or reached a limit. The read then ends with the current pass over the logs.
@@ -66,8 +68,11 @@ package final class PartitionSource: ReadSource {
   }
 
   /// Adds a log that the source does not have, from the next pass on.
-  package func add(_ partition: Partition) {
+  /// - Parameter bytes: what the response has of it already.
+  package func add(_ partition: Partition, after bytes: Int) {
     partitions.append(partition)
+    partitions[partitions.count - 1].room -= bytes
+    deliveredBytes += bytes
     isStale = true
   }
 
@@ -190,7 +195,7 @@ package final class PartitionSource: ReadSource {
     let stepBytes: Int = max(1, min(room, stepBytes))
     let mostBytes: Int = deliveredBytes == 0 ? .max : room
     let filter: BatchFilter = BatchFilter(
-      start: log.offsets.lowerBound, maxCodec: maxCodec, maxBytes: mostBytes)
+      start: log.offsets.lowerBound, maxCodec: maxCodec)
     let delivery: DeliveryTracer? = context.deliveryTracer(of: log.name)
     var (size, isTraced, smallerStep): (Int, Bool, Int?) = (0, false, nil)
     let outcome: ReadOutcome
@@ -213,7 +218,7 @@ package final class PartitionSource: ReadSource {
               size, min(room, estimate, size + min(room, enoughBytes - deliveredBytes)))))
         switch run {
         case .records(let records): delivery?.sent(records)
-        case .batch(_, _, _, let hasTraces): isTraced = hasTraces
+        case .batch(let batch): isTraced = batch.isTraced
         }
       }
     } catch {
@@ -226,7 +231,7 @@ package final class PartitionSource: ReadSource {
     guard !waits else {
       return context.prepare(cursor, of: log, limit: end, maxBytes: stepBytes, taking: filter)
     }
-    guard size > 0 else {
+    guard outcome == .run, size > 0 else {
       let isFull: Bool = room >= maxBytes - deliveredBytes
       if deliveredBytes > 0 { (misses, isLastPass) = (isFull ? Self.maxMisses : misses + 1, true) }
       return nil
@@ -244,13 +249,15 @@ package final class PartitionSource: ReadSource {
     _ log: LogHandle, from start: LogCursor, to end: UInt64, _ delivery: DeliveryTracer
   ) -> ReadStep {
     let scans: FilteredScan = context.loop.core.scans
+    isTracing = true
     return context.step(on: scans.thread) { _ in
       var cursor: LogCursor = start
       _ = try? scans.reader.read(
         &cursor, .init(log: log.parts, offset: end, records: .max, bytes: .max), mayBlock: true
       ) { delivery.sent($0) }
     } then: { _ throws(OperationError) in
-      .more
+      self.isTracing = false
+      return .more
     }
   }
 }
