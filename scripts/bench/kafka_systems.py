@@ -6,11 +6,13 @@ import os
 import pathlib
 import re
 import subprocess
+import sys
 import time
 import uuid
 from collections.abc import Callable, Iterator
 from unittest import mock
 
+from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 
 import checks
@@ -47,10 +49,19 @@ class System:
                 "enable.sparse.connections": "false", "log_level": "2"}
 
     def create_topic(self, partitions: int) -> str:
-        admin, name = AdminClient(self.settings()), f"bench-{uuid.uuid4().hex[:8]}"
+        admin = AdminClient(self.settings())
+
+        def created() -> str | None:
+            name = f"bench-{uuid.uuid4().hex[:8]}"
+            try:
+                admin.create_topics([NewTopic(name, partitions, 3, config=self.topic_settings)])[name].result()
+            except KafkaException as error:
+                # After a restart, the brokers may disagree on which of them are up.
+                print(f"creating a topic: {error}", file=sys.stderr)
+                return None
+            return name
         checks.within(30, lambda: len(admin.list_topics(timeout=checks.HANG).brokers) == 3, "there are three brokers")
-        admin.create_topics([NewTopic(name, partitions, 3, config=self.topic_settings)])[name].result()
-        return name
+        return checks.within(30, created, "a topic is created")
 
     def delete_topics(self) -> None:
         admin = AdminClient(self.settings())
