@@ -47,7 +47,7 @@ let io: [Target] = [
   layer("IO", "HTTP2", uses: "CNghttp2"),
   layer("IO", "Gzip", uses: "CZlib"),
   layer("IO", "Compression", uses: "CSnappy", "CLz4", "CZstd", "Gzip"),
-  layer("IO", "KafkaRecords", uses: "KafkaWire", "CommitLog", "Compression"),
+  layer("IO", "KafkaRecords", uses: "KafkaWire", "CZstd", "CommitLog", "Compression"),
   layer("IO", "Serving", uses: "Protobuf", "GRPCWire", "Metrics", products: [nioCore]),
   layer(
     "IO", "RPC",

@@ -34,6 +34,8 @@
 ///
 /// The concatenated payloads are the state, then the log's frames as stored on disk (`FrameHeader`). Only the backup of a
 /// cluster with named logs has a state: the replicated state before the first frame, without which they cannot be read.
+///
+/// Later formats must keep the header's size and first 88 bytes, the chunks and the trailer: older clients verify those.
 struct BackupHeader: Equatable, Sendable {
   static let size = 128
   static let format: UInt16 = 4
@@ -58,6 +60,8 @@ struct BackupHeader: Equatable, Sendable {
   var stateBytes: UInt64 = 0
   /// Whether the pieces (`Piece`) of the earlier entries stand between the state and the frames.
   var hasPacks = false
+  /// Set if only a later version can read the payloads.
+  private(set) var unsupported: CommitLogError?
 
   var encoded: [UInt8] {
     var covered = LittleEndianWriter()
@@ -93,10 +97,6 @@ struct BackupHeader: Equatable, Sendable {
       throw damaged("the checksum of the header is wrong")
     }
     let format: UInt16 = reader.number()
-    guard (1...BackupHeader.format).contains(format) else {
-      throw .unsupportedFormat(
-        file: file, found: Int(format), supported: Int(BackupHeader.format))
-    }
     hasPacks = format == 4
     featureLevel = reader.number()
     _ = reader.number(UInt16.self)
@@ -112,14 +112,18 @@ struct BackupHeader: Equatable, Sendable {
     lastLogTime = reader.number()
     maxTimestamp = reader.number()
     stateBytes = reader.number()
+    if !(1...BackupHeader.format).contains(format) {
+      unsupported = .unsupportedFormat(
+        file: file, found: Int(format), supported: Int(BackupHeader.format))
+    } else if featureLevel > FeatureLevel.current {
+      unsupported = .laterVersion(what: file, level: featureLevel)
+    }
+    if unsupported != nil, startOffset <= nextOffset { return }
     guard stateBytes <= 2 << 30, firstIndex >= 1, firstIndex <= nextIndex,
       hasPacks ? firstIndex > 1 : baseOffset <= startOffset,
       startOffset <= nextOffset,
       max(max(nextIndex, nextOffset), max(termBefore, lastTerm)) < CountLimit.end
     else { throw damaged("the offsets, indexes or terms in the header are inconsistent") }
-    guard featureLevel <= FeatureLevel.current else {
-      throw .laterVersion(what: file, level: featureLevel)
-    }
   }
 
   init(_ identity: LogIdentity, tail: LogTail, startOffset: UInt64, featureLevel: UInt32) {
@@ -164,7 +168,7 @@ public struct BackupSummary: Sendable, Equatable {
   public var offsets: Range<UInt64>
   /// Number of log entries in the backup: batches of records, and control entries.
   public var frames: UInt64
-  /// Number of records of named logs in the backup. Includes removed ones whose segment was still on disk.
+  /// Number of records of named logs in the backup. Includes removed ones that were still on disk.
   public var namedRecords: UInt64 = 0
   /// Size of the backup in bytes.
   public var bytes: UInt64

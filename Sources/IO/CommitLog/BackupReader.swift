@@ -22,10 +22,12 @@ struct BackupReader {
   private var isDone = false
 
   /// - Parameter file: the backup's name in error messages.
-  init(_ file: String, _ source: Source) throws {
+  /// - Parameter acceptsLater: of a later version's backup, `run` then verifies the chunks, and passes on nothing.
+  init(_ file: String, acceptsLater: Bool = false, _ source: Source) throws {
     self.file = file
     let bytes = try BackupReader.bytes(BackupHeader.size, source)
     header = try BackupHeader(checking: bytes, file: file)
+    if let error = header.unsupported, !acceptsLater { throw error }
     position = UInt64(bytes.count)
     tail = LogTail()
     tail.nextOffset = header.baseOffset
@@ -101,6 +103,7 @@ struct BackupReader {
       return false
     }
     payloadBytes += UInt64(count)
+    guard header.unsupported == nil else { return true }
     let ofState = min(count, Int(header.stateBytes) - state.count)
     state += payload[..<ofState]
     pending += payload[ofState...]
@@ -128,7 +131,7 @@ struct BackupReader {
         else { throw damaged("the packed records of entry \(piece.index) are invalid") }
         try body(piece, UnsafeRawBufferPointer(rebasing: rest[..<piece.bytes]))
         lastPiece = (piece.index, piece.part.position)
-        if piece.part.log != 0 { namedRecords += UInt64(piece.part.recordCount) }
+        if piece.part.log != 0 { namedRecords += UInt64(piece.part.storedCount) }
         rest = UnsafeRawBufferPointer(rebasing: rest[piece.bytes...])
       }
       return true
@@ -175,10 +178,14 @@ struct BackupReader {
     if let flaw = RecordFormat.flaw(of: header, body) { throw damaged(flaw) }
   }
 
-  private func checkTrailer(_ payload: [UInt8]) throws {
+  private mutating func checkTrailer(_ payload: [UInt8]) throws {
     var reader = LittleEndianReader(payload[...])
     let bytes: UInt64 = reader.number()
     let count: UInt64 = reader.number()
+    if header.unsupported != nil, bytes == payloadBytes {
+      frames = count
+      return
+    }
     guard bytes == payloadBytes, count == frames, pending.isEmpty, state.count == header.stateBytes
     else {
       throw damaged(

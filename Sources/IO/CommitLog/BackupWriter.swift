@@ -1,9 +1,11 @@
 /// Streams the log as it was when the backup began, while appends and retention continue. The files of removed segments
-/// stay open until the backup ends. Needs 1 MiB of memory, or the size of the largest frame.
+/// stay open until the backup ends. Needs memory for the largest frame, and for one section of a pack.
 struct BackupWriter<D: Disk> {
   private let engine: LogEngine<D>
   private let view: LogView<D.File>
   private let header: BackupHeader
+  /// Keeps the current section of a pack between calls.
+  private let packs: PieceReader<D>
   /// Position of the backup's first segment in `view.segments`.
   private let firstSegment: Int
   /// Byte position of the backup's first frame in that segment's store.
@@ -43,6 +45,7 @@ struct BackupWriter<D: Disk> {
         engine.identity, tail: tail, startOffset: min(view.startOffset, tail.nextOffset),
         featureLevel: engine.featureLevel)
       try view.checkReadable(view.packsBelowFloor)
+      for pack in view.packsBelowFloor { try pack.checkDecodable(with: engine.options.codec) }
       header.hasPacks = !view.packsBelowFloor.isEmpty
       if stateIndex >= view.firstIndex {
         guard stateIndex < tail.nextIndex else { throw .changedDuringBackup }
@@ -76,6 +79,7 @@ struct BackupWriter<D: Disk> {
       header.termBefore = try view.tail(before: first.header.index).lastTerm
       return (view, header, number, first.position)
     }
+    packs = PieceReader(engine, view: view)
     segment = firstSegment
     position = firstPosition
   }
@@ -108,7 +112,7 @@ struct BackupWriter<D: Disk> {
       header.hasPacks ? (0, UInt64(SegmentHeader.size)) : (self.firstSegment, self.firstPosition)
     let bytes =
       view.segments[firstSegment...].reduce(0) { $0 + $1.end }
-      + view.packsBelowFloor.reduce(0) { $0 + $1.header.end }
+      + view.packsBelowFloor.reduce(0) { $0 + $1.header.rawBytes }
     // Avoid a negative size: the log may have been truncated to before `firstPosition` since the backup began.
     return max(bytes, firstPosition) - firstPosition
   }
@@ -126,7 +130,7 @@ struct BackupWriter<D: Disk> {
   private mutating func nextPacked() throws(CommitLogError) -> [UInt8]? {
     var chunks: [UInt8] = []
     while header.hasPacks, packed < header.firstIndex, chunks.isEmpty {
-      let pieces = try PieceReader<D>(view).read(packed...header.firstIndex - 1) { _ in true }
+      let pieces = try packs.read(packed...header.firstIndex - 1) { _ in true }
       packed = pieces.indexes.upperBound + 1
       pieces.bytes.withUnsafeBytes { bytes in
         for start in stride(from: 0, to: bytes.count, by: BackupHeader.maxChunkBytes) {

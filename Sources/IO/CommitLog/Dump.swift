@@ -2,7 +2,7 @@ extension CommitLog {
   /// Reads the records of the data folder `path` from the offset `start` on (nil: all), even while a server uses it.
   /// Changes nothing. `record` returns false to stop; `skipped` gets a message for each unreadable part.
   package static func dump(
-    folder path: String, from start: UInt64?, _ record: (Record) throws -> Bool,
+    folder path: String, from start: UInt64?, _ options: Options, _ record: (Record) throws -> Bool,
     skipped: (String) -> Void
   ) throws {
     let disk = LinuxDisk(readOnly: true)
@@ -20,7 +20,8 @@ extension CommitLog {
     let end = meta.flatMap { $0.current.isClean ? $0.current.nextOffset : nil }
     var expected = from
     var failure: (any Error)?
-    let goesOn = try dumpPacked(folder: path, log: 0, skipped: skipped) { part, content in
+    let goesOn = try dumpPacked(folder: path, log: 0, options.codec, skipped: skipped) {
+      part, content in
       guard part.endOffset > from else { return true }
       expected = part.endOffset
       let run: RecordRun = RecordRun(content, part.offsets)
@@ -48,28 +49,34 @@ extension CommitLog {
     }
   }
 
-  /// Like `dump`, for the named log with this id. Its record `start.offset` is in the entry `start.index` or a later one.
+  /// Like `dump`, for a named log. Its record `start.offset` is in the entry `start.index` or a later one.
   package static func dump(
-    log: UInt64, folder path: String, from start: (offset: UInt64, index: UInt64),
-    _ decoder: any BatchDecoder,
+    _ tree: PartTree, folder path: String, from start: (offset: UInt64, index: UInt64),
+    _ options: Options,
     _ record: (Record) -> Bool, skipped: (String) -> Void
   ) throws {
     var next: UInt64 = start.offset
     func pass(_ part: PartHeader, _ content: UnsafeRawBufferPointer) -> Bool {
-      guard part.log == log, part.endOffset > next else { return true }
+      guard part.log == tree.log,
+        part.endOffset > tree.removed.firstKept(from: max(next, part.baseOffset))
+      else { return true }
       defer { next = part.endOffset }
       do {
-        return try part.withRecords(of: content, decoder) {
-          $0.decoded.allSatisfy { $0.offset < next || record($0) }
+        return try part.withRecords(of: content, options.decoder) {
+          $0.decoded.allSatisfy {
+            $0.offset < next || tree.removed.contains($0.offset) || record($0)
+          }
         }
       } catch {
         skipped("\(error.what); skipping its records")
         return true
       }
     }
-    guard try dumpPacked(folder: path, log: log, skipped: skipped, pass) else { return }
-    try dumpEntries(folder: path) { _ in
-      start.index
+    try dumpEntries(folder: path) { (_) -> UInt64? in
+      // The segments are open by now, so none is missed that a running server packs meanwhile.
+      let goesOn: Bool = try dumpPacked(
+        folder: path, log: tree.log, options.codec, skipped: skipped, pass)
+      return goesOn ? start.index : nil
     } _: { header, body in
       (header.parts(in: body) ?? []).allSatisfy { pass($0, $0.content(in: body)) }
     } skipped: {
@@ -80,7 +87,7 @@ extension CommitLog {
   /// Passes the packed parts of the log with this id to `body`, until it returns false; then the result is false, too.
   /// Otherwise like `dump`.
   private static func dumpPacked(
-    folder path: String, log: UInt64, skipped: (String) -> Void,
+    folder path: String, log: UInt64, _ codec: (any BlockCodec)?, skipped: (String) -> Void,
     _ body: (PartHeader, _ content: UnsafeRawBufferPointer) -> Bool
   ) throws -> Bool {
     let disk = LinuxDisk(readOnly: true)
@@ -100,7 +107,8 @@ extension CommitLog {
         skipped(
           "\(logFolder): the packed records of the entries \(pack.header.indexes) are missing")
       }
-      try pack.check { piece, bytes in
+      try pack.checkDecodable(with: codec)
+      try pack.check(codec: codec) { piece, bytes in
         if piece.part.log == log, piece.index < meta?.firstIndex ?? .max {
           goesOn = body(piece.part, piece.content(in: bytes))
         }
@@ -114,9 +122,9 @@ extension CommitLog {
 
   /// Passes the entries of the data folder `path` to `entry`, until it returns false. Otherwise like `dump`.
   ///
-  /// - Parameter first: gets the log's own folder, and returns the index of the first entry to pass.
+  /// - Parameter first: gets the log's own folder, and returns the index of the first entry to pass; nil for none.
   package static func dumpEntries(
-    folder path: String, from first: (_ logFolder: String) throws -> UInt64,
+    folder path: String, from first: (_ logFolder: String) throws -> UInt64?,
     _ entry: (FrameHeader, _ body: UnsafeRawBufferPointer) -> Bool, skipped: (String) -> Void
   ) throws {
     let disk = LinuxDisk(readOnly: true)
@@ -126,12 +134,12 @@ extension CommitLog {
     }
     let (identity, logFolder) = try ids(folder, disk, skipped)
     let stores = try readableStores(disk, logFolder, identity, skipped)
-    let first = try first(logFolder)
+    guard let start = try first(logFolder) else { return }
     var goesOn = true
-    for store in stores[(stores.lastIndex { $0.header.firstIndex <= first } ?? 0)...] where goesOn {
+    for store in stores[(stores.lastIndex { $0.header.firstIndex <= start } ?? 0)...] where goesOn {
       var scan = try FrameScan(store.file, store.header)
       while case .flaw(let what) = try scan.run({ (header, _, body) in
-        if goesOn, header.index >= first { goesOn = entry(header, body) }
+        if goesOn, header.index >= start { goesOn = entry(header, body) }
       }), goesOn {
         let position = scan.position
         // At the end of the log, this may be a torn write.
@@ -232,5 +240,17 @@ extension CommitLog {
         "\(store.file.path), byte \(place.0): \(what); skipping from offset \(place.1) "
           + "to the next readable record, at offset \(scan.nextOffset)")
     }
+  }
+}
+
+extension Pack {
+  /// For those who need all records: `check` leaves out what it cannot decompress.
+  func checkDecodable(with codec: (any BlockCodec)?) throws(CommitLogError) {
+    guard codec == nil, needsCodec else { return }
+    throw .notADataFolder(
+      folder: file?.path ?? header.name,
+      why:
+        "this pack is compressed, and only distlogd can read it; `CommitLog.restore` makes an uncompressed folder of a backup"
+    )
   }
 }

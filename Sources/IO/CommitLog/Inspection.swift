@@ -58,7 +58,7 @@ package struct Inspection: Sendable {
   package var identity: LogIdentity?
   /// The offsets from the log's start to its end. Records in between may be unreadable, as `findings` says.
   package var offsets: Range<UInt64> = 0..<0
-  /// Number of records of named logs, with removed ones whose segment is still on disk.
+  /// Number of records of named logs, with removed ones that are still on disk.
   package var namedRecords: UInt64 = 0
   package var wasClosed = false
   /// Whether the folder belongs to a server, and not to a log of the library or a backup that was just restored.
@@ -93,8 +93,8 @@ struct Inspector<D: Disk> {
   private(set) var result = Inspection()
   /// Called with the number of bytes checked so far, and the total.
   let progress: (UInt64, UInt64) -> Void
-  /// Without one, only the checksums of batches are verified.
-  var decoder: (any BatchDecoder)?
+  /// Without a decoder, only the checksums of batches are verified.
+  var options: CommitLog.Options = CommitLog.Options()
 
   /// A store file with a readable or rebuilt header.
   struct Store {
@@ -158,9 +158,10 @@ struct Inspector<D: Disk> {
         continue
       }
       var (named, fault) = (UInt64(0), CommitLogError?.none)
-      try pack.check { piece, _ in
+      try pack.checkDecodable(with: options.codec)
+      try pack.check(codec: options.codec) { piece, _ in
         if piece.part.log != 0, piece.index < floor.firstIndex {
-          named += UInt64(piece.part.recordCount)
+          named += UInt64(piece.part.storedCount)
         }
         return true
       } failed: {
@@ -367,7 +368,7 @@ struct Inspector<D: Disk> {
         scanned.entries += Inspector.entry(relative, position)
         scanned.frames += 1
         result.namedRecords += header.namedRecords(in: body)
-        if let flaw = RecordFormat.flaw(of: header, body, decoder) {
+        if let flaw = RecordFormat.flaw(of: header, body, options.decoder) {
           bad.append(
             Finding(
               file: store.file.path, position: position, offset: header.baseOffset, what: flaw,

@@ -215,7 +215,7 @@ extension Inspector {
 extension CommitLog {
   /// Checks every byte of the data folder `path` and changes nothing. Throws `locked` if a process has the folder open.
   package static func inspect(
-    folder path: String, decoder: (any BatchDecoder)? = nil,
+    folder path: String, options: Options = Options(),
     progress: @escaping (_ done: UInt64, _ all: UInt64) -> Void = { _, _ in }
   ) throws(CommitLogError) -> Inspection {
     let disk = LinuxDisk(readOnly: true)
@@ -225,7 +225,7 @@ extension CommitLog {
     let lock = try disk.lock(DataFolder(path: path).lockFile, folder: path)
     defer { withExtendedLifetime(lock) {} }
     var inspector = Inspector(disk, path: path, progress: progress)
-    inspector.decoder = decoder
+    inspector.options = options
     return try inspector.run()
   }
 
@@ -233,14 +233,14 @@ extension CommitLog {
   /// path begins with `saved`. Throws if the folder is in use, or has changed since the inspection.
   package static func repair(
     folder path: String, _ inspection: Inspection, saved: String,
-    decoder: (any BatchDecoder)? = nil, options: Options = Options()
+    options: Options = Options()
   ) throws(CommitLogError) -> [String] {
     let folder = DataFolder(path: path)
     let disk = LinuxDisk()
     var lock: LinuxFile? = try disk.lock(folder.lockFile, folder: path)
     // Inspect the folder again, because a server may have run since the inspection.
     var inspector = Inspector(disk, path: path)
-    inspector.decoder = decoder
+    inspector.options = options
     guard try inspector.run().findings == inspection.findings else {
       throw .notADataFolder(
         folder: path, why: "it has changed since the check; nothing was repaired, check it again"

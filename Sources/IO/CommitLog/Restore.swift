@@ -280,6 +280,15 @@ extension CommitLog {
     var reader = try BackupReader(backup, source)
     return try reader.run(source, frame: { _, _ in })
   }
+
+  /// Like `inspect`, but of a later version's backup it verifies the checksums, and does not count `namedRecords`.
+  package static func inspect(
+    anyVersion backup: String, _ source: (_ buffer: UnsafeMutableRawBufferPointer) throws -> Int
+  ) throws -> (summary: BackupSummary, isLater: Bool) {
+    var reader: BackupReader = try BackupReader(backup, acceptsLater: true, source)
+    let summary: BackupSummary = try reader.run(source, frame: { _, _ in })
+    return (summary, reader.header.unsupported != nil)
+  }
 }
 
 extension LogEngine {

@@ -84,7 +84,7 @@ struct BackupWriteCommand: Verb {
         throw ProgramFailure.io("\(draft) cannot be written", errno: code)
       }
     }
-    let summary = try BackupInspectCommand.inspect(draft)
+    let report: BackupReport = try BackupInspectCommand.inspect(draft)
     guard fsync(output) == 0 else {
       throw ProgramFailure.io("\(draft) cannot be synced", errno: errno)
     }
@@ -93,7 +93,7 @@ struct BackupWriteCommand: Verb {
     }
     isDone = true
     try Self.syncFolder(of: file)
-    try context.show(json: summary.json.text, table: summary.line)
+    try report.show(context)
   }
 
   @MainActor
@@ -143,22 +143,24 @@ struct BackupInspectCommand: Verb {
 
   @MainActor
   func run(_ context: VerbContext) async throws {
-    let summary = try Self.inspect(file)
-    try context.show(json: summary.json.text, table: summary.line)
+    let report: BackupReport = try Self.inspect(file)
+    try report.show(context)
   }
 
-  static func inspect(_ file: String) throws(ProgramFailure) -> BackupSummary {
+  static func inspect(_ file: String) throws(ProgramFailure) -> BackupReport {
     let input = file == "-" ? dup(STDIN_FILENO) : open(file, O_RDONLY | O_CLOEXEC)
     guard input >= 0 else { throw .io("\(file) cannot be opened", errno: errno) }
     defer { close(input) }
     do {
-      return try CommitLog.inspect(file) { buffer in
+      let found: (summary: BackupSummary, isLater: Bool) = try CommitLog.inspect(anyVersion: file) {
+        buffer in
         while true {
           let count = read(input, buffer.baseAddress, buffer.count)
           if count >= 0 { return count }
           if errno != EINTR { throw ProgramFailure.io("\(file) cannot be read", errno: errno) }
         }
       }
+      return BackupReport(summary: found.summary, isLater: found.isLater)
     } catch let error as ProgramFailure {
       throw error
     } catch {
@@ -167,20 +169,33 @@ struct BackupInspectCommand: Verb {
   }
 }
 
-extension BackupSummary {
-  var json: JSONObject {
-    var object = JSONObject()
-    object.set("startOffset", offsets.lowerBound)
-    object.set("endOffset", offsets.upperBound)
-    object.set("namedRecords", namedRecords)
-    object.set("batches", frames)
-    object.set("bytes", bytes)
-    object.set("clusterId", clusterID)
-    return object
-  }
+/// What this program could verify of a backup.
+struct BackupReport {
+  let summary: BackupSummary
+  /// Whether a later version has written it.
+  let isLater: Bool
 
-  var line: String {
-    "\(RecordsText.format(offsets, named: namedRecords)), "
-      + "\(ByteCountText.format(bytes)), from cluster \(clusterID)\n"
+  @MainActor
+  func show(_ context: VerbContext) throws {
+    var object: JSONObject = JSONObject()
+    object.set("startOffset", summary.offsets.lowerBound)
+    object.set("endOffset", summary.offsets.upperBound)
+    if !isLater { object.set("namedRecords", summary.namedRecords) }
+    object.set("batches", summary.frames)
+    object.set("bytes", summary.bytes)
+    object.set("clusterId", summary.clusterID)
+    if isLater {
+      object.set("laterVersion", true)
+      context.notes.warn(
+        "the backup is from a later version of distlog: it is complete and its checksums are right, "
+          + "but only that version can check its records and restore it")
+    }
+    let records: String =
+      isLater
+      ? "checksums verified" : RecordsText.format(summary.offsets, named: summary.namedRecords)
+    try context.show(
+      json: object.text,
+      table:
+        "\(records), \(ByteCountText.format(summary.bytes)), from cluster \(summary.clusterID)\n")
   }
 }

@@ -2,6 +2,7 @@ import ArgumentParser
 import ClusterProtocol
 import CommitLog
 import Foundation
+import KafkaRecords
 import LogGroup
 
 struct AcceptLoss: ParsableCommand {
@@ -27,7 +28,7 @@ struct AcceptLoss: ParsableCommand {
   func run() throws {
     FolderOwner(of: folder)?.become()
     let recovery = Exit.orLeave { () throws(CommitLogError) in
-      try ClusterRecovery(folder, disk: LinuxDisk(), options: CommitLog.Options())
+      try ClusterRecovery(folder, disk: LinuxDisk(), options: .withCodecs)
     }
     guard let loss = recovery.loss else {
       return note("This server shows no sign of lost records; there is nothing to accept.")

@@ -47,9 +47,9 @@ struct Dump: ParsableCommand {
     }
     do {
       if log == "default" {
-        try CommitLog.dump(folder: folder, from: from, print, skipped: skipped)
+        try CommitLog.dump(folder: folder, from: from, .withCodecs, print, skipped: skipped)
       } else if try !LogTable.dump(
-        log, folder: folder, from: from, KafkaBatchDecoder(), print, skipped: skipped)
+        log, folder: folder, from: from, .withCodecs, print, skipped: skipped)
       {
         FileHandle.standardError.write(Data("distlogd: \(folder) has no log \"\(log)\"\n".utf8))
         throw ArgumentParser.ExitCode.validationFailure

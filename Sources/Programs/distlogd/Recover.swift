@@ -3,6 +3,7 @@ import ClientProgram
 import ClusterProtocol
 import CommitLog
 import Foundation
+import KafkaRecords
 import LogGroup
 import Raft
 
@@ -35,11 +36,12 @@ struct Recover: ParsableCommand {
     OpenFiles.raiseLimit()
     FolderOwner(of: folder)?.become()
     let damage = Exit.orLeave { () throws(CommitLogError) in
-      try CommitLog.inspect(folder: folder, progress: Progress.meter("verify"))
+      try CommitLog.inspect(
+        folder: folder, options: .withCodecs, progress: Progress.meter("verify"))
     }.findings.filter(\.isDamage)
     Progress.clear()
     let recovery = Exit.orLeave { () throws(CommitLogError) in
-      try ClusterRecovery(folder, disk: LinuxDisk(), options: CommitLog.Options())
+      try ClusterRecovery(folder, disk: LinuxDisk(), options: .withCodecs)
     }
     let names = recovery.members.map(\.name).joined(separator: ", ")
     note("cluster  \(recovery.clusterID)")

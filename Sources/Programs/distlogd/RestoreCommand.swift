@@ -2,6 +2,7 @@ import ArgumentParser
 import ClientProgram
 import CommitLog
 import Foundation
+import KafkaRecords
 import Observability
 
 struct RestoreCommand: ParsableCommand {
@@ -59,7 +60,7 @@ struct RestoreCommand: ParsableCommand {
     }
     let summary = Exit.orLeave { () throws(any Error) in
       if dryRun { return try CommitLog.inspect(file, source) }
-      var options = CommitLog.Options()
+      var options: CommitLog.Options = .withCodecs
       options.note = { LogSink.standardError.write("distlogd: \($0)\n") }
       return try CommitLog.restore(
         file, into: dataDir ?? "", options: options, keepsClusterID: keepClusterId, source)

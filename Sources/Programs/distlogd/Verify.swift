@@ -55,7 +55,7 @@ struct Verify: ParsableCommand {
     progress: @escaping (UInt64, UInt64) -> Void
   ) throws(CommitLogError) -> Inspection {
     var inspection = try CommitLog.inspect(
-      folder: folder, decoder: KafkaBatchDecoder(), progress: progress)
+      folder: folder, options: .withCodecs, progress: progress)
     try inspection.checkOldestCheckpoint(in: folder)
     return inspection
   }
@@ -74,7 +74,7 @@ struct Verify: ParsableCommand {
     let time = Date().formatted(.iso8601.dateSeparator(.omitted).timeSeparator(.omitted))
     let done = Exit.orLeave { () throws(CommitLogError) in
       try CommitLog.repair(
-        folder: folder, inspection, saved: "\(folder)/saved-\(time)", decoder: KafkaBatchDecoder())
+        folder: folder, inspection, saved: "\(folder)/saved-\(time)", options: .withCodecs)
     }
     for sentence in done { note(sentence) }
     guard Exit.orLeave(finishRepair) else {
@@ -134,7 +134,7 @@ struct Verify: ParsableCommand {
       try cluster.noteRepairFinished()
       return true
     }
-    let recovery = try ClusterRecovery(folder, disk: LinuxDisk(), options: CommitLog.Options())
+    let recovery = try ClusterRecovery(folder, disk: LinuxDisk(), options: .withCodecs)
     let needsRecovery = recovery.isNeeded
     if !needsRecovery { for missed in try recovery.finishRepair() { note("\(missed)") } }
     try recovery.close()

@@ -6,7 +6,7 @@ import Raft
 extension LogTable {
   /// Like `CommitLog.dump`, for a named log. Returns false if the folder has no log of this name.
   package static func dump(
-    _ name: String, folder path: String, from start: UInt64?, _ decoder: any BatchDecoder,
+    _ name: String, folder path: String, from start: UInt64?, _ options: CommitLog.Options,
     _ record: (Record) -> Bool,
     skipped: (String) -> Void
   ) throws -> Bool {
@@ -14,7 +14,7 @@ extension LogTable {
     guard let log = try read(folder: path, skipped: { _ in })[name] else { return false }
     let first: UInt64 = max(start ?? 0, log.offsets.lowerBound)
     try CommitLog.dump(
-      log: log.id, folder: path, from: (first, log.start.index), decoder, record, skipped: skipped)
+      log.parts, folder: path, from: (first, log.start.index), options, record, skipped: skipped)
     return true
   }
 
