@@ -17,7 +17,7 @@ OPTIMIZED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
 # AREA and ONLY select tests.
 RUN_TESTS = $(PYTHON) Tests/Python/run.py $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
-.PHONY: help deps deps-run deps-test build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-kafka bench-stalls bench-logs old dist install \
+.PHONY: help deps deps-run deps-test build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-cold bench-kafka bench-stalls bench-logs old dist install \
 	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Where the simulator is built.
@@ -151,7 +151,11 @@ sim: simulator ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated sec
 bench: deps-test release certs ## measure three servers; PEERS=<folder>: other systems, too; KAFKA=<folder>: bench-kafka, too; AGAINST=<commit, version or folder>: is this build slower?
 	scripts/build/release.sh distlog-bench
 	@$(if $(AGAINST),scripts/bench/compare.sh '$(AGAINST)',scripts/bench/bench.sh $(if $(PEERS),'$(PEERS)'))
+	@$(if $(AGAINST)$(DISTLOG_BENCH_PARTS),,$(MAKE) bench-cold OLD= OPTIONS=)
 	@$(if $(KAFKA),$(MAKE) bench-kafka)
+
+bench-cold: deps-test release ## measure compaction, get and compressed history; OLD=<folder with distlogd of 1.1.0>; OPTIONS=--help
+	@$(OPTIMIZED) $(PYTHON) -B scripts/bench/cold_rows.py --old "$(or $(OLD),$$(scripts/build/old.sh 1.1.0))" $(OPTIONS)
 
 bench-kafka: deps-test release ## measure with a librdkafka client; beside KAFKA=<folder of a distribution> and OLD=<folder with distlogd>; OPTIONS=--help
 	@scripts/deps.sh bench-kafka
