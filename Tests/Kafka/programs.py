@@ -11,6 +11,7 @@ import checks
 import kafkas
 import servers
 from checks import equal, within
+from kafka_compaction import compact_with_trailing_gaps
 from kafkaclients import stored, values, write
 
 check = checks.Checks()
@@ -65,9 +66,11 @@ def rsyslog_ships_a_file(cluster):
 def quixstreams_counts_by_key_and_recovers_its_state(cluster):
     cluster.create("words", 3)
     words = b"to be or not to be that is the question".split() * 10
-    for runs in 1, 2:
+    for runs in 1, 2, 3:
+        if runs == 3:
+            compact_with_trailing_gaps(cluster, "changelog__counting--words--default", 3)
         write(cluster, "words", [{"key": word, "value": b"{}"} for word in words])
-        # Each run has an empty folder, so the second one needs the changelog topic.
+        # Each run has an empty folder, so the later ones need the changelog topic.
         run(BUILD / "venv/bin/python", HERE / "word_count.py", json.dumps(cluster.librdkafka()),
             cluster.workspace.path / f"state-{runs}", str(len(words)))
         counts = {record.key: int(record.value) for record in stored(cluster.leader(), "counts")}

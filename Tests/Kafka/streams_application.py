@@ -17,6 +17,7 @@ import release
 import servers
 from checks import equal, true, within
 from java import connection, java, properties
+from kafka_compaction import compact_with_trailing_gaps
 from kafkaclients import stored, write
 from programs import HERE
 
@@ -72,6 +73,7 @@ def streams_counts_words_and_restores_its_state(home):
         with application(cluster, home, "first") as process:
             equal(count(cluster, process, 1), exact(1))
             within(30, lambda: is_purged(cluster), "Streams deletes the repartitioned records that it has counted")
+        compact_with_trailing_gaps(cluster, "counter-totals-changelog", PARTITIONS)
         # With an empty folder and a purged repartition topic, the counts can only come from the changelog.
         with application(cluster, home, "second") as process:
             equal(count(cluster, process, 2), exact(2))

@@ -52,6 +52,23 @@ import Testing
     #expect(builder.finish { CRC32C.checksum($0) } == [])
   }
 
+  @Test func `a gap beyond 32 bits begins a batch, and a marker has one of its own`() throws {
+    var builder = KafkaBatchBuilder()
+    builder.append(offset: 0, timestamp: 0, key: nil, value: nil)
+    #expect(builder.newBatches(for: 2, in: 1..<0x8000_0000) == 0)
+    #expect(builder.newBatches(for: 2, in: 1..<0x8000_0001) == 1)
+    builder.append(offset: 0x8000_0000, timestamp: 0, key: nil, value: nil)
+    builder.appendMarker(at: 0x8000_0005)
+    builder.append(offset: 0x8000_0006, timestamp: 0, key: nil, value: nil)
+    var rest = builder.finish { CRC32C.checksum($0) }
+    let batches: [KafkaBatch] = try [68, 68, KafkaBatchBuilder.markerBytes, 68].map { size in
+      defer { rest.removeFirst(size) }
+      return try parse(Array(rest[..<size]))
+    }
+    #expect(batches.map(\.baseOffset) == [0, 0x8000_0000, 0x8000_0005, 0x8000_0006])
+    #expect(batches.map(\.isControl) == [false, false, true, false])
+  }
+
   @Test func `damage, truncation and a second batch are refused`() {
     for position in 17..<plain.count {
       var bytes = plain

@@ -124,13 +124,12 @@ def repeated_changes_in_one_request_are_refused(_, client, kafka):
 
 
 @check
-def a_compacted_topic_keeps_everything(cluster, client, kafka):
+def retention_acts_only_with_the_policy_delete(_, client, kafka):
     def state():
         found = describe(kafka, "c")
         return found["cleanup.policy"], found["retention.ms"], client.describe_log("c@1").retention_seconds
     equal(error(kafka.create("c", 2, {"cleanup.policy": "compact", "retention.ms": "5000", "retention.bytes": "-1"})), None)
     equal(state(), ("compact", "5000", None))
-    checks.within(15, lambda: any("grows without limit" in node.log() for node in cluster.nodes), "a server warns")
     equal((edit(kafka, "c", "cleanup.policy", APPEND, "delete"), state()), (None, ("compact,delete", "5000", 5)))
     equal((edit(kafka, "c", "cleanup.policy", SUBTRACT, "delete"), state()), (None, ("compact", "5000", None)))
     equal((edit(kafka, "c", "retention.ms", DELETE), state()), (None, ("compact", f"{DAY}000", None)))

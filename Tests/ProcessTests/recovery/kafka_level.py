@@ -12,7 +12,8 @@ import checks
 import released_formats
 import released_level_6
 import servers
-from checks import equal
+from checks import equal, within
+from kafka_compaction import AT_ONCE, read, settings, write
 from kafka_topics import SET, describe, edit, replace
 from logclient import Client
 from rawkafka import Record, batch, error
@@ -66,6 +67,32 @@ def old_topics_keep_batches_only_after_a_change_at_level_7(workspace):
     equal(server.terminate(), 0, "the exit code")
     client = Client(server.start())
     equal({client.describe(log).config.keep_batches for log in [*shown, "early-topic@2"]}, {log_pb2.TOGGLE_ON})
+
+
+@check
+def old_compact_topics_keep_everything_until_their_policy_changes(workspace):
+    with tarfile.open(released_formats.FIXTURES / "level-6.tar.gz") as archive:
+        archive.extractall(workspace.path / "compact")
+    server, client = released_formats.start(workspace, workspace.path / "compact" / "data", 6)
+    with released_level_6.kafka(server) as kafka:
+        delays = {"cleanup.policy": "compact", "min.compaction.lag.ms": "700000", "delete.retention.ms": "90000000"}
+        for topic, own in ("new", AT_ONCE), ("changed", AT_ONCE), ("slow", delays):
+            equal(error(kafka.create(topic, 1, own)), None)
+        within(15, lambda: "grows without limit" in server.log(), "the server warns")
+        old = "early-topic", "late-topic", "new"
+        for topic in *old, "changed":
+            write(kafka, topic, "aaa")
+        log_pb2_grpc.ClusterStub(client.channel).FinishUpgrade(log_pb2.FinishUpgradeRequest(), timeout=checks.HANG)
+        client.update("late-topic", compact=log_pb2.TOGGLE_OFF)
+        client.update("new", retention_records=99)
+        for topic in old:
+            equal([edit(kafka, topic, "cleanup.policy", SET, " compact"), replace(kafka, topic, describe(kafka, topic)),
+                   replace(kafka, topic, AT_ONCE)], [None] * 3)
+        equal(edit(kafka, "changed", "cleanup.policy", SET, "compact,delete"), None)
+        within(60, lambda: read(kafka, "changed") == [(2, b"a")], "a changed policy compacts")
+        equal([(settings(client, topic)[0], len(read(kafka, topic))) for topic in old], [(False, 3)] * 3)
+        client.update("slow", compact=log_pb2.TOGGLE_ON)
+        equal(settings(client, "slow"), (True, 700_000, 90_000_000))
 
 
 if __name__ == "__main__":

@@ -13,7 +13,15 @@ package struct KafkaBatchBuilder: Sendable {
     var isCopy: Bool = false
     /// For a copy: the time that all its records get.
     var appendTime: Int64?
+    var isMarker: Bool = false
   }
+
+  /// The size of the batch that `appendMarker` adds.
+  package static let markerBytes: Int = KafkaBatch.headerBytes + 17
+  /// The attributes "transactional" and "control".
+  private static let markerFlags: UInt8 = 0x30
+  /// The offsets in one batch differ by less.
+  private static var offsetSpan: Int64 { 1 << 31 }
 
   /// The size of the finished batches: 0 without records.
   package private(set) var byteCount = 0
@@ -34,7 +42,14 @@ package struct KafkaBatchBuilder: Sendable {
   }
 
   /// Whether the last batch can take further records.
-  package var isOpen: Bool { recordCount > 0 && !last.isCopy }
+  private var isOpen: Bool = false
+
+  /// The most batches that `count` records with these offsets begin, apart from those for append times.
+  package func newBatches(for count: Int, in offsets: Range<UInt64>) -> Int {
+    let base: Int64 = isOpen ? last.baseOffset : Int64(offsets.lowerBound)
+    return min(
+      count, (isOpen ? 0 : 1) + Int((Int64(offsets.upperBound - 1) - base) / Self.offsetSpan))
+  }
 
   /// Adds a record, unless the batch would then exceed `maxBytes`, and returns whether it did.
   ///
@@ -49,6 +64,7 @@ package struct KafkaBatchBuilder: Sendable {
       recordCount == 0 || offset > last.lastOffset, "offset \(offset) after \(last.lastOffset)")
     let begins: Bool =
       !isOpen || hasAppendTimes && timestamp != last.baseTimestamp
+      || offset - last.baseOffset >= Self.offsetSpan
     let timestampDelta = begins ? 0 : Int(timestamp &- last.baseTimestamp)
     let offsetDelta = begins ? 0 : Int(offset - last.baseOffset)
     var length = 1 + Writer.size(of: timestampDelta) + Writer.size(of: offsetDelta)
@@ -77,6 +93,7 @@ package struct KafkaBatchBuilder: Sendable {
     if begins {
       if recordCount > 0 { earlier.append(last) }
       last = Span(start: byteCount, baseOffset: offset, baseTimestamp: timestamp)
+      isOpen = true
     }
     byteCount = end
     recordCount += 1
@@ -102,7 +119,23 @@ package struct KafkaBatchBuilder: Sendable {
     last = Span(
       start: start, baseOffset: offsets.lowerBound, lastOffset: offsets.upperBound - 1,
       isCopy: true, appendTime: appendTime)
-    (byteCount, recordCount) = (end, recordCount + offsets.count)
+    (byteCount, recordCount, isOpen) = (end, recordCount + offsets.count, false)
+  }
+
+  /// Adds a control batch, which moves a consumer past `offset` without a record. An empty batch would leave librdkafka's
+  /// position behind.
+  ///
+  /// It is the commit marker of no producer, which clients skip at both isolation levels. librdkafka needs its key (version 0,
+  /// type 1), and sarama also its value (version 0, coordinator epoch 0).
+  package mutating func appendMarker(at offset: Int64) {
+    let fields: [UInt8] = [0, 0, 0, 1, 0, 0, 0, 0, 0, 0]
+    isOpen = false
+    fields.withUnsafeBytes { bytes in
+      _ = append(
+        offset: offset, timestamp: 0, key: UnsafeRawBufferPointer(rebasing: bytes[..<4]),
+        value: UnsafeRawBufferPointer(rebasing: bytes[4...]))
+    }
+    (last.isMarker, isOpen) = (true, false)
   }
 
   /// Returns the batches and empties the builder. `checksum` computes CRC32C.
@@ -140,7 +173,9 @@ package struct KafkaBatchBuilder: Sendable {
     guard !span.isCopy else { return }
 
     var writer = RecordFieldWriter(batch, at: KafkaBatch.checksumStart)
-    writer.fixed(Int16(hasAppendTimes ? KafkaBatch.appendTimeFlag : 0))  // Uncompressed.
+    let flags: UInt8 =
+      span.isMarker ? Self.markerFlags : hasAppendTimes ? KafkaBatch.appendTimeFlag : 0
+    writer.fixed(Int16(flags))  // Uncompressed.
     writer.fixed(Int32(span.lastOffset - span.baseOffset))
     writer.fixed(span.baseTimestamp)
     writer.fixed(span.maxTimestamp)

@@ -13,7 +13,6 @@ final class FetchCall {
   /// What the response has of one partition of the source.
   private struct Output {
     var batch = KafkaBatchBuilder()
-    var hasAppendTimes: Bool = false
     var reservedBytes = 0
   }
 
@@ -73,6 +72,7 @@ final class FetchCall {
     // A client may connect anew for each request.
     reading.source.startsAnywhere = session.request == 1
     reading.source.sizeInResponse = { [unowned self] in size(of: $0, at: $1) }
+    reading.source.gapBytes = KafkaBatchBuilder.markerBytes
     call.onCancel = close
     call.onDrain = { self.respond() }
     session.onDue = { [reading] in if reading.isWaiting { reading.recordsCommitted() } }
@@ -145,9 +145,7 @@ final class FetchCall {
       let loaded = ahead.take(for: log.map { request(for: partition, $0, from: offset) }),
       call.reserve(loaded.batches.capacity)
     {
-      output = Output(
-        batch: loaded.batches, hasAppendTimes: loaded.batches.hasAppendTimes,
-        reservedBytes: loaded.batches.capacity)
+      output = Output(batch: loaded.batches, reservedBytes: loaded.batches.capacity)
       (cursor, bytes) = (loaded.cursor, loaded.batches.byteCount)
     }
     reading.source.add(
@@ -161,7 +159,7 @@ final class FetchCall {
     -> ReadAhead.Request
   {
     ReadAhead.Request(
-      log: log.id, start: log.offsets.lowerBound, offset: offset,
+      log: log.id, start: log.offsets.lowerBound, removedCount: log.removed.count, offset: offset,
       maxBytes: min(
         ReadAhead.maxBytes, reading.source.maxBytes, Int(partition.asked.partitionMaxBytes)),
       maxCodec: reading.source.maxCodec, hasAppendTimes: TopicRules(of: log).hasAppendTimes)
@@ -208,20 +206,21 @@ final class FetchCall {
 
   /// Converted records are no larger than stored ones, but need the headers of their batches.
   private func size(of run: StoredRun, at place: Int) -> Int {
-    if outputs[place].batch.byteCount == 0 {
-      outputs[place].hasAppendTimes =
-        TopicRules(of: reading.source.partitions[place].log).hasAppendTimes
-    }
     guard case .records(let records) = run else { return run.byteCount }
-    let headers: Int =
-      outputs[place].hasAppendTimes ? records.timeChanges : outputs[place].batch.isOpen ? 0 : 1
+    var headers: Int = outputs[place].batch.newBatches(for: records.count, in: records.offsets)
+    if hasAppendTimes(at: place) { headers = max(headers, 1) - 1 + records.timeChanges }
     return run.byteCount + headers * KafkaBatch.headerBytes
+  }
+
+  /// The first batch of a partition decides for the whole response.
+  private func hasAppendTimes(at place: Int) -> Bool {
+    guard outputs[place].batch.byteCount == 0 else { return outputs[place].batch.hasAppendTimes }
+    return TopicRules(of: reading.source.partitions[place].log).hasAppendTimes
   }
 
   private func take(_ batch: PartitionSource.Batch) {
     // A later run must not follow one that was dropped.
     guard !lacksMemory else { return }
-    let run: StoredRun = batch.run
     let (place, before) = (batch.place, outputs[batch.place].batch.byteCount)
     let needed: Int = before + batch.bytes
     if case let reserved = outputs[place].reservedBytes, needed > reserved {
@@ -233,10 +232,13 @@ final class FetchCall {
       outputs[place].reservedBytes = size
       if before == 0 {
         outputs[place].batch = KafkaBatchBuilder(
-          capacity: size, hasAppendTimes: outputs[place].hasAppendTimes)
+          capacity: size, hasAppendTimes: hasAppendTimes(at: place))
       }
     }
-    outputs[place].batch.append(run)
+    switch batch.content {
+    case .run(let run): outputs[place].batch.append(run)
+    case .gap(let end): outputs[place].batch.appendMarker(at: Int64(end - 1))
+    }
     bytes += outputs[place].batch.byteCount - before
   }
 

@@ -11,6 +11,8 @@ final class ReadAhead: KafkaConnectionState {
   struct Request: Equatable {
     let log: UInt64
     let start: UInt64
+    /// With the same start, it grows with each removal.
+    let removedCount: UInt64
     let offset: UInt64
     let maxBytes: Int
     let maxCodec: UInt8

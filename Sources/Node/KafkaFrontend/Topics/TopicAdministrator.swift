@@ -85,7 +85,7 @@ struct TopicAdministrator: Sendable {
     try await run(DeleteLogRequest(name: topic))
   }
 
-  /// Returns the partition's new start.
+  /// Returns the partition's new start. It stops before removed offsets that directly precede `offset`.
   /// - Parameter offset: -1 for the partition's end.
   func truncate(_ topic: String, _ partition: Int32, before offset: Int64) async throws(TopicError)
     -> Int64
@@ -147,7 +147,7 @@ struct TopicAdministrator: Sendable {
   private func warnOfGrowth(_ topic: String) {
     guard !isDryRun else { return }
     logger.warning(
-      "a topic with cleanup.policy=compact keeps all its records and grows without limit",
+      "a topic with cleanup.policy=compact keeps all its records and grows without limit: compaction needs feature level 7, and then `log set --compact on`",
       metadata: ["log": "\(topic)"])
   }
 }

@@ -7,9 +7,9 @@ import LogGroup
 import LogOperations
 import Protobuf
 
-/// A log's settings as those of a Kafka topic. The retention is the log's own; `TopicLabels` keeps all others.
+/// A log's settings as those of a Kafka topic. Retention and compaction are the log's own; `TopicLabels` keeps all others.
 ///
-/// The policy "compact" keeps all records. The log then has no limits, and the topic's are labels, too.
+/// With the policy "compact" alone, the log has no limits, and the topic's are labels, too.
 struct TopicConfig: Sendable {
   /// One change of IncrementalAlterConfigs. The other requests only set values.
   struct Edit: Sendable {
@@ -30,11 +30,16 @@ struct TopicConfig: Sendable {
   /// Whether the cluster has `FeatureLevel.topicSettings`.
   private let hasLevel: Bool
   private let canKeepBatches: Bool
+  /// Whether the cluster has `FeatureLevel.compaction`.
+  private let hasCompaction: Bool
+  private let isDefaultLog: Bool
   /// The values that the topic sets, as they were given, by name.
   private var own: [String: String] = [:]
   private var edited: Set<String> = []
   /// The value of `compression` before any edit; nil for a new topic.
   private var formerCompression: String?
+  /// The policy before any edit, as it was set and as it is shown.
+  private var formerPolicies: [Set<String>] = []
 
   /// - Parameter log: nil for a new topic.
   init(of log: LogHandle?, _ core: LogServiceCore) {
@@ -43,6 +48,9 @@ struct TopicConfig: Sendable {
     hasLevel = core.runner.logs.featureLevel >= FeatureLevel.topicSettings
     let hasBatches: Bool = core.runner.logs.featureLevel >= FeatureLevel.batches
     canKeepBatches = hasBatches && log?.id != 0
+    hasCompaction = core.runner.logs.featureLevel >= FeatureLevel.compaction
+    isDefaultLog = log?.id == 0
+    let tombstoneMs: Int64 = hasCompaction ? LogSettings.defaultTombstoneRetentionMs : .max
     // An old topic keeps the default of version 1.1, so that "producer" is a change.
     let hasNewDefault: Bool = hasBatches && log?.settings.keepBatches != 0
     defaults = [
@@ -50,24 +58,31 @@ struct TopicConfig: Sendable {
       TopicSetting.retentionBytes.name: String(retention.bytes),
       TopicSetting.retentionMs.name: String(retention.milliseconds),
       TopicSetting.maxBatchBytes.name: String(core.limits.recordBytes),
+      TopicSetting.tombstoneRetention.name: String(tombstoneMs),
       "min.insync.replicas": String(core.runner.members(nil).count { !$0.isLearner } / 2 + 1),
       "segment.bytes": String(min(core.about.segmentBytes, Int(Int32.max))),
     ]
     let labels: TopicLabels = TopicLabels(stored.labels)
     for setting in TopicSetting.all { own[setting.name] = labels.text(of: setting) }
     if log != nil { readCompression() }
-    if keepsAll {
+    readCompaction()
+    formerPolicies = [policy]
+    if ignoresRetention {
       let bytes = stored.retentionBytes == 0 ? retention.bytes : stored.retentionBytes
       let age = stored.retentionMs == 0 ? retention.milliseconds : stored.retentionMs
       guard max(bytes, age, stored.retentionRecords) > 0 else { return }
       // A limit was set through another port.
       own[TopicSetting.policy.name] = "compact,delete"
+      formerPolicies.append(policy)
     }
     read(.retentionBytes, as: stored.retentionBytes)
     read(.retentionMs, as: stored.retentionMs)
   }
 
-  var keepsAll: Bool { Set(TopicSetting.words(self[.policy])) == ["compact"] }
+  private var policy: Set<String> { Set(TopicSetting.words(self[.policy])) }
+  private var ignoresRetention: Bool { policy == ["compact"] }
+  /// Whether the topic has neither retention nor the compaction that it asks for.
+  var keepsAll: Bool { ignoresRetention && !stored.compacts && compact != .on }
 
   subscript(setting: TopicSetting) -> String { own[setting.name] ?? defaultValue(of: setting) }
 
@@ -100,8 +115,9 @@ struct TopicConfig: Sendable {
     var config = LogConfig(
       retentionBytes: change(of: .retentionBytes, from: stored.retentionBytes),
       retentionMs: change(of: .retentionMs, from: stored.retentionMs))
-    if keepsAll { config.retentionRecords = -1 }
+    if ignoresRetention { config.retentionRecords = -1 }
     config.keepBatches = keepBatches
+    try addCompaction(to: &config)
     let labels: TopicLabels = TopicLabels(stored.labels)
     for setting in TopicSetting.all {
       for (label, value) in labels.changes(
@@ -139,6 +155,66 @@ struct TopicConfig: Sendable {
     return canKeepBatches ? .on : .unspecified
   }
 
+  // MARK: Compaction
+
+  /// Kafka never compacts the open segment, and applications rely on that delay.
+  private var lagMs: Int64 {
+    max(
+      duration(.minLag),
+      min(LogSettings.defaultCompactAfterMs, duration(.segmentMs), duration(.maxLag)))
+  }
+
+  private func duration(_ setting: TopicSetting) -> Int64 {
+    min(TopicSetting.number(self[setting]) ?? 0, Self.highest.milliseconds)
+  }
+
+  /// As in `LogConfig`. 0 and 1 count as equal, because `maxLag` is at least 1 in Kafka.
+  private static func change(from old: Int64, to new: Int64) -> Int64 {
+    if max(1, min(old, highest.milliseconds)) == max(1, new) { return 0 }
+    return new == 0 ? -1 : new
+  }
+
+  private var lagChange: Int64 { Self.change(from: stored.effectiveCompactAfterMs, to: lagMs) }
+
+  private var tombstoneChange: Int64 {
+    Self.change(from: stored.effectiveTombstoneRetentionMs, to: duration(.tombstoneRetention))
+  }
+
+  /// Choices through another port override the labels. A topic of version 1.1 still shows "compact" while it keeps all records:
+  /// tools would otherwise set that again, which would be a change.
+  private mutating func readCompaction() {
+    if stored.compact != 0, stored.compacts != policy.contains("compact") {
+      own[TopicSetting.policy.name] = stored.compacts ? "compact" : nil
+    }
+    if stored.compacts || stored.compactAfterMs != 0, lagChange != 0 {
+      let lag: Int64 = stored.effectiveCompactAfterMs
+      own[TopicSetting.minLag.name] = String(lag)
+      own[TopicSetting.maxLag.name] =
+        lag < LogSettings.defaultCompactAfterMs ? String(max(1, lag)) : nil
+    }
+    if stored.compacts || stored.tombstoneRetentionMs != 0, tombstoneChange != 0 {
+      own[TopicSetting.tombstoneRetention.name] = String(stored.effectiveTombstoneRetentionMs)
+    }
+  }
+
+  /// Only a changed policy acts.
+  private var compact: Toggle {
+    guard hasCompaction, !formerPolicies.contains(policy),
+      policy.contains("compact") != stored.compacts
+    else { return .unspecified }
+    return stored.compacts ? .off : .on
+  }
+
+  private func addCompaction(to config: inout LogConfig) throws(TopicError) {
+    guard !isDefaultLog || compact != .on else {
+      throw TopicError(.invalidConfig, "the log \"\(LogName.default)\" cannot be compacted")
+    }
+    guard hasCompaction, !isDefaultLog else { return }
+    (config.compact, config.compactAfterMs, config.tombstoneRetentionMs) = (
+      compact, lagChange, tombstoneChange
+    )
+  }
+
   // MARK: Retention
 
   /// Takes a limit of the log, unless a label has the text that has set it.
@@ -160,7 +236,7 @@ struct TopicConfig: Sendable {
 
   /// 0 means no change.
   private func change(of setting: TopicSetting, from old: Int64) -> Int64 {
-    if keepsAll { return -1 }
+    if ignoresRetention { return -1 }
     guard old != 0 || isSet(setting), let new = limit(setting), new != old,
       old == 0 || self[setting] != String(old)
     else { return 0 }
@@ -176,7 +252,7 @@ struct TopicConfig: Sendable {
     // Below the level, labels are few.
     guard let limit = limit(setting) else { return isDefault && !hasLevel ? nil : text }
     let followsFromLimit: Bool = !isDefault && text == String(limit)
-    return keepsAll || hasLevel && !followsFromLimit ? text : nil
+    return ignoresRetention || hasLevel && !followsFromLimit ? text : nil
   }
 
   private func value(of setting: TopicSetting, after edit: Edit) throws(TopicError) -> String? {

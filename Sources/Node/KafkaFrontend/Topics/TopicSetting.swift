@@ -32,6 +32,13 @@ struct TopicSetting: Sendable {
   static let policy: Self = Self("cleanup.policy", .someOf(["compact", "delete"]), "delete")
   static let retentionBytes: Self = Self("retention.bytes", .long(from: .min), "-1")
   static let retentionMs: Self = Self("retention.ms", .long(from: -1), "-1")
+  static let minLag: Self = Self(
+    "min.compaction.lag.ms", .long(), "0", broker: "log.cleaner.min.compaction.lag.ms")
+  static let maxLag: Self = Self(
+    "max.compaction.lag.ms", .long(), never, broker: "log.cleaner.max.compaction.lag.ms")
+  static let segmentMs: Self = Self("segment.ms", .long(), "604800000", broker: "log.roll.ms")
+  static let tombstoneRetention: Self = Self(
+    "delete.retention.ms", .long(), never, broker: "log.cleaner.delete.retention.ms")
   static let compression: Self = Self(
     "compression.type", .oneOf(["producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"]),
     "uncompressed", broker: "compression.type")
@@ -50,14 +57,13 @@ struct TopicSetting: Sendable {
   static let all: [Self] =
     [
       policy, retentionBytes, retentionMs, maxBatchBytes, timestampType, maxAge, maxAhead,
-      maxTimeDifference, compression,
+      maxTimeDifference, compression, minLag, maxLag, segmentMs, tombstoneRetention,
     ] + withoutEffect
 
   private static let withoutEffect: [Self] = [
     Self("compression.gzip.level", .int(-1...9), "-1", broker: "compression.gzip.level"),
     Self("compression.lz4.level", .int(1...17), "9", broker: "compression.lz4.level"),
     Self("compression.zstd.level", .int(-131_072...22), "3", broker: "compression.zstd.level"),
-    Self("delete.retention.ms", .long(), never, broker: "log.cleaner.delete.retention.ms"),
     Self("file.delete.delay.ms", .long(), "0", broker: "log.segment.delete.delay.ms"),
     Self("flush.messages", .long(), "1", broker: "log.flush.interval.messages"),
     Self("flush.ms", .long(), "0", broker: "log.flush.interval.ms"),
@@ -66,11 +72,9 @@ struct TopicSetting: Sendable {
     Self("leader.replication.throttled.replicas", .replicas, "", broker: ""),
     Self("local.retention.bytes", .long(from: -2), "-2"),
     Self("local.retention.ms", .long(from: -2), "-2"),
-    Self("max.compaction.lag.ms", .long(), never, broker: "log.cleaner.max.compaction.lag.ms"),
     Self("message.downconversion.enable", .boolean, "false"),
     Self("message.format.version", .text, "3.0-IV1"),
     Self("min.cleanable.dirty.ratio", .ratio, "0.5", broker: "log.cleaner.min.cleanable.ratio"),
-    Self("min.compaction.lag.ms", .long(), "0", broker: "log.cleaner.min.compaction.lag.ms"),
     Self("min.insync.replicas", .int(), "", broker: "min.insync.replicas"),
     Self("preallocate", .boolean, "false"),
     Self("remote.log.copy.disable", .boolean, "false", broker: ""),
@@ -79,7 +83,6 @@ struct TopicSetting: Sendable {
     Self("segment.bytes", .int(), ""),
     Self("segment.index.bytes", .int(), "10485760", broker: "log.index.size.max.bytes"),
     Self("segment.jitter.ms", .long(), "0", broker: "log.roll.jitter.ms"),
-    Self("segment.ms", .long(), "604800000", broker: "log.roll.ms"),
     Self(
       "unclean.leader.election.enable", .boolean, "false", broker: "unclean.leader.election.enable"),
   ]

@@ -20,11 +20,17 @@ package final class PartitionSource: ReadSource {
     fileprivate var next: UInt64 { cursor.nextOffset }
   }
 
+  package enum Content {
+    case run(StoredRun)
+    /// The log has only removed offsets from here to its end.
+    case gap(end: UInt64)
+  }
+
   package struct Batch {
     /// The position in `partitions`.
     package let place: Int
-    package let run: StoredRun
-    /// By `sizeInResponse`.
+    package let content: Content
+    /// By `sizeInResponse`, or `gapBytes`.
     package let bytes: Int
     /// An estimate of the size of this run and the following ones of its log.
     package let expectedBytes: Int
@@ -41,6 +47,8 @@ package final class PartitionSource: ReadSource {
   package private(set) var partitions: [Partition] = []
   /// The most that a run adds to the response. All limits count this.
   package var sizeInResponse: (StoredRun, _ place: Int) -> Int = { run, _ in run.byteCount }
+  /// What a gap at a log's end adds to the response; at least 1.
+  package var gapBytes: Int = 1
   /// The read ends with the run that reaches this size.
   package var enoughBytes: Int = .max
   /// Lets any log come first, for a caller that does not know whose turn it is.
@@ -190,7 +198,8 @@ package final class PartitionSource: ReadSource {
   {
     var cursor: LogCursor = partitions[place].cursor
     let end: UInt64 = log.offsets.upperBound
-    let waiting: Int = (cursor.nextOffset..<end).count
+    let waiting: Int = min(
+      (cursor.nextOffset..<end).count, log.offsets.count - Int(log.removed.count))
     let room: Int = max(0, min(maxBytes - deliveredBytes, partitions[place].room))
     let stepBytes: Int = max(1, min(room, stepBytes))
     let mostBytes: Int = deliveredBytes == 0 ? .max : room
@@ -210,10 +219,10 @@ package final class PartitionSource: ReadSource {
         }
         guard bytes <= mostBytes else { return }
         size = bytes
-        let estimate: Int = (size / run.offsets.count + 1) * min(waiting, room)
+        let estimate: Int = (size / Self.recordCount(of: run) + 1) * min(waiting, room)
         deliver(
           Batch(
-            place: place, run: run, bytes: size,
+            place: place, content: .run(run), bytes: size,
             expectedBytes: max(
               size, min(room, estimate, size + min(room, enoughBytes - deliveredBytes)))))
         switch run {
@@ -231,7 +240,11 @@ package final class PartitionSource: ReadSource {
     guard !waits else {
       return context.prepare(cursor, of: log, limit: end, maxBytes: stepBytes, taking: filter)
     }
-    guard outcome == .run, size > 0 else {
+    if outcome == .atEnd, cursor.nextOffset == end, gapBytes <= mostBytes {
+      size = gapBytes
+      deliver(Batch(place: place, content: .gap(end: end), bytes: size, expectedBytes: size))
+    }
+    guard outcome != .wouldBlock, size > 0 else {
       let isFull: Bool = room >= maxBytes - deliveredBytes
       if deliveredBytes > 0 { (misses, isLastPass) = (isFull ? Self.maxMisses : misses + 1, true) }
       return nil
@@ -242,6 +255,10 @@ package final class PartitionSource: ReadSource {
     )
     guard isTraced, let delivery else { return .more }
     return trace(log, from: before, to: cursor.nextOffset, delivery)
+  }
+
+  private static func recordCount(of run: StoredRun) -> Int {
+    if case .records(let records) = run { records.count } else { run.offsets.count }
   }
 
   /// Decodes a delivered batch, only for the spans of its records.

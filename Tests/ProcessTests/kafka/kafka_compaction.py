@@ -1,0 +1,205 @@
+"""Compacted topics: their settings, and Fetch over gaps. Usage: kafka_compaction.py [CHECK ...]"""
+
+import asyncio
+import contextlib
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import aiokafka
+import confluent_kafka as confluent
+import kafka as kafka_python
+
+import checks
+import kafkas
+import servers
+from checks import HANG, equal, true, within
+from kafka_topics import DELETE, SET, describe, edit, replace, truncate
+from kafkaclients import Session
+from logclient import Client
+from rawkafka import Record, batch, batches, error, header, records
+from stubs import log_pb2 as pb
+
+check = checks.Checks()
+AT_ONCE = {"cleanup.policy": "compact", "max.compaction.lag.ms": "1", "delete.retention.ms": "0"}
+CONTROL, COMMIT = 0x20, b"\0\0\0\1"
+TIME = 10**12
+# The keys of each batch. "-" is no key, and a capital letter deletes its key. Only the third batch stays whole.
+WRITTEN = "aab", "c-bdza", "ab", "zz", "Z"
+KEPT, END = [3, 4, 6, 9, 10], 14
+TOPICS = {"sent": {}, "plain": {"compression.type": "uncompressed"},
+          "stamped": {"compression.type": "uncompressed", "message.timestamp.type": "LogAppendTime"}}
+
+
+def value(offset):
+    return b"%0200d" % offset
+
+
+def write(kafka, topic, written, partition=0):
+    end = kafka.list_offset(topic, -1, partition).offset
+    for keys in written:
+        made = [Record(None if key.isupper() else value(offset), None if key == "-" else key.lower().encode(), (), TIME + offset)
+                for offset, key in enumerate(keys, end)]
+        equal(error(kafka.produce(topic, batch(*made, codec="gzip"), partition)), None)
+        end += len(keys)
+
+
+def read(kafka, topic, offset=0, **options):
+    """Offsets and keys up to the end, with those of markers. Each Fetch must advance."""
+    found = []
+    while True:
+        equal(error(answer := kafka.fetch(topic, offset, **options)), None)
+        if offset == answer.high_watermark:
+            return found
+        new = [(record.offset, record.key) for record in records(answer) if record.offset >= offset]
+        true(new, f"a Fetch of {topic} at {offset} returns nothing")
+        true(len(batches(answer)) == 1 or len(answer.records) <= options.get("max_bytes", 1 << 20), "the response is too large")
+        found += new
+        offset = new[-1][0] + 1
+
+
+def compact_with_trailing_gaps(cluster, topic, partitions):
+    """Returns when each partition of a compacted topic has every key once, and ends with removed offsets."""
+    with cluster.raw() as kafka:
+        def is_compacted(partition):
+            keys = [key for _, key in read(kafka, topic, partition=partition)]
+            return keys[-1] == COMMIT and len(keys) == len(set(keys))
+        equal(describe(kafka, topic)["cleanup.policy"], "compact")
+        for partition in range(partitions):
+            write(kafka, topic, ["zZ"], partition)
+        equal([edit(kafka, topic, name, SET, text) for name, text in AT_ONCE.items()], [None] * 3)
+        within(60, lambda: all(map(is_compacted, range(partitions))), f"{topic} is compacted")
+
+
+def settings(client, log):
+    config = client.describe(log).config
+    return config.compact == pb.TOGGLE_ON, config.compact_after_ms, config.tombstone_retention_ms
+
+
+@check
+def the_settings_of_a_topic_are_those_of_its_logs(cluster, client, kafka):
+    with cluster.raw(who="alice") as creator:
+        equal(error(creator.create("set", 2, {"cleanup.policy": "compact"})), None)
+        equal(error(creator.create("other")), None)
+        equal(edit(creator, "other", "cleanup.policy", SET, "compact"), "TOPIC_AUTHORIZATION_FAILED")
+    equal(edit(kafka, "other", "cleanup.policy", SET, "compact", validate_only=True), None)
+    equal([settings(client, log) for log in ("set@1", "other")], [(True, 600_000, 86_400_000), (False, 600_000, 86_400_000)])
+    for name, text, expected in (
+            ("delete.retention.ms", str(2**63 - 1), (True, 600_000, 2**43)), ("delete.retention.ms", "0", (True, 600_000, -1)),
+            ("segment.ms", "9000", (True, 9000, -1)), ("max.compaction.lag.ms", "8000", (True, 8000, -1)),
+            ("min.compaction.lag.ms", "700000", (True, 700_000, -1)), ("min.compaction.lag.ms", None, (True, 8000, -1)),
+            ("cleanup.policy", "delete", (False, 8000, -1)), ("cleanup.policy", "delete,compact", (True, 8000, -1))):
+        equal((edit(kafka, "set", name, SET if text else DELETE, text), settings(client, "set@1")), (None, expected), name)
+        equal(describe(kafka, "set")[name], text or "0")
+    equal((replace(kafka, "set", {}), settings(client, "set")), (None, settings(client, "other")))
+    equal(edit(kafka, "default", "cleanup.policy", SET, "compact"), "INVALID_CONFIG")
+
+
+@check
+def settings_from_other_ports_are_shown_and_can_be_restated(_, client, kafka):
+    client.create("native")
+    for change, expected in (
+            ({"compact": pb.TOGGLE_ON}, {"cleanup.policy": "compact", "delete.retention.ms": "86400000"}),
+            ({"compact_after_ms": -1}, {"min.compaction.lag.ms": "0", "max.compaction.lag.ms": "1"}),
+            ({"compact_after_ms": 700_000}, {"min.compaction.lag.ms": "700000", "max.compaction.lag.ms": str(2**63 - 1)}),
+            ({"tombstone_retention_ms": 5}, {"delete.retention.ms": "5"}),
+            ({"retention_ms": 9000}, {"cleanup.policy": "compact,delete", "retention.ms": "9000"}),
+            ({"compact": pb.TOGGLE_OFF}, {"cleanup.policy": "delete", "retention.ms": "9000"})):
+        client.update("native", **change)
+        before, shown = settings(client, "native"), describe(kafka, "native")
+        equal({name: shown[name] for name in expected}, expected)
+        equal((replace(kafka, "native", shown), settings(client, "native"), describe(kafka, "native")), (None, before, shown))
+
+
+@check
+def a_fetch_from_any_offset_reaches_the_end(cluster, _, kafka):
+    for topic in TOPICS:
+        for offset in range(END):
+            for size in 1, 560, 1 << 20:
+                found = read(kafka, topic, offset, version=4 + offset % 7, max_bytes=size)
+                equal([one for one, _ in found], [one for one in KEPT if one >= offset] + [END - 1], f"{topic} from {offset}")
+    equal([header(one).attributes for one in batches(kafka.fetch("sent", version=10, wait_ms=30_000))], [0, 1, 0x10 | CONTROL])
+    with cluster.raw(next(node for node in cluster.nodes if node is not cluster.leader())) as follower:
+        def ask(*offsets):
+            return session.ask(dict(enumerate(offsets)))
+        session = Session(follower, "sent", 17)
+        within(15, lambda: ask(0, 0) == {0: [*map(value, KEPT), bytes(6)], 1: [bytes(6)]}, "a follower serves the same")
+        within(15, lambda: ask(END, 2) == {}, "the session rests at the ends")
+
+
+def with_librdkafka(cluster, level, found):
+    options = cluster.librdkafka(group_id="none", enable_auto_commit=False, isolation_level=level, check_crcs=True)
+    with contextlib.closing(confluent.Consumer(options)) as consumer:
+        def positions():
+            while (message := consumer.poll(0.05)) is not None:
+                found.append(message.error() or (message.offset(), message.value()))
+            return [one.offset for one in consumer.position(consumer.assignment())]
+        consumer.assign([confluent.TopicPartition("sent", number, 0) for number in (0, 1)])
+        within(15, lambda: positions() == [END, 2], "librdkafka reaches the ends")
+
+
+def with_kafka_python(cluster, level, found):
+    partitions = [kafka_python.TopicPartition("sent", number) for number in (0, 1)]
+    options = cluster.python(auto_offset_reset="earliest", isolation_level=level)
+    with contextlib.closing(kafka_python.KafkaConsumer(**options)) as consumer:
+        def positions():
+            found.extend((one.offset, one.value) for some in consumer.poll(50).values() for one in some)
+            return list(map(consumer.position, partitions))
+        consumer.assign(partitions)
+        within(15, lambda: positions() == [END, 2], "kafka-python reaches the ends")
+
+
+def with_aiokafka(cluster, level, found):
+    async def consume():
+        partitions = [aiokafka.TopicPartition("sent", number) for number in (0, 1)]
+        async with aiokafka.AIOKafkaConsumer(**cluster.python(auto_offset_reset="earliest", isolation_level=level)) as consumer:
+            consumer.assign(partitions)
+            while [await consumer.position(one) for one in partitions] != [END, 2]:
+                found.extend((one.offset, one.value) for some in (await consumer.getmany(timeout_ms=50)).values() for one in some)
+    asyncio.run(asyncio.wait_for(consume(), HANG))
+
+
+@check
+def stock_clients_get_the_remaining_records_and_reach_the_end(cluster, *_):
+    for consume in with_librdkafka, with_kafka_python, with_aiokafka:
+        for level in "read_uncommitted", "read_committed":
+            consume(cluster, level, found := [])
+            equal(found, [(offset, value(offset)) for offset in KEPT], f"{consume.__name__}, {level}")
+    equal(list(map(int, cluster.kcat("-C", "-t", "sent", "-e", "-f", "%o\n").stdout.split())), KEPT, "kcat")
+
+
+@check
+def searches_sizes_and_deletions_count_remaining_records(_, __, kafka):
+    times = -2, -1, -3, 0, TIME + 7, TIME + 11
+    for topic in "sent", "plain":
+        equal([kafka.list_offset(topic, time).offset for time in times], [0, END, 10, 3, 9, -1], topic)
+        equal([kafka.list_offset(topic, time, 1).offset for time in times], [0, 2, -1, -1, -1, -1], topic)
+    (folder,) = kafka.ask("DescribeLogDirs", topics=[{"topic": "plain", "partitions": [0, 1]}]).results
+    some, none = (one.partition_size for one in folder.topics[0].partitions)
+    true(none == 0 and 200 * len(KEPT) < some < 400 * len(KEPT), f"the sizes are {some} and {none}")
+    equal((truncate(kafka, "plain", 9, -1), read(kafka, "plain", 7, version=10)[0]), ([7, 0], (9, b"a")))
+    equal((truncate(kafka, "plain", -1), read(kafka, "plain", 11, version=10)), ([11], [(END - 1, COMMIT)]))
+    equal(error(kafka.fetch("plain", 10)), "OFFSET_OUT_OF_RANGE")
+    write(kafka, "plain", "n")
+    equal(read(kafka, "plain", 11, version=10), [(END, b"n")])
+
+
+def main():
+    checks.give_up_after(300)
+    with servers.Workspace() as workspace:
+        cluster = kafkas.cluster(workspace, "--kafka-read-from", "any", rules="p, alice, *, create")
+        client = Client(cluster.leader())
+        with cluster.raw() as kafka:
+            for topic, own in TOPICS.items():
+                equal(error(kafka.create(topic, 2, own)), None)
+                write(kafka, topic, WRITTEN)
+                write(kafka, topic, "zZ", 1)
+                equal(replace(kafka, topic, own | AT_ONCE), None)
+            within(60, lambda: all([client.describe(log).removed_records for log in (topic, f"{topic}@1")] == [END - len(KEPT), 2]
+                                   for topic in TOPICS), "the topics are compacted")
+            return check.run(cluster, client, kafka, only=sys.argv[1:])
+
+
+if __name__ == "__main__":
+    sys.exit(main())
