@@ -134,6 +134,10 @@ public struct LogChecksum: Sendable, Equatable {
   public var crc32c: UInt32
   /// The offsets that the checksum covers.
   public var offsets: Range<UInt64>
+  /// Number of records at these offsets.
+  public var records: UInt64 = 0
+  /// Number of records that compaction had removed from the whole log. While servers differ in this, their checksums may differ.
+  public var removedRecords: UInt64 = 0
 }
 
 // MARK: - Administration
@@ -213,7 +217,8 @@ extension DistlogClient {
       throw .unexpectedResponse("a checksum of other offsets than those asked for")
     }
     return LogChecksum(
-      crc32c: response.crc32c, offsets: response.fromOffset..<response.toOffset)
+      crc32c: response.crc32c, offsets: response.fromOffset..<response.toOffset,
+      records: response.records, removedRecords: response.removedRecords)
   }
 
   private func change(

@@ -37,12 +37,18 @@ struct ConsumeReply: ReadReply {
   func endsWithPosition(_ source: LogSource) throws(OperationError) -> Bool {
     if isStream {
       // Partition 0 may have had no record to say that there are others.
-      return takesPositions && (source.isFiltered || source.lost > 0 || source.log.partitions > 1)
+      return takesPositions
+        && (source.isFiltered || source.hasPassedGap || source.lost > 0
+          || source.log.partitions > 1)
     }
     guard takesPositions || source.isFiltered else {
       throw .offsetOutOfRange(offset: source.next, available: source.log.offsets)
     }
     return true
+  }
+
+  func waitsWithPosition(_ source: LogSource) -> Bool {
+    isStream && takesPositions && source.hasPassedGap
   }
 
   func stalled(_ source: LogSource, after limit: Duration) -> Status {
@@ -51,15 +57,16 @@ struct ConsumeReply: ReadReply {
 
   func send(_ batch: LogSource.Batch, on call: ServerCall) {
     switch batch.records {
-    case .stored(let run) where isSingle: sendSingles(run, batch.position, on: call)
-    case .stored(let run): sendBatch(run, batch.position, on: call)
-    case .filtered(let records, let next): send(records, next: next, batch.position, on: call)
+    case .stored(let run) where isSingle:
+      sendSingles(run, next: batch.next, batch.position, on: call)
+    case .stored(let run): sendBatch(run, next: batch.next, batch.position, on: call)
+    case .filtered(let records): send(records, next: batch.next, batch.position, on: call)
     }
   }
 
-  /// Sends consecutive records (a run) in one message.
-  private func sendBatch(_ run: RecordRun, _ position: Position, on call: ServerCall) {
-    let next = run.endOffset
+  /// Sends a run in one message.
+  private func sendBatch(_ run: RecordRun, next: UInt64, _ position: Position, on call: ServerCall)
+  {
     call.send(capacity: run.bytes.count + Self.numbersBytes) { buffer in
       var writer = ResponseWriter(buffer)
       writer.bytes(run.bytes)
@@ -69,14 +76,17 @@ struct ConsumeReply: ReadReply {
   }
 
   /// Sends each record of a run in a message of its own.
-  private func sendSingles(_ run: RecordRun, _ position: Position, on call: ServerCall) {
+  private func sendSingles(
+    _ run: RecordRun, next: UInt64, _ position: Position, on call: ServerCall
+  ) {
     var position = position
     for stored in StoredRecords(run) {
       call.send(capacity: stored.field.count + Self.numbersBytes) { buffer in
         var writer = ResponseWriter(buffer)
         writer.bytes(stored.field)
         buffer[0] = Self.recordTag
-        Self.write(position, next: stored.offset + 1, to: &writer)
+        let after: UInt64 = stored.offset + 1
+        Self.write(position, next: after == run.endOffset ? next : after, to: &writer)
         return writer.count
       }
       position.lost = 0

@@ -16,11 +16,14 @@ protocol ReadReply {
   func sendPosition(of source: Source, isStalled: Bool, on call: ServerCall)
   /// Whether a call that ends without a further record gets a last position. Throws if such an end is an error.
   func endsWithPosition(_ source: Source) throws(OperationError) -> Bool
+  /// Whether the client gets its position before the call waits for records.
+  func waitsWithPosition(_ source: Source) -> Bool
   func stalled(_ source: Source, after limit: Duration) -> Status
 }
 
 extension ReadReply {
   var endsWhileReading: Bool { true }
+  func waitsWithPosition(_ source: Source) -> Bool { false }
 }
 
 /// After a lost connection, a start such as "earliest" could mean a later place. So a client learns early what it means.
@@ -131,7 +134,9 @@ final class ReadCall<Reply: ReadReply>: RunningRead {
       case .more: if loop.operations.reader.hasTakenLong(since: began) { return letOthersGo() }
       case .pending: return
       case .atEnd where mayWait:
-        if firstPosition == .beforeWaiting { sendPosition() }
+        if firstPosition == .beforeWaiting || reply.waitsWithPosition(session.source) {
+          sendPosition()
+        }
         return session.wait()
       case .atEnd, .finished: return finishEmpty()
       }

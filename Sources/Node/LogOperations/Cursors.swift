@@ -100,12 +100,14 @@ package struct Cursors: Sendable {
 
 extension CursorInfo {
   init(_ state: CursorState, of log: LogHandle) {
-    self.init(state, of: log.name, offsets: log.offsets)
+    self.init(state, of: log.name)
     partitions = log.reportedPartitions
+    lag = log.recordCount(from: state.nextOffset)
+    lost = state.lost(before: log.offsets)
   }
 
-  /// - Parameter offsets: those that may be read of the cursor's log.
-  init(_ state: CursorState, of log: String, offsets: Range<UInt64>) {
+  /// Without what depends on the log's records.
+  init(_ state: CursorState, of log: String) {
     self.init()
     self.log = log
     logID = state.log
@@ -113,8 +115,6 @@ extension CursorInfo {
     nextOffset = state.nextOffset
     revision = state.revision
     updatedUnixNano = state.updated
-    lag = state.lag(in: offsets)
-    lost = state.lost(before: offsets)
     metadata = state.metadata
   }
 }

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import CommitLog
 import GroupAccess
 package import LogAPI
 import LogState
@@ -22,7 +23,7 @@ struct ListedLog {
   /// The topic's partitions, if one that was added later has deleted records. A consumer may have lost those without a cursor.
   private var grown: [NamedLog] = []
 
-  init(_ log: LogHandle) { (name, records, first) = (log.name, log.recordCount, log) }
+  init(_ log: LogHandle) { (name, records, first) = (log.name, log.recordCount(), log) }
 
   /// The topic that `log` is a partition of.
   init(topicOf log: LogHandle, in core: LogServiceCore) {
@@ -35,7 +36,7 @@ struct ListedLog {
     }
     self.init(LogHandle(head, in: core.runner))
     others = all.dropFirst().map { LogHandle($0, in: core.runner) }
-    records += others.reduce(0) { $0 + $1.recordCount }
+    records += others.reduce(0) { $0 + $1.recordCount() }
     if all.contains(where: { $0.created > head.created && $0.offsets.lowerBound > 0 }) {
       grown = all
     }
@@ -82,6 +83,7 @@ struct ListedLog {
     for log in others {
       info.startOffset &+= log.offsets.lowerBound
       info.endOffset &+= log.offsets.upperBound
+      info.removedRecords &+= log.removed.count(in: log.offsets)
     }
     let cursors: [CursorInfo] = cursors("", limit: limit, in: consumers) { _ in true }.map(\.sum)
     return LogSummary(info: info, cursors: cursors, partitions: partitions)
@@ -97,14 +99,15 @@ struct ListedLog {
     for log in logs {
       for state in consumers.cursors.page(prefix, after: "", of: log.id, limit: limit)
       where isWanted(state) {
-        var sum: CursorInfo = CursorInfo(state, of: name, offsets: log.offsets)
+        var sum: CursorInfo = CursorInfo(state, of: log)
+        (sum.log, sum.partitions) = (name, 0)
         let earlier: (sum: CursorInfo, begun: Int, records: UInt64) =
           found[state.name] ?? (CursorInfo(), 0, 0)
         sum.nextOffset += min(earlier.sum.nextOffset, .max - sum.nextOffset)
         sum.lag &+= earlier.sum.lag
         sum.lost &+= earlier.sum.lost
         sum.updatedUnixNano = max(sum.updatedUnixNano, earlier.sum.updatedUnixNano)
-        found[state.name] = (sum, earlier.begun + 1, earlier.records + log.recordCount)
+        found[state.name] = (sum, earlier.begun + 1, earlier.records + log.recordCount())
       }
     }
     return found.values.sorted { $0.sum.name < $1.sum.name }.prefix(limit).map { cursor in
@@ -117,7 +120,7 @@ struct ListedLog {
       var state: CursorState = CursorState()
       for (log, start) in zip(logs, starts) where consumers.cursors[sum.name, of: log.id] == nil {
         state.nextOffset = start ?? log.offsets.lowerBound
-        sum.lag &+= state.lag(in: log.offsets)
+        sum.lag &+= log.recordCount(from: state.nextOffset)
         sum.lost &+= state.lost(before: log.offsets)
       }
       return (sum, cursor.begun)
@@ -133,8 +136,4 @@ struct ListedLog {
     guard let subscription = consumers.groups[group]?.subscriptions[name] else { return [] }
     return (0..<partitions).map { subscription.start(ofPartition: $0, first: first.id) }
   }
-}
-
-extension LogHandle {
-  fileprivate var recordCount: UInt64 { offsets.upperBound - offsets.lowerBound }
 }

@@ -66,7 +66,18 @@ package struct LogHandle: Sendable {
   package var bytes: UInt64 { named?.bytes ?? group.defaultBytes }
   /// What `LogReader` needs to find the log's records.
   package var parts: PartTree { named?.parts ?? .default }
+  /// The offsets that every read skips.
+  package var removed: DeletionVector { named?.removed ?? DeletionVector() }
+  /// Whether records have been removed, or may be.
+  package var mayHaveGaps: Bool {
+    named.map { $0.settings.compacts || !$0.removed.isEmpty } ?? false
+  }
   package var keepsBatches: Bool { named?.settings.keepsBatches ?? false }
+
+  /// The number of records that a read from `offset` on would get.
+  func recordCount(from offset: UInt64 = 0) -> UInt64 {
+    removed.keptCount(in: offsets.clamped(to: offset..<UInt64.max))
+  }
 
   /// Takes the log's newest committed state. Throws if it was deleted.
   mutating func refresh() throws(OperationError) {
@@ -96,8 +107,10 @@ package struct LogHandle: Sendable {
     if let named {
       info.bytes = named.bytes
       info.createdUnixNano = named.created
-      info.firstTimestampUnixNano = offsets.isEmpty ? 0 : named.start.time
-      info.lastTimestampUnixNano = offsets.isEmpty ? 0 : named.lastTime
+      info.removedRecords = removed.count(in: offsets)
+      let isEmpty: Bool = recordCount() == 0
+      info.firstTimestampUnixNano = isEmpty ? 0 : named.start.time
+      info.lastTimestampUnixNano = isEmpty ? 0 : named.lastTime
       return
     }
     let log = group.log

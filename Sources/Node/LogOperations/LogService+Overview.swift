@@ -50,7 +50,7 @@ extension LogService {
     let logs = listed.map { try? core.log(named: $0.name) }
     let states = await core.runner.cursors(of: logs.map { $0?.id ?? .max }, limit: limit)
     return zip(logs, states).map { log, states in
-      log.map { log in states.map { CursorInfo($0, of: log.name, offsets: log.offsets) } } ?? []
+      log.map { log in states.map { CursorInfo($0, of: log) } } ?? []
     }
   }
 

@@ -149,17 +149,20 @@ struct ClusterVerifyCommand: Verb {
         hint: "a server that was just started may still be catching up: see `cluster status`")
     }
     var (start, end) = (common.offsets.lowerBound, common.offsets.upperBound)
-    var parts: [String: [LogChecksum]] = [:]
-    while parts.count < servers.count {
-      let (id, client) = servers[parts.count]
+    var parts: [String: [LogChecksum]] = clients.mapValues { _ in [] }
+    var (next, isSame): (UInt64, Bool) = (start, true)
+    while next < end {
       do {
-        parts[id] = try await checksums(of: log, start..<end, at: id, client)
+        let sums: [String: LogChecksum] = try await checksums(of: log, next..<end, clients)
+        for (id, sum) in sums { parts[id]?.append(sum) }
+        isSame = isSame && areSame(sums)
+        next = sums.values.map(\.offsets.upperBound).min() ?? end
       } catch let moved as StartMoved {
         // Retention removed records during the comparison. Start again further on: skip the removed records and as many
         // more, so that retention does not catch up with the second attempt.
-        starts.note(moved.offset, of: log, on: id)
+        starts.note(moved.offset, of: log, on: moved.server)
         start = min(end, moved.offset + (moved.offset - start))
-        parts = [:]
+        (next, parts) = (start, clients.mapValues { _ in [] })
         guard start < end else {
           throw ProgramFailure(
             .unhealthy, code: "NOTHING_IN_COMMON",
@@ -168,35 +171,60 @@ struct ClusterVerifyCommand: Verb {
         }
       }
     }
-    // Every server splits the range at the same record boundaries, so equal logs give equal lists of checksums.
-    let isSame =
-      Set(parts.values.map { $0.map { [$0.offsets.lowerBound, UInt64($0.crc32c)] } }).count <= 1
     return (parts, start..<end, isSame)
   }
 
   /// Retention moved the log's start to `offset`.
   private struct StartMoved: Error {
     let offset: UInt64
+    let server: String
+  }
+
+  /// Every server ends a checksum at the same record.
+  private func areSame(_ sums: [String: LogChecksum]) -> Bool {
+    let all: [[UInt64]] = sums.values.map { [$0.offsets.upperBound, UInt64($0.crc32c)] }
+    return Set(all).count <= 1
+  }
+
+  /// Each server's checksum from the start of `offsets`. Asks again while a difference may come from removals that not all have applied.
+  @MainActor
+  private func checksums(
+    of log: String, _ offsets: Range<UInt64>, _ clients: [String: DistlogClient]
+  ) async throws -> [String: LogChecksum] {
+    let timeout: Duration = clients.values.first?.configuration.timeout ?? .zero
+    let deadline: ContinuousClock.Instant = .now + timeout
+    var earlier: [String: UInt32]?
+    while true {
+      var sums: [String: LogChecksum] = [:]
+      for (id, client) in clients.sorted(by: { $0.key < $1.key }) {
+        sums[id] = try await checksum(of: log, offsets, at: id, client)
+      }
+      if areSame(sums) || Set(sums.values.map(\.removedRecords)).count == 1 { return sums }
+      if let earlier, ContinuousClock.now >= deadline {
+        // A difference that stands still is real.
+        if earlier == sums.mapValues(\.crc32c) { return sums }
+        throw ProgramFailure(
+          .unhealthy, code: "NOTHING_IN_COMMON",
+          "compaction kept removing records while they were compared",
+          hint: "try again, or raise --timeout")
+      }
+      earlier = sums.mapValues(\.crc32c)
+      try await Task.sleep(for: .milliseconds(200))
+    }
   }
 
   @MainActor
-  private func checksums(
+  private func checksum(
     of log: String, _ offsets: Range<UInt64>, at id: String, _ client: DistlogClient
-  ) async throws -> [LogChecksum] {
-    var parts: [LogChecksum] = []
-    var next = offsets.lowerBound
+  ) async throws -> LogChecksum {
     do {
-      while next < offsets.upperBound {
-        let part = try await client.checksum(of: log, next..<offsets.upperBound)
-        parts.append(part)
-        next = part.offsets.upperBound
-      }
+      return try await client.checksum(of: log, offsets)
     } catch {
       if error.reason == "OFFSET_TRUNCATED",
         let moved = error.metadata["start"].flatMap(UInt64.init),
         moved > offsets.lowerBound
       {
-        throw StartMoved(offset: moved)
+        throw StartMoved(offset: moved, server: id)
       }
       var failure = ProgramFailure(error)
       if error.reason == "RECORD_CORRUPT" {
@@ -207,6 +235,5 @@ struct ClusterVerifyCommand: Verb {
       failure.message = "\(id): \(failure.message)"
       throw failure
     }
-    return parts
   }
 }

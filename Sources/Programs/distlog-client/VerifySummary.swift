@@ -28,7 +28,10 @@ struct VerifySummary {
 
   mutating func add(_ log: String, _ comparison: Comparison) {
     logs += 1
-    records += comparison.offsets.count
+    let counts: [UInt64] = comparison.parts.values.map { parts in
+      parts.reduce(0) { $0 + $1.records }
+    }
+    records += Int(clamping: counts.max() ?? 0)
     if !comparison.isSame { differing.append(log) }
     for (id, parts) in comparison.parts {
       digests[id] = Self.digest(parts, after: digests[id] ?? 0)

@@ -31,6 +31,8 @@ final class StreamRead: HTTPFollower {
   private var split: SplitCharacter?
   /// The client's start, while the records before it are read for `split`.
   private var start: UInt64?
+  /// The offset of the first record of the last read; `source.next` if it had none.
+  private var first: UInt64 = 0
 
   private let exchange: HTTPExchange
   private let source: LogSource
@@ -98,7 +100,15 @@ final class StreamRead: HTTPFollower {
     maxRecords: Int, maxBytes: Int, _ each: (_ offset: UInt64, RecordView) -> Void
   ) throws(OperationError) -> Bool {
     source.limits = BatchLimits(records: maxRecords, bytes: maxBytes)
-    return try session.read { $0.forEachStored(each) } != .pending
+    var found: UInt64?
+    defer { first = found ?? source.next }
+    let progress: ReadProgress = try session.read { batch in
+      batch.forEachStored { offset, record in
+        found = found ?? offset
+        each(offset, record)
+      }
+    }
+    return progress != .pending
   }
 
   // MARK: One response
@@ -146,9 +156,12 @@ final class StreamRead: HTTPFollower {
     guard query.start != .end else { return (headers, nil) }
     let state = (source.log.isClosed ? ":c" : "") + (isUpToDate ? ":u" : "")
     let view = query.view.map { ":\($0.rawValue)" } ?? ""
-    let tag = "\"\(source.identity):\(source.next - UInt64(count)):\(source.next)\(state)\(view)\""
+    // Removed records never return, so between two offsets their number says which are left.
+    let left: String = first + UInt64(count) == source.next ? "" : ":n\(count)"
+    let tag = "\"\(source.identity):\(first):\(source.next)\(left)\(state)\(view)\""
     // Only records before the end stay as they are. A shared cache could not apply the access rules.
-    let isFixed = if case .issued = query.start { !isAtEnd } else { false }
+    let isFixed =
+      if case .issued = query.start { !isAtEnd && !source.log.mayHaveGaps } else { false }
     headers += [
       ("etag", tag), ("vary", "accept, authorization, origin"),
       (
@@ -171,9 +184,11 @@ final class StreamRead: HTTPFollower {
     }
     var event = records
     if query.view == nil {
-      if count > 0 || isFirst || isFinal { event.writeString(control(isFinal: isFinal)) }
+      if count > 0 || isFirst || isFinal || source.hasPassedGap {
+        event.writeString(control(isFinal: isFinal))
+      }
     } else if isFirst || isFinal {
-      let id = StreamOffset.eventID(before: source.withHistory(source.next - UInt64(count)))
+      let id = StreamOffset.eventID(before: source.withHistory(first))
       event = ByteBuffer(
         string: isFirst ? "retry: 500\nid: \(id)\n\n" : "")
       event.writeImmutableBuffer(records)
@@ -188,7 +203,7 @@ final class StreamRead: HTTPFollower {
   /// at the end of a log share them.
   private func nextEvents(_ format: StreamFormat) throws(OperationError) -> (ByteBuffer, Int)? {
     guard try readUpToStart() else { return nil }
-    let first = source.next
+    first = source.next
     let wasWhole = split?.bytes.isEmpty ?? true
     try session.refresh()
     if wasWhole,
@@ -214,7 +229,7 @@ final class StreamRead: HTTPFollower {
       body = event
     }
     let events = body.withUnsafeBytes { ByteBuffer(bytes: $0) }
-    loop.sharedRecords.add(events, count: count, of: source, as: format.number)
+    loop.sharedRecords.add(events, count: count, from: first, of: source, as: format.number)
     return (events, count)
   }
 
@@ -226,9 +241,10 @@ final class StreamRead: HTTPFollower {
     if split == nil, !text.isEmpty {
       split = SplitCharacter()
       if beginsInside {
-        start = source.next - UInt64(count)
-        let back = min(source.next, UInt64(count + SplitCharacter.maxBytes))
-        source.seek(to: max(source.log.offsets.lowerBound, source.next - back))
+        start = first
+        source.seek(
+          to: max(
+            source.log.offsets.lowerBound, first - min(first, UInt64(SplitCharacter.maxBytes))))
         stepSoon()
         return nil
       }
@@ -240,7 +256,7 @@ final class StreamRead: HTTPFollower {
     whole.withUnsafeBytes { format.writeEvent($0, to: &event) }
     let events = event.withUnsafeBytes { ByteBuffer(bytes: $0) }
     if mayShare, !beginsInside, whole.count == text.count {
-      loop.sharedRecords.add(events, count: count, of: source, as: format.number)
+      loop.sharedRecords.add(events, count: count, from: first, of: source, as: format.number)
     }
     return (events, count)
   }
@@ -248,13 +264,16 @@ final class StreamRead: HTTPFollower {
   /// Returns false if the records before `start` have to come from the disk.
   private func readUpToStart() throws(OperationError) -> Bool {
     while let start, case let before = source.next, before < start {
-      let isRead = try read(maxRecords: 1, maxBytes: Self.eventBytes) { _, record in
+      let isRead = try read(maxRecords: 1, maxBytes: Self.eventBytes) { offset, record in
+        guard offset < start else { return }
         let end = record.value.suffix(SplitCharacter.maxBytes)
         _ = split?.complete(with: UnsafeRawBufferPointer(rebasing: end))
       }
       guard isRead else { return false }
       guard source.next > before else { throw .stalled }
     }
+    // A gap before the start leads the read past it.
+    if let start, source.next > start { source.seek(to: start) }
     start = nil
     return true
   }

@@ -26,6 +26,8 @@ struct GroupCoordinator {
   private var isStarted = false
   /// When `checkTimers` must be called next.
   private(set) var due = Instant.never
+  /// When `noticeRemovals` has last searched.
+  private var lastSearch: Instant?
 
   var hasRequests: Bool { !queue.isEmpty }
   /// `GroupRequest.recordBytes` of the next request.
@@ -39,6 +41,17 @@ struct GroupCoordinator {
     guard !isStarted else { return }
     isStarted = true
     for group in groups.all { follow(group.name, group, at: now, time: time()) }
+  }
+
+  /// Makes the groups due whose failing records compaction has removed. No timer may be running for those records.
+  mutating func noticeRemovals(in state: ReplicatedState, at now: Instant) {
+    guard state.groups.totals.suspects > 0 else { return }
+    if let lastSearch, now.since(lastSearch) < Self.maxInterval { return }
+    lastSearch = now
+    for group in state.groups.all where !group.slotsAtRemovedRecords(in: state.logs).isEmpty {
+      timers[group.name, default: Timers()].due = now
+      due = min(due, now)
+    }
   }
 
   mutating func stop() {

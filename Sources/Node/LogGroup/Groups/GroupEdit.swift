@@ -271,6 +271,14 @@ struct GroupEdit {
     group.slots[Int(slot)].retryAt = 0
   }
 
+  /// For a slot whose failing record is removed. Position and epoch stay, because its owner may be handling the record.
+  mutating func endAttempts(in number: UInt32) {
+    var slot: GroupSlotState = group.slots[Int(number)]
+    slot.forgetFailures()
+    if slot.isolatedUntil == slot.workPosition + 1 { (slot.held, slot.isolatedUntil) = (0, 0) }
+    group.slots[Int(number)] = slot
+  }
+
   // MARK: Operators
 
   mutating func update(_ update: GroupUpdate, by subject: String) {

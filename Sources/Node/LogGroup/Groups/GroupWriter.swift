@@ -102,11 +102,12 @@ struct GroupWriter {
     return outcome
   }
 
-  /// Removes members as lost, and ends the back-off of slots.
+  /// Removes members as lost, and ends the back-off of slots and the attempts at removed records.
   mutating func expire(_ members: [UInt64], resuming slots: [UInt32], in group: ConsumerGroup) {
     guard var edit = try? edit(group) else { return }
     for member in members { edit.lose(member) }
     for slot in slots { edit.resume(slot) }
+    for slot in edit.group.slotsAtRemovedRecords(in: logs) { edit.endAttempts(in: slot) }
     // Only records can be refused.
     try? store(edit, nil, by: "")
   }

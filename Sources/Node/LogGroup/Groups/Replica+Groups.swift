@@ -39,6 +39,7 @@ extension Replica {
     if core.canPropose, space.admitsCommand(own: room, core) {
       coordinator.start(
         latest.groups, at: now, time: max(time(at: now) ?? 0, latest.tail.lastLogTime))
+      coordinator.noticeRemovals(in: latest, at: now)
     } else {
       coordinator.stop()
     }

@@ -34,7 +34,7 @@ extension CommitCursorRequest: LogCommand {
     }
     // The log may just have been deleted.
     return core.log(id: cursor.log).map { CursorInfo(cursor, of: $0) }
-      ?? CursorInfo(cursor, of: LogName.meant(by: log), offsets: 0..<0)
+      ?? CursorInfo(cursor, of: LogName.meant(by: log))
   }
 }
 

@@ -33,11 +33,10 @@ extension GroupOperations {
       total.deadLettersWaiting += waitingLetters(of: group)
       total.lag += group.letters.queue.letterCount
       total.isolatedSlots += UInt32(group.slots.count(where: \.isIsolated))
-      guard let id = group.source.log, let offsets = core.log(id: id)?.offsets else { continue }
+      guard let id = group.source.log, let log = core.log(id: id) else { continue }
       let lowest = group.lowestPosition
-      let first = max(lowest, offsets.lowerBound)
-      total.lost += first - lowest
-      total.lag += max(first, offsets.upperBound) - first
+      total.lost += max(lowest, log.offsets.lowerBound) - lowest
+      total.lag += log.recordCount(from: lowest)
     }
     for info in kafka.groups.all.dropFirst(max(0, count - groups.count)).map(kafka.counts) {
       total.memberCount += info.memberCount

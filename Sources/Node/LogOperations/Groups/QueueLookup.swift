@@ -59,17 +59,21 @@ struct QueueLookup {
       pass(min(start, run.offsets.upperBound) - first)
       return []
     }
-    let letters: [Record] = try LogReader(log: lookup.runner.log).records(
-      of: log.parts, from: first, limit: log.offsets.upperBound,
-      maxRecords: min(limit, Int(clamping: run.count)))
-    guard !letters.isEmpty else { return nil }
-    defer { pass(UInt64(letters.count)) }
-    return zip(place..., letters).compactMap { place, letter -> SourceLookup.Found? in
+    // Compaction spares letters, but after a recovery they can have gaps.
+    var (cursor, letters): (LogCursor, [Record]) = (LogCursor(nextOffset: first), [])
+    _ = try LogReader(log: lookup.runner.log).read(
+      &cursor, of: log.parts, limit: min(log.offsets.upperBound, run.offsets.upperBound),
+      maxRecords: limit, maxBytes: 1 << 20, mayBlock: true
+    ) { letters = $0.decoded }
+    guard cursor.nextOffset > first else { return nil }
+    defer { pass(cursor.nextOffset - first) }
+    return letters.compactMap { letter -> SourceLookup.Found? in
       guard let (name, record) = DeadLetter.original(of: letter) else { return nil }
       let slot: UInt32 = record.key.withUnsafeBytes {
         lookup.source.slot(key: $0, offset: record.offset, logSlot: lookup.source.slot(ofLog: name))
       }
-      return SourceLookup.Found(log: name, record: record, position: place, slot: slot)
+      return SourceLookup.Found(
+        log: name, record: record, position: place + (letter.offset - first), slot: slot)
     }
   }
 

@@ -61,7 +61,7 @@ struct ReplaySearch {
     let offset: UInt64 = letter.record.offset
     guard let id = lookup.source.log ?? lookup.state.named.id(of: letter.log),
       let log = LogHandle(id: id, asOf: lookup.state, in: lookup.runner),
-      log.offsets.contains(offset)
+      log.offsets.contains(offset), !log.removed.contains(offset)
     else { return false }
     guard lookup.source.log == nil else { return offset >= position }
     guard let first = try log.first(fromEntry: GroupPosition.index(position)),

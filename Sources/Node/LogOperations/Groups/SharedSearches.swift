@@ -1,3 +1,4 @@
+import CommitLog
 import Synchronization
 
 /// Where entries divide sets of logs. Finding that reads each log, and appends do not change it, so the lag of a group
@@ -6,12 +7,13 @@ final class SharedSearches: Sendable {
   struct Log {
     let id: UInt64
     let offsets: Range<UInt64>
+    let removed: DeletionVector
   }
 
   struct Key: Hashable {
     private let index: UInt64
     private let firstKept: UInt64
-    /// A randomly keyed hash of the logs' ids and starts.
+    /// A randomly keyed hash of the logs' ids, starts and numbers of removed records.
     private let logs: Int
 
     /// - Parameter firstKept: the first entry that may have records on this server.
@@ -20,6 +22,7 @@ final class SharedSearches: Sendable {
       for log in logs {
         hasher.combine(log.id)
         hasher.combine(log.offsets.lowerBound)
+        hasher.combine(log.removed.count)
       }
       (self.index, self.firstKept, self.logs) = (index, firstKept, hasher.finalize())
     }

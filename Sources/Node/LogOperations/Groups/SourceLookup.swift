@@ -85,7 +85,7 @@ struct SourceLookup {
     var (count, first) = (UInt64(0), UInt64.max)
     if source.log != nil {
       first = max(position, try start())
-      count = end - min(end, first)
+      count = onlyLog?.recordCount(from: first) ?? 0
     } else {
       (count, first) = try rest(fromEntry: GroupPosition.index(position) + 1)
       try forEachRun(from: position) { _, run, start in
@@ -116,11 +116,14 @@ struct SourceLookup {
     var divided: [SharedSearches.Log] = []
     source.scan(state.named, fromEntry: index) { log in
       let (start, offsets) = (log.pointee.start, log.pointee.offsets)
-      count += UInt64(offsets.count)
-      if start.index >= max(index, kept), !start.isRough {
+      guard case let records = log.pointee.records, records > 0 else { return }
+      count += records
+      if start.index >= max(index, kept), !start.isRough,
+        !log.pointee.removed.contains(start.offset)
+      {
         first = min(first, start.index)
       } else {
-        divided.append(.init(id: log.pointee.id, offsets: offsets))
+        divided.append(.init(id: log.pointee.id, offsets: offsets, removed: log.pointee.removed))
       }
     }
     // The table of named logs lacks this one.
@@ -143,8 +146,8 @@ struct SourceLookup {
     var isFinal = true
     for divided in logs {
       let found = try log(id: divided.id)?.first(fromEntry: index)
-      outcome.recordsBefore +=
-        (found?.offset ?? divided.offsets.upperBound) - divided.offsets.lowerBound
+      outcome.recordsBefore += divided.removed.keptCount(
+        in: divided.offsets.clamped(to: 0..<(found?.offset ?? UInt64.max)))
       if let found {
         outcome.firstEntry = min(outcome.firstEntry, found.entry)
       } else {
@@ -164,11 +167,12 @@ struct SourceLookup {
       guard found.count < limit else { return }
       let name = log.name
       let logSlot = source.slot(ofLog: name)
-      for (place, record) in run.prefix(maxRecords: limit, maxBytes: .max).decoded.enumerated() {
+      for record in run.prefix(maxRecords: limit, maxBytes: .max).decoded {
         let slot = record.key.withUnsafeBytes {
           source.slot(key: $0, offset: record.offset, logSlot: logSlot)
         }
-        found.append(Found(log: name, record: record, position: start + UInt64(place), slot: slot))
+        let place: UInt64 = start + (record.offset - run.firstOffset)
+        found.append(Found(log: name, record: record, position: place, slot: slot))
       }
     }
     guard source.log != nil else {
@@ -197,7 +201,10 @@ struct SourceLookup {
       let deleted = UInt64(run.count(before: log.offsets.lowerBound))
       let passed = max(deleted, max(position, start) - start)
       guard passed < run.count else { return }
-      try reader.withRecords(of: run) { body(log, $0.dropFirst(Int(passed)), start + passed) }
+      let first: UInt64 = run.offsets.lowerBound
+      try reader.withRecords(of: run, from: first + passed, without: log.removed) { records in
+        if records.count > 0 { body(log, records, start + (records.firstOffset - first)) }
+      }
     }
   }
 }

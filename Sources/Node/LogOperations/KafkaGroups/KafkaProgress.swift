@@ -1,4 +1,5 @@
 import ClusterProtocol
+import CommitLog
 import GroupAccess
 import LogAPI
 import LogState
@@ -10,13 +11,14 @@ struct KafkaProgress {
     let log: UInt64
     let name: String
     let offsets: Range<UInt64>
+    let removed: DeletionVector
     /// Without a committed offset: the first record since the group has subscribed.
     let next: UInt64
     let isCommitted: Bool
     /// Log time of the commit.
     let updated: UInt64
 
-    var lag: UInt64 { offsets.upperBound - min(offsets.upperBound, max(next, offsets.lowerBound)) }
+    var lag: UInt64 { removed.keptCount(in: offsets.clamped(to: next..<UInt64.max)) }
     var lost: UInt64 { offsets.lowerBound - min(offsets.lowerBound, next) }
   }
 
@@ -59,7 +61,8 @@ struct KafkaProgress {
     counts[LogTable.topic(ofPartition: name) ?? name, default: 0] += 1
     partitions.append(
       Partition(
-        log: log?.id ?? 0, name: name, offsets: log?.offsets ?? defaultOffsets, next: next,
+        log: log?.id ?? 0, name: name, offsets: log?.offsets ?? defaultOffsets,
+        removed: log?.removed ?? DeletionVector(), next: next,
         isCommitted: time != nil, updated: time ?? 0))
   }
 }

@@ -2,7 +2,7 @@ import CommitLog
 import GroupAccess
 package import LogAPI
 
-/// A CRC-32C over a log's stored records. It grows in steps, so that other calls can read in between.
+/// A CRC-32C over a log's remaining records. It grows in steps, so that other calls can read in between.
 package struct LogChecksum: Sendable {
   /// Approximate number of bytes that one request covers (`maxBytes`) and that are read at a time (`stepBytes`).
   private static let maxBytes = 64 << 20
@@ -10,6 +10,7 @@ package struct LogChecksum: Sendable {
 
   package private(set) var response = ChecksumResponse()
   private let core: LogServiceCore
+  private let request: ChecksumRequest
   private let log: LogHandle
   private var cursor: LogCursor
   private var end: UInt64
@@ -26,9 +27,10 @@ package struct LogChecksum: Sendable {
     guard start <= end, end <= available.upperBound else {
       throw .offsetOutOfRange(offset: max(start, end), available: available)
     }
-    (self.core, self.log, self.end) = (core, log, end)
+    (self.core, self.request, self.log, self.end) = (core, request, log, end)
     cursor = LogCursor(nextOffset: start)
     response.fromOffset = start
+    response.removedRecords = log.removed.count
   }
 
   package var isDone: Bool { cursor.nextOffset >= end || bytes >= Self.maxBytes }
@@ -39,8 +41,11 @@ package struct LogChecksum: Sendable {
     let reader = LogReader(core.runner.log.engine, verifiesAlways: true)
     do throws(CommitLogError) {
       while !sum.isDone, sum.bytes < bytes + Self.stepBytes {
+        // Runs with gaps depend on how a server stores them, but all servers must end at the same record.
+        let room: Int =
+          log.removed.isEmpty ? Self.stepBytes : min(Self.stepBytes, Self.maxBytes - sum.bytes)
         let outcome = try reader.read(
-          &sum.cursor, of: log.parts, limit: end, maxRecords: .max, maxBytes: Self.stepBytes,
+          &sum.cursor, of: log.parts, limit: end, maxRecords: .max, maxBytes: room,
           mayBlock: true
         ) { run throws(CommitLogError) in
           sum.response.crc32c = CRC32C.checksum(run.bytes, continuing: sum.response.crc32c)
@@ -53,7 +58,16 @@ package struct LogChecksum: Sendable {
     } catch {
       throw core.failure(of: error)
     }
-    sum.response.toOffset = sum.cursor.nextOffset
-    return sum
+    sum.response.toOffset = min(end, log.removed.firstKept(from: sum.cursor.nextOffset))
+    guard sum.isDone, sum.isOutdated else { return sum }
+    return try LogChecksum(request, core)
+  }
+
+  /// Whether records of the range may have been removed meanwhile. The sum may then lack some of them.
+  private var isOutdated: Bool {
+    guard let newest = core.log(id: log.id), newest.mayHaveGaps else { return false }
+    let range: Range<UInt64> = response.fromOffset..<response.toOffset
+    return newest.offsets.lowerBound > range.lowerBound
+      || newest.removed.count(in: range) != log.removed.count(in: range)
   }
 }

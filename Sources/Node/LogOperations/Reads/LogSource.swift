@@ -10,13 +10,15 @@ package final class LogSource: ReadSource {
   package enum Records {
     /// Borrowed, as they are stored.
     case stored(RecordRun)
-    /// Those that passed the filter. `next` is the offset after the last one examined.
-    case filtered([LogAPI.Record], next: UInt64)
+    /// Those that passed the filter.
+    case filtered([LogAPI.Record])
   }
 
   package struct Batch {
     package let records: Records
     package let position: Position
+    /// After the last record examined, or the read's end if only removed offsets follow.
+    package let next: UInt64
   }
 
   /// What a response says about the log.
@@ -43,6 +45,8 @@ package final class LogSource: ReadSource {
   package private(set) var doubt: OperationError?
   /// Number of skipped records that are not reported yet.
   package private(set) var lost: UInt64 = 0
+  /// Whether `next` has passed removed offsets since the last batch or reported position.
+  package private(set) var hasPassedGap: Bool = false
   private let core: LogServiceCore
   private let request: ReadRequest
   private let filter: RecordFilter?
@@ -80,7 +84,7 @@ package final class LogSource: ReadSource {
 
   /// The position for a response. Afterwards the lost records count as reported.
   package func reportPosition() -> Position {
-    defer { lost = 0 }
+    defer { (lost, hasPassedGap) = (0, false) }
     return position
   }
 
@@ -135,7 +139,12 @@ package final class LogSource: ReadSource {
     }
   }
 
-  private var knownOffsets: Range<UInt64> { (try? core.log(named: request.log))?.offsets ?? 0..<0 }
+  /// The log's offsets on this server, up to its last remaining record.
+  private var knownOffsets: Range<UInt64> {
+    guard let log = try? core.log(named: request.log) else { return 0..<0 }
+    return log.offsets.clamped(to: 0..<log.removed.endOfKept(before: log.offsets.upperBound))
+  }
+
   private var startsBeforeEnd: Bool { fixedStart ?? .max < knownOffsets.upperBound }
 
   /// Whether the read would have another result if this server had more records now.
@@ -194,7 +203,8 @@ package final class LogSource: ReadSource {
     switch start {
     case .earliest, .oldestKept: seek(to: log.offsets.lowerBound)
     case .end: seek(to: end)
-    case .tail(let count): seek(to: end - min(count, UInt64(log.offsets.count)))
+    case .tail(let count):
+      seek(to: log.removed.firstKept(from: log.removed.start(ofLast: count, in: log.offsets)))
     case .offset(let start):
       if start.history != nil { resumed = start }
       try checkHistory()
@@ -299,22 +309,28 @@ package final class LogSource: ReadSource {
     _ limits: RunBatcher.Limits, _ delivery: DeliveryTracer?, _ deliver: (Batch) -> Void
   ) throws(OperationError) -> ReadStep {
     let position = position
+    var reported: UInt64 = next
     let outcome: ReadOutcome
     do throws(CommitLogError) {
       outcome = try context.loop.reader.read(
         &cursor, limits, mayBlock: coldReads >= ReaderThread.maxWarmUps
       ) { run in
-        deliver(Batch(records: .stored(run), position: position))
+        let isLast: Bool = limits.log.removed.firstKept(from: run.endOffset) >= limits.offset
+        reported = isLast ? limits.offset : run.endOffset
+        deliver(Batch(records: .stored(run), position: position, next: reported))
         delivery?.sent(run)
       }
     } catch {
       throw core.failure(of: error)
     }
+    if next > reported { hasPassedGap = true }
     switch outcome {
     case .run:
-      (coldReads, lost, followsRetention) = (0, 0, false)
+      if next < reported { cursor = LogCursor(nextOffset: reported) }
+      (coldReads, lost, followsRetention, hasPassedGap) = (0, 0, false, false)
       return .more
     case .atEnd:
+      if let stopOffset, next >= stopOffset { return .finished }
       emptyUpTo = end
       return log.isClosed ? .finished : .atEnd
     case .wouldBlock:
@@ -329,7 +345,7 @@ package final class LogSource: ReadSource {
     if let failure = part.failure { throw core.failure(of: failure) }
     (cursor, followsRetention) = (part.cursor, false)
     if !part.records.isEmpty {
-      deliver(Batch(records: .filtered(part.records, next: next), position: reportPosition()))
+      deliver(Batch(records: .filtered(part.records), position: reportPosition(), next: next))
       delivery?.sent(part.records)
     }
     if part.hasStopped { stopOffset = next }

@@ -156,7 +156,7 @@ struct OrderScan: Sendable {
         guard bytes < Self.stepBytes else { return nil }
         guard found.lost == 0 || request.skipsLoss else {
           step.failure = .offsetTruncated(
-            offset: found.run.firstOffset - found.lost, start: found.offsets.lowerBound,
+            offset: found.lostOffsets.lowerBound, start: found.offsets.lowerBound,
             of: found.log.name)
           return nil
         }
@@ -227,7 +227,7 @@ struct OrderScan: Sendable {
       records: records, log: name, logID: found.log.id, offsets: found.offsets,
       nextOffset: run.endOffset,
       partitions: found.partitions > 1 ? found.partitions : 0, lost: lost,
-      position: found.position(after: before + run.count).token(core.runner, topic: selection.topic)
+      position: found.position(before: run.endOffset).token(core.runner, topic: selection.topic)
     )
   }
 }

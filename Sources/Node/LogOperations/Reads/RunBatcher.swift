@@ -1,7 +1,7 @@
 import CommitLog
 package import NIOCore
 
-/// Reads as many consecutive records (a run) as fit into one message to a consumer. `LogReader` alone returns only
+/// Reads as many records (a run) as fit into one message to a consumer. `LogReader` alone returns only
 /// records that were written together: after many small requests, consumers would get as many small messages.
 ///
 /// Confined to one thread, whose consumers share its buffer.
@@ -19,6 +19,8 @@ package final class RunBatcher {
   private var memory = UnsafeMutableRawBufferPointer.allocate(byteCount: 64 << 10, alignment: 16)
   private var used = 0
   private var records = 0
+  /// From the first record in `memory` to after the last.
+  private var offsets: Range<UInt64> = 0..<0
   /// Whether the closure passed to `read` is using a run. Another read would overwrite the run's bytes.
   private var isReading = false
 
@@ -30,14 +32,13 @@ package final class RunBatcher {
     memory.deallocate()
   }
 
-  /// Passes the run that starts at the cursor to `body`, and moves the cursor to its end.
+  /// Passes the next run to `body`, and moves the cursor to its end. Without a run, the cursor may have passed removed offsets.
   func read(
     _ cursor: inout LogCursor, _ limits: Limits, mayBlock: Bool, _ body: (RecordRun) -> Void
   ) throws(CommitLogError) -> ReadOutcome {
     precondition(!isReading, "a read was started during another one")
     isReading = true
     defer { isReading = false }
-    let first = cursor.nextOffset
     used = 0
     records = 0
     let outcome = try reader.read(
@@ -49,7 +50,7 @@ package final class RunBatcher {
     }
     guard outcome == .run, records > 0 else { return outcome }
     fill(&cursor, limits)
-    body(RecordRun(UnsafeRawBufferPointer(rebasing: memory[..<used]), first..<cursor.nextOffset))
+    body(RecordRun(UnsafeRawBufferPointer(rebasing: memory[..<used]), offsets, count: records))
     return .run
   }
 
@@ -99,6 +100,7 @@ package final class RunBatcher {
     }
     UnsafeMutableRawBufferPointer(rebasing: memory[used..<needed]).copyMemory(from: run.bytes)
     used = needed
+    offsets = (records == 0 ? run.firstOffset : offsets.lowerBound)..<run.endOffset
     records += run.count
   }
 }

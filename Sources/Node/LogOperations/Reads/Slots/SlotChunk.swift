@@ -17,8 +17,9 @@ struct SlotChunk: Sendable {
   struct Log {
     let id: UInt64
     let name: String
-    /// Of its first record in the chunk.
-    let offset: UInt64
+    /// From its first record in the chunk to after its last.
+    var offsets: Range<UInt64>
+    var count: Int = 0
   }
 
   /// Deleted records.
@@ -32,6 +33,8 @@ struct SlotChunk: Sendable {
   }
 
   var positions: Range<UInt64>
+  /// Whether the positions are those of one log. Then each has had a record.
+  var hasOffsets: Bool = false
   var losses: [Loss] = []
   /// About how many bytes were read for it, also of other logs.
   var cost = 0
@@ -48,7 +51,7 @@ struct SlotChunk: Sendable {
       + (logs.count + losses.count) * 96
   }
 
-  /// Adds consecutive records, of which the first has `position`.
+  /// Adds records, of which the first has `position`. Removed records keep their positions.
   mutating func add(
     _ run: RecordRun, at position: UInt64, of log: (id: UInt64, name: String), _ source: GroupSource
   ) {
@@ -56,11 +59,13 @@ struct SlotChunk: Sendable {
     let place = placeOfLog[log.id] ?? UInt32(logs.count)
     if place == logs.count {
       placeOfLog[log.id] = place
-      logs.append(Log(id: log.id, name: log.name, offset: run.firstOffset))
+      logs.append(Log(id: log.id, name: log.name, offsets: run.offsets))
     }
+    logs[Int(place)].offsets = logs[Int(place)].offsets.lowerBound..<run.endOffset
+    logs[Int(place)].count += run.count
     if records.isEmpty { records.reserveCapacity(run.count) }
     let logSlot = source.slot(ofLog: log.name)
-    var (start, number) = (UInt32(bytes.count), UInt64(0))
+    var start: UInt32 = UInt32(bytes.count)
     for stored in StoredRecords(run) {
       let offset = stored.offset
       guard let record = RecordView(stored: stored.content) else {
@@ -69,8 +74,10 @@ struct SlotChunk: Sendable {
       let end = start + UInt32(stored.field.count)
       let slot = source.slot(key: record.key, offset: offset, logSlot: logSlot)
       records.append(
-        Record(position: position + number, bytes: start..<end, slot: slot, log: place))
-      (start, number) = (end, number + 1)
+        Record(
+          position: position + (offset - run.firstOffset), bytes: start..<end, slot: slot,
+          log: place))
+      start = end
     }
     bytes.append(contentsOf: run.bytes)
     cost += run.bytes.count

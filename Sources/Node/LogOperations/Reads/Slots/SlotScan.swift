@@ -24,10 +24,15 @@ struct SlotScan: Sendable {
     (core, eventLoop) = (loop.core, loop.eventLoop)
   }
 
-  /// A chunk that was scanned before, unless records of it were deleted since.
+  /// A chunk that was scanned before, unless records of it were deleted or removed since.
   func shared(at position: UInt64) -> SlotChunk? {
     guard let chunk = core.sharedChunks.chunk(at: position, of: key) else { return nil }
-    let isLive = chunk.logs.allSatisfy { core.log(id: $0.id)?.offsets.contains($0.offset) == true }
+    let isLive: Bool = chunk.logs.allSatisfy { held in
+      guard let log = core.log(id: held.id), log.offsets.contains(held.offsets.lowerBound) else {
+        return false
+      }
+      return log.removed.keptCount(in: held.offsets) == UInt64(held.count)
+    }
     return isLive ? chunk : nil
   }
 
@@ -54,7 +59,7 @@ struct SlotScan: Sendable {
     } catch {
       throw core.failure(of: error)
     }
-    chunk.positions = offset..<cursor.nextOffset
+    (chunk.positions, chunk.hasOffsets) = (offset..<cursor.nextOffset, true)
     return share(chunk)
   }
 
@@ -79,7 +84,7 @@ struct SlotScan: Sendable {
       try reader.read(&place, through: .max, logs, isWanted, only: only) { found in
         let (before, id) = (found.position(after: 0), found.log.id)
         let position = Self.position(before.index) + UInt64(before.record)
-        pass(found.lost, of: id, before: position)
+        pass(found.lost, of: id, before: Self.position(before.index) + UInt64(found.lostEnd))
         chunk.add(found.run, at: position, of: (id, found.log.name), source)
         return found.run.count
       } passDeleted: { log, index, records in
