@@ -22,6 +22,10 @@ struct EventQueue {
     case group
     case kafkaConsumers
     case topics
+    case keyedLogs
+    /// A node's compactor takes a step on its thread.
+    indirect case compact(node: Int, incarnation: Int, CompactionRun)
+    indirect case compacted(node: Int, incarnation: Int, CompactionResult)
     /// A client's request times out if it is not answered yet.
     case timeout(operation: UInt64)
     case start(node: Int)

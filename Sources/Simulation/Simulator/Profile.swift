@@ -35,14 +35,20 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case producers
   /// Partitioned logs that come, grow and go under groups and producers, with the faults of another profile: `TopicClients`.
   case topics
+  /// Compacted logs and all their readers, under the faults of another profile: `KeyedClients`.
+  case compaction
 
   /// Whether it adds clients, which need the latest feature level, to the faults of another profile.
-  var addsClients: Bool { self == .groups || self == .producers || self == .topics }
+  var addsClients: Bool {
+    self == .groups || self == .producers || self == .topics || self == .compaction
+  }
 
   /// Picks the faults of the servers for a profile that adds clients.
   static func underGroups(_ random: inout SeededRandom) -> Profile {
     let choices =
-      allCases.filter { ![.calm, .history, .groups, .producers, .topics].contains($0) } + [
+      allCases.filter {
+        ![.calm, .history, .groups, .producers, .topics, .compaction].contains($0)
+      } + [
         .all, .all, .trims, .space,
       ]
     return choices[random.below(choices.count)]
@@ -54,6 +60,7 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
     if seed % 7 == 6, !(100_000..<4_000_000).contains(seed) { return .space }
     if seed % 17 == 16, !(100_000..<4_000_000).contains(seed) { return .producers }
     if seed % 19 == 18, seed >= 8_000_000 { return .topics }
+    if seed % 13 == 9, !(100_000..<10_000_000).contains(seed) { return .compaction }
     let choices: [Profile] = [
       .net, .crash, .disk, .leader, .all, .all, .elections, .elections, .figure8, .reads, .torn,
       .gone, .late, .rot, .clocks,
@@ -68,11 +75,15 @@ extension Plan {
 
   /// Plans faults for `nodes` voters over `duration` nanoseconds. The last 4 s have no faults.
   init(_ profile: Profile, nodes: Int, duration: UInt64, random: inout SeededRandom) {
-    let profile = profile.addsClients ? Profile.underGroups(&random) : profile
+    var profile: Profile = profile
+    if profile == .compaction, random.oneIn(2) {
+      profile = [.trims, .trims, .space, .space, .rot][random.below(5)]
+    }
+    if profile.addsClients { profile = Profile.underGroups(&random) }
     var writer = PlanWriter(nodes: nodes, end: duration - 4 * Plan.second, random: random.fork())
     if writer.random.oneIn(5) { writer.plan.conditions.largestRecord = 256 << 10 }
     switch profile {
-    case .calm, .history, .groups, .producers, .topics: break
+    case .calm, .history, .groups, .producers, .topics, .compaction: break
     case .net, .crash, .disk, .leader, .all: writer.independentFaults(profile)
     case .elections: writer.elections()
     case .figure8: writer.figure8()

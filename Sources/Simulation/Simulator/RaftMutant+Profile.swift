@@ -11,7 +11,7 @@ extension MutantName {
     [
       .packsByUncommitted, .packsBeyondApplied, .fetchedCountsAsCurrent, .snapshotBeforeFetch,
       .incompleteCountsAsUp,
-    ].contains(self) || profile == .space
+    ].contains(self) || profile == .space || profile == .compaction
   }
 
   /// For a mutant that few runs detect: a seed whose run of 20 s does. It only saves time, and may become outdated.
@@ -69,6 +69,9 @@ extension MutantName {
       .producers
     case .groupIgnoresEpoch, .groupIgnoresStart, .groupRepeatAppends, .groupSkipsOnTakeover: .groups
     case .groupRedrivesTwice, .groupIgnoresPause: .groups
+    case .compactsByUncommitted, .snapshotWithoutVectors, .readerIgnoresVector,
+      .packsByUncommittedRemovals, .cutCountsAsCurrent, .tombstoneFirst, .compactionStopsWhenFull:
+      .compaction
     case .onlyOffsetsHold: .topics
     case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,
       .failoverEndsSessions:

@@ -11,6 +11,7 @@ struct ReplayedLogs {
     var name: String
     var settings: LogSettings
     var offsets: Range<UInt64> = 0..<0
+    var removed: Set<UInt64> = []
     /// The last request of the log's only named producer.
     var producer: StreamProducer?
     var order = ""
@@ -32,10 +33,18 @@ struct ReplayedLogs {
     if let producer = change.producer { logs[change.log]?.producer = producer }
     if !change.order.isEmpty { logs[change.log]?.order = change.order }
     if let settings = change.settings { logs[change.log]?.settings = settings }
-    if let start = change.start?.offset, let old = logs[change.log]?.offsets, start > old.lowerBound
-    {
-      logs[change.log]?.offsets = min(start, old.upperBound)..<old.upperBound
+    guard var log = logs.removeValue(forKey: change.log) else { return }
+    let (old, removed): (Range<UInt64>, [UInt64]) = (log.offsets, change.removedOffsets)
+    if let last = removed.last, last >= old.upperBound || !log.settings.compacts {
+      fault = fault ?? "offset \(last) of \(log.name) must not be removed"
     }
+    log.removed.formUnion(removed.filter { old.contains($0) })
+    if let start = change.start?.offset,
+      let lost = old.clamped(to: 0..<start).last(where: { !log.removed.contains($0) })
+    {
+      (log.offsets, log.removed) = (lost + 1..<old.upperBound, log.removed.filter { $0 > lost })
+    }
+    logs[change.log] = log
   }
 
   /// Applies an entry with records. A change in it that closes a log takes effect after them.
@@ -58,9 +67,9 @@ struct ReplayedLogs {
     logs[part.log]?.offsets = log.offsets.lowerBound..<part.endOffset
   }
 
-  /// Whether a part has records that are not deleted.
+  /// Whether a part has records that are neither deleted nor removed.
   func needs(_ part: PartHeader) -> Bool {
-    logs[part.log].map { $0.offsets.lowerBound < part.endOffset } ?? false
+    logs[part.log].map { !$0.removed.isSuperset(of: part.offsets.clamped(to: $0.offsets)) } ?? false
   }
 
   /// The first difference between `table` and the expected logs; nil if there is none.
@@ -74,7 +83,8 @@ struct ReplayedLogs {
     for found in table.all {
       guard let log = logs[found.id], table[log.name]?.id == found.id, found.offsets == log.offsets,
         found.settings == log.settings, found.stream.producers.last == log.producer,
-        found.stream.order == log.order
+        found.stream.order == log.order,
+        found.removed.runs().flatMap(\.offsets) == log.removed.sorted()
       else { return "the log \(found.name) differs" }
     }
     return fault
@@ -94,6 +104,12 @@ extension Oracle {
     unneeded = index
   }
 
+  mutating func noteRequested(_ command: Command) {
+    if case .changeLog(let change) = command, case .truncate(let offset) = change.action {
+      truncations.append((change.name, offset))
+    }
+  }
+
   /// Follows a newly committed entry.
   mutating func noteLogs(_ entry: PendingEntry) {
     let index = entry.header.index
@@ -102,12 +118,26 @@ extension Oracle {
     let changes = LogChanges(of: entry.header.kind, entry.body).changes
     if !entry.parts.isEmpty { newest.apply(changes, entry.parts) }
     for change in changes {
-      if let start = change.start { checkTrim(of: change.log, to: start.offset) }
+      if let start = change.start {
+        checkTrim(of: change.log, to: start.offset)
+        checkDeletedPlace(of: change.log, start)
+      }
       if !change.name.isEmpty { created.append((change.log, change.name)) }
       if change.deletes, deleted[change.log] == nil { deleted[change.log] = now }
       if entry.parts.isEmpty { newest.apply(change) }
     }
     if let fault = newest.fault { fail("entry \(index): \(fault)") }
+  }
+
+  /// Checks that a start does not name a place before its last deleted record. A consumer there would not be told of its loss.
+  private mutating func checkDeletedPlace(of id: UInt64, _ start: NamedLogStart) {
+    guard start.deletedIndex > 0,
+      let last = partsOfLog[id]?.last(where: { $0.part.baseOffset < start.offset }),
+      (start.deletedIndex, start.deletedPosition) < (last.index, last.part.position)
+    else { return }
+    fail(
+      "log \(id) starts at \(start), but the record before is in entry \(last.index), at byte \(last.part.position)"
+    )
   }
 
   /// Checks that a client or a limit asks for the new start of a log.
@@ -135,6 +165,10 @@ extension Oracle {
         + "which neither a client nor a limit asks for: it has \(log.offsets) and \(settings)"
     )
   }
+}
+
+extension LogChange {
+  var removedOffsets: [UInt64] { DeletionVector(encoded: removed)?.runs().flatMap(\.offsets) ?? [] }
 }
 
 extension LogChanges {

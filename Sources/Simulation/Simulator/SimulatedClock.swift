@@ -12,7 +12,7 @@ final class SimulatedClock: Sendable {
 /// The wall clock of a simulated machine, which can drift and jump.
 final class WallClock: Sendable {
   /// What the clock shows at the start of a run: a day in 2026, in nanoseconds since 1970.
-  private static let start: Int64 = 1_790_000_000_000_000_000
+  static let start: Int64 = 1_790_000_000_000_000_000
 
   private let time: SimulatedClock
   private let offset = Atomic<Int64>(0)

@@ -9,6 +9,7 @@ struct SimulatedNode {
   let number: Int
   var disk: SimulatedDisk
   var replica: Replica<SimulatedDisk>?
+  var keyedReader: KeyedReader?
   /// Number of process starts and stops, which identifies the current process. Events for an earlier one are dropped.
   var incarnation = 0
   /// Number of disk replacements. A node with an empty disk is a new node (rule 20).

@@ -76,6 +76,8 @@ extension Simulation {
           "a backup of n\(node + 1) ends at \(engine.tail.nextOffset), committed end is \(end)")
       }
       checkRecords("a backup of n\(node + 1)", engine, end: engine.tail.nextOffset)
+      checkKeys(restored: engine, from: node)
+      checkKeys(afterRecoveryOf: node)
     } catch CommitLogError.incomplete where !isHealed || mayRot(node) {
       // The node is catching up.
     } catch {

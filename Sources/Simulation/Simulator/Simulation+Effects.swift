@@ -44,6 +44,9 @@ extension Simulation {
         nodes[node].isCheckingRetention = true
         addDiskWork(.retention(run), node)
       case .pack(let run): addDiskWork(.pack(run), node)
+      case .compact(let run):
+        addCompactionEvent(.compact(node: node, incarnation: incarnation, run))
+      case .compactionFailed(_, let error): failedToRead(node, error)
       case .fetch(let indexes, let other):
         send(Fetch(node: node, incarnation: incarnation, indexes: indexes, from: other))
       case .askForState(let request, let other): askForState(node, request, of: other)

@@ -50,7 +50,7 @@ extension Simulation {
       var learner = member(new, isLearner: true)
       learner.mayVote = true
       let isOld = nodes[new].isOldVersion
-      request = .add(learner, featureLevel: isOld ? 0 : FeatureLevel.current)
+      request = .add(learner, featureLevel: isOld ? oldLevel : FeatureLevel.current)
     } else if let members = members(replica.latest.members, after: change) {
       request = .set(members)
     } else {

@@ -307,7 +307,8 @@ extension Simulation {
   mutating func readLogs(_ node: Int, mustBeComplete: Bool = false) {
     guard let replica = nodes[node].replica else { return }
     let reader = LogReader(replica.engine)
-    for log in replica.applied.logs.all {
+    readKeyedLogs(node, mustBeComplete: mustBeComplete)
+    for log in replica.applied.logs.all where !KeyedClients.owns(log.name) {
       var cursor = LogCursor(nextOffset: log.offsets.lowerBound)
       while cursor.nextOffset < log.offsets.upperBound {
         let offset = cursor.nextOffset
@@ -338,7 +339,7 @@ extension Simulation {
     oracle.newest.logs[log.id].map { offset < $0.offsets.lowerBound } ?? true
   }
 
-  private mutating func failedToRead(_ node: Int, _ error: CommitLogError) {
+  mutating func failedToRead(_ node: Int, _ error: CommitLogError) {
     if case .incomplete = error { return }
     if case .corrupt = error, mayRot(node) { return foundDamage(node, error) }
     oracle.fail("n\(node + 1) cannot read a named log: \(error)")
@@ -356,17 +357,19 @@ extension Simulation {
     let logs = OrderReader<SimulatedDisk>.Logs(
       replica.applied.logs, index: replica.applied.position.index,
       default: start..<max(start, replica.committedEnd))
+    // Compacted logs have `KeyedConsumer`.
+    func isWanted(_ log: LogLabel) -> Bool { !KeyedClients.owns(log.name) }
     var found: [(log: LogLabel, lost: UInt64, first: UInt64, records: [Record], index: UInt64)] =
       []
     do throws(CommitLogError) {
       var position =
         if let position = named.position { position } else {
-          try reader.earliest(logs) { _ in true }
+          try reader.earliest(logs, isWanted)
         }
-      if try reader.skipRemoved(&position, logs, { _ in true }) { named.next = [:] }
+      if try reader.skipRemoved(&position, logs, isWanted) { named.next = [:] }
       var left = 1 + named.random.below(400)
       defer { named.position = position }
-      try reader.read(&position, through: .max, logs, { _ in true }) {
+      try reader.read(&position, through: .max, logs, isWanted) {
         guard left > 0 else { return nil }
         let run = $0.run.prefix(maxRecords: left, maxBytes: .max)
         found.append(($0.log, $0.lost, run.firstOffset, run.decoded, $0.position(after: 0).index))

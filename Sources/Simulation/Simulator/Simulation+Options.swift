@@ -45,6 +45,8 @@ extension Simulation {
     package var sequencedBatches = 0
     /// How often retention has moved the start of a partition.
     package var partitionTrims: Int = 0
+    /// Number of records that compaction has removed.
+    package var removedRecords: Int = 0
     package var backups = 0
     /// Number of times that damaged entries were replaced by copies from other nodes.
     package var repairs = 0
@@ -74,6 +76,7 @@ extension Simulation {
       let counts = [
         (groupOutputs, "group outputs"), (kafkaOffsets, "Kafka offsets"),
         (sequencedBatches, "Kafka batches"), (partitionTrims, "partition trims"),
+        (removedRecords, "removed records"),
       ]
       let clients: String = counts.filter { $0.0 > 0 }.map { "\($0) \($1), " }.joined()
       return "seed \(seed), \(nodes) nodes, \(profile.rawValue): \(outcome); \(events) events, "

@@ -74,7 +74,9 @@ extension Simulation {
   /// - Parameter keepsOne: false to delete all named logs.
   mutating func makeSpace(percent: Int, keepsOne: Bool = true) {
     trim(percent: percent)
-    for name in NamedClients.names.dropLast(keepsOne ? 1 : 0) + (keepsOne ? [] : StateKind.logs) {
+    for name in NamedClients.names.dropLast(keepsOne ? 1 : 0)
+      + (keepsOne ? [] : StateKind.logs + KeyedClients.logs)
+    {
       guard let leader, let replica = nodes[leader].replica, replica.latest.logs[name] != nil else {
         continue
       }

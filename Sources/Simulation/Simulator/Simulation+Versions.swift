@@ -1,4 +1,5 @@
 import ClusterProtocol
+import CommitLog
 import LogState
 import Raft
 import LogGroup
@@ -11,17 +12,36 @@ extension Simulation {
     let start = UInt64(node) << 32 | UInt64(nodes[node].incarnation)
     var draw = SeededRandom(seed: options.seed &* 0x9E37_79B9 &+ start)
     nodes[node].isOldVersion = draw.oneIn(4) && !nodes[node].needsNewVersion && !startsUpgraded
+    if oldLevel > 0 { nodes[node].isOldVersion = now < upgradeTime }
     nodes[node].began = now
   }
 
-  /// Whether all nodes have the new version from the start, as in most runs with named logs: those need its feature level.
+  /// The feature level of the previous version. Some runs write packs of format 1 until a rolling upgrade.
+  var oldLevel: UInt32 {
+    guard options.seed % 5 == 3, options.mutant == nil, startsUpgraded,
+      options.packs || hasFiniteDisks
+    else { return 0 }
+    return [.compaction, .trims, .rot, .space, .all].contains(verdict.profile)
+      ? FeatureLevel.sortedPacks - 1 : 0
+  }
+
+  private var upgradeTime: UInt64 { (options.duration - Self.quietEnd) / 3 }
+
+  mutating func planUpgrade(_ node: Int) {
+    guard oldLevel > 0, nodes[node].isOldVersion else { return }
+    queue.add(
+      .nemesisRestart(node: node, incarnation: nodes[node].incarnation),
+      at: upgradeTime + upgradeTime * UInt64(node) / 16)
+  }
+
+  /// Whether all nodes know named logs from the start, as in most runs that have some.
   var startsUpgraded: Bool {
     hasFiniteDisks || verdict.profile.addsClients || hasNamedLogs && options.seed / 8 % 8 != 0
   }
 
   /// Whether the previous version is 0.4, as in half of the runs. Version 0.4 does not know feature levels and refuses
   /// streams from a higher level. In the other runs the previous version stops at an entry of a higher level.
-  var refusesLevels: Bool { options.seed / 2 % 2 == 0 }
+  var refusesLevels: Bool { options.seed / 2 % 2 == 0 && oldLevel == 0 }
 
   /// Upgrades a node after 0.7 s, as an operator does when the other nodes report it as too old.
   mutating func needsNewVersion(_ node: Int) {
@@ -36,7 +56,7 @@ extension Simulation {
   mutating func checkLevel(_ node: Int, _ replica: Replica<SimulatedDisk>) {
     guard replica.latest.featureLevel > featureLevel else { return }
     featureLevel = replica.latest.featureLevel
-    for member in replica.latest.members {
+    for member in replica.latest.members where featureLevel > oldLevel {
       let other = nodes[number(member.id)]
       if other.id == member.id, other.isUp, other.isOldVersion, now > other.began + 2_000_000_000 {
         oracle.fail("n\(node + 1) raises the feature level, but \(member.name) does not support it")

@@ -27,6 +27,8 @@ package struct Simulation {
   var kafkaConsumers: KafkaConsumers?
   /// Nil outside the profile `topics`.
   var topics: TopicClients?
+  /// Nil outside the profile `compaction`.
+  var keyed: KeyedClients?
   /// Whether a node has sent a later snapshot than it should, because its earlier checkpoints were damaged.
   var hasLateSnapshots = false
   var now: UInt64 = 0
@@ -60,6 +62,7 @@ package struct Simulation {
   var featureLevel: UInt32 = 0
 
   package init(_ options: Options) {
+    var options: Options = options
     var root = SeededRandom(seed: options.seed)
     // Each part of the simulation has its own random stream, so that removing a fault does not change the other parts.
     var planRandom = root.fork()
@@ -69,6 +72,7 @@ package struct Simulation {
     random = root.fork()
     named = NamedClients(random: root.fork())
     let profile = options.profile ?? Profile.chosen(for: options.seed, &planRandom)
+    if profile == .compaction { options.profile = profile }
     self.options = options
     sequences =
       profile == .producers ? SequenceClients(seed: options.seed, mutant: options.mutant) : nil
@@ -112,6 +116,7 @@ package struct Simulation {
     if group != nil { queue.add(.group, at: 500_000_000) }
     startKafkaConsumers()
     startTopics()
+    startKeyedLogs()
     if sequences != nil { queue.add(.sequences, at: 500_000_000) }
     queue.add(.progressCheck, at: Simulation.progressInterval)
     // A member that accepts its leader only in the last second has no time left to catch up.
@@ -131,6 +136,7 @@ package struct Simulation {
     waitForKafkaConsumers()
     waitForSequences()
     waitForTopics()
+    waitForCompaction()
     waitForSpace()
     waitForSlowReplication()
     (verdict.proposed, verdict.acknowledged) = counted
@@ -178,6 +184,9 @@ package struct Simulation {
     case .sequences: useSequences()
     case .group: useGroup()
     case .topics: useTopics()
+    case .keyedLogs: useKeyedLogs()
+    case .compact(let node, let incarnation, let run): compact(node, incarnation, run)
+    case .compacted(let node, let incarnation, let result): compacted(node, incarnation, result)
     case .kafkaConsumers: useKafkaConsumers()
     case .timeout(let operation): timeOut(operation)
     case .start(let node): if !nodes[node].isUp, !nodes[node].isUnrepairable { start(node) }
@@ -229,16 +238,21 @@ package struct Simulation {
       storageID: UniqueID(high: id(node).high, low: id(node).low),
       logInstanceID: UniqueID(high: 9, low: 9))
     settings.log.decoder = LineBatch()
+    settings.log.codec = RunLengthCodec()
     settings.log.newIdentity = { identity }
     settings.upgradeDelay = startsUpgraded ? 0 : 2_000_000_000
     settings.promotionDelay = 500_000_000
     settings.forwardBytes = 64
-    if verdict.profile != .topics { settings.sequenceLimits = SequenceClients.limits }
+    if verdict.profile != .topics, verdict.profile != .compaction {
+      settings.sequenceLimits = SequenceClients.limits
+    }
     settings.groupLimits.offsetRetention = KafkaBatchJob.retention
     settings.packs = options.packs || hasFiniteDisks
+    settings.packAfter = settings.packs ? options.packAfter : nil
+    settings.compaction = compactionSettings
     settings.freeSpace = Self.spaceMarks
     settings.mayCreate = { _, log in log == NamedClients.names[0] }
-    if nodes[node].isOldVersion { settings.featureLevel = 0 }
+    if nodes[node].isOldVersion { settings.featureLevel = oldLevel }
     return settings
   }
 
@@ -263,6 +277,7 @@ package struct Simulation {
     watch(node)
     let wasInDoubt = nodes[node].wasInDoubt
     nodes[node].beginIncarnation()
+    planUpgrade(node)
     noteDoubt(node, wasInDoubt: wasInDoubt)
     nodes[node].replica?.prepareSpace()
     checkState(node)
@@ -343,6 +358,7 @@ package struct Simulation {
     nodes[node].isPowered = !power
     nodes[node].durableLog = durableLog(node)
     nodes[node].wasInDoubt = nodes[node].replica?.core.isInDoubt ?? false
+    nodes[node].keyedReader = nil
     nodes[node].replica = nil
     nodes[node].incarnation += 1
     note("n\(node + 1) stops")

@@ -189,4 +189,18 @@ package enum MutantName: String, CaseIterable, Sendable {
   case failoverEndsSessions
   /// Breaks rule 52: a group without members ages by the leader's time of day.
   case offsetsExpireByTimeOfDay
+  /// Breaks rule 53: readers see removals before they are committed.
+  case compactsByUncommitted
+  /// Breaks rule 53: snapshots lack the deletion vectors.
+  case snapshotWithoutVectors
+  /// Breaks rule 53: a read returns removed records whose bytes are still stored.
+  case readerIgnoresVector
+  /// Breaks rule 48: packing drops records whose removal is not committed.
+  case packsByUncommittedRemovals
+  /// Breaks rule 48: a pack that lacks removed records is read with a state from before their removal.
+  case cutCountsAsCurrent
+  /// Breaks rule 54: a tombstone is removed before a pass has removed the earlier records of its key.
+  case tombstoneFirst
+  /// Breaks rule 39: compaction waits while the disks are full.
+  case compactionStopsWhenFull
 }

@@ -24,9 +24,7 @@ extension Simulation {
       case .append(let batch): carryOut(node, leader.append(batch, at: instant))
       case .command(let command, let message):
         note("n\(node + 1) gets \(command)")
-        if case .changeLog(let change) = command, case .truncate(let offset) = change.action {
-          oracle.truncations.append((change.name, offset))
-        }
+        oracle.noteRequested(command)
         let id = workload.newOperation(message.map { .group($0) } ?? .moveStart)
         carryOut(node, leader.request(command, id: id, at: instant))
       }

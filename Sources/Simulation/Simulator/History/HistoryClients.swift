@@ -6,8 +6,6 @@ import Raft
 
 /// The clients of a `HistorySimulation`. They keep all that they were ever given, and compare each answer with a model.
 struct HistoryClients {
-  private typealias Breach = HistoryCluster.Breach
-
   /// What the cluster must contain.
   struct Contents {
     /// The records by the id of their log. No two records of a run are equal.

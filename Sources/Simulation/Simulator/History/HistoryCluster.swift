@@ -9,11 +9,6 @@ import SimulatedDisk
 final class HistoryCluster {
   typealias Node = Replica<SimulatedDisk>
 
-  struct Breach: Error, CustomStringConvertible {
-    let description: String
-    init(_ description: String) { self.description = description }
-  }
-
   static let path = "/data"
 
   private(set) var nodes: [Node] = []
@@ -84,7 +79,7 @@ final class HistoryCluster {
   private func start(_ disk: SimulatedDisk) throws {
     var settings = Node.Settings()
     settings.log = options()
-    settings.retentionInterval = 0
+    (settings.retentionInterval, settings.packAfter) = (0, nil)
     let folder = ClusterFolder(Self.path, disk: disk, options: settings.log)
     var state = try folder.state { member($0) }
     if state.phase != .member { state = try folder.complete(state) }

@@ -102,7 +102,7 @@ final class HistorySimulation {
       }
     }
     group.check(through: last, on: cluster.nodes) { entries[Int($0 - first)] }
-    if let breach = group.checker.breach { throw HistoryCluster.Breach(breach) }
+    if let breach = group.checker.breach { throw Breach(breach) }
   }
 
   private func save() throws {

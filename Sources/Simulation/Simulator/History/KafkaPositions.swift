@@ -26,7 +26,7 @@ struct KafkaPositions {
   mutating func restored(
     _ state: ReplicatedState, with new: HistoryClients.Contents, after old: HistoryClients.Contents,
     hadWrongClock: Bool
-  ) throws(HistoryCluster.Breach) {
+  ) throws(Breach) {
     // The manual says to reset consumers if a backup brings back records that an earlier restore has lost.
     guard new.records.allSatisfy({ old.records[$0.key]?.starts(with: $0.value) == true }) else {
       return positions = []
@@ -37,12 +37,12 @@ struct KafkaPositions {
       let epochs: LeaderEpochs = state.histories.leaderEpochs(of: state.logs[id: position.log])
       guard epochs.current > position.epoch else {
         if hadWrongClock { continue }
-        throw HistoryCluster.Breach("the leader epoch \(epochs.current) is not new")
+        throw Breach("the leader epoch \(epochs.current) is not new")
       }
       let isGone: Bool =
         new.records[position.log]?.dropFirst(Int(position.offset) - 1).first != position.record
       guard epochs.isAbandoned(position.offset, of: position.epoch) == isGone else {
-        throw HistoryCluster.Breach(
+        throw Breach(
           "a Kafka consumer at offset \(position.offset) \(isGone ? "skips" : "repeats") records")
       }
       // It may sleep through the next restore, but not through more than the servers remember.

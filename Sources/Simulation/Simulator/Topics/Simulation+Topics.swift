@@ -4,6 +4,7 @@ import LogGroup
 import LogState
 import Protobuf
 import Raft
+import SimulatedDisk
 
 /// Connects `TopicClients` to the simulated cluster.
 extension Simulation {
@@ -29,11 +30,18 @@ extension Simulation {
     let node: Int = leaders[place]
     let requests: [TopicClients.Request] =
       topics?.step(leader.applied, hasFaults: !isHealed, at: now) ?? []
+    send(requests, to: node, leader)
+  }
+
+  mutating func send(
+    _ requests: [TopicClients.Request], to node: Int, _ leader: Replica<SimulatedDisk>
+  ) {
     for request in requests where nodes[node].replica === leader {
       switch request {
       case .append(let batch): carryOut(node, leader.append(batch, at: instant))
       case .command(let command, let number):
         note("n\(node + 1) gets \(command)")
+        oracle.noteRequested(command)
         let id: UInt64 = workload.newOperation(.topics(number))
         carryOut(node, leader.request(command, id: id, at: instant))
       }

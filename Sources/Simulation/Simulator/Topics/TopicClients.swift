@@ -48,7 +48,7 @@ struct TopicClients {
       }
       if random.oneIn(12), hasFaults || !checker.isSettled {
         let request: GroupRequest = GroupRequest(
-          topic, subject: Self.subject, work(on: topic, state))
+          topic, subject: Self.subject, Self.work(on: topic, state))
         requests.append(.command(.group(request)))
       }
     }
@@ -98,7 +98,7 @@ struct TopicClients {
   }
 
   /// The native worker joins if it has lost its slot or its group, and otherwise passes all committed records.
-  private func work(on topic: String, _ state: ReplicatedState) -> GroupRequest.Action {
+  static func work(on topic: String, _ state: ReplicatedState) -> GroupRequest.Action {
     let end: UInt64 = GroupPosition.of(index: state.position.index + 1)
     guard let slot = state.groups[topic]?.slots[0], slot.owner != 0 else {
       var definition: GroupDefinition = GroupDefinition(logs: [topic])

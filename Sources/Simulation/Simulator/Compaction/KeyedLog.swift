@@ -1,0 +1,88 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+
+/// All records that a compacted log has ever had, and the entries that have removed or deleted them.
+struct KeyedLog {
+  struct Written {
+    /// Without its term.
+    let record: Record
+    let entry: UInt64
+    /// Counts the entry's records, of all logs.
+    let number: UInt32
+    var removedBy: UInt64 = .max
+    /// The entry that has moved the start past it, or deleted the log.
+    var deletedBy: UInt64 = .max
+
+    var key: [UInt8]? { record.key.isEmpty && !record.hasEmptyKey ? nil : record.key }
+    var isKept: Bool { min(removedBy, deletedBy) == .max }
+
+    func isKept(asOf index: UInt64) -> Bool { entry <= index && index < min(removedBy, deletedBy) }
+  }
+
+  let name: String
+  var settings: LogSettings = LogSettings()
+  /// By offset.
+  var written: [Written] = []
+  var parts: [PartHeader] = []
+  var offsetsOfKey: [[UInt8]: [Int]] = [:]
+
+  /// A record that compaction has yet to remove.
+  var obsolete: Written? {
+    guard settings.compacts else { return nil }
+    return written.first { each in
+      guard each.isKept, let key = each.key else { return false }
+      return each.record.hasNullValue || offsetsOfKey[key]?.last != Int(each.record.offset)
+    }
+  }
+
+  subscript(offsets: Range<UInt64>) -> ArraySlice<Written> {
+    written[(Int(offsets.lowerBound)..<Int(offsets.upperBound)).clamped(to: written.indices)]
+  }
+
+  func kept(asOf index: UInt64) -> [Written] { written.filter { $0.isKept(asOf: index) } }
+
+  /// The offset of the first record from this place in the order of all logs on.
+  func offset(at entry: UInt64, _ number: UInt32) -> UInt64 {
+    UInt64(written.firstIndex { ($0.entry, $0.number) >= (entry, number) } ?? written.count)
+  }
+
+  /// Checks what a reader has got while it passed `offsets`.
+  /// - Parameter known: from the entry of the reader's state to the last one whose removals it may see.
+  func check(_ records: [Record], in offsets: Range<UInt64>, known: ClosedRange<UInt64>) throws {
+    var rest: ArraySlice<Record> = records[...]
+    for each in self[offsets] {
+      var place: String {
+        "offset \(each.record.offset) of \(name), as of entry \(known.lowerBound)"
+      }
+      guard var record = rest.first, record.offset == each.record.offset else {
+        guard each.removedBy <= known.upperBound else { throw Breach("missing: \(place)") }
+        continue
+      }
+      (record.term, rest) = (0, rest.dropFirst())
+      guard each.isKept(asOf: known.lowerBound) else { throw Breach("not removed: \(place)") }
+      guard record == each.record else { throw Breach("changed: \(place)") }
+    }
+    if let extra = rest.first {
+      throw Breach("misplaced: offset \(extra.offset) in a read of \(offsets) of \(name)")
+    }
+  }
+
+  /// Checks the numbers in a server's state.
+  func check(_ log: NamedLog, asOf index: UInt64) throws {
+    let count: Int = written.count { $0.isKept(asOf: index) }
+    guard log.records == count else {
+      throw Breach("state: \(name) has \(log.records) records as of entry \(index), not \(count)")
+    }
+    var (least, most): (UInt64, UInt64) = (0, 0)
+    for part in parts where part.offsets.overlaps(log.offsets) {
+      let kept: Int = self[part.offsets].count { $0.isKept(asOf: index) }
+      least += kept == part.recordCount ? part.bytes : UInt64(kept)
+      if kept > 0 || part.baseOffset < log.start.offset { most += part.bytes }
+    }
+    guard log.bytes >= least, log.bytes <= most || log.start.isRough else {
+      throw Breach(
+        "state: \(name) has \(log.bytes) bytes as of entry \(index), not \(least) to \(most)")
+    }
+  }
+}

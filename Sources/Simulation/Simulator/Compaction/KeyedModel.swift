@@ -1,0 +1,152 @@
+import ClusterProtocol
+import CommitLog
+import LogGroup
+import LogState
+import Raft
+
+/// The logs of `KeyedClients` without compaction. It follows the committed entries, and checks each removal (rules 53 and 54).
+struct KeyedModel {
+  private let seed: UInt64
+  /// The last entry that it has followed.
+  private(set) var index: UInt64 = 0
+  private(set) var removedRecords: Int = 0
+  /// By id, with the deleted ones.
+  private var logs: [UInt64: KeyedLog] = [:]
+  /// The first entry that the group has not passed.
+  private var heldFrom: UInt64 = .max
+  /// Full disks may end a hold, or keep the group from committing.
+  var checksHolds: Bool = true
+
+  init(seed: UInt64) { self.seed = seed }
+
+  subscript(log: NamedLog) -> KeyedLog { logs[log.id] ?? KeyedLog(name: log.name) }
+
+  /// Describes a record that compaction has yet to remove.
+  var obsolete: String? {
+    logs.values.filter { checksHolds || $0.name != KeyedClients.Log.held.rawValue }
+      .compactMap { log in log.obsolete.map { "offset \($0.record.offset) of \(log.name)" } }.min()
+  }
+
+  /// For a recovered server, which must know all that it lacks, but cannot tell why a record is gone.
+  var withDeletionsAsRemovals: KeyedModel {
+    var model: KeyedModel = self
+    for (id, log) in logs {
+      model.logs[id]?.written = log.written.map {
+        KeyedLog.Written(
+          record: $0.record, entry: $0.entry, number: $0.number,
+          removedBy: min($0.removedBy, $0.deletedBy))
+      }
+    }
+    return model
+  }
+
+  /// - Parameter number: the record's place in the batch with this epoch, or without one, its offset.
+  func record(_ number: UInt64, of log: String, batch epoch: UInt32) -> Record {
+    let place: UInt64 = UInt64(epoch) << 32 | number << 8 | UInt64(log.utf8.count)
+    var random: SeededRandom = SeededRandom(seed: seed ^ place)
+    var record: Record = Record(value: [])
+    if !random.oneIn(16) {
+      let keys: UInt64 = random.oneIn(2) ? 4 : 5 + seed % 60
+      let key: UInt64 = random.below(keys)
+      if key == 0 { record.hasEmptyKey = true } else { record.key = Array("k\(key)".utf8) }
+      record.hasNullValue = random.oneIn(5)
+    }
+    let padding: Int = random.oneIn(200) ? 5_000 : random.below(120)
+    if !record.hasNullValue {
+      record.value = Array("\(place)".utf8) + [UInt8](repeating: 0, count: padding)
+    }
+    if epoch == 0, random.oneIn(4) {
+      record.timestamp = UInt64(WallClock.start) + random.below((number + 1) * 30_000_000)
+    }
+    return record
+  }
+
+  mutating func follow(_ oracle: Oracle) throws {
+    while index < oracle.lastCommitted {
+      let entry: Oracle.Fingerprint = oracle.committed[Int(index)]
+      index += 1
+      let changes: LogChanges = LogChanges(
+        of: FrameKind(rawValue: entry.kind), oracle.bodies[index] ?? [])
+      for change in changes.groups where change.name == KeyedClients.Log.held.rawValue {
+        if let position = change.positions.last ?? change.slots.last?.position {
+          heldFrom = GroupPosition.index(position)
+        }
+      }
+      for change in changes.changes { try apply(change, oracle) }
+      var before: UInt32 = entry.count
+      for part in oracle.parts[index] ?? [] {
+        let batch: ProducerBatches? = changes.sequences.first {
+          $0.log == part.log && $0.batches.last == part.baseOffset
+        }
+        add(part, after: before, batch: batch?.epoch ?? 0)
+        before += part.recordCount
+      }
+    }
+  }
+
+  private mutating func add(_ part: PartHeader, after before: UInt32, batch epoch: UInt32) {
+    guard var log = logs.removeValue(forKey: part.log) else { return }
+    log.parts.append(part)
+    for (number, offset) in zip(before..., part.offsets) {
+      var record: Record = self.record(
+        epoch == 0 ? offset : offset - part.baseOffset, of: log.name, batch: epoch)
+      record.offset = offset
+      if record.timestamp == 0 { record.timestamp = part.logTime }
+      log.written.append(KeyedLog.Written(record: record, entry: index, number: number))
+      if let key = log.written.last?.key { log.offsetsOfKey[key, default: []].append(Int(offset)) }
+    }
+    logs[part.log] = log
+  }
+
+  private mutating func apply(_ change: LogChange, _ oracle: Oracle) throws {
+    if KeyedClients.owns(change.name) { logs[change.log] = KeyedLog(name: change.name) }
+    guard var log = logs.removeValue(forKey: change.log) else { return }
+    defer { logs[change.log] = log }
+    log.settings = change.settings ?? log.settings
+    for offset in change.removedOffsets where log.written[Int(offset)].isKept {
+      if let why = objection(toRemoving: log.written[Int(offset)], from: log, oracle) {
+        throw Breach("\(why): entry \(index) removes offset \(offset) of \(log.name)")
+      }
+      log.written[Int(offset)].removedBy = index
+      removedRecords += 1
+    }
+    let lost: Int? = log[0..<(change.start?.offset ?? 0)].lastIndex { $0.isKept }
+    if let lost, log.settings.retentionRecords > 0 { try checkLimit(of: log, after: lost) }
+    for offset in 0..<(change.deletes ? log.written.count : (lost ?? -1) + 1) {
+      log.written[offset].deletedBy = min(index, log.written[offset].deletedBy)
+    }
+  }
+
+  private func objection(toRemoving record: KeyedLog.Written, from log: KeyedLog, _ oracle: Oracle)
+    -> String?
+  {
+    func isYounger(_ entry: UInt64, than milliseconds: Int64) -> Bool {
+      oracle.age(of: entry).map {
+        $0 + Simulation.clockTolerance < UInt64(milliseconds) * 1_000_000
+      } ?? false
+    }
+    guard log.settings.compacts else { return "compaction is off" }
+    guard let key = record.key, let offsets = log.offsetsOfKey[key] else { return "no key" }
+    if isYounger(record.entry, than: log.settings.effectiveCompactAfterMs) { return "too young" }
+    if checksHolds, log.settings.retainForCursors > 0, record.entry >= heldFrom {
+      return "not held"
+    }
+    guard offsets.last == Int(record.record.offset) else { return nil }
+    guard record.record.hasNullValue else { return "the latest record is lost" }
+    let earlier: [KeyedLog.Written] = offsets.dropLast().map { log.written[$0] }
+    if earlier.contains(where: \.isKept) { return "a deleted key returns" }
+    let pass: UInt64 = earlier.map(\.removedBy).filter { $0 != .max }.reduce(record.entry, max)
+    return isYounger(pass, than: log.settings.effectiveTombstoneRetentionMs)
+      ? "the tombstone goes early" : nil
+  }
+
+  /// Retention counts only remaining records. It may have counted before the latest removals.
+  private func checkLimit(of log: KeyedLog, after lost: Int) throws {
+    let later: ArraySlice<KeyedLog.Written> = log.written[(lost + 1)...]
+    for entry in later.reversed().map(\.entry) {
+      let count: Int = later.count { $0.isKept(asOf: entry) }
+      if count >= log.settings.retentionRecords { return }
+    }
+    throw Breach("below the limit: entry \(index) deletes offset \(lost) of \(log.name)")
+  }
+}

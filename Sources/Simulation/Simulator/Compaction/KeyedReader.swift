@@ -1,0 +1,193 @@
+import CommitLog
+import LogGroup
+import LogState
+import Raft
+import SimulatedDisk
+
+/// Reads single compacted logs in one server process, and compares the results with the model. Its caches, cursors and
+/// maps outlast the files that they were made from.
+final class KeyedReader {
+  let order: OrderReader<SimulatedDisk>
+  /// May be older than the server's.
+  private(set) var table: LogTable
+  /// From the entry of `table` to the last one that the server knows to be committed.
+  private(set) var known: ClosedRange<UInt64>
+  private let mutant: RaftMutant?
+  private let budget: KeyIndexBudget = KeyIndexBudget(CompactionSettings())
+  private var cursors: [UInt64: LogCursor] = [:]
+
+  init(
+    _ engine: LogEngine<SimulatedDisk>, _ table: LogTable, known: ClosedRange<UInt64>,
+    mutant: RaftMutant? = nil
+  ) {
+    (order, self.table, self.known, self.mutant) = (OrderReader(engine), table, known, mutant)
+  }
+
+  var logs: [NamedLog] { KeyedClients.logs.compactMap { table[$0] } }
+  private var reader: LogReader<SimulatedDisk> { order.reader }
+
+  func follow(_ replica: Replica<SimulatedDisk>, keepsState: Bool) {
+    let applied: UInt64 = replica.applied.position.index
+    if !keepsState { table = replica.applied.logs }
+    known = (keepsState ? known.lowerBound : applied)...max(applied, replica.core.commit)
+  }
+
+  /// Whether whole entries have left the disk, with records that were deleted after the reader's state.
+  func isOvertaken(_ model: KeyedModel) -> Bool {
+    logs.contains { log in
+      model[log][log.offsets].first.map { $0.deletedBy != .max && $0.entry < reader.firstKeptEntry }
+        ?? false
+    }
+  }
+
+  func readAll(_ model: KeyedModel) throws {
+    for log in logs {
+      var cursor: LogCursor = LogCursor(nextOffset: log.offsets.lowerBound)
+      while try read(
+        &cursor, of: log, model[log], limit: log.offsets.upperBound, maxRecords: .max,
+        mayBlock: true)
+      {}
+    }
+  }
+
+  /// Goes on where the last call has stopped, or at any offset.
+  func readSome(of log: NamedLog, _ model: KeyedLog, _ random: inout SeededRandom) throws {
+    var cursor: LogCursor = LogCursor(
+      nextOffset: log.offsets.lowerBound + random.below(UInt64(log.offsets.count) + 1))
+    if let last = cursors[log.id], last.nextOffset >= log.offsets.lowerBound, !random.oneIn(6) {
+      cursor = last
+    }
+    defer { cursors[log.id] = cursor }
+    for _ in 0...random.below(6) {
+      let limit: UInt64 = min(
+        log.offsets.upperBound, cursor.nextOffset + 1 + random.below(100 as UInt64))
+      let most: Int? = random.oneIn(3) ? nil : 1 + random.below(4)
+      _ = try read(
+        &cursor, of: log, model, limit: limit, maxRecords: most, mayBlock: !random.oneIn(3))
+    }
+  }
+
+  /// Returns whether there may be more before `limit`.
+  /// - Parameter maxRecords: nil to take whole batches, as a Fetch does.
+  private func read(
+    _ cursor: inout LogCursor, of log: NamedLog, _ model: KeyedLog, limit: UInt64, maxRecords: Int?,
+    mayBlock: Bool
+  ) throws -> Bool {
+    let from: UInt64 = cursor.nextOffset
+    guard from < limit else { return false }
+    var (tree, records): (PartTree, [Record]) = (log.parts, [])
+    if mutant == .readerIgnoresVector { tree.removed = DeletionVector() }
+    let outcome: ReadOutcome
+    do throws(CommitLogError) {
+      if let maxRecords {
+        outcome = try reader.read(
+          &cursor, of: tree, limit: limit, maxRecords: maxRecords, maxBytes: .max,
+          mayBlock: mayBlock
+        ) { records = $0.decoded }
+      } else {
+        let filter: BatchFilter = BatchFilter(start: log.offsets.lowerBound, maxCodec: 0)
+        outcome = try reader.read(
+          &cursor, of: tree, limit: limit, maxBytes: 300, taking: filter, mayBlock: mayBlock
+        ) { records = Self.records(of: $0) }
+      }
+    } catch {
+      guard case .offsetTruncated = error else { throw error }
+      let lost: KeyedLog.Written = model.written[Int(from)]
+      guard
+        lost.deletedBy <= known.upperBound
+          || lost.deletedBy != .max && lost.entry < reader.firstKeptEntry
+      else {
+        throw Breach(
+          "false loss: offset \(from) of \(log.name), as of entry \(known.lowerBound): \(error)")
+      }
+      cursor = LogCursor(nextOffset: from + 1)
+      return true
+    }
+    let end: UInt64 = cursor.nextOffset
+    let isRight: Bool =
+      switch outcome {
+      case .run: end > from && (1...(maxRecords ?? .max)).contains(records.count)
+      case .atEnd: end == limit
+      case .wouldBlock: !mayBlock
+      }
+    guard isRight, (from...limit).contains(end) else {
+      throw Breach(
+        "a read of \(from..<limit) of \(log.name) ends at \(end) with \(outcome) and \(records.count) records"
+      )
+    }
+    // A batch may begin before the cursor.
+    let first: UInt64 = maxRecords == nil ? min(from, records.first?.offset ?? from) : from
+    try model.check(records, in: first..<end, known: known)
+    return true
+  }
+
+  private static func records(of run: StoredRun) -> [Record] {
+    switch run {
+    case .records(let run): return run.decoded
+    case .batch(let batch):
+      var bytes: [UInt8] = Array(repeating: 0, count: batch.byteCount)
+      guard bytes.withUnsafeMutableBytes(batch.load) else { return [] }
+      return zip(LineBatch.records(in: bytes), batch.offsets).map { sent, offset in
+        var record: Record = sent
+        (record.offset, record.timestamp) = (offset, batch.appendTime ?? 0)
+        return record
+      }
+    }
+  }
+
+  /// Searches for the time and the entry of any record, which may be removed or deleted.
+  func search(_ log: NamedLog, _ model: KeyedLog, _ random: inout SeededRandom) throws {
+    guard !model.written.isEmpty else { return }
+    let (kept, target): ([KeyedLog.Written], KeyedLog.Written) = (
+      model.kept(asOf: known.lowerBound), model.written[random.below(model.written.count)]
+    )
+    func expect(_ what: String, _ found: UInt64?, where matches: (KeyedLog.Written) -> Bool) throws
+    {
+      guard case let right = kept.first(where: matches)?.record.offset, found != right else {
+        return
+      }
+      throw Breach(
+        "search: \(what) of \(log.name) is at \(String(describing: right)), not \(String(describing: found)), as of entry \(known.lowerBound)"
+      )
+    }
+    let time: UInt64 = target.record.timestamp
+    try expect("time \(time)", reader.offset(at: time, of: log.parts, in: log.offsets)?.offset) {
+      $0.record.timestamp >= time
+    }
+    try expect(
+      "entry \(target.entry)",
+      reader.first(of: log.parts, in: log.offsets, fromEntry: target.entry)?.offset
+    ) { $0.entry >= target.entry }
+    guard let latest = try reader.latest(of: log.parts, from: log.offsets.lowerBound, unit: 1)
+    else { return }
+    let highest: UInt64? = kept.map(\.record.timestamp).max()
+    try expect("the highest time", latest.offset) { $0.record.timestamp == highest }
+  }
+
+  /// Looks up all keys, as `get` does.
+  func lookUp(in log: NamedLog, _ model: KeyedLog, _ random: inout SeededRandom) throws {
+    let index: KeyIndex = budget.take(of: log.id)
+    defer { if !random.oneIn(8) { budget.keep(index, of: log.id) } }
+    guard
+      try index.update(
+        from: reader, of: log.parts, in: log.offsets, maxRecords: 1 + random.below(300),
+        mayBlock: !random.oneIn(4)) == .current
+    else { return }
+    for (key, offsets) in model.offsetsOfKey.sorted(by: { $0.value[0] < $1.value[0] }) {
+      func value(at offset: Int?) -> Record? {
+        guard let offset, offset >= log.offsets.lowerBound,
+          !model.written[offset].record.hasNullValue
+        else { return nil }
+        return model.written[offset].record
+      }
+      let found: Int? = index.lastOffset(of: key).flatMap {
+        log.removed.contains($0) ? nil : Int($0)
+      }
+      guard value(at: found) == value(at: offsets.last { $0 < log.offsets.upperBound }) else {
+        throw Breach(
+          "get: the key at \(offsets) of \(log.name) is found at \(found ?? -1), as of entry \(known.lowerBound)"
+        )
+      }
+    }
+  }
+}

@@ -1,0 +1,186 @@
+import ClusterProtocol
+import CommitLog
+import LogGroup
+import LogState
+import Raft
+import SimulatedDisk
+
+/// Connects `KeyedClients` to the simulated cluster, and runs the leaders' compaction steps.
+extension Simulation {
+  mutating func startKeyedLogs() {
+    guard verdict.profile == .compaction else { return }
+    var clients: KeyedClients = KeyedClients(seed: options.seed)
+    clients.model.checksHolds = !hasFiniteDisks
+    keyed = clients
+    queue.add(.keyedLogs, at: Plan.second / 2)
+  }
+
+  /// Short steps, so that faults hit within passes. In some runs, the keys do not fit into one pass.
+  var compactionSettings: CompactionSettings {
+    var settings: CompactionSettings = CompactionSettings()
+    settings.stepRecords = 10 + Int(options.seed % 7) * 15
+    (settings.quietTime, settings.interval) = (Plan.second / 5, Plan.second)
+    if options.seed % 11 == 5 { settings.keyIndexBytes = 4 << 10 }
+    return settings
+  }
+
+  mutating func useKeyedLogs() {
+    queue.add(.keyedLogs, at: now + KeyedClients.interval)
+    clock.set(now)
+    let running: [Int] = nodes.indices.filter { nodes[$0].isUp && nodes[$0].pausedUntil <= now }
+    guard !running.isEmpty else { return }
+    let (reading, leaders): (Int, [Int]) = (
+      running[named.random.below(running.count)], running.filter(isLeader)
+    )
+    readSomeKeys(reading)
+    guard !leaders.isEmpty, case let node = leaders[named.random.below(leaders.count)],
+      let leader = nodes[node].replica,
+      leader.applied.featureLevel >= FeatureLevel.partitions
+    else { return }
+    send(
+      keyed?.step(leader.latest, applied: leader.applied, hasFaults: !isHealed) ?? [], to: node,
+      leader)
+  }
+
+  // MARK: The compactor's thread
+
+  mutating func compact(_ node: Int, _ incarnation: Int, _ run: CompactionRun) {
+    guard nodes[node].incarnation == incarnation, let replica = nodes[node].replica else { return }
+    if postpone(.compact(node: node, incarnation: incarnation, run), node) { return }
+    clock.set(now)
+    addCompactionEvent(.compacted(node: node, incarnation: incarnation, replica.disk.compact(run)))
+  }
+
+  mutating func addCompactionEvent(_ event: EventQueue.Event) {
+    let most: UInt64 = diskRandom.oneIn(30) && !isHealed ? 200_000_000 : 2_000_000
+    queue.add(event, at: now + 10_000 + diskRandom.below(most))
+  }
+
+  mutating func compacted(_ node: Int, _ incarnation: Int, _ result: CompactionResult) {
+    guard nodes[node].incarnation == incarnation, let replica = nodes[node].replica else { return }
+    if postpone(.compacted(node: node, incarnation: incarnation, result), node) { return }
+    clock.set(now)
+    note("n\(node + 1) compacts: \(result)")
+    carryOut(node, replica.compacted(result, at: instant))
+    // Packing then runs while the removals are not committed.
+    if diskRandom.oneIn(4) { nodes[node].replica?.packSoon() }
+    endTurn(node)
+  }
+
+  // MARK: Checks
+
+  /// Runs a check of a node's records, with a model that has all committed entries.
+  private mutating func checkKeys(
+    _ node: Int, _ what: String = "", mustBeComplete: Bool = false,
+    _ body: (inout KeyedClients) throws -> Void
+  ) {
+    guard var clients = keyed.take() else { return }
+    defer { (keyed, verdict.removedRecords) = (clients, clients.model.removedRecords) }
+    do { try clients.model.follow(oracle) } catch { return oracle.fail("compaction: \(error)") }
+    do {
+      try body(&clients)
+    } catch {
+      switch error as? CommitLogError {
+      case .incomplete? where !mustBeComplete: break
+      case .corrupt? where mayRot(node):
+        if what.isEmpty, let damage = error as? CommitLogError { foundDamage(node, damage) }
+      default: oracle.fail("compaction, \(what)n\(node + 1): \(error)")
+      }
+    }
+  }
+
+  private mutating func keyedReader(_ node: Int, keepsState: Bool) -> KeyedReader? {
+    guard keyed != nil, let replica = nodes[node].replica else { return nil }
+    let known: KeyedReader? = nodes[node].keyedReader
+    let reader: KeyedReader =
+      known
+      ?? KeyedReader(replica.engine, replica.applied.logs, known: 0...0, mutant: options.mutant)
+    reader.follow(replica, keepsState: keepsState && known != nil)
+    nodes[node].keyedReader = reader
+    return reader
+  }
+
+  /// In every third second, readers keep their state.
+  private mutating func readSomeKeys(_ node: Int) {
+    guard let reader = keyedReader(node, keepsState: now / Plan.second % 3 == 2),
+      case let logs = reader.logs, !logs.isEmpty
+    else { return }
+    checkKeys(node) { clients in
+      let (log, model): (NamedLog, KeyedModel) = (
+        logs[clients.random.below(logs.count)], clients.model
+      )
+      try model[log].check(log, asOf: reader.known.lowerBound)
+      try reader.readSome(of: log, model[log], &clients.random)
+      guard !reader.isOvertaken(model) else { return }
+      try clients.consumer.read(on: reader, model, &clients.random)
+      guard reader.known.count == 1 else { return }
+      switch clients.random.below(30) {
+      case 0: try clients.consumer.begin(on: reader, model, &clients.random)
+      case 1..<6: try clients.consumer.checkOffsets(on: reader, model)
+      case 6..<12: try reader.search(log, model[log], &clients.random)
+      case 12..<18: try reader.lookUp(in: log, model[log], &clients.random)
+      default: break
+      }
+    }
+  }
+
+  mutating func readKeyedLogs(_ node: Int, mustBeComplete: Bool) {
+    guard let reader = keyedReader(node, keepsState: false) else { return }
+    checkKeys(node, mustBeComplete: mustBeComplete) { try reader.readAll($0.model) }
+  }
+
+  mutating func checkKeys(restored engine: LogEngine<SimulatedDisk>, from node: Int) {
+    guard let state = nodes[node].replica?.applied, case let index = state.position.index,
+      engine.tail.nextIndex == index + 1
+    else { return }
+    checkKeys(node, "a backup of ", mustBeComplete: true) {
+      try KeyedReader(engine, state.logs, known: index...index).readAll($0.model)
+    }
+  }
+
+  /// Runs `recover` on a copy of a node's disk. Its packs may lack records whose removal is not in its log.
+  mutating func checkKeys(afterRecoveryOf node: Int) {
+    guard keyed != nil, !mayRot(node) else { return }
+    let (disk, settings): (SimulatedDisk, ReplicaSettings) = (
+      nodes[node].disk.afterPowerCut(.all, &diskRandom), self.settings(node)
+    )
+    disk.volume = nil
+    let identity: LogIdentity = settings.log.newIdentity()
+    let cluster: InitialCluster = InitialCluster(
+      clusterID: "\(identity.clusterID)", logID: "\(identity.logInstanceID)", time: 0,
+      members: initialMembers())
+    checkKeys(node, "the recovered ") { [watcher, instant] clients in
+      try BootstrapFile(in: "/data", disk: disk).write(
+        BootstrapState(.member, identity.storageID, cluster))
+      let recovery: ClusterRecovery<SimulatedDisk> = try ClusterRecovery(
+        "/data", disk: disk, options: settings.log)
+      let last: LogPosition = recovery.lastEntry
+      guard watcher.oracle.hasCommitted(last.index, term: last.term) else { return }
+      _ = try recovery.run()
+      try recovery.close()
+      let replica: Replica<SimulatedDisk> = try Replica(
+        "/data", disk: disk.afterPowerCut(.all, &clients.random), settings: settings,
+        initialMembers: cluster.members, isNew: false, random: SeededRandom(seed: 0), at: instant)
+      replica.engine.noteCommitted(replica.latest.position.index)
+      let reader: KeyedReader = KeyedReader(
+        replica.engine, replica.latest.logs, known: last.index...clients.model.index)
+      try reader.readAll(clients.model.withDeletionsAsRemovals)
+    }
+  }
+
+  /// Extends a run until each key has at most one record, and no tombstone. Full disks stay full, unless another program
+  /// has taken from their reserve.
+  mutating func waitForCompaction() {
+    let end: UInt64 = now + 20 * Plan.second
+    while oracle.breach == nil, let obsolete = keyed?.model.obsolete {
+      if leader == nil, needsAcceptedLoss { return }
+      guard now < end else {
+        return oracle.fail("compaction: no progress without faults: \(obsolete) stays")
+      }
+      if nodes.contains(where: { $0.disk.volume?.foreign ?? 0 > 0 }) {
+        makeSpace(percent: 100, keepsOne: false)
+      }
+      run(until: now + Plan.second / 4)
+    }
+  }
+}
