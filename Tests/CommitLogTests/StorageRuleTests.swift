@@ -90,6 +90,24 @@ import Testing
     #expect(failed > 0)
   }
 
+  @Test func `a follower stores large and small frames of one message, across segments`() throws {
+    let options = CommitLog.Options.small(TestClock(), segmentBytes: 1 << 16)
+    let leader = try SimulatedLog("/log", disk: SimulatedDisk(), options: options)
+    let follower = try SimulatedLog("/log", disk: SimulatedDisk(), options: options)
+    var message: [UInt8] = [0]
+    for (place, size) in [20_000, 5, 6, 30_000, 40_000, 7, 17_000].enumerated() {
+      let index = UInt64(place + 1)
+      _ = try leader.append([Record(value: [UInt8](repeating: UInt8(index), count: size))])
+      message += try leader.frames(from: index, through: index, maxBytes: 1 << 20).bytes
+    }
+    let batch = try StoredFrames(checking: message[1...]).batch(from: 1)
+    #expect(batch.bytes == message.count - 1)
+    message[1_000] = 0xff
+    #expect(follower.write([batch]).written == 1)
+    let (sent, stored) = (try leader.allRecords(), try follower.allRecords())
+    #expect(stored.count == 7 && stored == sent)
+  }
+
   @Test func `rule 43: a frame that was damaged in memory stops the process before it is written`()
     async
   {

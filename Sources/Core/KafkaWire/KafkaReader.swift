@@ -37,7 +37,10 @@ package struct KafkaReader: Sendable {
     let length: Int = try isFlexible ? unsignedVarint() - 1 : Int(int16())
     guard length != -1 else { return nil }
     guard length <= Int16.max else { throw .stringTooLong(length) }
-    guard let text = String(validating: try take(length), as: UTF8.self) else { throw .invalidUTF8 }
+    let content: ArraySlice<UInt8> = try take(length)
+    // `init(validating:)` is not specialized, and slow.
+    if content.allSatisfy({ $0 < 0x80 }) { return String(decoding: content, as: UTF8.self) }
+    guard let text = String(validating: content, as: UTF8.self) else { throw .invalidUTF8 }
     return text
   }
 

@@ -38,7 +38,8 @@ package struct WireMap<Value: Sendable>: Sendable {
 
   /// The entries, sorted by the bytes of their keys.
   package var pairs: [(key: String, value: Value)] {
-    values.map { (key: $0.key.text, value: $0.value) }
+    guard !values.isEmpty else { return [] }
+    return values.map { (key: $0.key.text, value: $0.value) }
       .sorted { $0.key.utf8.lexicographicallyPrecedes($1.key.utf8) }
   }
 }

@@ -110,6 +110,8 @@
   package mutating func string(field: UInt32) throws(ProtobufError) -> String {
     let content = try content()
     guard !content.isEmpty else { return "" }
+    // `init(validating:)` is not specialized, and slow.
+    if content.allSatisfy({ $0 < 0x80 }) { return String(decoding: content, as: UTF8.self) }
     guard let text = String(validating: content, as: UTF8.self) else {
       throw .invalidUTF8(field: field)
     }

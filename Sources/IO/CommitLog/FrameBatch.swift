@@ -8,7 +8,12 @@ package final class FrameBatch {
     var length: Int
     var index: UInt64
     var baseOffset: UInt64
+    /// Set if the body is in `shared`. Then `memory` has only the header.
+    var sharedBody: UnsafeRawBufferPointer?
   }
+
+  /// Smaller bodies are copied: that is faster than writing them as buffers of their own.
+  private static let minSharedBytes: Int = 16 << 10
 
   /// The finished frames, followed by the open one.
   private(set) var memory: UnsafeMutableRawPointer
@@ -16,6 +21,9 @@ package final class FrameBatch {
   private var used = 0
   private(set) var finished: [Frame] = []
   private var finishedBytes = 0
+  /// Owns the memory of each `sharedBody`. An array's storage neither moves nor changes while it has this reference.
+  private var shared: [ArraySlice<UInt8>] = []
+  private(set) var sharedBytes: Int = 0
   private var header = FrameHeader()
   private var isOpen = false
   /// The header of the open part, if there is one.
@@ -34,7 +42,7 @@ package final class FrameBatch {
   /// Number of finished frames.
   package var frames: Int { finished.count }
   /// Total size of the finished frames in bytes.
-  package var bytes: Int { finishedBytes }
+  package var bytes: Int { finishedBytes + sharedBytes }
   package var isEmpty: Bool { finished.isEmpty }
   /// Size of the open frame's body so far, in bytes; 0 if no frame is open.
   package var openBodyBytes: Int { isOpen ? used - finishedBytes - FrameHeader.size : 0 }
@@ -57,6 +65,7 @@ package final class FrameBatch {
       memory = .allocate(byteCount: capacity, alignment: 16)
     }
     finished.removeAll(keepingCapacity: true)
+    (shared, sharedBytes) = ([], 0)
     finishedBytes = 0
     used = 0
     isOpen = false
@@ -201,17 +210,51 @@ package final class FrameBatch {
 
   /// Appends a complete frame. Its checksums must have been verified.
   func appendStored(_ stored: FrameHeader, _ bytes: UnsafeRawBufferPointer) {
+    appendStored(stored, bytes, sharedBody: nil)
+  }
+
+  /// The same, but a large body is not copied. `copy` cannot be used afterwards.
+  func appendStored(_ stored: FrameHeader, sharing frame: ArraySlice<UInt8>) {
+    frame.withUnsafeBytes { (bytes: UnsafeRawBufferPointer) -> Void in
+      let body: UnsafeRawBufferPointer = .init(rebasing: bytes[FrameHeader.size...])
+      guard body.count >= Self.minSharedBytes else { return appendStored(stored, bytes) }
+      shared.append(frame)
+      sharedBytes += body.count
+      appendStored(
+        stored, UnsafeRawBufferPointer(rebasing: bytes[..<FrameHeader.size]), sharedBody: body)
+    }
+  }
+
+  private func appendStored(
+    _ stored: FrameHeader, _ bytes: UnsafeRawBufferPointer, sharedBody: UnsafeRawBufferPointer?
+  ) {
+    let length: Int = bytes.count + (sharedBody?.count ?? 0)
     precondition(!isOpen, "a frame is open")
-    precondition(bytes.count == stored.frameBytes, "\(bytes.count) bytes, not \(stored.frameBytes)")
+    precondition(length == stored.frameBytes, "\(length) bytes, not \(stored.frameBytes)")
     guard let base = bytes.baseAddress else { return }
     reserve(bytes.count)
     (memory + used).copyMemory(from: base, byteCount: bytes.count)
     finished.append(
       Frame(
-        start: used, length: bytes.count, index: stored.index, baseOffset: stored.baseOffset))
+        start: used, length: length, index: stored.index, baseOffset: stored.baseOffset,
+        sharedBody: sharedBody))
     used += bytes.count
     finishedBytes = used
     last = stored
+  }
+
+  /// Adds the bytes of these finished frames to `pieces`. They are valid until the batch is changed or freed.
+  func addBytes(of places: Range<Int>, to pieces: inout [UnsafeRawBufferPointer]) {
+    guard !places.isEmpty else { return }
+    var start: Int = finished[places.lowerBound].start
+    for place in places {
+      let frame: Frame = finished[place]
+      guard frame.sharedBody != nil || place + 1 == places.upperBound else { continue }
+      let end: Int = frame.start + frame.length - (frame.sharedBody?.count ?? 0)
+      pieces.append(UnsafeRawBufferPointer(start: memory + start, count: end - start))
+      if let body = frame.sharedBody { pieces.append(body) }
+      start = end
+    }
   }
 
   /// Header of the finished frame number `place`, counted from 0.

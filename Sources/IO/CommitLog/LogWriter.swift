@@ -222,8 +222,7 @@ extension LogWriter {
     var next = progress
     collecting: while next.batch < batches.count {
       let batch = batches[next.batch]
-      let firstByte = next.frame < batch.frames ? batch.finished[next.frame].start : batch.bytes
-      var behind = firstByte
+      let firstFrame: Int = next.frame
       while next.frame < batch.frames {
         let frame = batch.finished[next.frame]
         guard fits(frame, in: segment, index, behind: end, entries: index.count + entries.count)
@@ -232,16 +231,12 @@ extension LogWriter {
           .init(
             relativeOffset: UInt32(frame.baseOffset - segment.baseOffset), position: end))
         end += UInt64(frame.length)
-        behind = frame.start + frame.length
         let memory = batch.memory + frame.start
         FrameHeader.setStartsWrite(lastFrame == nil, memory)
         lastFrame = memory
         next.frame += 1
       }
-      if behind > firstByte {
-        pieces.append(
-          UnsafeRawBufferPointer(start: batch.memory + firstByte, count: behind - firstByte))
-      }
+      batch.addBytes(of: firstFrame..<next.frame, to: &pieces)
       guard next.frame == batch.frames else { break collecting }
       next = WriteProgress(batch: next.batch + 1, frame: 0)
     }

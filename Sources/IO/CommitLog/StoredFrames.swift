@@ -90,12 +90,10 @@ package struct StoredFrames: Sendable {
 
   /// A batch with the frames from the entry `first` on, ready to be written. Uses the empty batch `spare`, if there is one.
   package func batch(from first: UInt64, into spare: FrameBatch? = nil) -> FrameBatch {
-    let batch = spare ?? FrameBatch(capacity: bytes.count)
-    bytes.withUnsafeBytes { all in
-      for (header, start) in zip(headers, starts) where header.index >= first {
-        batch.appendStored(
-          header, UnsafeRawBufferPointer(rebasing: all[start..<start + header.frameBytes]))
-      }
+    let batch = spare ?? FrameBatch(capacity: min(bytes.count, 64 << 10))
+    for (header, start) in zip(headers, starts) where header.index >= first {
+      let from: Int = bytes.startIndex + start
+      batch.appendStored(header, sharing: bytes[from..<from + header.frameBytes])
     }
     return batch
   }
@@ -105,6 +103,7 @@ extension FrameBatch {
   /// Copies the finished frames from the entry `first` to `last`. Call this before the batch is written, because
   /// writing changes flags in the frames.
   package func copy(from first: UInt64, through last: UInt64) -> ArraySlice<UInt8> {
+    precondition(sharedBytes == 0, "the batch was received, not built")
     guard let start = finished.first(where: { $0.index >= first }),
       let end = finished.last(where: { $0.index <= last }), start.index <= end.index
     else { return [] }

@@ -30,14 +30,20 @@ package struct UniqueID: Sendable, Hashable {
 
 extension UniqueID: CustomStringConvertible {
   package var description: String {
-    let digits = Array((paddedHex(high) + paddedHex(low)).utf8)
-    let groups = [0..<8, 8..<12, 12..<16, 16..<20, 20..<32]
-    return groups.map { String(decoding: digits[$0], as: UTF8.self) }.joined(separator: "-")
-  }
-
-  private func paddedHex(_ value: UInt64) -> String {
-    let digits = String(value, radix: 16)
-    return String(repeating: "0", count: 16 - digits.count) + digits
+    String(unsafeUninitializedCapacity: 36) { (text) -> Int in
+      var rest: UInt128 = UInt128(high) << 64 | UInt128(low)
+      for place in (0..<36).reversed() {
+        switch place {
+        case 8, 13, 18, 23: text[place] = UInt8(ascii: "-")
+        default:
+          let digit: UInt8 = UInt8(truncatingIfNeeded: rest) & 0xf
+          let base: UInt8 = UInt8(ascii: digit < 10 ? "0" : "a")
+          text[place] = base + digit % 10
+          rest >>= 4
+        }
+      }
+      return 36
+    }
   }
 }
 

@@ -5,14 +5,13 @@ package struct FairQueue<Owner: Hashable, Element> {
   /// Queued elements by owner. Invariant: contains exactly the owners in `turns`, each with at least one element.
   private var elements: [Owner: CircularBuffer<Element>] = [:]
   private var turns = CircularBuffer<Owner>()
-  private var count = 0
+  /// Stored, so that reading it runs no generic code.
+  package private(set) var isEmpty: Bool = true
 
   package init() {}
 
-  package var isEmpty: Bool { count == 0 }
-
   package mutating func append(_ element: Element, of owner: Owner) {
-    count += 1
+    isEmpty = false
     if elements[owner] == nil { turns.append(owner) }
     elements[owner, default: CircularBuffer()].append(element)
   }
@@ -20,13 +19,13 @@ package struct FairQueue<Owner: Hashable, Element> {
   package func count(of owner: Owner) -> Int { elements[owner]?.count ?? 0 }
 
   package mutating func popFirst() -> Element? {
-    guard count > 0, let owner = turns.popFirst() else { return nil }
-    count -= 1
+    guard !isEmpty, let owner = turns.popFirst() else { return nil }
     let element = elements[owner]?.popFirst()
     if elements[owner]?.isEmpty == false {
       turns.append(owner)
     } else {
       elements[owner] = nil
+      isEmpty = elements.isEmpty
     }
     return element
   }

@@ -11,6 +11,7 @@ extension Replica {
     within(now) {
       var message = packet.message
       var incoming = StoredFrames()
+      var entries: [PendingEntry] = []
       if case .append(let request) = message {
         guard let frames = try? StoredFrames(checking: packet.frames) else { return }
         // Entries of a deposed leader must not stop this replica.
@@ -19,14 +20,19 @@ extension Replica {
         {
           return fence(error)
         }
-        guard let described = frames.describe(request) else { return }
-        (message, incoming) = (.append(described), frames)
+        guard let described = frames.describe(request), let parsed = frames.pendingEntries() else {
+          return
+        }
+        (message, incoming, entries) = (.append(described), frames, parsed)
       }
       noteReports(in: packet, from: node)
       let actions = core.handle(.received(message, from: node), at: now)
       for action in actions {
         switch action {
-        case .write(let first, _, let ticket): write(incoming, from: first, ticket)
+        case .write(let first, _, let ticket):
+          entries.removeAll { $0.header.index < first }
+          extend(entries)
+          write(incoming, from: first, ticket)
         case .storeSnapshotChunk(let chunk): perform(snapshotReceiver.receive(chunk, packet.frames))
         default: perform(action)
         }
@@ -48,7 +54,6 @@ extension Replica {
 
   /// Writes the received frames from entry `first` on, unchanged.
   private func write(_ incoming: StoredFrames, from first: UInt64, _ ticket: UInt64) {
-    extend(incoming.pendingEntries(from: first))
     let batch = incoming.batch(from: first, into: diskQueue.spareBatch())
     diskQueue.add(
       .write(batch, ticket: ticket, mark: committedIndex))

@@ -147,7 +147,7 @@ struct SortedTree<Element: Keyed>: Sendable {
 
   /// Adds an element, unless its key exists.
   mutating func insert(_ element: Element) {
-    guard self[element.key] == nil else { return }
+    guard find(element.key, { _ in true }) == nil else { return }
     count += 1
     guard let new = root.insert(element, isLast: true) else { return }
     root = Node(children: [(root.firstKey, root), (new.firstKey, new)])

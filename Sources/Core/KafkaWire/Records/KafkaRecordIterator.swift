@@ -27,6 +27,28 @@ package struct KafkaRecordIterator {
     }
   }
 
+  /// Skips valid records while they are within these limits, and have a value, no headers and no empty key. Faster than `next`,
+  /// which continues with the first other record. Sizes are those of keys and values.
+  package mutating func skipPlain(timestamps: ClosedRange<Int64>, maxBytes: Int)
+    -> (count: Int, bytes: Int, maxTimestamp: Int64)
+  {
+    var skipped: (count: Int, bytes: Int, maxTimestamp: Int64) = (0, 0, -1)
+    var rest: KafkaRecordIterator = self
+    while rest.index < rest.count, let found = try? rest.record(), let value = found.value {
+      let keyBytes: Int = found.key?.count ?? 0
+      let bytes: Int = keyBytes + value.count
+      guard keyBytes > 0 || found.key == nil, found.headers.isEmpty, bytes <= maxBytes,
+        timestamps.contains(found.timestamp)
+      else { break }
+      skipped.count += 1
+      skipped.bytes += bytes
+      skipped.maxTimestamp = max(skipped.maxTimestamp, found.timestamp)
+      rest.index += 1
+      self = rest
+    }
+    return skipped
+  }
+
   @inline(__always)
   private mutating func record() throws(KafkaWireError) -> KafkaRecord {
     var fields = RecordFieldReader(try payload.bytes())

@@ -55,6 +55,7 @@ struct RecordFieldReader {
     return length == -1 ? nil : try take(length)
   }
 
+  @inline(__always)
   mutating func header() throws(KafkaWireError) -> KafkaHeader {
     try KafkaHeader(key: bytes(), value: nullableBytes())
   }

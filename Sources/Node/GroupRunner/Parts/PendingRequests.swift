@@ -27,11 +27,14 @@ final class PendingRequests {
 
   var runningCount: Int { running.count }
 
-  func queuedCount(of subject: String) -> Int { queued.count(of: Array(subject.utf8)) }
+  func queuedCount(of subject: String) -> Int {
+    queued.isEmpty ? 0 : queued.count(of: Array(subject.utf8))
+  }
 
   /// Callers take turns; commands of the server itself start at once.
   func enqueue(_ command: QueuedCommand) {
     guard let rights = command.rights, !command.isCancelled else { return begin(command) }
+    if queued.isEmpty, running.count < Self.maxRunning { return begin(command) }
     let owner = Array(rights.subject.utf8)
     guard queued.count(of: owner) < Self.maxQueued else {
       return command.end(.refused(.caller(.tooMany(limit: Self.maxQueued))))

@@ -118,13 +118,23 @@ struct BatchConverter: ~Copyable {
   }
 
   private mutating func check(
-    _ records: consuming KafkaRecordIterator, _ rules: BatchRules, copyingTo target: AppendBatch?
+    _ all: KafkaRecordIterator, _ rules: BatchRules, copyingTo target: AppendBatch?
   )
     throws(BatchRefusal) -> Summary
   {
     var summary: Summary = Summary()
     let limit: Int = maxBatchBytes
     defer { expandedBytes = max(expandedBytes, summary.bytes) }
+    var records: KafkaRecordIterator = all
+    if target == nil {
+      let plain: (count: Int, bytes: Int, maxTimestamp: Int64) = rules.skipPlain(&records)
+      let bytes: Int = plain.bytes + plain.count * ProduceLimits.bytesOfRecord
+      if bytes <= limit {
+        (summary.bytes, summary.maxTimestamp) = (bytes, plain.maxTimestamp)
+      } else {
+        records = all
+      }
+    }
     while true {
       let next: KafkaRecord?
       do { next = try records.next() } catch { throw BatchRefusal(error) }

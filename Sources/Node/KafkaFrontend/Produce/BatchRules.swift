@@ -43,6 +43,13 @@ struct BatchRules: Sendable {
       "the batch has \(bytes) bytes; the topic's max.message.bytes is \(batchBytes)")
   }
 
+  /// Skips the leading records that need no other work than `check` and `nanoseconds`, and that both accept.
+  func skipPlain(_ records: inout KafkaRecordIterator) -> (
+    count: Int, bytes: Int, maxTimestamp: Int64
+  ) {
+    records.skipPlain(timestamps: timestamps, maxBytes: recordBytes)
+  }
+
   @inline(__always)
   func check(_ record: KafkaRecord) throws(BatchRefusal) {
     var headers: KafkaRecord.Headers = record.headers

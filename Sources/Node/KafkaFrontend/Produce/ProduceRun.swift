@@ -41,7 +41,7 @@ final class ProduceRun {
   ) {
     (self.request, self.call, self.window) = (request, call, window)
     order = call.connectionState(ProduceOrder.self) { ProduceOrder(call.connectionMemory) }
-    let batches: [ArraySlice<UInt8>] = request.topics.flatMap(\.partitions).map {
+    let batches: [ArraySlice<UInt8>] = request.topics.flatMap { $0.partitions }.map {
       $0.records ?? []
     }
     unsettled = batches.count

@@ -47,7 +47,7 @@ final class ProduceWindow {
     guard !exchange(&isAdvancing, with: true) else { return }
     defer { isAdvancing = false }
     while bytes < maxBytes {
-      if converting == nil, let ticket = large.popFirst() {
+      if converting == nil, !large.isEmpty, let ticket = large.popFirst() {
         guard let run = ticket.run, !run.isOver else { continue }
         converting = run
         run.convertNext()

@@ -18,15 +18,15 @@ struct ChangedLogs {
     of id: UInt64, in table: borrowing LogTable, _ batch: FrameBatch, afterBytes extra: UInt64
   ) {
     open = places[id] ?? logs.count
-    if open == logs.count {
-      guard let log = table[id: id] else { preconditionFailure("the log \(id) does not exist") }
-      logs.append(log)
-      places[id] = open
-    }
-    partitions = logs[open].partitions
+    let found: NamedLog? = open < logs.count ? logs[open] : table[id: id]
+    guard let log = found else { preconditionFailure("the log \(id) does not exist") }
+    partitions = log.partitions
     batch.beginPart(
-      after: logs[open].parts, bytesBefore: logs[open].totalBytes + extra,
-      maxTimestampSoFar: logs[open].timestampOfNextPart)
+      after: log.parts, bytesBefore: log.totalBytes + extra,
+      maxTimestampSoFar: log.timestampOfNextPart)
+    guard open == logs.count else { return }
+    places[id] = open
+    logs.append(log)
   }
 
   mutating func endPart(_ batch: FrameBatch, in index: UInt64) -> PartHeader {

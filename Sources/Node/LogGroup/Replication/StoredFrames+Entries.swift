@@ -21,7 +21,6 @@ extension StoredFrames {
       } else {
         described.runs.append(TermRun(term: header.term, count: 1))
       }
-      if header.kind == .parts, parts(place) == nil { return nil }
       if header.kind == .configuration {
         guard let entry = try? MembersEntry(serialized: body(place)) else { return nil }
         described.memberships.append(
@@ -44,11 +43,16 @@ extension StoredFrames {
     return nil
   }
 
-  func pendingEntries(from first: UInt64) -> [PendingEntry] {
+  /// Nil if the parts of an entry are malformed.
+  func pendingEntries() -> [PendingEntry]? {
     var entries: [PendingEntry] = []
-    for (place, header) in headers.enumerated() where header.index >= first {
+    entries.reserveCapacity(headers.count)
+    for (place, header) in headers.enumerated() {
       var entry = PendingEntry(header: header)
-      if header.kind == .parts { entry.parts = parts(place) ?? [] }
+      if header.kind == .parts {
+        guard let found = parts(place) else { return nil }
+        entry.parts = found
+      }
       if header.controlBytes > 0 { entry.body = control(place) }
       entries.append(entry)
     }
