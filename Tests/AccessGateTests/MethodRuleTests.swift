@@ -23,7 +23,7 @@ import Testing
       parsing: "p, writer, *, produce\np, reader, default, consume\n", file: "policy.csv")
     let expected: [String: Set<LogMethod>] = [
       "writer": Self.free.union([.produce, .produceStream, .produceAll, .initProducer]),
-      "reader": Self.free.union([.consume, .consumeStream, .findOffset, .checksum]),
+      "reader": Self.free.union([.consume, .consumeStream, .findOffset, .checksum, .getLatest]),
       "": Self.free,
     ]
     for (subject, allowed) in expected {

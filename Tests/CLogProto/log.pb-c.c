@@ -418,6 +418,96 @@ void   log__v1__consume_response__free_unpacked
   assert(message->base.descriptor == &log__v1__consume_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   log__v1__get_latest_request__init
+                     (Log__V1__GetLatestRequest         *message)
+{
+  static const Log__V1__GetLatestRequest init_value = LOG__V1__GET_LATEST_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__get_latest_request__get_packed_size
+                     (const Log__V1__GetLatestRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__get_latest_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__get_latest_request__pack
+                     (const Log__V1__GetLatestRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__get_latest_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__get_latest_request__pack_to_buffer
+                     (const Log__V1__GetLatestRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__get_latest_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__GetLatestRequest *
+       log__v1__get_latest_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__GetLatestRequest *)
+     protobuf_c_message_unpack (&log__v1__get_latest_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__get_latest_request__free_unpacked
+                     (Log__V1__GetLatestRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__get_latest_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__get_latest_response__init
+                     (Log__V1__GetLatestResponse         *message)
+{
+  static const Log__V1__GetLatestResponse init_value = LOG__V1__GET_LATEST_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__get_latest_response__get_packed_size
+                     (const Log__V1__GetLatestResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__get_latest_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__get_latest_response__pack
+                     (const Log__V1__GetLatestResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__get_latest_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__get_latest_response__pack_to_buffer
+                     (const Log__V1__GetLatestResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__get_latest_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__GetLatestResponse *
+       log__v1__get_latest_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__GetLatestResponse *)
+     protobuf_c_message_unpack (&log__v1__get_latest_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__get_latest_response__free_unpacked
+                     (Log__V1__GetLatestResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__get_latest_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   log__v1__get_servers_request__init
                      (Log__V1__GetServersRequest         *message)
 {
@@ -5000,6 +5090,108 @@ const ProtobufCMessageDescriptor log__v1__consume_response__descriptor =
   (ProtobufCMessageInit) log__v1__consume_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor log__v1__get_latest_request__field_descriptors[2] =
+{
+  {
+    "log",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GetLatestRequest, log),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "key",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GetLatestRequest, key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__get_latest_request__field_indices_by_name[] = {
+  1,   /* field[1] = key */
+  0,   /* field[0] = log */
+};
+static const ProtobufCIntRange log__v1__get_latest_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__get_latest_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.GetLatestRequest",
+  "GetLatestRequest",
+  "Log__V1__GetLatestRequest",
+  "log.v1",
+  sizeof(Log__V1__GetLatestRequest),
+  2,
+  log__v1__get_latest_request__field_descriptors,
+  log__v1__get_latest_request__field_indices_by_name,
+  1,  log__v1__get_latest_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__get_latest_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__get_latest_response__field_descriptors[2] =
+{
+  {
+    "record",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GetLatestResponse, record),
+    &log__v1__record__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "log",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GetLatestResponse, log),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__get_latest_response__field_indices_by_name[] = {
+  1,   /* field[1] = log */
+  0,   /* field[0] = record */
+};
+static const ProtobufCIntRange log__v1__get_latest_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__get_latest_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.GetLatestResponse",
+  "GetLatestResponse",
+  "Log__V1__GetLatestResponse",
+  "log.v1",
+  sizeof(Log__V1__GetLatestResponse),
+  2,
+  log__v1__get_latest_response__field_descriptors,
+  log__v1__get_latest_response__field_indices_by_name,
+  1,  log__v1__get_latest_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__get_latest_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor log__v1__get_servers_request__field_descriptors[2] =
 {
   {
@@ -7096,7 +7288,7 @@ const ProtobufCMessageDescriptor log__v1__checksum_request__descriptor =
   (ProtobufCMessageInit) log__v1__checksum_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__checksum_response__field_descriptors[4] =
+static const ProtobufCFieldDescriptor log__v1__checksum_response__field_descriptors[5] =
 {
   {
     "crc32c",
@@ -7146,17 +7338,30 @@ static const ProtobufCFieldDescriptor log__v1__checksum_response__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "removed_records",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ChecksumResponse, removed_records),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__checksum_response__field_indices_by_name[] = {
   0,   /* field[0] = crc32c */
   2,   /* field[2] = from_offset */
   1,   /* field[1] = records */
+  4,   /* field[4] = removed_records */
   3,   /* field[3] = to_offset */
 };
 static const ProtobufCIntRange log__v1__checksum_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor log__v1__checksum_response__descriptor =
 {
@@ -7166,7 +7371,7 @@ const ProtobufCMessageDescriptor log__v1__checksum_response__descriptor =
   "Log__V1__ChecksumResponse",
   "log.v1",
   sizeof(Log__V1__ChecksumResponse),
-  4,
+  5,
   log__v1__checksum_response__field_descriptors,
   log__v1__checksum_response__field_indices_by_name,
   1,  log__v1__checksum_response__number_ranges,
@@ -7326,7 +7531,7 @@ const ProtobufCMessageDescriptor log__v1__log_config__labels_entry__descriptor =
   (ProtobufCMessageInit) log__v1__log_config__labels_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[13] =
+static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[16] =
 {
   {
     "retention_bytes",
@@ -7484,8 +7689,46 @@ static const ProtobufCFieldDescriptor log__v1__log_config__field_descriptors[13]
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "compact",
+    22,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogConfig, compact),
+    &log__v1__toggle__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "compact_after_ms",
+    23,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogConfig, compact_after_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "tombstone_retention_ms",
+    24,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogConfig, tombstone_retention_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__log_config__field_indices_by_name[] = {
+  13,   /* field[13] = compact */
+  14,   /* field[14] = compact_after_ms */
   7,   /* field[7] = content_type */
   9,   /* field[9] = expire_idle_ms */
   10,   /* field[10] = expires_unix_nano */
@@ -7499,6 +7742,7 @@ static const unsigned log__v1__log_config__field_indices_by_name[] = {
   1,   /* field[1] = retention_ms */
   2,   /* field[2] = retention_records */
   3,   /* field[3] = segment_bytes */
+  15,   /* field[15] = tombstone_retention_ms */
 };
 static const ProtobufCIntRange log__v1__log_config__number_ranges[5 + 1] =
 {
@@ -7507,7 +7751,7 @@ static const ProtobufCIntRange log__v1__log_config__number_ranges[5 + 1] =
   { 10, 5 },
   { 12, 6 },
   { 16, 7 },
-  { 0, 13 }
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor log__v1__log_config__descriptor =
 {
@@ -7517,14 +7761,14 @@ const ProtobufCMessageDescriptor log__v1__log_config__descriptor =
   "Log__V1__LogConfig",
   "log.v1",
   sizeof(Log__V1__LogConfig),
-  13,
+  16,
   log__v1__log_config__field_descriptors,
   log__v1__log_config__field_indices_by_name,
   5,  log__v1__log_config__number_ranges,
   (ProtobufCMessageInit) log__v1__log_config__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__log_info__field_descriptors[13] =
+static const ProtobufCFieldDescriptor log__v1__log_info__field_descriptors[17] =
 {
   {
     "name",
@@ -7682,6 +7926,54 @@ static const ProtobufCFieldDescriptor log__v1__log_info__field_descriptors[13] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "removed_records",
+    22,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogInfo, removed_records),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "preview_removed_records",
+    23,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogInfo, preview_removed_records),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "preview_is_partial",
+    24,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogInfo, preview_is_partial),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "removed_before_preview",
+    25,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogInfo, removed_before_preview),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__log_info__field_indices_by_name[] = {
   4,   /* field[4] = bytes */
@@ -7693,8 +7985,12 @@ static const unsigned log__v1__log_info__field_indices_by_name[] = {
   9,   /* field[9] = instance_id */
   8,   /* field[8] = last_timestamp_unix_nano */
   0,   /* field[0] = name */
+  15,   /* field[15] = preview_is_partial */
+  14,   /* field[14] = preview_removed_records */
   12,   /* field[12] = preview_start_offset */
   11,   /* field[11] = previewed */
+  16,   /* field[16] = removed_before_preview */
+  13,   /* field[13] = removed_records */
   5,   /* field[5] = segments */
   2,   /* field[2] = start_offset */
 };
@@ -7703,7 +7999,7 @@ static const ProtobufCIntRange log__v1__log_info__number_ranges[3 + 1] =
   { 1, 0 },
   { 11, 9 },
   { 20, 11 },
-  { 0, 13 }
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor log__v1__log_info__descriptor =
 {
@@ -7713,7 +8009,7 @@ const ProtobufCMessageDescriptor log__v1__log_info__descriptor =
   "Log__V1__LogInfo",
   "log.v1",
   sizeof(Log__V1__LogInfo),
-  13,
+  17,
   log__v1__log_info__field_descriptors,
   log__v1__log_info__field_indices_by_name,
   3,  log__v1__log_info__number_ranges,
@@ -7929,7 +8225,7 @@ const ProtobufCMessageDescriptor log__v1__update_log_request__descriptor =
   (ProtobufCMessageInit) log__v1__update_log_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__describe_log_request__field_descriptors[2] =
+static const ProtobufCFieldDescriptor log__v1__describe_log_request__field_descriptors[3] =
 {
   {
     "name",
@@ -7955,15 +8251,28 @@ static const ProtobufCFieldDescriptor log__v1__describe_log_request__field_descr
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "preview_before_offset",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__DescribeLogRequest, preview_before_offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__describe_log_request__field_indices_by_name[] = {
   0,   /* field[0] = name */
   1,   /* field[1] = preview */
+  2,   /* field[2] = preview_before_offset */
 };
 static const ProtobufCIntRange log__v1__describe_log_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor log__v1__describe_log_request__descriptor =
 {
@@ -7973,7 +8282,7 @@ const ProtobufCMessageDescriptor log__v1__describe_log_request__descriptor =
   "Log__V1__DescribeLogRequest",
   "log.v1",
   sizeof(Log__V1__DescribeLogRequest),
-  2,
+  3,
   log__v1__describe_log_request__field_descriptors,
   log__v1__describe_log_request__field_indices_by_name,
   1,  log__v1__describe_log_request__number_ranges,
@@ -11454,7 +11763,7 @@ const ProtobufCEnumDescriptor log__v1__toggle__descriptor =
   log__v1__toggle__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
-static const ProtobufCMethodDescriptor log__v1__log__method_descriptors[6] =
+static const ProtobufCMethodDescriptor log__v1__log__method_descriptors[7] =
 {
   { "Produce", &log__v1__produce_request__descriptor, &log__v1__produce_response__descriptor },
   { "Consume", &log__v1__consume_request__descriptor, &log__v1__consume_response__descriptor },
@@ -11462,10 +11771,12 @@ static const ProtobufCMethodDescriptor log__v1__log__method_descriptors[6] =
   { "ProduceStream", &log__v1__produce_request__descriptor, &log__v1__produce_response__descriptor },
   { "GetServers", &log__v1__get_servers_request__descriptor, &log__v1__get_servers_response__descriptor },
   { "ProduceAll", &log__v1__produce_all_request__descriptor, &log__v1__produce_all_response__descriptor },
+  { "GetLatest", &log__v1__get_latest_request__descriptor, &log__v1__get_latest_response__descriptor },
 };
 const unsigned log__v1__log__method_indices_by_name[] = {
   1,        /* Consume */
   2,        /* ConsumeStream */
+  6,        /* GetLatest */
   4,        /* GetServers */
   0,        /* Produce */
   5,        /* ProduceAll */
@@ -11478,7 +11789,7 @@ const ProtobufCServiceDescriptor log__v1__log__descriptor =
   "Log",
   "Log__V1__Log",
   "log.v1",
-  6,
+  7,
   log__v1__log__method_descriptors,
   log__v1__log__method_indices_by_name
 };
@@ -11529,6 +11840,14 @@ void log__v1__log__produce_all(ProtobufCService *service,
 {
   assert(service->descriptor == &log__v1__log__descriptor);
   service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__log__get_latest(ProtobufCService *service,
+                              const Log__V1__GetLatestRequest *input,
+                              Log__V1__GetLatestResponse_Closure closure,
+                              void *closure_data)
+{
+  assert(service->descriptor == &log__v1__log__descriptor);
+  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void log__v1__log__init (Log__V1__Log_Service *service,
                          Log__V1__Log_ServiceDestroy destroy)

@@ -26,6 +26,8 @@ static const ProtobufCMessageDescriptor *const messages[] = {
     &log__v1__failure__metadata_entry__descriptor,
     &log__v1__consume_request__descriptor,
     &log__v1__consume_response__descriptor,
+    &log__v1__get_latest_request__descriptor,
+    &log__v1__get_latest_response__descriptor,
     &log__v1__get_servers_request__descriptor,
     &log__v1__get_servers_response__descriptor,
     &log__v1__server__descriptor,

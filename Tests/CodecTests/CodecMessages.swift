@@ -12,7 +12,7 @@ let codecMessages: [any ProtobufMessage.Type] = [
   WatchServersRequest.self, Server.self, DescribeLogRequest.self, UpdateLogRequest.self,
   TruncateLogRequest.self, ListLogsRequest.self, ListLogsResponse.self,
   LogInfo.self, LogConfig.self, FindOffsetRequest.self, FindOffsetResponse.self, BackupRequest.self,
-  BackupChunk.self,
+  BackupChunk.self, GetLatestRequest.self, GetLatestResponse.self,
   HealthCheckRequest.self, HealthCheckResponse.self,
   StatusDetails.self, AnyMessage.self, DurationMessage.self, ErrorInfo.self, RetryInfo.self,
   BadRequest.self, BadRequest.FieldViolation.self, LocalizedMessage.self,

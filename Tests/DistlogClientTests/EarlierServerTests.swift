@@ -1,11 +1,20 @@
-import DistlogClient
 import GRPCWire
 import LogAPI
 import Protobuf
 import RPC
 import Testing
 
+@testable import DistlogClient
+
 @Suite struct EarlierServerTests {
+  @Test func `compaction fails at a server that ignores the setting`() throws {
+    var (options, info) = (LogOptions(), LogInfo())
+    (options.compacts, info.config) = (false, LogConfig())
+    try options.checkCompaction(info)
+    options.compacts = true
+    #expect(throws: DistlogError.self) { try options.checkCompaction(info) }
+  }
+
   @Test(arguments: [true, false])
   func `a read of all partitions fails at a server that ignores the option`(answers: Bool)
     async throws

@@ -23,7 +23,9 @@ package enum ArgumentRewriting {
     "--kills", "--days", "--before", "--expect-offset", "--retention-records", "--records",
     "--slots", "--max-attempts", "--concurrency",
   ]
-  private static let switches: Set = ["--keep-batches", "--read-only", "--retain-for-cursors"]
+  private static let switches: Set = [
+    "--compact", "--keep-batches", "--read-only", "--retain-for-cursors",
+  ]
   private static let limits: Set = [
     "--retention-bytes", "--retention-age", "--retention-records", "--expires-in",
   ]

@@ -22,7 +22,8 @@ package enum ExitCode: Int32, CaseIterable, Sendable {
     case .success: "success; also if the reader of the output closed the pipe (consume | head)"
     case .failure: "any failure not listed below"
     case .unhealthy: "a check found a problem, or `acl check` says that an action is denied"
-    case .offsetOutOfRange: "the offset is out of range, or its record was deleted"
+    case .offsetOutOfRange:
+      "the offset is out of range, or its record was deleted; `get`: the key has no value"
     case .precondition: "a precondition failed, such as --expect-offset"
     case .usage: "wrong usage: an unknown flag or an invalid value"
     case .noServer: "no server could be reached"

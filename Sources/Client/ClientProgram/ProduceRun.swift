@@ -49,7 +49,10 @@ package final class ProduceRun {
     stream.onFailure { [bell] in bell.ring() }
     var failure: (any Error)?
     do {
-      if values.isEmpty {
+      if settings.isTombstone {
+        batch.firstNumber = nextNumber
+        batch.append(settings.tombstone)
+      } else if values.isEmpty {
         try await send(files: files, to: stream)
       } else {
         for value in values where !interrupt.isRaised { try await send(value: value, to: stream) }

@@ -13,6 +13,8 @@ package struct ProduceSettings: Sendable {
   package var partitioner: Partitioner?
   package var framing = Framing.lines
   package var key: [UInt8] = []
+  /// Whether to write one tombstone for `key`, instead of reading input.
+  package var isTombstone: Bool = false
   /// The text between key and value in each input record; empty if the whole input record is the value.
   package var keySeparator: [UInt8] = []
   package var headers: [Record.Header] = []
@@ -38,4 +40,10 @@ package struct ProduceSettings: Sendable {
   package static let maxRequestBytes = ProduceBatch.maxBytes
 
   package init() {}
+
+  var tombstone: Record {
+    var record: Record = Record.tombstone(key: key)
+    (record.headers, record.timestamp) = (headers, timestamp)
+    return record
+  }
 }

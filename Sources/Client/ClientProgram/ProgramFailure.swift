@@ -109,12 +109,14 @@ extension ExitCode {
   private static func of(code: String, reason: String) -> ExitCode {
     switch code {
     case "OUT_OF_RANGE": .offsetOutOfRange
+    case "NOT_FOUND" where reason == "KEY_NOT_FOUND": .offsetOutOfRange
     case "FAILED_PRECONDITION": .precondition
     case "PERMISSION_DENIED", "UNAUTHENTICATED": .permissionDenied
     // Not a temporary failure: a server belongs to another cluster, and a retry could write to that one.
     case "UNAVAILABLE" where reason == "CLUSTER_MISMATCH": .configuration
     case "UNAVAILABLE", "DEADLINE_EXCEEDED", "ABORTED": .temporary
-    case "RESOURCE_EXHAUSTED": reason == "MESSAGE_TOO_LARGE" ? .failure : .temporary
+    case "RESOURCE_EXHAUSTED":
+      ["MESSAGE_TOO_LARGE", "TOO_MANY_KEYS"].contains(reason) ? .failure : .temporary
     case "INTERNAL": .internalError
     case "UNIMPLEMENTED": .protocolError
     default: .failure

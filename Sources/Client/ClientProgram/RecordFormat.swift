@@ -30,6 +30,9 @@ package struct RecordFormat: Equatable, Sendable {
     case keyBytes(isBigEndian: Bool)
     case valueBytes(isBigEndian: Bool)
     case headers
+    case isNull
+    /// The value, or a note in place of a null value.
+    case shownValue
   }
 
   /// A syntax error in a format string.
@@ -40,7 +43,7 @@ package struct RecordFormat: Equatable, Sendable {
   package static let help = """
     %l log, %o offset, %t time (%t{ns}, %t{ms}, %t{s}), %k key, %v value (%v{hex}, %v{base64}, \
     %v{json}), %s size of the value, %K size of the key (%s{big32}: as four big-endian bytes), %h headers, \
-    %T term, %% a percent sign; \\n \\t \\0 \\xHH. A newline follows each record
+    %T term, %N 1 for a tombstone and else 0, %% a percent sign; \\n \\t \\0 \\xHH. A newline follows each record
     """
 
   var parts: [Part] = []
@@ -48,6 +51,11 @@ package struct RecordFormat: Equatable, Sendable {
   package init(_ text: String) throws(Unreadable) {
     var reader = FormatReader(text)
     parts = try reader.parts()
+  }
+
+  /// The default on a terminal, where a tombstone must not look like an empty value.
+  package init(forTerminalWithLog hasLog: Bool) {
+    parts = hasLog ? [.log, .text([0x09]), .shownValue] : [.shownValue]
   }
 
   package func write(
@@ -64,6 +72,11 @@ package struct RecordFormat: Equatable, Sendable {
       case .value(let encoding): Self.write(record.value, encoding, to: &output)
       case .keyBytes(let isBigEndian): Self.write(record.key.count, isBigEndian, to: &output)
       case .valueBytes(let isBigEndian): Self.write(record.value.count, isBigEndian, to: &output)
+      case .isNull: output.append(record.hasNullValue ? "1" : "0")
+      case .shownValue where record.hasNullValue:
+        output.append(
+          "(tombstone of \(JSONText.quoted(String(decoding: record.key, as: UTF8.self))))")
+      case .shownValue: output.append(record.value)
       case .headers: Self.write(try record.decodedHeaders(), to: &output)
       }
     }
@@ -156,6 +169,7 @@ private struct FormatReader {
     case "l": part = modifier == nil ? .log : nil
     case "o": part = modifier == nil ? .offset : nil
     case "T": part = modifier == nil ? .term : nil
+    case "N": part = modifier == nil ? .isNull : nil
     case "h": part = modifier == nil ? .headers : nil
     case "t": part = RecordFormat.TimeForm(rawValue: modifier ?? "rfc3339").map { .time($0) }
     case "k": part = RecordFormat.Encoding(rawValue: modifier ?? "raw").map { .key($0) }

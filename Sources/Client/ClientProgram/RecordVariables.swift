@@ -17,6 +17,7 @@ struct RecordVariables {
       "RECORD_KEY": Self.text(work.record.key), "RECORD_ATTEMPT": "\(work.attempt)",
       "RECORD_SLOT": "\(work.slot)", "RECORD_EPOCH": "\(work.epoch)",
     ]
+    if work.record.isTombstone { values["RECORD_TOMBSTONE"] = "1" }
     let list: String = "[" + work.record.headers.map(Self.json).joined(separator: ",") + "]"
     lacksHeaders = list.utf8.count > Self.maxBytes
     guard !lacksHeaders else { return }

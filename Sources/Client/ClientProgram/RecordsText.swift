@@ -3,12 +3,11 @@ import LogAPI
 /// Formats a range of offsets for messages.
 package enum RecordsText {
   /// Formats count and offsets, such as `205,780 records, offsets 60-205839`.
-  package static func format(_ offsets: Range<UInt64>) -> String {
-    switch offsets.count {
-    case 0: "no records"
-    case 1: "1 record, offset \(self.offsets(offsets))"
-    default: "\(DecimalText.grouped(offsets.count)) records, offsets \(self.offsets(offsets))"
-    }
+  /// - Parameter gaps: how many of the offsets have no record.
+  package static func format(_ offsets: Range<UInt64>, gaps: UInt64 = 0) -> String {
+    let all: UInt64 = offsets.upperBound - offsets.lowerBound
+    guard all > gaps else { return "no records" }
+    return "\(count(all - gaps)), offset\(all == 1 ? "" : "s") \(self.offsets(offsets))"
   }
 
   /// Formats the records of the default log, and the number of those in named logs.
@@ -19,7 +18,7 @@ package enum RecordsText {
   }
 
   /// Formats a count, such as `205,780 records`.
-  static func count(_ count: UInt64) -> String {
+  package static func count(_ count: UInt64) -> String {
     "\(DecimalText.grouped(count)) record\(count == 1 ? "" : "s")"
   }
 

@@ -5,10 +5,13 @@ package struct RetentionCut: Equatable, Sendable {
   package let removed: Range<UInt64>
   /// Whether fewer records may be removed, because the server cannot preview settings.
   package let isEstimate: Bool
+  /// How many of those offsets have no record.
+  private let gaps: UInt64
 
-  /// Whether these options set a limit, or end the protection by cursors.
+  /// Whether these options set a limit or compaction, or end the protection by cursors.
   package static func mayRemove(_ options: LogOptions) -> Bool {
-    options.retainsForCursors == false
+    options.retainsForCursors == false || options.compacts == true || options.compactAfter != nil
+      || options.tombstoneRetention != nil
       || [options.retentionBytes, options.retentionMilliseconds, options.retentionRecords]
         .contains { $0 ?? 0 > 0 }
   }
@@ -16,13 +19,19 @@ package struct RetentionCut: Equatable, Sendable {
   /// - Parameters:
   ///   - start: the leader's preview. Without one, all records count that a stricter limit can reach.
   ///   - now: nanoseconds since 1970.
-  package init(_ log: LogDescription, _ options: LogOptions, start: UInt64?, now: UInt64) {
+  package init(
+    _ log: LogDescription, _ options: LogOptions, start: UInt64?, gaps: UInt64 = 0, now: UInt64
+  ) {
     let end = start ?? Self.latestStart(log, options, now: now)
     removed = (0..<end).clamped(to: log.offsets)
     isEstimate = start == nil && !removed.isEmpty
+    self.gaps = gaps
   }
 
-  package var text: String { (isEstimate ? "at most " : "") + RecordsText.format(removed) }
+  package var records: Int { max(0, removed.count - Int(clamping: gaps)) }
+  package var text: String {
+    (isEstimate ? "at most " : "") + RecordsText.format(removed, gaps: gaps)
+  }
 
   private static func latestStart(
     _ log: LogDescription, _ options: LogOptions, now: UInt64

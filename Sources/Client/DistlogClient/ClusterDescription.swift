@@ -86,6 +86,19 @@ public struct LogDescription: Sendable, Equatable {
   public var partitions: UInt32
   /// Whether Kafka's record batches are stored as they were sent.
   public var keepsBatches: Bool
+  /// Whether only the latest record of each key is kept.
+  public var compacts: Bool
+  /// The age from which records take part in compaction.
+  public var compactAfter: Duration
+  /// How long a tombstone stays after compaction has removed its key's records.
+  public var tombstoneRetention: Duration
+  /// Number of `offsets` whose records compaction has removed.
+  public var removedRecords: UInt64
+
+  /// Number of records that the log has.
+  public var records: UInt64 {
+    max(offsets.upperBound - offsets.lowerBound, removedRecords) - removedRecords
+  }
 
   init(_ info: LogInfo) {
     name = info.name
@@ -110,6 +123,10 @@ public struct LogDescription: Sendable, Equatable {
     }
     partitions = info.config?.partitions ?? 0
     keepsBatches = info.config?.keepBatches == .on
+    compacts = info.config?.compact == .on
+    compactAfter = .milliseconds(max(0, info.config?.compactAfterMs ?? 0))
+    tombstoneRetention = .milliseconds(max(0, info.config?.tombstoneRetentionMs ?? 0))
+    removedRecords = info.removedRecords
     contentType = info.config?.contentType ?? ""
     labels = Dictionary(info.config?.labels.pairs.map { ($0, $1) } ?? []) { $1 }
   }

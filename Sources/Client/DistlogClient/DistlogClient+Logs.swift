@@ -23,6 +23,12 @@ public struct LogOptions: Sendable, Equatable {
   /// Whether Kafka's record batches are stored as they were sent, so that Kafka's consumers need their codec. Needs feature
   /// level 7, from which a new log has it on.
   public var keepsBatches: Bool?
+  /// Whether only the latest record of each key is kept, and records without a key. Needs feature level 7, and a named log.
+  public var compacts: Bool?
+  /// The age from which records take part in compaction; 10 minutes by default.
+  public var compactAfter: Duration?
+  /// How long a tombstone stays after compaction has removed its key's records; a day by default.
+  public var tombstoneRetention: Duration?
 
   /// Creates options that change nothing.
   public init() {}
@@ -38,10 +44,21 @@ public struct LogOptions: Sendable, Equatable {
     config.labels = StringMap(labels.map { ($0, $1) })
     config.partitions = partitions ?? 0
     config.keepBatches = keepsBatches.map { Toggle($0) } ?? .unspecified
+    config.compact = compacts.map { Toggle($0) } ?? .unspecified
+    config.compactAfterMs = compactAfter.map(LogConfig.milliseconds) ?? 0
+    config.tombstoneRetentionMs = tombstoneRetention.map(LogConfig.milliseconds) ?? 0
     return config
   }
 
-  /// Throws if the server has ignored `partitions` or `keepsBatches`.
+  /// Throws if the server that has sent `info` ignores these options' settings of compaction.
+  func checkCompaction(_ info: LogInfo) throws(DistlogError) {
+    guard config.setsCompaction, info.config?.compact == Toggle.unspecified else { return }
+    throw DistlogError(
+      .server, code: "UNIMPLEMENTED",
+      "the log keeps all records: compaction needs servers of version 1.2")
+  }
+
+  /// Throws if the server has ignored `partitions`, `keepsBatches` or compaction.
   fileprivate func check(_ info: LogInfo, mayDiffer: Bool = false) throws(DistlogError)
     -> LogDescription
   {
@@ -51,6 +68,7 @@ public struct LogOptions: Sendable, Equatable {
     if keepsBatches == true, !mayDiffer, info.config?.keepBatches == Toggle.unspecified {
       throw .unexpectedResponse("the log keeps no batches: that needs servers of version 1.2")
     }
+    try checkCompaction(info)
     return LogDescription(info)
   }
 }

@@ -30,7 +30,7 @@ public struct Record: Sendable, Equatable {
   public var hasNullValue = false
   /// The record's position in its log. Set by the server; ignored when producing.
   public internal(set) var offset: UInt64 = 0
-  /// The record's partition, in a read with `ConsumeOptions.readsAllPartitions`. Ignored when producing.
+  /// The record's partition, in a read with `ConsumeOptions.readsAllPartitions`, and from `latest`. Ignored when producing.
   public internal(set) var partition: UInt32?
   /// The Raft term of the leader that appended the record. Set by the server; ignored when producing.
   public internal(set) var term: UInt64 = 0
@@ -49,4 +49,17 @@ public struct Record: Sendable, Equatable {
   public init(_ text: String, key: String = "") {
     self.init(value: Array(text.utf8), key: Array(key.utf8))
   }
+
+  /// A record that deletes its key.
+  public static func tombstone(key: [UInt8]) -> Record {
+    var record: Record = Record(value: [], key: key)
+    record.hasNullValue = true
+    return record
+  }
+
+  /// A record that deletes a key of text.
+  public static func tombstone(key: String) -> Record { tombstone(key: Array(key.utf8)) }
+
+  /// Whether the value is null, so that the record deletes its key.
+  public var isTombstone: Bool { hasNullValue && value.isEmpty }
 }

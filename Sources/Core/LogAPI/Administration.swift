@@ -87,6 +87,8 @@ package struct ChecksumResponse: TableDrivenMessage {
   package var records: UInt64 = 0
   package var fromOffset: UInt64 = 0
   package var toOffset: UInt64 = 0
+  /// Number of offsets that compaction has removed from the whole log.
+  package var removedRecords: UInt64 = 0
 
   package init() {}
 
@@ -96,5 +98,6 @@ package struct ChecksumResponse: TableDrivenMessage {
     .uint64(2, "records", \.records),
     .uint64(3, "from_offset", \.fromOffset),
     .uint64(4, "to_offset", \.toOffset),
+    .uint64(5, "removed_records", \.removedRecords),
   ]
 }

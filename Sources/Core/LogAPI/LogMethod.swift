@@ -9,6 +9,7 @@ package enum LogMethod: String, CaseIterable, Sendable {
   case produceStream = "/log.v1.Log/ProduceStream"
   case getServers = "/log.v1.Log/GetServers"
   case produceAll = "/log.v1.Log/ProduceAll"
+  case getLatest = "/log.v1.Log/GetLatest"
   case initProducer = "/log.v1.Producers/InitProducer"
   case createLog = "/log.v1.Logs/CreateLog"
   case closeLog = "/log.v1.Logs/CloseLog"
@@ -43,7 +44,7 @@ package enum LogMethod: String, CaseIterable, Sendable {
     case .produce, .consume, .getServers, .initProducer, .describeLog, .listLogs, .findOffset,
       .updateLog, .truncateLog, .commitCursor, .getCursor, .listCursors, .deleteCursor, .getStatus,
       .addServer, .promoteServer, .removeServer, .transferLeadership, .finishUpgrade, .checksum,
-      .whoAmI, .checkAccess, .produceAll, .createLog, .closeLog, .deleteLog:
+      .whoAmI, .checkAccess, .produceAll, .createLog, .closeLog, .deleteLog, .getLatest:
       .unary
     }
   }
@@ -56,7 +57,7 @@ package enum LogMethod: String, CaseIterable, Sendable {
   package var readsLog: Bool {
     switch self {
     case .consume, .consumeStream, .findOffset, .checksum, .describeLog, .listLogs, .backup,
-      .watchServers, .getCursor, .listCursors:
+      .watchServers, .getCursor, .listCursors, .getLatest:
       true
     case .produce, .produceStream, .initProducer, .updateLog, .truncateLog, .commitCursor,
       .deleteCursor, .getStatus, .addServer, .promoteServer, .removeServer, .transferLeadership,
@@ -70,7 +71,7 @@ package enum LogMethod: String, CaseIterable, Sendable {
   package var actions: [String] {
     switch self {
     case .produce, .produceStream, .produceAll, .initProducer: ["produce"]
-    case .consume, .consumeStream, .findOffset, .checksum: ["consume"]
+    case .consume, .consumeStream, .findOffset, .checksum, .getLatest: ["consume"]
     case .describeLog, .listLogs: ["describe"]
     case .createLog: ["create"]
     case .updateLog, .closeLog: ["configure"]
@@ -101,7 +102,7 @@ package enum LogMethod: String, CaseIterable, Sendable {
     switch self {
     case .createLog, .closeLog, .deleteLog, .describeLog, .findOffset, .updateLog, .truncateLog,
       .commitCursor,
-      .getCursor, .listCursors, .deleteCursor, .checksum:
+      .getCursor, .listCursors, .deleteCursor, .checksum, .getLatest:
       .firstField
     case .produce, .produceStream, .produceAll, .initProducer, .consume, .consumeStream, .listLogs:
       .handler

@@ -4,6 +4,8 @@ package struct DescribeLogRequest: TableDrivenMessage {
   package var name = ""
   /// A change as in `UpdateLogRequest`. It is not made; the response says what it would delete.
   package var preview: LogConfig?
+  /// Instead, a truncation before this offset.
+  package var previewBeforeOffset: UInt64 = 0
 
   package init() {}
 
@@ -12,6 +14,7 @@ package struct DescribeLogRequest: TableDrivenMessage {
   package static let descriptorName = "log.v1.DescribeLogRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "name", \.name), .message(2, "preview", \.preview),
+    .uint64(3, "preview_before_offset", \.previewBeforeOffset),
   ]
 }
 
@@ -36,6 +39,20 @@ package struct LogInfo: TableDrivenMessage {
   package var previewed = false
   /// The records before this offset would be past the limits of the preview, and held by no cursor.
   package var previewStartOffset: UInt64 = 0
+  /// Number of offsets between start and end whose records compaction has removed.
+  package var removedRecords: UInt64 = 0
+  /// How many more it would remove with the settings of the preview.
+  package var previewRemovedRecords: UInt64 = 0
+  /// Whether the preview has not examined all records, so that compaction may remove more.
+  package var previewIsPartial: Bool = false
+  /// How many of `removedRecords` are before `previewStartOffset`.
+  package var removedBeforePreview: UInt64 = 0
+
+  /// Number of records that the log has.
+  package var records: UInt64 {
+    let offsets: UInt64 = endOffset - min(startOffset, endOffset)
+    return offsets - min(removedRecords, offsets)
+  }
 
   package init() {}
 
@@ -54,6 +71,10 @@ package struct LogInfo: TableDrivenMessage {
     .bool(12, "closed", \.closed),
     .bool(20, "previewed", \.previewed),
     .uint64(21, "preview_start_offset", \.previewStartOffset),
+    .uint64(22, "removed_records", \.removedRecords),
+    .uint64(23, "preview_removed_records", \.previewRemovedRecords),
+    .bool(24, "preview_is_partial", \.previewIsPartial),
+    .uint64(25, "removed_before_preview", \.removedBeforePreview),
   ]
 }
 
@@ -81,6 +102,23 @@ package struct LogConfig: TableDrivenMessage {
   package var partitions: UInt32 = 0
   /// Whether Kafka's record batches are stored as they were sent.
   package var keepBatches: Toggle = .unspecified
+  /// Whether only the latest record of each key is kept.
+  package var compact: Toggle = .unspecified
+  /// The age from which records take part in compaction, in milliseconds; -1 for at once.
+  package var compactAfterMs: Int64 = 0
+  /// How long a tombstone stays after it has deleted its key, in milliseconds; -1 for not at all.
+  package var tombstoneRetentionMs: Int64 = 0
+
+  /// The value of `compactAfterMs` or `tombstoneRetentionMs` for a time. Servers refuse that of a negative one.
+  package static func milliseconds(_ time: Duration) -> Int64 {
+    let count: Int64 = time.inNanoseconds / 1_000_000
+    return time > .zero ? max(1, count) : time == .zero ? -1 : min(-2, count)
+  }
+
+  /// Whether a request turns compaction on, or sets one of its times.
+  package var setsCompaction: Bool {
+    compact == Toggle.on || compactAfterMs != 0 || tombstoneRetentionMs != 0
+  }
 
   package init() {}
 
@@ -110,6 +148,9 @@ package struct LogConfig: TableDrivenMessage {
     .fixed64(19, "expires_unix_nano", \.expiresUnixNano),
     .uint32(20, "partitions", \.partitions),
     .toggle(21, "keep_batches", \.keepBatches),
+    .toggle(22, "compact", \.compact),
+    .sint64(23, "compact_after_ms", \.compactAfterMs),
+    .sint64(24, "tombstone_retention_ms", \.tombstoneRetentionMs),
   ]
 }
 

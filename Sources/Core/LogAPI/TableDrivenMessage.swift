@@ -138,6 +138,16 @@ extension TableField {
       write: { $1.string(number, $0[keyPath: property]) })
   }
 
+  package static func bytes(_ number: UInt32, _ name: String, _ property: Property<[UInt8]>) -> Self
+  {
+    Self(
+      description: FieldDescription(number, name, .bytes), tag: .length(number),
+      read: { (message, reader) throws(ProtobufError) in
+        message[keyPath: property] = try reader.byteArray()
+      },
+      write: { $1.bytes(number, $0[keyPath: property]) })
+  }
+
   package static func strings(
     _ number: UInt32, _ name: String, _ property: Property<[String]>
   ) -> Self {

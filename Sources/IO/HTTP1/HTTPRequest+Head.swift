@@ -15,16 +15,39 @@ extension HTTPRequest {
       head.uri.utf8.count(where: { $0 == UInt8(ascii: "&") }) < Self.maxParameters,
       let uri = URLComponents(string: head.uri), uri.path.isASCII,
       // Foundation reads a part whose escapes are not UTF-8 as empty.
-      [uri.percentEncodedPath, uri.percentEncodedQuery ?? ""].allSatisfy({
-        $0.removingPercentEncoding != nil
-      })
+      uri.percentEncodedPath.removingPercentEncoding != nil
     else { return nil }
-    let query = (uri.queryItems ?? []).map { (name: $0.name, value: $0.value ?? "") }
-    guard query.allSatisfy({ $0.name.isASCII && $0.value.isASCII }) else { return nil }
+    var query: [(name: String, value: String)] = []
+    for item in uri.percentEncodedQueryItems ?? [] {
+      let sent: String = item.value ?? ""
+      guard let name = item.name.removingPercentEncoding, name.isASCII,
+        let value = name == Self.binaryParameter ? sent : sent.removingPercentEncoding,
+        value.isASCII
+      else { return nil }
+      query.append((name, value))
+    }
     self.init(
       method: head.method.rawValue, path: uri.path.isEmpty ? "/" : uri.path, query: query,
       headers: head.headers.map { ($0.name.lowercased(), $0.value) }, body: ByteBuffer(),
       id: Self.newID())
+  }
+
+  /// The parameter that can have any bytes. Its value stays percent-encoded.
+  package static let binaryParameter: String = "key"
+
+  /// Nil if an escape is malformed.
+  package static func bytes(percentEncoded text: String) -> [UInt8]? {
+    let parts: [Substring.UTF8View] = text.utf8.split(
+      separator: UInt8(ascii: "%"), omittingEmptySubsequences: false)
+    var bytes: [UInt8] = Array(parts[0])
+    for part in parts.dropFirst() {
+      guard part.count >= 2,
+        let byte = UInt8(String(decoding: part.prefix(2), as: UTF8.self), radix: 16)
+      else { return nil }
+      bytes.append(byte)
+      bytes.append(contentsOf: part.dropFirst(2))
+    }
+    return bytes
   }
 
   /// Each takes 32 bytes, even an empty one.

@@ -112,6 +112,7 @@ package final class GRPCService: Sendable {
         try core.listLogs(request, permits: permits)
       }
     case .findOffset: return read(loop, of: \.log, core.findOffset)
+    case .getLatest: return getLatest(loop)
     case .backup: return BackupCall(loop, call)
     case .whoAmI, .checkAccess: preconditionFailure("\(method.path) is served by access control")
     case .checksum: return ChecksumCall(core)
@@ -149,6 +150,19 @@ package final class GRPCService: Sendable {
         }
       }
     ).checkingLog(of: method)
+  }
+
+  private func getLatest(_ loop: GRPCLoop) -> any ServerCallHandler {
+    UnaryCall<GetLatestRequest, GetLatestResponse>(later: { request, call, done in
+      if let refusal = call.refusal(on: [LogName.meant(by: request.log)]) {
+        done(.failure(refusal))
+        return nil
+      }
+      let lookup: KeyLookup = KeyLookup(request, for: call.subject, on: loop.operations) {
+        done($0.mapError { Status($0) })
+      }
+      return lookup.cancel
+    })
   }
 
   private func listCursors(_ call: ServerCall) -> any ServerCallHandler {

@@ -156,6 +156,12 @@ extension JSONObject {
     set("contentType", log.config?.contentType ?? "")
     set("startOffset", log.startOffset)
     set("endOffset", log.endOffset)
+    set("records", log.records)
+    if let config = log.config, config.compact == .on {
+      set("compact", true)
+      set("compactAfterMs", max(0, config.compactAfterMs))
+      set("tombstoneRetentionMs", max(0, config.tombstoneRetentionMs))
+    }
     set("bytes", log.bytes)
     set("closed", log.closed)
     set("lastTimestamp", time: log.lastTimestampUnixNano)

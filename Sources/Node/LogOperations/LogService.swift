@@ -23,6 +23,7 @@ package final class LogService: Sendable {
   package func logsChanged(_ logs: [UInt64]?) {
     for loop in loops { loop.logWaiters.changed(logs) }
     core.sourceWatch.changed(logs)
+    core.keyMaps.changed(logs)
   }
 
   /// Sends the new list of servers to the clients that watch it. Any thread.

@@ -45,17 +45,53 @@ extension LogServiceCore {
   {
     let log = try log(named: request.name, field: "name")
     var info = describe(log)
-    guard let change = try request.preview?.settings(isNew: false, now: clock()) else {
-      return info
+    let change: LogSettings? = try request.preview?.settings(isNew: false, now: clock())
+    guard change != nil || request.previewBeforeOffset > 0 else { return info }
+    if request.preview?.setsCompaction == true {
+      guard log.id != 0 else { throw OperationError(.log(.defaultNotCompacted)) }
+      guard runner.logs.featureLevel >= FeatureLevel.compaction else {
+        throw needsLevel(FeatureLevel.compaction, for: "compacted logs")
+      }
     }
     do throws(CommitLogError) {
-      let start = try runner.previewStart(of: log.id, after: change)
+      var start: UInt64 = request.previewBeforeOffset
+      if let change { start = try runner.previewStart(of: log.id, after: change) }
       info.previewed = true
       info.previewStartOffset = min(max(start, info.startOffset), info.endOffset)
+      info.removedBeforePreview = log.removed.count(in: info.startOffset..<info.previewStartOffset)
+      if let change, let named = runner.log(id: log.id) {
+        try previewCompaction(of: named, after: change, in: &info)
+      }
       return info
     } catch {
       throw failure(of: error)
     }
+  }
+
+  /// A preview of compaction holds up other reads from disk, so it examines only about this much of the log's end.
+  private static let maxPreview: (records: UInt64, bytes: UInt64) = (500_000, 64 << 20)
+
+  /// Counts nothing unless the change lets compaction remove more.
+  private func previewCompaction(
+    of log: NamedLog, after change: LogSettings, in info: inout LogInfo
+  ) throws(CommitLogError) {
+    let old: LogSettings = log.settings
+    let isEarlier: Bool =
+      change.compactAfterMs != 0 && change.effectiveCompactAfterMs < old.effectiveCompactAfterMs
+    let endsHold: Bool = change.retainForCursors < 0 && runner.retention(old).waitsForCursors
+    guard old.compacts ? change.compact >= 0 && (isEarlier || endsHold) : change.compacts else {
+      return
+    }
+    var change: LogSettings = change
+    change.compact = 1
+    let rest: Range<UInt64> = log.offsets.clamped(to: info.previewStartOffset..<UInt64.max)
+    let recordBytes: UInt64 = max(1, log.bytes / max(1, log.records))
+    let count: UInt64 = min(Self.maxPreview.records, Self.maxPreview.bytes / recordBytes)
+    let start: UInt64 = log.removed.start(ofLast: count, in: rest)
+    let preview: CompactionPreview = try CompactionPreview(
+      of: log, after: change, from: start, runner.log.engine, runner.keyIndexBudget)
+    info.previewRemovedRecords = preview.records
+    info.previewIsPartial = preview.isPartial || start > rest.lowerBound
   }
 
   /// Default and maximum number of logs in a response.
@@ -98,6 +134,9 @@ extension LogServiceCore {
     return info
   }
 
+  /// The settings in effect.
+  package func config(of log: LogHandle) -> LogConfig { config(log.settings) }
+
   func config(_ settings: LogSettings) -> LogConfig {
     let (limits, waitsForCursors) = runner.retention(settings)
     var config = LogConfig(
@@ -113,6 +152,10 @@ extension LogServiceCore {
     config.expireIdleMs = settings.idleMs
     config.partitions = settings.partitions
     config.keepBatches = Toggle(settings.keepsBatches)
+    config.compact = Toggle(settings.compacts)
+    config.compactAfterMs = settings.compactAfterMs < 0 ? -1 : settings.effectiveCompactAfterMs
+    config.tombstoneRetentionMs =
+      settings.tombstoneRetentionMs < 0 ? -1 : settings.effectiveTombstoneRetentionMs
     return config
   }
 }

@@ -17,6 +17,7 @@ package final class LogServiceCore: Sendable {
   /// Runs reads that must decode each record, on a separate thread.
   let scans: FilteredScan
   let sourceWatch: SourceWatch
+  let keyMaps: KeyMaps
   let sharedChunks = SharedChunks()
   let sharedSearches = SharedSearches()
   package let validator: RequestValidator
@@ -53,6 +54,7 @@ package final class LogServiceCore: Sendable {
     assignments = AssignmentWatch(runner)
     tracer = runner.tracer
     sourceWatch = SourceWatch(runner)
+    keyMaps = KeyMaps(runner)
     self.limits = limits
     self.clock = clock
     self.about = about

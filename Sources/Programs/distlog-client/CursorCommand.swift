@@ -175,7 +175,8 @@ struct CursorSetCommand: Verb {
       if let cursor, cursor.nextOffset != offset {
         let isBack = offset < cursor.nextOffset
         let records = DecimalText.grouped(
-          isBack ? cursor.nextOffset - offset : offset - cursor.nextOffset)
+          await client.recordCount(
+            min(offset, cursor.nextOffset)..<max(offset, cursor.nextOffset), in: log))
         effect.text =
           "make \(name) \(isBack ? "repeat" : "skip") \(records) record\(records == "1" ? "" : "s")"
         effect.json.set("previousOffset", cursor.nextOffset)

@@ -15,7 +15,7 @@ struct DistlogClientCommand: ParsableCommand {
       """,
     version: VersionCommand.text,
     subcommands: [
-      ProduceCommand.self, ConsumeCommand.self, CatCommand.self, TailCommand.self,
+      ProduceCommand.self, ConsumeCommand.self, CatCommand.self, TailCommand.self, GetCommand.self,
       ServersCommand.self, ClusterCommand.self, LogCommand.self, CursorCommand.self,
       GroupCommand.self, BackupCommand.self, BenchCommand.self, ContextCommand.self,
       AclCommand.self, VersionCommand.self,

@@ -11,9 +11,10 @@ struct LogSetCommand: Verb {
         distlog-client log set --retention-bytes 10GiB --retention-age 7d
         distlog-client log set --retention-age none
         distlog-client log set orders --read-only on
+        distlog-client log set prices --compact on --dry-run
 
       Overrides the retention in the servers' configuration. Asks for confirmation if the new limits remove records \
-      immediately, or the log is to expire.
+      immediately, compaction is to remove more, or the log is to expire.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
@@ -40,7 +41,7 @@ struct LogSetCommand: Verb {
     }
     guard goesOn else { return }
     let description = try await context.client().updateLog(log, settings.options)
-    try context.show(json: description.json.text, table: description.table)
+    try settings.show(description, context)
   }
 
   /// Returns which records are past the new limits, unless the old limits remove them, too.
@@ -49,32 +50,48 @@ struct LogSetCommand: Verb {
     _ client: DistlogClient, _ options: LogOptions, on log: String
   ) async throws(DistlogError) -> Confirmation.Effect {
     let mayRemove = RetentionCut.mayRemove(options)
-    let (there, start) = try await client.preview(log, mayRemove ? options : nil)
-    let cut = RetentionCut(there, options, start: start, now: WallClock.now)
-    var effect = Confirmation.Effect()
-    if !cut.removed.isEmpty {
+    var previews: [LogPreview] = [try await client.preview(log, mayRemove ? options : nil)]
+    let there: LogDescription = previews[0].log
+    for name in there.otherPartitions where mayRemove {
+      previews.append(try await client.preview(name, options))
+    }
+    let cuts: [RetentionCut] = previews.map {
+      RetentionCut($0.log, options, start: $0.start, gaps: $0.gaps, now: WallClock.now)
+    }
+    let (cut, removed): (RetentionCut, Int) = (cuts[0], cuts.reduce(0) { $0 + $1.records })
+    var changes: [String] = []
+    if removed > cut.records {
+      changes.append(
+        "permanently remove records from the partitions of log \"\(there.name)\" on every server, within seconds: "
+          + "\(DecimalText.grouped(removed)) in all")
+    } else if removed > 0 {
       let hasAge = options.retentionMilliseconds ?? there.retentionMilliseconds > 0
       let when = hasAge && LogName.isDefault(log) ? "as their segments expire" : "within seconds"
-      effect.text =
+      changes.append(
         "permanently remove records from log \"\(there.name)\" on every server, \(when): \(cut.text)"
+      )
     }
-    var (removed, isEstimate) = (cut.removed.count, cut.isEstimate)
-    for name in there.otherPartitions where mayRemove {
-      let (partition, start) = try await client.preview(name, options)
-      let cut = RetentionCut(partition, options, start: start, now: WallClock.now)
-      (removed, isEstimate) = (removed + cut.removed.count, isEstimate || cut.isEstimate)
+    let compacted: UInt64 = previews.reduce(0) { $0 + $1.compacted }
+    let isPartial: Bool = previews.contains(where: \.isPartial)
+    if compacted > 0 || isPartial {
+      changes.append(
+        "permanently remove all but the latest record of each key from log \"\(there.name)\" on every server: "
+          + (isPartial ? "at least " : "") + RecordsText.count(compacted))
     }
-    if removed > cut.removed.count {
-      effect.text =
-        "permanently remove records from the partitions of log \"\(there.name)\" on every server, within seconds: "
-        + "\(DecimalText.grouped(removed)) in all"
+    if there.compacts, options.compacts != false, let time = options.tombstoneRetention,
+      time < there.tombstoneRetention
+    {
+      changes.append(
+        "remove the tombstones of log \"\(there.name)\" sooner, so that slow consumers can miss deletions"
+      )
     }
     if let time = options.expires, time < .max {
-      let deletion = "permanently delete log \"\(there.name)\" at \(CalendarTime.format(time))"
-      effect.text = effect.text.map { "\($0), and \(deletion)" } ?? deletion
+      changes.append("permanently delete log \"\(there.name)\" at \(CalendarTime.format(time))")
     }
-    effect.json.set("removedRecords", removed)
-    effect.json.set("estimated", isEstimate)
+    var effect = Confirmation.Effect()
+    if !changes.isEmpty { effect.text = changes.joined(separator: ", and ") }
+    effect.json.set("removedRecords", UInt64(removed) + compacted)
+    effect.json.set("estimated", isPartial || cuts.contains(where: \.isEstimate))
     effect.json.set("startOffset", cut.removed.upperBound)
     effect.json.set("endOffset", there.offsets.upperBound)
     return effect
@@ -108,7 +125,7 @@ struct LogTruncateCommand: Verb {
     guard goesOn else { return }
     do {
       let description = try await context.client().truncateLog(target.name(context), before: before)
-      let left = RecordsText.format(description.offsets)
+      let left = RecordsText.format(description.offsets, gaps: description.removedRecords)
       try context.show(
         json: description.json.text, table: "log \"\(description.name)\" now holds \(left)\n")
     } catch let error as DistlogError where error.reason == "OFFSET_OUT_OF_RANGE" {
@@ -118,19 +135,22 @@ struct LogTruncateCommand: Verb {
 
   @MainActor
   private func effect(_ context: VerbContext) async throws -> Confirmation.Effect {
-    let there = try await context.client().preview(target.name(context)).log
+    let preview: LogPreview = try await context.client().preview(
+      target.name(context), before: before)
+    let there: LogDescription = preview.log
     guard before <= there.offsets.upperBound else {
       throw Self.beyondEnd(before, end: there.offsets.upperBound)
     }
     let start = there.offsets.lowerBound
     let removed = start..<max(start, before)
     var effect = Confirmation.Effect()
-    if !removed.isEmpty {
+    let records: Int = removed.count - Int(clamping: preview.gaps)
+    if records > 0 {
       effect.text =
-        "permanently remove records from log \"\(there.name)\" on every server: \(RecordsText.format(removed))"
+        "permanently remove records from log \"\(there.name)\" on every server: \(RecordsText.format(removed, gaps: preview.gaps))"
         + (there.otherPartitions.isEmpty ? "" : ", only in partition 0 of \(there.partitions)")
     }
-    effect.json.set("removedRecords", removed.count)
+    effect.json.set("removedRecords", records)
     effect.json.set("startOffset", removed.upperBound)
     effect.json.set("endOffset", there.offsets.upperBound)
     return effect

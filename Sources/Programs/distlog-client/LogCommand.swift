@@ -37,11 +37,12 @@ struct LogListCommand: Verb {
       ("SEGMENTS", .right), ("STATE", .left),
     ])
     for log in logs {
+      let state: String = log.isClosed ? "closed" : log.isReadOnly ? "read-only" : "open"
       table.add([
         log.name, String(log.offsets.lowerBound), String(log.offsets.upperBound),
-        DecimalText.grouped(log.offsets.count), ByteCountText.format(log.bytes),
+        DecimalText.grouped(log.records), ByteCountText.format(log.bytes),
         log.segments == 0 ? "-" : String(log.segments),
-        log.isClosed ? "closed" : log.isReadOnly ? "read-only" : "open",
+        log.compacts ? "\(state),compacted" : state,
       ])
     }
     try context.show(json: object.text, table: table.text)
@@ -81,7 +82,7 @@ struct LogShowCommand: Verb {
   @MainActor
   func run(_ context: VerbContext) async throws {
     let description = try await context.client().describeLog(target.name(context))
-    var total: Int?
+    var total: UInt64?
     if description.partitions > 1, LogName.isValid(try target.name(context)) {
       total = try? await description.topicRecords(context.client())
     }
@@ -142,6 +143,11 @@ extension LogDescription {
     object.set("retentionRecords", retentionRecords)
     object.set("readOnly", isReadOnly)
     object.set("keepBatches", keepsBatches)
+    object.set("records", records)
+    object.set("removedRecords", removedRecords)
+    object.set("compact", compacts)
+    object.set("compactAfterMs", compactAfter.inNanoseconds / 1_000_000)
+    object.set("tombstoneRetentionMs", tombstoneRetention.inNanoseconds / 1_000_000)
     object.set("closed", isClosed)
     object.set("expires", time: expires)
     if let expiresWhenIdle { object.set("expireIdleMs", expiresWhenIdle.inNanoseconds / 1_000_000) }
@@ -155,7 +161,30 @@ extension LogDescription {
 
   var table: String { text(topicRecords: nil) }
 
-  func text(topicRecords: Int?) -> String {
+  private var compactionRows: [[String]] {
+    func time(_ duration: Duration) -> String {
+      duration == .zero ? "0 s" : DurationText.exact(duration)
+    }
+    let policy: String = labels["kafka:cleanup.policy"] ?? labels["kafka.cleanup.policy"] ?? ""
+    var rows: [[String]] = []
+    if compacts {
+      rows = [
+        ["compaction", "on"], ["compact after", time(compactAfter)],
+        ["tombstone retention", time(tombstoneRetention)],
+      ]
+    } else if policy.lowercased().contains("compact") {
+      rows = [
+        [
+          "compaction",
+          "off despite cleanup.policy=compact: keeps every record until `log set --compact on`",
+        ]
+      ]
+    }
+    if removedRecords > 0 { rows.append(["removed records", DecimalText.grouped(removedRecords)]) }
+    return rows
+  }
+
+  func text(topicRecords: UInt64?) -> String {
     func time(_ nanoseconds: UInt64) -> String {
       nanoseconds == 0 ? "-" : CalendarTime.format(nanoseconds)
     }
@@ -164,7 +193,7 @@ extension LogDescription {
     table.add(["instance", instanceID])
     table.add(["start offset", String(offsets.lowerBound)])
     table.add(["end offset", String(offsets.upperBound)])
-    table.add(["records", DecimalText.grouped(offsets.count)])
+    table.add(["records", DecimalText.grouped(records)])
     table.add(["size", ByteCountText.format(bytes)])
     if segments > 0 { table.add(["segments", String(segments)]) }
     table.add(["created", time(created)])
@@ -193,6 +222,7 @@ extension LogDescription {
       table.add(["retention records", DecimalText.grouped(Int(retentionRecords))])
     }
     if retainsForCursors { table.add(["retention", "waits for cursors"]) }
+    for row in compactionRows { table.add(row) }
     if keepsBatches { table.add(["Kafka batches", "kept as sent"]) }
     if isClosed || isReadOnly { table.add(["state", isClosed ? "closed" : "read-only"]) }
     if expires > 0 { table.add(["expires", time(expires)]) }

@@ -27,6 +27,23 @@ struct LogSettingOptions: ParsableArguments {
   @Option(help: "Keep records that a cursor has not passed yet, although they exceed these limits.")
   var retainForCursors: OnOff?
 
+  @Option(help: "Keep only the latest record of each key, and records without a key.")
+  var compact: OnOff?
+
+  @Option(
+    parsing: .unconditional,
+    help: ArgumentHelp(
+      "Compact only records older than this. (default: 10m)", valueName: "duration"),
+    transform: DurationValue.read)
+  var compactAfter: DurationValue?
+
+  @Option(
+    parsing: .unconditional,
+    help: ArgumentHelp(
+      "How long compaction keeps a tombstone. (default: 1d)", valueName: "duration"),
+    transform: DurationValue.read)
+  var tombstoneRetention: DurationValue?
+
   @Option(help: "Reject appends.")
   var readOnly: OnOff?
 
@@ -91,6 +108,9 @@ struct LogSettingOptions: ParsableArguments {
     options.retainsForCursors = retainForCursors.map { $0 == .on }
     options.isReadOnly = readOnly.map { $0 == .on }
     options.keepsBatches = keepBatches.map { $0 == .on }
+    options.compacts = compact.map { $0 == .on }
+    options.compactAfter = compactAfter?.duration
+    options.tombstoneRetention = tombstoneRetention?.duration
     options.expires = expiresIn?.number(or: .max) {
       WallClock.now + UInt64($0.duration.inNanoseconds)
     }
@@ -100,6 +120,16 @@ struct LogSettingOptions: ParsableArguments {
       options.labels[String(name)] = String(text.dropFirst(name.count + 1))
     }
     return options
+  }
+
+  /// Prints the log that has got these settings.
+  @MainActor
+  func show(_ log: LogDescription, _ context: VerbContext) throws {
+    if !log.compacts, compact == nil, compactAfter != nil || tombstoneRetention != nil {
+      context.notes.warn(
+        "--compact-after and --tombstone-retention have no effect without --compact on")
+    }
+    try context.show(json: log.json.text, table: log.table)
   }
 }
 
@@ -116,6 +146,7 @@ struct LogCreateCommand: Verb {
         distlog-client log create orders
         distlog-client log create clicks --retention-age 7d --label team=web
         distlog-client log create payments --partitions 12
+        distlog-client log create prices --compact on
 
       Without a retention of its own, the log has that of the servers' configuration.
       """)
@@ -140,7 +171,7 @@ struct LogCreateCommand: Verb {
     context.namedLog = log
     let description = try await context.client().createLog(
       log, settings.options, contentType: contentType, ifNotExists: ifNotExists)
-    try context.show(json: description.json.text, table: description.table)
+    try settings.show(description, context)
   }
 }
 
@@ -175,7 +206,9 @@ struct LogCloseCommand: Verb {
     let description = try await context.client().closeLog(log)
     try context.show(
       json: description.json.text,
-      table: "log \"\(log)\" is closed, and holds \(RecordsText.format(description.offsets))\n")
+      table:
+        "log \"\(log)\" is closed, and holds \(RecordsText.format(description.offsets, gaps: description.removedRecords))\n"
+    )
   }
 }
 
@@ -200,11 +233,11 @@ struct LogDeleteCommand: Verb {
       let there = try await context.client().preview(log).log
       var effect = Confirmation.Effect()
       effect.text =
-        "permanently delete log \"\(there.name)\" with its cursors: \(RecordsText.format(there.offsets))"
-      var records = there.offsets.count
+        "permanently delete log \"\(there.name)\" with its cursors: \(RecordsText.format(there.offsets, gaps: there.removedRecords))"
+      var records = there.records
       if !there.otherPartitions.isEmpty {
         for other in try await context.client().logs(prefix: there.name + "@") {
-          records += other.offsets.count
+          records += other.records
         }
         effect.text =
           "permanently delete log \"\(there.name)\" with its \(there.partitions) partitions and their cursors: "

@@ -18,6 +18,7 @@ struct ProduceCommand: Verb {
         seq 1 1000 | distlog-client produce
         distlog-client produce --file orders.txt --key-sep :
         distlog-client produce --log payments --partitioner murmur2 --key-sep : alice:12 bob:7
+        distlog-client produce --log prices --key apple --tombstone
 
       --frame sets the input format. lines: one record per line, including empty lines. nul: records end with a zero \
       byte. length: a 4-byte big-endian length before each record, for binary data. json: one object per line, as \
@@ -55,6 +56,9 @@ struct ProduceCommand: Verb {
       "The key of records that have none in the input. After `produce`, --key means the same; before it, the TLS key.",
       valueName: "text"))
   var recordKey: String?
+
+  @Flag(help: "Delete the key that --key names: write one record with a null value.")
+  var tombstone: Bool = false
 
   @Option(
     help: ArgumentHelp("Separator between key and value.", valueName: "text"))
@@ -128,6 +132,15 @@ struct ProduceCommand: Verb {
       throw ValidationError(
         "--partitioner excludes --expect-offset: each partition has its own offsets.")
     }
+    if tombstone {
+      guard recordKey?.isEmpty == false else {
+        throw ValidationError("--tombstone needs a --key that is not empty.")
+      }
+      guard values.isEmpty, file.isEmpty, keySep == nil, frame == .lines else {
+        throw ValidationError(
+          "A tombstone has no value: --tombstone excludes values, --file, --frame and --key-sep.")
+      }
+    }
     if let rate, rate <= 0 { throw ValidationError("--rate must be above 0.") }
     if let keySep, keySep.isEmpty { throw ValidationError("--key-sep must not be empty.") }
   }
@@ -140,6 +153,7 @@ struct ProduceCommand: Verb {
     settings.partitioner = partitioner
     settings.framing = frame
     settings.key = Array((recordKey ?? "").utf8)
+    settings.isTombstone = tombstone
     settings.keySeparator = Array((keySep ?? "").utf8)
     settings.headers = header.map(\.header)
     settings.timestamp = timestamp?.resolved(now: WallClock.now) ?? 0

@@ -154,6 +154,9 @@ struct ReadingOptions: ParsableArguments {
   func writer(_ context: VerbContext, isForSeveral: Bool) throws -> RecordWriter {
     // `validate` has already rejected a wrong format.
     if let format { return .format(try RecordFormat(format)) }
+    if frame == nil, !context.isJSON, context.output.isTerminal {
+      return .format(RecordFormat(forTerminalWithLog: isForSeveral))
+    }
     if frame == nil, !context.isJSON, isForSeveral {
       return .format(try RecordFormat("%l\t%v"))
     }

@@ -25,6 +25,8 @@ typedef struct Log__V1__Failure Log__V1__Failure;
 typedef struct Log__V1__Failure__MetadataEntry Log__V1__Failure__MetadataEntry;
 typedef struct Log__V1__ConsumeRequest Log__V1__ConsumeRequest;
 typedef struct Log__V1__ConsumeResponse Log__V1__ConsumeResponse;
+typedef struct Log__V1__GetLatestRequest Log__V1__GetLatestRequest;
+typedef struct Log__V1__GetLatestResponse Log__V1__GetLatestResponse;
 typedef struct Log__V1__GetServersRequest Log__V1__GetServersRequest;
 typedef struct Log__V1__GetServersResponse Log__V1__GetServersResponse;
 typedef struct Log__V1__Server Log__V1__Server;
@@ -578,6 +580,37 @@ struct  Log__V1__ConsumeResponse
     , NULL, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, {0,NULL}, 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
 
 
+struct  Log__V1__GetLatestRequest
+{
+  ProtobufCMessage base;
+  /*
+   * a topic's name means all its partitions; "orders@0" means one
+   */
+  char *log;
+  /*
+   * not empty
+   */
+  ProtobufCBinaryData key;
+};
+#define LOG__V1__GET_LATEST_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__get_latest_request__descriptor) \
+    , (char *)protobuf_c_empty_string, {0,NULL} }
+
+
+struct  Log__V1__GetLatestResponse
+{
+  ProtobufCMessage base;
+  Log__V1__Record *record;
+  /*
+   * the log or partition that has the record
+   */
+  char *log;
+};
+#define LOG__V1__GET_LATEST_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__get_latest_response__descriptor) \
+    , NULL, (char *)protobuf_c_empty_string }
+
+
 struct  Log__V1__GetServersRequest
 {
   ProtobufCMessage base;
@@ -1089,10 +1122,14 @@ struct  Log__V1__ChecksumResponse
   uint64_t records;
   uint64_t from_offset;
   uint64_t to_offset;
+  /*
+   * as in LogInfo, of the whole log; compare only responses in which it is equal
+   */
+  uint64_t removed_records;
 };
 #define LOG__V1__CHECKSUM_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__checksum_response__descriptor) \
-    , 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0 }
 
 
 struct  Log__V1__BackupRequest
@@ -1182,10 +1219,23 @@ struct  Log__V1__LogConfig
    * store Kafka's record batches as they were sent; needs feature level 7, from which CreateLog defaults to on
    */
   Log__V1__Toggle keep_batches;
+  /*
+   * Keep only the latest record of each key, and records without a key. Not for "default". These three need feature level 7.
+   * Servers before 1.2 ignore them, and their responses lack `compact`.
+   */
+  Log__V1__Toggle compact;
+  /*
+   * only older records take part; default 10 minutes; -1 = at once
+   */
+  int64_t compact_after_ms;
+  /*
+   * how long a tombstone stays after it has removed its key's records; default 1 day; -1 = not at all
+   */
+  int64_t tombstone_retention_ms;
 };
 #define LOG__V1__LOG_CONFIG__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__log_config__descriptor) \
-    , 0, 0, 0, 0, 0, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED }
+    , 0, 0, 0, 0, 0, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, 0, 0 }
 
 
 struct  Log__V1__LogInfo
@@ -1219,10 +1269,26 @@ struct  Log__V1__LogInfo
    * the records before it would be past the new limits, and held by no cursor
    */
   uint64_t preview_start_offset;
+  /*
+   * offsets from start_offset to end_offset whose records compaction has removed
+   */
+  uint64_t removed_records;
+  /*
+   * further records that compaction would remove with the new settings
+   */
+  uint64_t preview_removed_records;
+  /*
+   * the server has not examined all records, so compaction may remove more
+   */
+  protobuf_c_boolean preview_is_partial;
+  /*
+   * how many of removed_records are before preview_start_offset
+   */
+  uint64_t removed_before_preview;
 };
 #define LOG__V1__LOG_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__log_info__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Log__V1__CreateLogRequest
@@ -1279,16 +1345,18 @@ struct  Log__V1__UpdateLogRequest
 
 /*
  * `preview` is a change as in UpdateLog. It is not made; the response says what it would delete. Ask the leader.
+ * Instead, `preview_before_offset` previews TruncateLog (1.2).
  */
 struct  Log__V1__DescribeLogRequest
 {
   ProtobufCMessage base;
   char *name;
   Log__V1__LogConfig *preview;
+  uint64_t preview_before_offset;
 };
 #define LOG__V1__DESCRIBE_LOG_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__describe_log_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL }
+    , (char *)protobuf_c_empty_string, NULL, 0 }
 
 
 /*
@@ -2337,6 +2405,44 @@ Log__V1__ConsumeResponse *
                       const uint8_t       *data);
 void   log__v1__consume_response__free_unpacked
                      (Log__V1__ConsumeResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__GetLatestRequest methods */
+void   log__v1__get_latest_request__init
+                     (Log__V1__GetLatestRequest         *message);
+size_t log__v1__get_latest_request__get_packed_size
+                     (const Log__V1__GetLatestRequest   *message);
+size_t log__v1__get_latest_request__pack
+                     (const Log__V1__GetLatestRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__get_latest_request__pack_to_buffer
+                     (const Log__V1__GetLatestRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__GetLatestRequest *
+       log__v1__get_latest_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__get_latest_request__free_unpacked
+                     (Log__V1__GetLatestRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__GetLatestResponse methods */
+void   log__v1__get_latest_response__init
+                     (Log__V1__GetLatestResponse         *message);
+size_t log__v1__get_latest_response__get_packed_size
+                     (const Log__V1__GetLatestResponse   *message);
+size_t log__v1__get_latest_response__pack
+                     (const Log__V1__GetLatestResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__get_latest_response__pack_to_buffer
+                     (const Log__V1__GetLatestResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__GetLatestResponse *
+       log__v1__get_latest_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__get_latest_response__free_unpacked
+                     (Log__V1__GetLatestResponse *message,
                       ProtobufCAllocator *allocator);
 /* Log__V1__GetServersRequest methods */
 void   log__v1__get_servers_request__init
@@ -3785,6 +3891,12 @@ typedef void (*Log__V1__ConsumeRequest_Closure)
 typedef void (*Log__V1__ConsumeResponse_Closure)
                  (const Log__V1__ConsumeResponse *message,
                   void *closure_data);
+typedef void (*Log__V1__GetLatestRequest_Closure)
+                 (const Log__V1__GetLatestRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__GetLatestResponse_Closure)
+                 (const Log__V1__GetLatestResponse *message,
+                  void *closure_data);
 typedef void (*Log__V1__GetServersRequest_Closure)
                  (const Log__V1__GetServersRequest *message,
                   void *closure_data);
@@ -4047,6 +4159,10 @@ struct Log__V1__Log_Service
                       const Log__V1__ProduceAllRequest *input,
                       Log__V1__ProduceAllResponse_Closure closure,
                       void *closure_data);
+  void (*get_latest)(Log__V1__Log_Service *service,
+                     const Log__V1__GetLatestRequest *input,
+                     Log__V1__GetLatestResponse_Closure closure,
+                     void *closure_data);
 };
 typedef void (*Log__V1__Log_ServiceDestroy)(Log__V1__Log_Service *);
 void log__v1__log__init (Log__V1__Log_Service *service,
@@ -4060,7 +4176,8 @@ void log__v1__log__init (Log__V1__Log_Service *service,
       function_prefix__ ## consume_stream,\
       function_prefix__ ## produce_stream,\
       function_prefix__ ## get_servers,\
-      function_prefix__ ## produce_all  }
+      function_prefix__ ## produce_all,\
+      function_prefix__ ## get_latest  }
 void log__v1__log__produce(ProtobufCService *service,
                            const Log__V1__ProduceRequest *input,
                            Log__V1__ProduceResponse_Closure closure,
@@ -4085,6 +4202,10 @@ void log__v1__log__produce_all(ProtobufCService *service,
                                const Log__V1__ProduceAllRequest *input,
                                Log__V1__ProduceAllResponse_Closure closure,
                                void *closure_data);
+void log__v1__log__get_latest(ProtobufCService *service,
+                              const Log__V1__GetLatestRequest *input,
+                              Log__V1__GetLatestResponse_Closure closure,
+                              void *closure_data);
 typedef struct Log__V1__Producers_Service Log__V1__Producers_Service;
 struct Log__V1__Producers_Service
 {
@@ -4520,6 +4641,8 @@ extern const ProtobufCMessageDescriptor log__v1__failure__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__failure__metadata_entry__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__consume_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__consume_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__get_latest_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__get_latest_response__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__get_servers_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__get_servers_response__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__server__descriptor;

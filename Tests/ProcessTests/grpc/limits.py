@@ -95,6 +95,8 @@ def valid_request(path, end, member):
         found.start, found.wait_ms = log_pb2.START_EARLIEST, 1
     elif method == "TruncateLog":
         found.before_offset = end // 2
+    elif method == "GetLatest":
+        found.key = b"limits"
     elif method == "Checksum":
         found.from_offset = end
     elif method == "CheckAccess":

@@ -408,6 +408,26 @@ def the_page_says_why_a_group_does_not_work(dev, context):
     finish(page)
 
 
+@check
+def a_compacted_log_shows_its_tombstones_and_the_latest_record_of_a_key(dev, context):
+    client = Client(dev.nodes[2])
+    records = [pb.Record(key=b"rice", has_null_value=True), *(pb.Record(key="té +".encode(), value=b"%d" % n) for n in range(150))]
+    write(client, "prices", records)
+    client.update("prices", compact=pb.TOGGLE_ON, compact_after_ms=-1)
+    within(60, lambda: client.describe("prices").removed_records == 149, "compaction")
+    page = visit(dev, context, "prices")
+    lists(page, "Following", ["150", "0"])
+    until(page, "#records", r"rice\s*\(tombstone\)")
+    page.fill("#logs-prefix", "prices")
+    until(page, "#logs", r"150, compacted\s*2")
+    for key, said in ("", "Enter a key"), ("rice", "has no value for this key"), ("té +", "at offset 150 of prices"):
+        page.fill("#key", key)
+        page.click("#latest")
+        until(page, "#following", said)
+    until(page, "#record-value", "^149$")
+    page.close()
+
+
 if __name__ == "__main__":
     checks.give_up_after(200)
     with servers.Workspace() as workspace, browser.opened(viewport={"width": 1360, "height": 960}) as context:

@@ -31,8 +31,10 @@ package final class ConsumeBench: Sendable {
   package func run() async -> BenchResult {
     let cpuBefore = BenchResult.processTime
     result.withLock { $0.verification = Verification() }
+    let log: LogDescription? = try? await clients.first?.describeLog(options.log)
+    let allowsGaps: Bool = log.map { $0.compacts || $0.removedRecords > 0 } ?? false
     await withDiscardingTaskGroup { group in
-      for client in clients { group.addTask { await self.run(client) } }
+      for client in clients { group.addTask { await self.run(client, allowsGaps: allowsGaps) } }
     }
     var result = result.withLock { $0 }
     result.elapsed = .now - start
@@ -44,10 +46,11 @@ package final class ConsumeBench: Sendable {
     return result
   }
 
-  private func run(_ client: DistlogClient) async {
+  private func run(_ client: DistlogClient, allowsGaps: Bool) async {
     let session = client.session(options)
     session.onReconnect = { [self] _, _ in result.withLock { $0.retries += 1 } }
     var verifier = ReadVerifier()
+    verifier.allowsGaps = allowsGaps
     var asked = ContinuousClock.now
     do throws(DistlogError) {
       try await session.begin()

@@ -139,6 +139,8 @@ package struct ReadVerifier {
   private var nextOffset: UInt64?
   /// The number of the next record, by run and client.
   private var nextNumbers: [UInt64: UInt64] = [:]
+  /// Whether compaction may have removed the offsets that a read passes.
+  var allowsGaps: Bool = false
 
   package init() {}
 
@@ -156,7 +158,7 @@ package struct ReadVerifier {
     if offset < expected { return result.duplicated += 1 }
     nextOffset = offset + 1
     if offset > expected {
-      result.lost += offset - expected
+      if !allowsGaps { result.lost += offset - expected }
       nextNumbers = [:]
     }
     switch reader.read(value) {

@@ -84,7 +84,7 @@ class AdministrationCalls:
             logging.getLogger("distlog").warning("the step of `offsets` has no effect: a checksum covers each record")
         answer = await self._cluster.call(
             "/log.v1.Cluster/Checksum", log=self._cluster.log(log), from_offset=offsets.start, to_offset=offsets.stop)
-        return Checksum(answer.crc32c, range(answer.from_offset, answer.to_offset))
+        return Checksum(answer.crc32c, range(answer.from_offset, answer.to_offset), answer.removed_records)
 
     async def backup(self, *, local: bool = False) -> AsyncGenerator[bytes, None]:
         """A backup of all logs, in pieces, for `distlogd restore`. `local` takes what one server has, also without a leader."""

@@ -164,6 +164,7 @@ class Client:
 
     produce = blocking.call(aio.Client.produce)
     produce_all = blocking.call(aio.Client.produce_all)
+    latest = blocking.call(aio.Client.latest)
     offset = blocking.call(aio.Client.offset)
     cursor = blocking.call(aio.Client.cursor)
     cursors = blocking.call(aio.Client.cursors)

@@ -1,4 +1,4 @@
-"""Creates, describes, changes and deletes logs."""
+"""Creates, describes, changes and deletes logs, and looks up their keys."""
 
 from __future__ import annotations
 
@@ -12,13 +12,15 @@ import grpc
 
 from .cluster import Cluster, is_temporary
 from .topics import warn_of_plain_name
-from .types import DistlogError, nanoseconds
+from .types import DistlogError, Record, bytes_of, nanoseconds, record_of
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
 _ON, _OFF = 1, 2
 _NEVER = 2**64 - 1
+_COMPACTION_TIMES: dict[str, str] = {
+    "compact_after_seconds": "compact_after_ms", "tombstone_retention_seconds": "tombstone_retention_ms"}
 
 
 class LogOptions(TypedDict, total=False):
@@ -38,6 +40,12 @@ class LogOptions(TypedDict, total=False):
     """Makes a new log one of 1 to 1,000 partitions, the logs "name", "name@1" and so on. Later their number can grow."""
     keep_batches: bool
     """Stores Kafka's record batches as they were sent. Needs feature level 7, from which a new log has it on."""
+    compact: bool
+    """Keeps only the latest record of each key, and records without a key. Needs feature level 7, and a named log."""
+    compact_after_seconds: float
+    """The age from which records take part in compaction; 600 by default."""
+    tombstone_retention_seconds: float
+    """How long a tombstone stays after compaction has removed its key's records; a day by default."""
 
 
 @dataclass(frozen=True)
@@ -67,10 +75,20 @@ class LogInfo:
     partitions: int
     """Number of partitions, of which this log is one; 0 for a plain log."""
     keeps_batches: bool = False
+    compacts: bool = False
+    compact_after_seconds: float = 0
+    tombstone_retention_seconds: float = 0
+    removed_records: int = 0
+    """Number of `offsets` whose records compaction has removed."""
+
+    @property
+    def records(self) -> int:
+        """Number of records that the log has."""
+        return len(self.offsets) - self.removed_records
 
 
 class LogCalls:
-    """The client's calls of the service `log.v1.Logs`."""
+    """The client's calls of the service `log.v1.Logs`, and `latest`."""
 
     _cluster: Cluster
 
@@ -111,6 +129,22 @@ class LogCalls:
             if not page.more:
                 return found
 
+    async def latest(self, key: str | bytes, *, log: str | None = None) -> Record | None:
+        """The latest record of a key; None if there is none, or if it is a tombstone.
+
+        It reflects all writes that were acknowledged before the call. A topic's name means all its partitions. At the first
+        call for a log, the leader reads all of it, and goes on with that after a timeout.
+        """
+        try:
+            answer: Any = await self._cluster.call("/log.v1.Log/GetLatest", log=self._cluster.log(log), key=bytes_of(key))
+        except DistlogError as error:
+            if error.reason == "KEY_NOT_FOUND":
+                return None
+            if error.code == grpc.StatusCode.UNIMPLEMENTED:
+                raise DistlogError(error.code, "UNIMPLEMENTED", "looking up a key needs servers of version 1.2") from error
+            raise
+        return record_of(answer.record, answer.log)
+
     async def _change_log(self, method: str, name: str, **fields: Any) -> LogInfo:
         """Makes a change that has no further effect if it is made twice. After an unknown outcome it is repeated, unless the
         name has come to mean another log. A caller without the right `describe` cannot know that, and gets the error."""
@@ -132,13 +166,18 @@ class LogCalls:
         return await self._log_call(method, name, repeats=bool(meant), may_repeat=is_same, **fields)
 
     async def _log_call(self, method: str, name: str, repeats: bool = False, **fields: Any) -> LogInfo:
-        info = _info(await self._cluster.call(f"/log.v1.Logs/{method}", name=_named(name), repeats=repeats, **fields))
-        if "partitions" in fields.get("config", {}) and not info.partitions and not fields.get("if_not_exists"):
-            text = "the log has got no partitions, which need servers of version 1.1"
-            raise DistlogError(grpc.StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", text)
-        if fields.get("config", {}).get("keep_batches") == _ON and not info.keeps_batches and not fields.get("if_not_exists"):
-            text = "the log keeps no batches: that needs servers of version 1.2"
-            raise DistlogError(grpc.StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", text)
+        answer: Any = await self._cluster.call(f"/log.v1.Logs/{method}", name=_named(name), repeats=repeats, **fields)
+        info: LogInfo = _info(answer)
+        config: dict[str, Any] = fields.get("config", {})
+        ignored: str = ""
+        if "partitions" in config and not info.partitions and not fields.get("if_not_exists"):
+            ignored = "the log has got no partitions, which need servers of version 1.1"
+        elif config.get("keep_batches") == _ON and not info.keeps_batches and not fields.get("if_not_exists"):
+            ignored = "the log keeps no batches: that needs servers of version 1.2"
+        elif not answer.config.compact and (config.get("compact") == _ON or config.keys() & _COMPACTION_TIMES.values()):
+            ignored = "the log keeps all records: compaction needs servers of version 1.2"
+        if ignored:
+            raise DistlogError(grpc.StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", ignored)
         return info
 
 
@@ -156,7 +195,13 @@ def _config(options: Mapping[str, Any]) -> dict[str, Any]:
                 raise ValueError(f"`{name}` is {value}: it must be more than 0, or None for no limit")
             field, factor = ("retention_ms", 1000) if name == "retention_seconds" else (name, 1)
             config[field] = -1 if value is None else math.ceil(value * factor)
-        elif name in ("retain_for_cursors", "read_only", "keep_batches"):
+        elif name == "compact" and not isinstance(value, bool):  # "off" would turn it on
+            raise TypeError(f"`compact` is {value!r}: it must be True or False")
+        elif name in _COMPACTION_TIMES:
+            if value is None or not 0 <= value < math.inf:
+                raise ValueError(f"`{name}` is {value}: it must be a finite number, 0 or more")
+            config[_COMPACTION_TIMES[name]] = math.ceil(value * 1000) or -1
+        elif name in ("retain_for_cursors", "read_only", "keep_batches", "compact"):
             config[name] = _ON if value else _OFF
         elif name == "expires":
             config["expires_unix_nano"] = _NEVER if value is None else nanoseconds(value)
@@ -182,4 +227,6 @@ def _info(info: Any) -> LogInfo:
         retention_records=max(config.retention_records, 0) or None, expires=config.expires_unix_nano or None,
         expires_after_idle_seconds=max(config.expire_idle_ms, 0) / 1000 or None, max_record_bytes=config.max_record_bytes,
         segment_bytes=config.segment_bytes, content_type=config.content_type, labels=dict(config.labels),
-        partitions=config.partitions, keeps_batches=config.keep_batches == _ON)
+        partitions=config.partitions, keeps_batches=config.keep_batches == _ON, compacts=config.compact == _ON,
+        compact_after_seconds=max(config.compact_after_ms, 0) / 1000,
+        tombstone_retention_seconds=max(config.tombstone_retention_ms, 0) / 1000, removed_records=info.removed_records)

@@ -60,6 +60,18 @@ class Record:
     has_empty_key: bool = field(default=False, repr=False)
     has_null_value: bool = field(default=False, repr=False)
 
+    @staticmethod
+    def tombstone(key: str | bytes) -> Record:
+        """A record that deletes its key."""
+        if not key:
+            raise ValueError("a tombstone needs a key")
+        return Record(b"", bytes_of(key), has_null_value=True)
+
+    @property
+    def is_tombstone(self) -> bool:
+        """Whether the value is null, so that the record deletes its key."""
+        return self.value is NULL or self.has_null_value and not self.value
+
     @property
     def partition(self) -> int:
         """The number of the partition that the record was read from."""

@@ -50,11 +50,15 @@ function facts(consumer) {
 }
 
 /** Reads the record of a row, and shows its start there, or why it cannot be read. */
-async function readInto(row, { log, offset }, signal) {
-  const cell = $("waiting").tBodies[0].rows[row].cells[3];
+async function readInto(row, { log, offset, slot }, signal) {
+  const [label, , , cell] = $("waiting").tBodies[0].rows[row].cells;
+  const read = (from) => ask(`${stream(log)}?view=records&encoding=base64&limit=1&offset=${from}`, { signal });
   try {
-    const [record] = await (await ask(`${stream(log)}?view=records&encoding=base64&limit=1&offset=${offset}`, { signal })).json();
-    if (!record) throw new Error("the log has no such record");
+    // A slot waits at one record. A cursor waits at the next one that is left.
+    const response = await read(offset).catch((error) => (slot === undefined && error.reason === "OFFSET_TRUNCATED" ? read(-1) : Promise.reject(error)));
+    const [record] = await response.json();
+    if (!record || (slot !== undefined && record.offset !== offset)) throw new Error("the log has no such record");
+    label.firstElementChild.textContent = `${log}, offset ${record.offset}`;
     put(cell, [record.key, record].filter(Boolean).map((field) => preview(field, "text", PREVIEW_BYTES)).join("\n"));
     return record;
   } catch (error) {
@@ -75,7 +79,7 @@ function slotText({ slot, attempts, rejected, suspect, retryAt, member }) {
 async function showWaiting(consumer, signal) {
   const next = consumer.lag && consumer.nextOffset !== undefined ? [{ log: consumer.logs[0], offset: consumer.nextOffset + consumer.lost }] : [];
   const behind = consumer.partitions?.filter(({ lag }) => lag).sort((one, other) => other.lag - one.lag).slice(0, PREVIEWS)
-    .map(({ log, endOffset, nextOffset, lag, lost }) => ({ log, offset: endOffset === undefined ? nextOffset + lost : endOffset - lag }));
+    .map(({ log, nextOffset, lost = 0 }) => ({ log, offset: nextOffset + lost }));
   const places = consumer.blocked?.length ? consumer.blocked : behind ?? next;
   fill($("waiting"), places.map((place, row) => {
     const action = () => readInto(row, place, signal).then((record) => record && openRecord(place.log, record));

@@ -42,13 +42,13 @@ let ends = new Map();
 
 /** The offsets of a log. A topic has a button instead, which lists its partitions. */
 function extent(log) {
-  const closed = log.closed ? ", closed" : "";
-  if (!log.partitionCount) return range(log.startOffset, log.endOffset) + closed;
+  const state = (log.compact ? ", compacted" : "") + (log.closed ? ", closed" : "");
+  if (!log.partitionCount) return range(log.startOffset, log.endOffset) + state;
   const action = () => {
     $("logs-prefix").value = `${log.name}@`;
     $("logs-prefix").dispatchEvent(new Event("input"));
   };
-  return { text: plural(log.partitionCount, "partition") + closed, action };
+  return { text: plural(log.partitionCount, "partition") + state, action };
 }
 
 function logRows(logs) {
@@ -60,7 +60,7 @@ function logRows(logs) {
     const cursors = log.cursors.map((cursor) => `${cursor.name} ${number(cursor.lag)}${cursor.lost ? ` (${number(cursor.lost)} lost)` : ""}`).join(", ");
     return [
       { text: log.name, title: log.name, action: () => openLog(log.name) }, extent(log),
-      number(log.endOffset - log.startOffset), bytes(log.bytes), ago(log.lastTimestamp), rate,
+      number(log.records), bytes(log.bytes), ago(log.lastTimestamp), rate,
       { text: cursors, title: cursors, kind: log.cursors.some((cursor) => cursor.lost) ? "bad" : "" },
     ];
   });

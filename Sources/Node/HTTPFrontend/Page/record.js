@@ -3,6 +3,7 @@ import { $, describe, number, plural, put } from "./view.js";
 
 /** Deeper JSON is not indented further, or its text would grow with the square of its size. */
 const MAX_INDENT = 32;
+const TOMBSTONE = "(tombstone)";
 
 /** The bytes of a record, key or header in base64. */
 export function bytesOf({ value }) {
@@ -49,7 +50,8 @@ function hexDump(bytes) {
 }
 
 /** The first `limit` bytes of a record, key or header. Binary data is hex in any format. */
-export function preview({ value }, format = "text", limit = 4096) {
+export function preview({ value, hasNullValue, name }, format = "text", limit = 4096) {
+  if (hasNullValue && name === undefined) return TOMBSTONE;
   const all = (value.length / 4) * 3 - value.endsWith("=") - value.endsWith("==");
   const bytes = bytesOf({ value: value.slice(0, Math.ceil(limit / 3) * 4) });
   const rest = all > bytes.length ? ` … (${number(all)} bytes)` : "";
@@ -67,6 +69,7 @@ export function openRecord(log, record) {
   const json = text && indented(text);
   const whole = (field) => preview(field, "text", Infinity);
   const draw = () => {
+    if (record.hasNullValue) return put($("record-value"), TOMBSTONE);
     const format = $("record-format").value;
     put($("record-value"), format === "hex" ? hexDump(bytes) : (format === "JSON" && json) || new TextDecoder().decode(bytes));
   };

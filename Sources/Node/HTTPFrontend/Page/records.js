@@ -115,9 +115,29 @@ async function search(place, signal) {
     place.searched += searched;
     if (source.kind === "topic") continue;
     if (next >= source.end) next = null;
-    $("progress").value = next === null ? 1 : place.searched / (place.searched + source.end - next);
+    place.first ??= batch[0]?.offset ?? next;
+    $("progress").value = next === null ? 1 : (next - place.first) / (source.end - place.first);
   } while (next !== null && records.length < PAGE);
   say(found(place) + (next === null ? `, up to the end of the ${source.kind}.` : ". Next records searches on."));
+}
+
+/** Opens the latest record of the form's key. */
+async function lookUp() {
+  const [log, key] = [$("log").value.trim(), $("key").value];
+  if (!key) return say("Enter a key to look up its latest record.", "bad");
+  reading.abort();
+  const { signal } = (reading = new AbortController());
+  [$("follow").checked, $("stop").disabled, $("copy").disabled, records, next] = [false, true, true, [], ""];
+  draw();
+  say(`Looking up the key in ${log}…`);
+  try {
+    const record = await (await ask(`/v1/keys/${encodeURIComponent(log)}?encoding=base64&key=${encodeURIComponent(key)}`, { signal })).json();
+    const name = record.partition === undefined ? log : `${log.split("@")[0]}@${record.partition}`;
+    say(`The key's latest record is at offset ${number(record.offset)} of ${name}. Not following.`);
+    openRecord(name, record);
+  } catch (error) {
+    if (!signal.aborted) say(`No record: ${error.message}.`, "bad");
+  }
 }
 
 async function copy(from) {
@@ -202,3 +222,4 @@ $("log").oninput = $("key").oninput = $("text").oninput = () => {
   if (!isFromTyped) $("from").value = "";
 };
 $("format").onchange = draw;
+$("latest").onclick = lookUp;

@@ -36,7 +36,7 @@ export async function ask(path, options = {}) {
   if (response.ok) return response;
   const problem = await response.json().catch(() => ({ detail: response.statusText }));
   const message = problem.detail + (response.status === 401 ? "; enter a token, or open the link of `distlogd dev` again" : "");
-  throw Object.assign(new Error(message), { isRefusal: response.status < 500 });
+  throw Object.assign(new Error(message), { isRefusal: response.status < 500, reason: problem.reason });
 }
 
 /** Asks for a path again and again; seldom after a refusal. Returns a function that drops the pending answer and asks now. */

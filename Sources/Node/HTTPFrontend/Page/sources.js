@@ -14,10 +14,10 @@ function timeOf(from) {
 }
 
 function oneLog(name, headers) {
-  const [first, end] = ["distlog-start-offset", "stream-next-offset"].map((header) => parseInt(headers.get(header)));
+  const end = parseInt(headers.get("stream-next-offset"));
   return {
     title: name, kind: "log", end, path: `${stream(name)}?view=records&encoding=base64`,
-    newest: `offset=${end - PAGE > first ? end - PAGE : -1}`,
+    newest: `tail=${PAGE}`,
     start: (from) => (isOffset(from) ? `offset=${from.replaceAll(",", "")}` : `time=${timeOf(from)}`),
     after: (record) => record.offset + 1,
     afterEvent: (id) => (/^-?\d/.test(id) ? `${parseInt(id) + 1}~${id.split("~")[1] ?? 0}` : null),

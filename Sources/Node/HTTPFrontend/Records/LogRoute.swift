@@ -2,13 +2,18 @@ import HTTP1
 import LogAPI
 import LogOperations
 
-/// A path below /v1/records or /v1/cursors.
+/// A path below /v1/records, /v1/keys or /v1/cursors.
 enum LogRoute {
   case records(log: String)
+  case keys(log: String)
   case cursors(log: String)
   case cursor(log: String, name: String)
 
   init?(_ path: String) {
+    if path.utf8.starts(with: "/v1/keys/".utf8) {
+      self = .keys(log: String(path.dropFirst("/v1/keys/".count)))
+      return
+    }
     let isRecords = path.utf8.starts(with: "/v1/records/".utf8)
     guard isRecords || path.utf8.starts(with: "/v1/cursors/".utf8) else { return nil }
     let names = path.utf8.split(
@@ -27,6 +32,7 @@ enum LogRoute {
   var pattern: String {
     switch self {
     case .records: "/v1/records/{log}"
+    case .keys: "/v1/keys/{log}"
     case .cursors: "/v1/cursors/{log}"
     case .cursor: "/v1/cursors/{log}/{name}"
     }
@@ -36,6 +42,7 @@ enum LogRoute {
   var methods: [String: LogMethod] {
     switch self {
     case .records: ["POST": .produce]
+    case .keys: ["GET": .getLatest]
     case .cursors: ["GET": .listCursors]
     case .cursor: ["GET": .getCursor, "PUT": .commitCursor, "DELETE": .deleteCursor]
     }
@@ -44,7 +51,7 @@ enum LogRoute {
   /// The log for which the access rules must allow a request; nil if it is about several.
   var log: String? {
     switch self {
-    case .records(let log), .cursor(let log, _): log
+    case .records(let log), .keys(let log), .cursor(let log, _): log
     case .cursors(let log): log.utf8.last == UInt8(ascii: "*") ? nil : log
     }
   }
@@ -53,6 +60,7 @@ enum LogRoute {
   var parameters: [String] {
     switch self {
     case .records: ["expectedOffset", "partitioner"]
+    case .keys: ["key", "encoding"]
     case .cursors: ["prefix", "after", "afterLog"]
     case .cursor: ["partitions"]
     }

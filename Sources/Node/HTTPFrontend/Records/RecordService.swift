@@ -1,12 +1,14 @@
 import AccessGate
+import GRPCWire
 import HTTP1
 import JSON
 import LogAPI
 import LogGroup
 import LogOperations
 import NIOCore
+import Protobuf
 
-/// Appends on /v1/records, and cursors on /v1/cursors (docs/http.md).
+/// Appends on /v1/records, look-ups on /v1/keys, and cursors on /v1/cursors (docs/http.md).
 extension HTTPFrontend {
   /// Refuses a request before its body is read, if the body could not change that.
   func admit(to route: LogRoute, _ reply: Reply, _ caller: Caller) {
@@ -26,11 +28,14 @@ extension HTTPFrontend {
       reply.beginSpan(service)
       if method.readsLog, let refusal = core.memberRefusal { throw refusal }
       let isWhole = try reply.request.isForWholeTopic()
-      if let log = route.log, !isWhole, reply.request.parameter("partitioner") == nil {
+      if let log = route.log, !isWhole, method != .getLatest,
+        reply.request.parameter("partitioner") == nil
+      {
         reply.reportPartitions(of: log, core)
       }
       switch (route, method) {
       case (.records(let log), _): try append(to: log, service, reply, caller)
+      case (.keys(let log), _): try latest(in: log, service, reply, caller)
       case (.cursors(let log), _): listCursors(of: log, core, reply, caller)
       case (.cursor(let log, let name), .commitCursor):
         commit(name, of: log, isWhole: isWhole, service, reply, caller)
@@ -126,6 +131,34 @@ extension HTTPFrontend {
     }
   }
 
+  private func latest(in log: String, _ service: LogService, _ reply: Reply, _ caller: Caller)
+    throws(OperationError)
+  {
+    guard let key = try reply.request.key() else { throw .badRequest("the query needs key=") }
+    let encoding: RecordText.Encoding? = try reply.request.choice(
+      "encoding", "text, json or base64", RecordText.Encoding.init)
+    let lookup: KeyLookup = KeyLookup(
+      GetLatestRequest(log: log, key: key), for: caller.subject,
+      on: service.loop(on: reply.eventLoop)
+    ) { [gate] result in
+      do throws(OperationError) {
+        // The rules may have changed while the log was read.
+        try gate.check(.getLatest, on: log, caller)
+        let found: GetLatestResponse = try result.get()
+        let source: LogHandle = try service.core.log(named: found.log)
+        let record: LogAPI.Record = found.record ?? LogAPI.Record()
+        let text: RecordText = RecordText(
+          preferring: encoding, in: MediaType.essence(of: source.contentType))
+        let members: String =
+          source.partitions > 1 ? "\"partition\":\(LogName.split(found.log).partition)," : ""
+        reply.json(text.line(of: record, members: members))
+      } catch {
+        reply.fail(error)
+      }
+    }
+    reply.exchange.onCancel = { lookup.cancel() }
+  }
+
   private func listCursors(of log: String, _ core: LogServiceCore, _ reply: Reply, _ caller: Caller)
   {
     let query = reply.request
@@ -206,6 +239,19 @@ extension AccessGate {
     if let denial = denial(to: caller) { throw denial }
     guard permits(caller.subject, method, on: log) else {
       throw .aclDenied(subject: caller.subject, action: method.action ?? "", object: log ?? "*")
+    }
+  }
+}
+
+extension RecordText {
+  fileprivate func line(of record: LogAPI.Record, members: String) -> String {
+    record.serialized().withUnsafeBytes { (bytes: UnsafeRawBufferPointer) -> String in
+      guard let view = RecordView(stored: bytes) else {
+        preconditionFailure("the record at offset \(record.offset) does not decode again")
+      }
+      var line: OutputBuffer = OutputBuffer(capacity: 1_024)
+      write(view, at: record.offset, members: members, to: &line)
+      return line.withUnsafeBytes { String(decoding: $0, as: UTF8.self) }
     }
   }
 }

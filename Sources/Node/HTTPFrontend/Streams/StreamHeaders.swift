@@ -71,6 +71,14 @@ extension HTTPRequest {
     if let count = try number(in: "Distlog-Partitions", upTo: UInt64(LogName.maxPartitions)) {
       config.partitions = UInt32(count)
     }
+    if let text = try header("Distlog-Compact") {
+      guard let isOn = TypedText.isOn(text) else {
+        throw .badRequest("Distlog-Compact must be true or false")
+      }
+      if isOn { config.compact = .on }
+    }
+    config.compactAfterMs = try compactionTime(in: "Distlog-Compact-After")
+    config.tombstoneRetentionMs = try compactionTime(in: "Distlog-Tombstone-Retention")
     if let seconds = try number(in: "Stream-TTL", upTo: UInt64(LogConfig.maxIdleMs / 1_000)) {
       config.expireIdleMs = max(1, Int64(seconds) * 1_000)
     }
@@ -84,6 +92,15 @@ extension HTTPRequest {
     }
     config.expiresUnixNano = time
     return config
+  }
+
+  /// As in `LogConfig`.
+  private func compactionTime(in field: String) throws(OperationError) -> Int64 {
+    guard let text = try header(field) else { return 0 }
+    guard let time = DurationText.parse(text) else {
+      throw .badRequest("\(field) must be a duration like 0s, 10m or 7d")
+    }
+    return LogConfig.milliseconds(time)
   }
 
   private func producer() throws(OperationError) -> (id: String, epoch: UInt64, sequence: UInt64)? {

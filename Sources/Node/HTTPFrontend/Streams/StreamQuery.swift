@@ -78,7 +78,8 @@ struct StreamQuery {
     guard offset == nil || time == nil else { throw .badRequest("use offset or time, not both") }
     let resumed = mode == .sse && view != nil ? try Self.resumption(request) : nil
     isResumed = resumed != nil
-    let start = resumed ?? offset ?? time.map { .time($0) }
+    let tail: ReadRequest.Start? = try request.number("tail", 0...UInt64.max).map { .tail($0) }
+    let start = resumed ?? offset ?? time.map { .time($0) } ?? tail
     guard start != nil || mode == .catchUp || view != nil else {
       throw .badRequest("live=\(mode.rawValue) needs an offset: -1, now, or a Stream-Next-Offset")
     }
@@ -113,6 +114,13 @@ extension HTTPRequest {
     guard all.count == 1 else { throw .badRequest("the query has \(name) more than once") }
     guard let value = parse(text) else { throw .badRequest("\(name) must be \(expected)") }
     return value
+  }
+
+  /// The key of a record.
+  func key() throws(OperationError) -> [UInt8]? {
+    try choice(Self.binaryParameter, "at least one character") {
+      $0.isEmpty ? nil : Self.bytes(percentEncoded: $0)
+    }
   }
 
   func number(_ name: String, _ range: ClosedRange<UInt64>) throws(OperationError) -> UInt64? {

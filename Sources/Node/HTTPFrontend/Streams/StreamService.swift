@@ -130,6 +130,7 @@ extension HTTPFrontend {
       headers.append(
         ("distlog-start-offset", StreamOffset.text(source.withHistory(log.offsets.lowerBound))))
       if log.partitions > 0 { headers.append(("distlog-partitions", "\(log.partitions)")) }
+      if service.core.config(of: log).compact == .on { headers.append(("distlog-compact", "true")) }
       if log.expiry.idleMs > 0 { headers.append(("stream-ttl", "\(log.expiry.idleMs / 1_000)")) }
       if log.expiry.time > 0 {
         let time = CalendarTime.format(log.expiry.time)
@@ -162,11 +163,12 @@ extension HTTPFrontend {
         "Stream-Expires-At is in the past: it is \(CalendarTime.format(service.core.clock())) now")
     }
     let type = MediaType.essence(of: request.contentType)
-    if let config = request.creates, config.partitions > 0 {
+    if let config = request.creates, config.partitions > 0 || config.setsCompaction {
       guard size == 0, !request.closes else {
-        throw .badRequest("a PUT with Distlog-Partitions can have neither a body nor Stream-Closed")
+        let what: String = config.partitions > 0 ? "Distlog-Partitions" : "settings of compaction"
+        throw .badRequest("a PUT with \(what) can have neither a body nor Stream-Closed")
       }
-      return createPartitions(of: request.log, config, service, reply, caller)
+      return create(request.log, config, service, reply, caller)
     }
     try request.checkPermanentLog()
     if request.creates != nil, LogName.isPermanent(request.log) {
@@ -265,8 +267,8 @@ extension HTTPFrontend {
   }
 
   /// Like any PUT, succeeds if the log exists as the request would create it.
-  private func createPartitions(
-    of name: String, _ config: LogConfig, _ service: LogService, _ reply: Reply, _ caller: Caller
+  private func create(
+    _ name: String, _ config: LogConfig, _ service: LogService, _ reply: Reply, _ caller: Caller
   ) {
     reply.run { [gate] () throws(OperationError) -> Bool in
       var request = CreateLogRequest()
@@ -281,9 +283,15 @@ extension HTTPFrontend {
     } then: { [self] isNew in
       look(at: name, from: .end, service, reply) { source in
         let log = source.log
+        let has: LogConfig = service.core.config(of: log)
+        let compactsAlike: Bool =
+          (config.compact != .on || has.compact == .on)
+          && [0, has.compactAfterMs].contains(config.compactAfterMs)
+          && [0, has.tombstoneRetentionMs].contains(config.tombstoneRetentionMs)
         let isSame =
-          log.partitions == config.partitions && !log.isClosed && config.expireIdleMs == 0
-          && config.expiresUnixNano == 0
+          log.partitions == config.partitions && !log.isClosed
+          && config.expireIdleMs == has.expireIdleMs
+          && config.expiresUnixNano == has.expiresUnixNano && compactsAlike
           && MediaType.essence(of: log.contentType) == MediaType.essence(of: config.contentType)
         guard isNew || isSame else {
           return reply.fail(

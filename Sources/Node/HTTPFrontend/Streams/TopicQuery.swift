@@ -41,8 +41,7 @@ struct TopicQuery {
     if let text = lastID ?? (relative == nil ? offset : nil) {
       request.position = try PositionText.bytes(of: text)
     }
-    request.key =
-      try http.choice("key", "at least one character") { $0.isEmpty ? nil : Array($0.utf8) } ?? []
+    request.key = try http.key() ?? []
     request.skipsLoss =
       try http.choice("onLost", "fail or skip") { ["fail": false, "skip": true][$0] } ?? false
     request.stopsAtEnd = options.mode == .catchUp

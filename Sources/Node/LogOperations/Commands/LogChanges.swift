@@ -23,6 +23,7 @@ extension CreateLogRequest: LogCommand {
     var settings = try (config ?? LogConfig()).settings(isNew: true, now: core.clock())
     if settings.partitions > 0 { try await core.requirePartitions() }
     try await core.requireLevel(forLabelsOf: settings)
+    try await core.requireCompaction(config, for: name)
     let choice: Int64 = try await core.keepBatches(of: config, for: name)
     // The leader drops this default if the feature level is too low.
     settings.keepBatches = choice == 0 ? 1 : choice
@@ -59,6 +60,7 @@ extension UpdateLogRequest: LogCommand {
       try await core.requirePartitions()
     }
     try await core.requireLevel(forLabelsOf: settings)
+    try await core.requireCompaction(config, for: name)
     settings.keepBatches = try await core.keepBatches(of: config, for: name)
     return try await core.describe(name, after: .update(settings), by: rights)
   }
@@ -146,6 +148,16 @@ extension LogServiceCore {
       try await requireLevel(FeatureLevel.batches, for: "logs that keep batches")
     }
     return try toggle.setting(field)
+  }
+
+  fileprivate func requireCompaction(_ config: LogConfig?, for name: String)
+    async throws(OperationError)
+  {
+    guard config?.setsCompaction == true else { return }
+    guard !LogName.isPermanent(LogName.meant(by: name)) else {
+      throw OperationError(.log(.defaultNotCompacted))
+    }
+    try await requireLevel(FeatureLevel.compaction, for: "compacted logs")
   }
 
   fileprivate func requireLevel(forLabelsOf settings: LogSettings) async throws(OperationError) {

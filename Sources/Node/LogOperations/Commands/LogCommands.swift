@@ -121,7 +121,7 @@ package struct LogCommands: Sendable {
       return try await core.clusterStatus(GetStatusRequest()).get().serialized()
     case .produce, .consume, .consumeStream, .produceStream, .getServers, .watchServers,
       .describeLog, .listLogs, .findOffset, .getCursor, .listCursors, .getStatus, .checksum,
-      .backup, .produceAll, .whoAmI, .checkAccess:
+      .backup, .produceAll, .whoAmI, .checkAccess, .getLatest:
       throw OperationError(.unimplemented, "\(method.path) changes nothing")
     }
   }

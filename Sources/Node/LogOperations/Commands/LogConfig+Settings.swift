@@ -23,6 +23,12 @@ extension LogConfig {
       throw .invalid(field, "\(value) is invalid: use -1 (no limit), 0 (no change) or 1 to \(most)")
     }
     for (field, value) in [
+      ("config.compact_after_ms", compactAfterMs),
+      ("config.tombstone_retention_ms", tombstoneRetentionMs),
+    ] where value < -1 {
+      throw .invalid(field, "\(value) is invalid: use -1 (no time), 0 (no change) or milliseconds")
+    }
+    for (field, value) in [
       ("config.segment_bytes", segmentBytes), ("config.max_record_bytes", Int64(maxRecordBytes)),
     ] where value != 0 {
       throw .invalid(field, "cannot be changed here: it is set in each server's configuration")
@@ -68,6 +74,10 @@ extension LogConfig {
     settings.expires = expiresUnixNano
     settings.idleMs = expireIdleMs
     settings.partitions = partitions
+    settings.compact = try compact.setting("config.compact")
+    // Kafka's tools write 2^63 - 1 for "never".
+    settings.compactAfterMs = min(compactAfterMs, Self.maxMilliseconds)
+    settings.tombstoneRetentionMs = min(tombstoneRetentionMs, Self.maxMilliseconds)
     return settings
   }
 }

@@ -22,7 +22,8 @@ final class FilteredScan: @unchecked Sendable {  // the readers are used on `thr
   let thread: ReaderThread
   private let log: CommitLog
   /// The readers are only for work on `thread`.
-  private(set) lazy var reader = RunBatcher(LogReader(log: log))
+  private(set) lazy var logReader: LogReader<LinuxDisk> = LogReader(log: log)
+  private(set) lazy var reader = RunBatcher(logReader)
   private(set) lazy var orderReader = OrderReader(log.engine)
 
   init(_ log: CommitLog, on thread: ReaderThread) {

@@ -1,0 +1,31 @@
+import Protobuf
+
+/// Asks for the latest record of a key.
+package struct GetLatestRequest: TableDrivenMessage {
+  /// A topic's name means all its partitions.
+  package var log: String = ""
+  package var key: [UInt8] = []
+
+  package init() {}
+
+  package init(log: String, key: [UInt8]) { (self.log, self.key) = (log, key) }
+
+  package static let descriptorName: String = "log.v1.GetLatestRequest"
+  package static let table: [TableField<Self>] = [
+    .string(1, "log", \.log), .bytes(2, "key", \.key),
+  ]
+}
+
+/// The latest record of a key.
+package struct GetLatestResponse: TableDrivenMessage {
+  package var record: Record?
+  /// The log or partition that has the record.
+  package var log: String = ""
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.GetLatestResponse"
+  package static let table: [TableField<Self>] = [
+    .message(1, "record", \.record), .string(2, "log", \.log),
+  ]
+}

@@ -1,0 +1,188 @@
+import CommitLog
+import GroupAccess
+import LogAPI
+import LogGroup
+import LogState
+import Protobuf
+import Synchronization
+
+/// The search for a key's latest record, in bounded steps. Used by one thread at a time.
+///
+/// It looks at every partition of a topic: producers use different hashes, and a key moves when its topic grows.
+final class KeySearch: @unchecked Sendable {
+  /// The last record with the key in one log.
+  private typealias Match = (log: LogHandle, offset: UInt64)
+
+  /// A step brings so many indexes up to date, each by at most `maxRecords`.
+  private static let maxUpdates: Int = 4
+  private static let maxRecords: (onLoop: Int, offLoop: Int) = (256, 4_096)
+  private static let maxLogsOnLoop: Int = 32
+
+  /// The ids of the log, or of a topic's partitions.
+  let logs: [UInt64]
+  private let core: LogServiceCore
+  private let name: String
+  private let key: [UInt8]
+  /// All are held from the first step on. Otherwise the partitions of a topic that does not fit would evict each other.
+  private var maps: [KeyMaps.Map] = []
+  private var searched: Int = 0
+  private var matches: [Match] = []
+
+  init(_ request: GetLatestRequest, _ core: LogServiceCore) throws(OperationError) {
+    let log: LogHandle = try core.log(named: request.log)
+    if log.partitions > 1, LogName.isValid(request.log) {
+      let table: LogTable = core.runner.logs.named
+      logs = table[id: log.id].map { table.partitions(of: $0).map(\.id) } ?? [log.id]
+    } else {
+      logs = [log.id]
+    }
+    self.core = core
+    name = log.name
+    key = request.key
+  }
+
+  deinit { for map in maps { core.keyMaps.release(map) } }
+
+  /// Returns nil if the search needs another step, which may block.
+  func step(_ reader: LogReader<LinuxDisk>, mayBlock: Bool) throws(OperationError)
+    -> GetLatestResponse?
+  {
+    guard mayBlock || logs.count <= Self.maxLogsOnLoop else { return nil }
+    if maps.isEmpty { maps = logs.map(core.keyMaps.hold) }
+    var updates: Int = 0
+    while searched < maps.count {
+      guard updates < Self.maxUpdates else { return nil }
+      let map: KeyMaps.Map = maps[searched]
+      func attempt(_ index: KeyIndex) -> Result<Bool, OperationError> {
+        let end: UInt64 = index.end
+        defer { if index.end != end { updates += 1 } }
+        return Result { () throws(OperationError) -> Bool in
+          try search(index, of: map.log, reader, mayBlock: mayBlock)
+        }
+      }
+      let result: Result<Bool, OperationError>?
+      if mayBlock {
+        result = map.index.withLock { attempt($0) }
+      } else {
+        result = map.index.withLockIfAvailable { attempt($0) }
+      }
+      guard let result, try result.get() else { return nil }
+      searched += 1
+    }
+    return try answer(reader, mayBlock: mayBlock)
+  }
+
+  /// Brings an index up to date, and notes its match. Returns false if that needs another step.
+  private func search(
+    _ index: KeyIndex, of id: UInt64, _ reader: LogReader<LinuxDisk>, mayBlock: Bool
+  ) throws(OperationError) -> Bool {
+    let log: LogHandle = try current(id)
+    let progress: KeyIndex.Progress
+    do throws(CommitLogError) {
+      progress = try index.update(
+        from: reader, of: log.parts, in: log.offsets,
+        maxRecords: mayBlock ? Self.maxRecords.offLoop : Self.maxRecords.onLoop, mayBlock: mayBlock)
+    } catch {
+      guard hasLostRecords(log) else { throw core.failure(of: error) }
+      return false
+    }
+    if progress == .full { throw tooManyKeys }
+    // The reader may have skipped records that only a newer state removes.
+    guard progress == .current, !hasLostRecords(log) else { return false }
+    // The index may have missed a tombstone that came and went. The record that it knows is then gone, too.
+    if let offset = index.lastOffset(of: key), log.offsets.contains(offset),
+      log.removed.firstKept(from: offset) == offset
+    {
+      matches.append((log, offset))
+    }
+    return true
+  }
+
+  private func answer(_ reader: LogReader<LinuxDisk>, mayBlock: Bool) throws(OperationError)
+    -> GetLatestResponse?
+  {
+    guard !matches.isEmpty else { throw notFound }
+    guard mayBlock || matches.count == 1 else { return nil }
+    var response: GetLatestResponse = GetLatestResponse()
+    var failure: CommitLogError?
+    do throws(CommitLogError) {
+      let match: Match = try latestMatch(reader)
+      var cursor: LogCursor = LogCursor(nextOffset: match.offset)
+      response.log = match.log.name
+      let outcome: ReadOutcome = try reader.read(
+        &cursor, of: match.log.parts, limit: match.offset + 1, maxRecords: 1, maxBytes: 1,
+        mayBlock: mayBlock
+      ) { (run: RecordRun) throws(CommitLogError) in
+        for stored in StoredRecords(run) {
+          response.record = try? LogAPI.Record(reading: stored.content)
+        }
+      }
+      if outcome == .wouldBlock { return nil }
+    } catch {
+      failure = error
+    }
+    if response.record == nil || matches.count > 1,
+      matches.contains(where: { hasLostRecords($0.log) })
+    {
+      (searched, matches) = (0, [])
+      return nil
+    }
+    if let failure { throw core.failure(of: failure) }
+    guard let record = response.record else { throw incomplete }
+    guard !record.hasNullValue else { throw notFound }
+    return response
+  }
+
+  /// The match that was committed last. Waits for the disk if there are several.
+  private func latestMatch(_ reader: LogReader<LinuxDisk>) throws(CommitLogError) -> Match {
+    var (latest, place): (Match, (UInt64, UInt32)) = (matches[0], (0, 0))
+    guard matches.count > 1 else { return latest }
+    for match in matches {
+      let end: UInt64 = match.offset + 1
+      guard let found = try reader.first(of: match.log.parts, in: match.offset..<end, fromEntry: 0)
+      else { continue }
+      let number: UInt32 =
+        try reader.recordCount(in: found.entry, before: end, of: match.log.id) ?? 0
+      if (found.entry, number) > place { (latest, place) = (match, (found.entry, number)) }
+    }
+    return latest
+  }
+
+  /// Throws if this server lacks the log's oldest records: the index would never learn their keys.
+  private func current(_ id: UInt64) throws(OperationError) -> LogHandle {
+    guard id != 0 else { return LogHandle(nil, in: core.runner) }
+    guard let named = core.runner.log(id: id) else { throw .logDeleted(name) }
+    let log: LogHandle = LogHandle(named, in: core.runner)
+    let missing: Range<UInt64> = named.offsets.lowerBound..<log.offsets.lowerBound
+    guard missing.isEmpty || named.removed.keptCount(in: missing) == 0 else { throw incomplete }
+    return log
+  }
+
+  /// Whether records have been deleted or removed since this state of their log.
+  private func hasLostRecords(_ log: LogHandle) -> Bool {
+    guard let now = core.log(id: log.id) else { return true }
+    return now.offsets.lowerBound != log.offsets.lowerBound
+      || now.removed.count != log.removed.count
+  }
+
+  private var notFound: OperationError {
+    OperationError(
+      .notFound, "the log \"\(name)\" has no value for this key", reason: "KEY_NOT_FOUND",
+      metadata: [("log", name)])
+  }
+
+  private var tooManyKeys: OperationError {
+    let limit: Int = core.runner.keyIndexBudget.limit
+    return OperationError(
+      .resourceExhausted,
+      "the keys of the log \"\(name)\" do not fit into limits.keyIndexBytes (\(ByteCountText.format(UInt64(limit)))): raise that setting",
+      reason: "TOO_MANY_KEYS", metadata: [("log", name), ("limit", "\(limit)")])
+  }
+
+  private var incomplete: OperationError {
+    OperationError(
+      .unavailable,
+      "this server lacks records of the log \"\(name)\" at the moment: try again, or ask another",
+      reason: "NOT_READY", retryAfter: .milliseconds(200))
+  }
+}
