@@ -54,6 +54,7 @@ final class Group {
   /// The packing run and the request for packed records that each server waits for.
   private var packing: [Int: PackingRun] = [:]
   private var fetching: [Int: (indexes: ClosedRange<UInt64>, from: Int)] = [:]
+  private var compacting: [Int: CompactionRun] = [:]
   private(set) var fetches = 0
   /// `storage.pack` of the nodes that are started from now on.
   var mayPack = true
@@ -111,6 +112,7 @@ final class Group {
     settings.appendBytes = 1024
     settings.upgradeDelay = upgradeDelay
     settings.packs = mayPack
+    settings.compaction.stepRecords = 4
     settings.sequenceLimits = sequenceLimits
     settings.holdsEndAfter = holdsEndAfter
     settings.freeSpace.full = DiskMark(share: 1, maxBytes: UInt64(Self.fullBytes))
@@ -128,7 +130,7 @@ final class Group {
       initialMembers: number <= initialMembers ? members(voters: initialMembers) : [], isNew: isNew,
       random: random.fork(), at: now)
     jobs[number - 1] = []
-    (packing[number], fetching[number]) = (nil, nil)
+    (packing[number], fetching[number], compacting[number]) = (nil, nil, nil)
     held.remove(number)
     for other in nodes.indices where other + 1 != number {
       guard let node = nodes[other] else { continue }
@@ -250,6 +252,9 @@ final class Group {
           node.measured(node.disk.measureSpace())
           carryOut(number, node.packed(result, at: now))
         }
+        if let run = compacting.removeValue(forKey: number) {
+          carryOut(number, node.compacted(node.disk.compact(run), at: now))
+        }
         if !holdsFetches, let (indexes, other) = fetching.removeValue(forKey: number) {
           let donor = cutOff.isDisjoint(with: [number, other]) ? nodes[other - 1] : nil
           var pieces = donor.flatMap {
@@ -303,6 +308,7 @@ final class Group {
       case .send(let packet, let target):
         letters.append(Letter(from: number, to: Int(target.low), packet: packet))
       case .pack(let run): packing[number] = run
+      case .compact(let run): compacting[number] = run
       case .fetch(let indexes, let other):
         fetching[number] = (indexes, Int(other.low))
         fetches += 1

@@ -95,6 +95,8 @@ final class LocalGroup: GroupAccess {
     runner.retention(settings)
   }
 
+  var keyIndexBudget: KeyIndexBudget { runner.keyIndexBudget }
+
   func previewStart(of id: UInt64, after change: LogSettings) throws(CommitLogError) -> UInt64 {
     try runner.previewStart(of: id, after: change)
   }

@@ -111,7 +111,9 @@ package struct ClusterView {
     }
     // These are only warnings: writes continue.
     for alarm in status.alarms
-    where !["DISK_LOW", "LOG_PINS_SPACE", "RETENTION_DIFFERS"].contains(alarm.kind) {
+    where !["DISK_LOW", "LOG_PINS_SPACE", "RETENTION_DIFFERS", "COMPACTION_LIMITED"].contains(
+      alarm.kind)
+    {
       problems.append("\(alarm.server): \(alarm.kind): \(alarm.message)")
     }
     if status.state == "none" { problems.append("\(status.serverID) is not a member") }

@@ -45,6 +45,7 @@ package protocol GroupAccess: AnyObject, Sendable {
   var log: CommitLog { get }
   var available: Range<UInt64> { get }
   var defaultBytes: UInt64 { get }
+  var keyIndexBudget: KeyIndexBudget { get }
   func available(_ named: NamedLog) -> Range<UInt64>
   func retention(_ settings: LogSettings) -> (limits: Retention, waitsForCursors: Bool)
   func previewStart(of id: UInt64, after change: LogSettings) throws(CommitLogError) -> UInt64

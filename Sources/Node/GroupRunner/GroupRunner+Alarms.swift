@@ -18,6 +18,7 @@ extension GroupRunner {
     add(raisedAlarms.lasting(clockFault: clockFault(), at: Self.now()))
     add(raisedAlarms.pinnedSpaceAlarm)
     add(incompleteAlarm)
+    add(compactionAlarm)
     if replica.isDiskStalled {
       found.append(ServerAlarm("SLOW_DISK", "the disk hangs: check it; this server cannot lead"))
     }

@@ -50,8 +50,8 @@ extension GroupRunner {
       let table = replica.applied.logs
       expiringLogs.note(logs) { table.expiresWhenIdle($0) }
       onLogsChange(logs)
-    case .logDeleted(let name, let offsets, let hasExpired):
-      notice(.logDeleted(name, offsets: offsets, hasExpired: hasExpired))
+    case .logDeleted(let name, let records, let hasExpired):
+      notice(.logDeleted(name, records: records, hasExpired: hasExpired))
     case .cursorLoss(let loss): notice(.cursorLoss(loss))
     case .read(let id, let end):
       let limit: Int = replica.settings.raft.pendingReads
@@ -68,6 +68,8 @@ extension GroupRunner {
       if links.shouldReport(refusal, from: node) { notice(.refused(node, refusal)) }
     case .applyRetention(let run): applyRetention(run)
     case .pack(let run): pack(run)
+    case .compact(let run): compact(run)
+    case .compactionFailed(let log, let error): notice(.compactionFailed(log: log, error))
     case .packed(let last, let bytes): notice(.packed(through: last, bytes: bytes))
     case .packingFailed(let error): notice(.packingFailed(error))
     case .packFaults(let entries): notice(.packFaults(entries))

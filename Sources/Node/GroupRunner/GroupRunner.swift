@@ -54,6 +54,8 @@ package final class GroupRunner: @unchecked Sendable {
   let diskThread: DiskThread
   /// Thread for checkpoints and retention, so that votes and appends do not wait for them. `stop` ends it.
   package let maintenanceThread = DiskThread()
+  /// Nil until this server first compacts a log.
+  var compactionThread: DiskThread?
 
   /// How callbacks reach the runner between `start` and `stop`. A weak reference would slow down all its reference counting.
   final class Running: @unchecked Sendable { fileprivate(set) var runner: GroupRunner? }
@@ -241,6 +243,7 @@ package final class GroupRunner: @unchecked Sendable {
       await task.value
     }
     maintenanceThread.stop()
+    compactionThread?.stop()
     let failure = replica.diskFailure == nil ? writeFinalCheckpoint() : nil
     try replica.engine.close()
     if let failure { throw failure }

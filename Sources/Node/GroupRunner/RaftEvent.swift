@@ -25,14 +25,15 @@ package enum RaftEvent: Sendable {
   case repaired(String, RepairOutcome)
   /// Retention deleted the oldest segment of the log.
   case removed(RetentionStep)
-  /// A named log with these records was deleted, by a client or because it has expired.
-  case logDeleted(String, offsets: Range<UInt64>, hasExpired: Bool)
+  /// A named log with so many records was deleted, by a client or because it has expired.
+  case logDeleted(String, records: UInt64, hasExpired: Bool)
   /// Packs have replaced the oldest segment, which ended with this entry and had this size.
   case packed(through: UInt64, bytes: UInt64)
   /// The pack of these entries is missing or damaged; nil: none is any more.
   case packFaults(ClosedRange<UInt64>?)
   case packingFailed(CommitLogError)
   case retentionFailed(CommitLogError)
+  case compactionFailed(log: String, CommitLogError)
   case cursorLoss(CursorLoss)
   /// A follower needs log entries that the leader has removed, so it gets a snapshot.
   case needsSnapshot(NodeID)

@@ -91,6 +91,11 @@ package struct ReplicaOpener: Sendable {
     settings.slowDisk = configuration.slowDisk.nanoseconds
     settings.maxVoters = configuration.maxVoters
     settings.packs = configuration.packs
+    settings.packAfter = configuration.packAfter?.nanoseconds
+    settings.compaction = configuration.compaction
+    settings.compaction.hashKey = (
+      UInt64.random(in: .min ... .max), UInt64.random(in: .min ... .max)
+    )
     if configuration.retainsWhenFull { settings.holdsEndAfter = nil }
     settings.freeSpace = configuration.freeSpace
     settings.retainsForCursors = configuration.retainsForCursors

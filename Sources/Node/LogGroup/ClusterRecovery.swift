@@ -100,13 +100,16 @@ package final class ClusterRecovery<D: Disk> {
         kind, body.serialized(), behind: tail, term: term, clock: replica.settings.log.clock())
       (tail.nextIndex, tail.lastLogTime) = (tail.nextIndex + 1, batch.last.logTime)
     }
+    if replica.latest.featureLevel < FeatureLevel.compaction,
+      deletions.contains(where: { !$0.removed.isEmpty })
+    {
+      append(.level, LevelEntry(FeatureLevel.compaction))
+    }
     for missed in deletions {
       if missed.log == 0 {
         append(.logStart, LogStart(offset: missed.start, index: 0, cause: .request))
       } else {
-        var change = LogChange(of: missed.log)
-        change.start = NamedLogStart(roughly: missed.start)
-        append(.logs, LogChanges([change]))
+        for change in missed.changes { append(.logs, LogChanges([change])) }
       }
     }
     // Last, so that the server does not lead before the deletions are in its log.

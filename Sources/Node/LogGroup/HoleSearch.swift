@@ -3,36 +3,48 @@ import CommitLog
 import LogState
 import Raft
 
-/// Finds deletions whose entries a server lacks. A pack omits deleted records, which leaves a hole in a log whose older
-/// records are still here. Only the oldest records can be deleted, so all before the hole were deleted, too.
+/// Finds deletions whose entries a server lacks. A pack omits deleted and removed records, which leaves holes in a log.
+///
+/// A truncation deletes the oldest records, so all before its hole were deleted, too. Compaction removes only the hole. The
+/// lost entries may even have turned it on, so a hole counts as a truncation only where compaction is ruled out.
 ///
 /// Records that may be in unreadable entries prove nothing: they may be live.
 struct HoleSearch<D: Disk> {
   /// What the search knows of one log.
   private struct Track {
-    let name: String
     let offsets: Range<UInt64>
-    /// The end of the last hole.
-    var start: UInt64
+    let removed: DeletionVector
+    /// Missing records that are not among `removed`.
+    var holes: [Range<UInt64>] = []
     /// The offset after the last record that was found, and the size of `unreadable` then.
     var end: UInt64
     var faults = 0
     /// Missing records next to unreadable entries.
     var doubtful: [Range<UInt64>] = []
+    var mayHaveKeys: Bool = false
 
-    init(_ name: String, _ offsets: Range<UInt64>) {
-      (self.name, self.offsets) = (name, offsets)
-      (start, end) = (offsets.lowerBound, offsets.lowerBound)
+    init(_ offsets: Range<UInt64>, without removed: DeletionVector = DeletionVector()) {
+      (self.offsets, self.removed, end) = (offsets, removed, offsets.lowerBound)
     }
 
     mutating func found(_ records: Range<UInt64>, afterFaults count: Int) {
       guard records.upperBound > end else { return }
       if records.lowerBound > end, count == faults {
-        start = records.lowerBound
+        addHole(end..<records.lowerBound)
       } else if records.lowerBound > end {
         doubtful.append(end..<records.lowerBound)
       }
       (end, faults) = (records.upperBound, count)
+    }
+
+    mutating func addHole(_ missing: Range<UInt64>) {
+      var next: UInt64 = missing.lowerBound
+      for run in removed.runs(from: next) {
+        guard run.offsets.lowerBound < missing.upperBound else { break }
+        if next < run.offsets.lowerBound { holes.append(next..<run.offsets.lowerBound) }
+        next = run.offsets.upperBound
+      }
+      if next < missing.upperBound { holes.append(next..<missing.upperBound) }
     }
   }
 
@@ -47,29 +59,61 @@ struct HoleSearch<D: Disk> {
     (self.engine, self.state) = (engine, state)
     let end = state.tail.nextOffset
     let start = min(max(state.start.offset, engine.offsets.lowerBound), end)
-    tracks[0] = Track("default", start..<end)
-    for log in state.logs.all { tracks[log.id] = Track(log.name, log.offsets) }
+    tracks[0] = Track(start..<end)
+    for log in state.logs.all { tracks[log.id] = Track(log.offsets, without: log.removed) }
   }
 
   mutating func run() throws(CommitLogError) -> [MissedDeletion] {
     guard engine.lastPacked > 0 else { return [] }
     try findHoles()
     try resolveDoubts()
-    return tracks.sorted { $0.key < $1.key }.compactMap { id, track in
-      track.start > track.offsets.lowerBound
-        ? MissedDeletion(log: id, name: track.name, start: track.start) : nil
+    let mayLackRemovals: Bool = engine.packs.contains(where: \.isSorted)
+    return tracks.sorted { $0.key < $1.key }.compactMap {
+      deletion(of: $0.key, $0.value, mayLackRemovals: mayLackRemovals)
     }
   }
 
+  private func deletion(of id: UInt64, _ track: Track, mayLackRemovals: Bool) -> MissedDeletion? {
+    let holes: [Range<UInt64>] = track.holes.sorted { $0.lowerBound < $1.lowerBound }
+    guard let last = holes.last else { return nil }
+    guard let log = state.logs[id: id] else {
+      return MissedDeletion(log: 0, name: "default", start: last.upperBound)
+    }
+    // A truncation to the end of a hole at the log's start deletes nothing else, and tells readers of their loss.
+    guard
+      log.settings.compacts
+        || mayLackRemovals && track.mayHaveKeys && last.lowerBound > track.offsets.lowerBound
+    else {
+      return MissedDeletion(log: id, name: log.name, start: last.upperBound)
+    }
+    let average: UInt64 = log.bytes / max(1, log.records)
+    let runs: [DeletionVector.Run] = holes.map {
+      DeletionVector.Run($0, bytes: average * UInt64($0.count))
+    }
+    return MissedDeletion(log: id, name: log.name, removed: DeletionVector(runs))
+  }
+
+  /// Segments have all their records, so only their headers are read.
   private mutating func findHoles() throws(CommitLogError) {
     let (reader, last) = (PieceReader(engine), state.position.index)
     var next: UInt64 = 1
     while next <= last {
-      let faults = unreadable.count
+      let (faults, isPacked): (Int, Bool) = (unreadable.count, next < engine.firstIndex)
       do throws(CommitLogError) {
         let read = try reader.read(next...last) { part in
-          tracks[part.log]?.found(part.baseOffset..<part.endOffset, afterFaults: faults)
+          if isPacked, part.log != 0 { return tracks[part.log] != nil }
+          tracks[part.log]?.found(part.offsets, afterFaults: faults)
           return false
+        }
+        _ = read.allSatisfy { piece, bytes in
+          let id: UInt64 = piece.part.log
+          for offsets in piece.storedOffsets(in: bytes) {
+            tracks[id]?.found(offsets, afterFaults: faults)
+          }
+          if tracks[id]?.mayHaveKeys == false, piece.mayHaveKeys(in: bytes) {
+            tracks[id]?.mayHaveKeys = true
+          }
+          return true
         }
         next = read.indexes.upperBound + 1
       } catch {
@@ -85,6 +129,7 @@ struct HoleSearch<D: Disk> {
   }
 
   /// The links of a named log say in which entry a missing part was. If that entry is readable, the part was deleted.
+  /// Sorted packs have no links, so some doubts may remain.
   private mutating func resolveDoubts() throws(CommitLogError) {
     let logs = Set(tracks.filter { $0.key != 0 && !$0.value.doubtful.isEmpty }.keys)
     for id in logs { follow(state.logs[id: id].map { Array($0.parts.roots) } ?? [], of: id) }
@@ -106,11 +151,10 @@ struct HoleSearch<D: Disk> {
 
   private mutating func follow(_ links: [PartLink], of log: UInt64) {
     for link in links {
-      guard let track = tracks[log], link.endOffset > track.start,
-        track.doubtful.contains(where: { $0.contains(link.endOffset - 1) }),
+      guard tracks[log]?.doubtful.contains(where: { $0.contains(link.endOffset - 1) }) == true,
         !unreadable.contains(where: { $0.contains(link.index) })
       else { continue }
-      tracks[log]?.start = link.endOffset
+      tracks[log]?.addHole(link.endOffset - 1..<link.endOffset)
     }
   }
 

@@ -4,32 +4,46 @@ import LogState
 import Protobuf
 package import Raft
 
-/// Records that were deleted by an entry that this server has not received, or has lost.
+/// Records that were deleted or removed by an entry that this server has not received, or has lost.
 package struct MissedDeletion: CustomStringConvertible {
   /// The log's id; 0 for the default log.
   let log: UInt64
   let name: String
   /// The records before this offset were deleted.
-  let start: UInt64
+  var start: UInt64 = 0
+  /// Or else: these records are gone, and the others stay.
+  var removed: DeletionVector = DeletionVector()
 
   package var description: String {
-    "\(name): the records before offset \(start) were deleted earlier, and some are gone; the others go, too"
+    removed.isEmpty
+      ? "\(name): the records before offset \(start) were deleted earlier, and some are gone; the others go, too"
+      : "\(name): \(removed.count) records were compacted or deleted earlier, and are gone; the others stay. "
+        + "Keys may have an older value or none, and deleted keys may be back"
+  }
+
+  /// What repeats it. Each is small, so that a thousand fit in one message.
+  var changes: [LogChange] {
+    var change: LogChange = LogChange(of: log)
+    guard !removed.isEmpty else {
+      change.start = NamedLogStart(roughly: start)
+      return [change]
+    }
+    let (runs, size): ([DeletionVector.Run], Int) = (Array(removed.runs()), 128)
+    return stride(from: 0, to: runs.count, by: size).map { (first: Int) -> LogChange in
+      change.removed = DeletionVector(runs[first...].prefix(size)).encoded
+      return change
+    }
   }
 }
 
 /// The file `missed-deletions`, which `accept-loss` leaves because only a leader can append entries. It has a CRC-32C,
-/// then a `raft.v1.LogChanges` with the new starts.
+/// then a `raft.v1.LogChanges` with the new starts and the removals.
 extension ReplicaDisk {
   private var deletionsFile: String { engine.folder + "/missed-deletions" }
 
   /// Durable on return.
   func save(_ deletions: [MissedDeletion]) throws(CommitLogError) {
-    let changes = deletions.map { missed in
-      var change = LogChange(of: missed.log)
-      change.start = NamedLogStart(roughly: missed.start)
-      return change
-    }
-    let body = LogChanges(changes).serialized()
+    let body = LogChanges(deletions.flatMap(\.changes)).serialized()
     var checksum = LittleEndianWriter()
     checksum.add(CRC32C.checksum(body))
     let file = try engine.disk.create(deletionsFile + ".new")
@@ -58,8 +72,15 @@ extension ReplicaDisk {
 }
 
 extension ReplicatedState {
-  /// Whether the log of a saved deletion still starts before it.
+  /// Whether the log of a saved deletion still starts before it, or still has records that it removes.
   package func lacks(_ deletion: LogChange) -> Bool {
+    if !deletion.removed.isEmpty, let log = logs[id: deletion.log],
+      let removed = DeletionVector(encoded: deletion.removed)
+    {
+      return removed.runs().contains {
+        log.removed.keptCount(in: $0.offsets.clamped(to: log.offsets)) > 0
+      }
+    }
     let first = deletion.log == 0 ? start.offset : logs[id: deletion.log]?.offsets.lowerBound
     return (first ?? .max) < (deletion.start?.offset ?? 0)
   }
@@ -73,6 +94,11 @@ extension Replica {
       var changes: [LogChange] = []
       for deletion in deletions where latest.lacks(deletion) {
         let id = deletion.log
+        if !deletion.removed.isEmpty, latest.featureLevel >= FeatureLevel.compaction {
+          var change: LogChange = LogChange(of: id)
+          change.removed = deletion.removed
+          changes.append(change)
+        }
         let end = id == 0 ? committedEnd : applied.logs[id: id]?.offsets.upperBound
         guard let end, let offset = deletion.start?.offset, offset <= end else { continue }
         if id == 0 {

@@ -28,6 +28,7 @@ extension Replica {
     for entry in states.pending where entry.header.index >= index { space.withdraw(entry) }
     states.truncate(from: index)
     effects += waiters.withdrawn(from: index)
+    compaction.stop()
     coordinator.stop()
     stopKafkaGroups()
     diskQueue.unblock()

@@ -72,6 +72,7 @@ extension Replica {
       require(start.index <= committedIndex, "the log cannot start after the commit index")
       proposeStart(start)
     case .changeRetention(let change):
+      guard !change.setsCompaction else { throw .log(.defaultNotCompacted) }
       var new = latest.settings
       guard change.retainForCursors == 0 || supports(.cursors),
         !change.needsNamedLogs || supports(.logs)
@@ -85,7 +86,8 @@ extension Replica {
       return nil
     case .changeLog(let request):
       guard supports(.logs), !request.setsIdleTime || latest.featureLevel >= FeatureLevel.streams,
-        !request.setsPartitions || latest.featureLevel >= FeatureLevel.partitions
+        !request.setsPartitions || latest.featureLevel >= FeatureLevel.partitions,
+        !request.setsCompaction || latest.featureLevel >= FeatureLevel.compaction
       else { throw .featureLevel }
       logQueue.add(request.limited(toLevel: latest.featureLevel), id)
       return nil

@@ -44,7 +44,9 @@ extension Replica {
     guard now >= retention.due else { return }
     retention.begin(
       applied, writableTerm: core.canPropose && admitsNextWrite ? core.hard.term : nil, at: now)
-    effects.append(.applyRetention(retentionRun(at: now)))
+    let run: RetentionRun = retentionRun(at: now)
+    effects.append(.applyRetention(run))
+    offerCompaction(run)
     space.retentionBegan(at: now)
     retention.remember(applied)
   }

@@ -16,6 +16,7 @@ package final class Replica<D: Disk> {
   /// The acknowledged records that this server may have lost before this start. Relevant only while `core.isInDoubt`.
   package let loss: TailLoss?
   package let disk: ReplicaDisk<D>
+  package let keyIndexBudget: KeyIndexBudget
   package internal(set) var core: RaftCore
 
   /// Called for each entry when it is added to the log, and again when it is applied. It must not read `applied` or `latest`.
@@ -48,6 +49,7 @@ package final class Replica<D: Disk> {
   var ahead = StateAhead()
   var retention: RetentionSchedule
   var packing: PackingSchedule
+  var compaction: CompactionSchedule
   var fetcher: PackFetcher
 
   // The other members.
@@ -128,6 +130,8 @@ package final class Replica<D: Disk> {
     snapshotSender = SnapshotSender(chunkBytes: settings.appendBytes)
     space = SpaceControl(settings, mutant: mutant)
     packing = PackingSchedule(hasFaults: engine.packs.contains { !$0.isSound })
+    keyIndexBudget = KeyIndexBudget(settings.compaction)
+    compaction = CompactionSchedule(settings, keyIndexBudget)
     fetcher = PackFetcher(of: id)
     promotion = Promotion(settings)
     upgrade = Upgrade(of: id, settings)
@@ -148,7 +152,7 @@ package final class Replica<D: Disk> {
     min(
       min(core.deadline, appendsDue, min(diskQueue.deadline, reads.deadline, groupsDue)),
       min(
-        leaderSearch.due, packing.due, kafkaGroupsDue,
+        leaderSearch.due, min(packing.due, compactionDue), kafkaGroupsDue,
         cursorQueue.isEmpty && logQueue.isEmpty || diskQueue.isBusy ? retention.due : now))
   }
   /// The error of the last write that found the disk full; nil once a write has succeeded.
@@ -222,6 +226,7 @@ package final class Replica<D: Disk> {
       checkLeader()
       startRetention()
       startPacking()
+      startCompaction()
     }
   }
 
@@ -272,6 +277,7 @@ package final class Replica<D: Disk> {
       followers.roleChanged()
       space.roleChanged()
       promotion.roleChanged()
+      compaction.stop()
       coordinator.stop()
       stopKafkaGroups()
       if core.role != .leader {

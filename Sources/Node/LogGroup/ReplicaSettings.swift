@@ -35,8 +35,11 @@ package struct ReplicaSettings: Sendable {
   package var holdsEndAfter: UInt64? = 60_000_000_000
   package var freeSpace = FreeSpace()
   package var groupLimits = GroupLimits()
+  package var compaction: CompactionSettings = CompactionSettings()
   /// Whether old segments are packed when most of their records are dead.
   package var packs = true
+  /// How long after its last write a segment is compressed, in nanoseconds; nil: only to free space.
+  package var packAfter: UInt64? = 600_000_000_000
   /// Whether a client, given by its subject, creates a log by appending to it; nil: none does.
   package var mayCreate: (@Sendable (_ subject: String, _ log: String) -> Bool)?
   package var subjectLimits = SubjectLimits()

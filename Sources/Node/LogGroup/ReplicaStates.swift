@@ -24,7 +24,9 @@ package struct ReplicaStates {
   mutating func append(_ entry: PendingEntry, _ mutant: RaftMutant? = nil) {
     latest.apply(entry, mutant)
     pending.append(entry)
-    if mutant == .logStartBeforeCommit { applied.damage(by: mutant, latest: latest) }
+    if mutant == .logStartBeforeCommit || mutant == .compactsByUncommitted {
+      applied.damage(by: mutant, latest: latest)
+    }
   }
 
   mutating func truncate(from index: UInt64, _ mutant: RaftMutant? = nil) {
@@ -98,7 +100,7 @@ package struct ReplicaStates {
       guard let log = applied.logs[id: change.log] else { continue }
       effects.append(
         .logDeleted(
-          log.name, offsets: log.offsets,
+          log.name, records: log.records,
           hasExpired: log.hasExpired(at: entry.header.logTime)
             || log.isIdle(at: entry.header.logTime)))
     }

@@ -156,6 +156,9 @@ package enum ReplicaEffect {
   case removed(RetentionStep)
   /// Retention failed with this error and removed nothing.
   case retentionFailed(CommitLogError)
+  /// Run `ReplicaDisk.compact` on a thread of its own. `Replica.compacted` takes the result.
+  indirect case compact(CompactionRun)
+  indirect case compactionFailed(log: String, CommitLogError)
   /// Run `ReplicaDisk.pack` on the thread that applies retention. `Replica.packed` takes the result.
   indirect case pack(PackingRun)
   case packingFailed(CommitLogError)
@@ -182,7 +185,7 @@ package enum ReplicaEffect {
   case committed(index: UInt64, end: UInt64)
   /// The entries that were just applied have changed the named logs with these ids; nil: any may have changed.
   case logsChanged([UInt64]?)
-  case logDeleted(String, offsets: Range<UInt64>, hasExpired: Bool)
+  case logDeleted(String, records: UInt64, hasExpired: Bool)
   case cursorLoss(CursorLoss)
   /// Answer a linearizable read: it may return the records below the offset `end`. They include all that were
   /// acknowledged before the read was requested. nil: the read cannot be served now.

@@ -33,7 +33,8 @@ extension ReplicaDisk {
     if var log {
       log.settings = settings
       // An entry that this server has not had for long enough is deleted later, but it is deleted.
-      return try firstKept(of: log, run, lastOld: run.applied, LogReader(engine))
+      return log.start(
+        deletingBefore: try firstKept(of: log, run, lastOld: run.applied, LogReader(engine)))
     }
     var run = run
     run.settings = settings

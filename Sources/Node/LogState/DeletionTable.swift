@@ -86,7 +86,9 @@ package struct DeletionTable: Sendable {
     if change.deletes {
       noteDeletion(of: log, in: index)
       if logs.count >= 2 * Self.keptLogs { forgetOlderHalf(groups) }
-    } else if let start = change.start, start.offset > log.offsets.lowerBound {
+    } else if let start = change.start,
+      log.start(deletingBefore: start.offset) > log.offsets.lowerBound
+    {
       noteTrim(of: log.id, in: index, end: change.deletedEnd)
     }
   }

@@ -30,6 +30,10 @@ package struct LogTable: Sendable, Equatable {
   package private(set) var bytes: UInt64 = 0
   /// Number of logs in `limited`. Idle logs without limits cost retention no scan.
   private var limitedCount = 0
+  /// Number of logs that await compaction.
+  private var awaitingCount: Int = 0
+  /// The encoded size of all deletion vectors.
+  package private(set) var vectorBytes: Int = 0
   /// The sum of `NamedLog.producerCount`.
   private var producerCount = 0
   package private(set) var creators = SubjectCounts()
@@ -105,6 +109,14 @@ package struct LogTable: Sendable, Equatable {
     return found
   }
 
+  package var awaitsCompaction: Bool { awaitingCount > 0 }
+
+  package func idsAwaitingCompaction(where isDue: (NamedLog) -> Bool) -> [UInt64] {
+    var ids: [UInt64] = []
+    scan { if $0.pointee.awaitsCompaction, isDue($0.pointee) { ids.append($0.pointee.id) } }
+    return ids
+  }
+
   /// The last entry that no named log needs, nor any entry before it; `.max` if they need none at all.
   package var lastUnneeded: UInt64 { oldest.map { max(1, $0.start.index) - 1 } ?? .max }
 
@@ -127,13 +139,30 @@ package struct LogTable: Sendable, Equatable {
       logs.remove(log.id)
       bytes -= log.bytes
       if log.isLimited { limitedCount -= 1 }
+      if log.awaitsCompaction { awaitingCount -= 1 }
+      vectorBytes -= log.removed.encodedBytes
     } else {
       let room = StreamState.room(ifAllLogsHave: producerCount, logs: count)
+      var growth: Int = 0
       update(change.log) { log in
+        let before: Int = log.removed.encodedBytes
         if let settings = change.settings { log.settings = settings }
+        if !change.removed.isEmpty, let records = DeletionVector(encoded: change.removed) {
+          log.remove(records)
+        }
         if let start = change.start { log.moveStart(to: start) }
         log.noteStream(change, in: index, at: time, room: room)
+        if let state = change.compaction { log.compaction = state }
+        growth = log.removed.encodedBytes - before
       }
+      vectorBytes += growth
+    }
+  }
+
+  /// Has the leader look up where the last deleted record of each log was. Only links say that, and sorted packs have none.
+  mutating func requestDeletedPlaces() {
+    for log in all where log.start.offset > 0 && !log.offsets.isEmpty {
+      update(log.id) { $0.moveStart(to: NamedLogStart(roughly: log.start.offset)) }
     }
   }
 
@@ -149,7 +178,10 @@ package struct LogTable: Sendable, Equatable {
   /// Changes a log, if it exists, and the sums over all logs.
   private mutating func update(_ id: UInt64, _ body: (inout NamedLog) -> Void) {
     var (sum, count, producers) = (bytes, limitedCount, producerCount)
+    var awaiting: Int = awaitingCount
     func counting(_ log: inout NamedLog) {
+      if log.awaitsCompaction { awaiting -= 1 }
+      defer { if log.awaitsCompaction { awaiting += 1 } }
       producers -= log.producerCount
       defer { producers += log.producerCount }
       (sum, count) = (sum - log.bytes, count - (log.isLimited ? 1 : 0))
@@ -163,6 +195,17 @@ package struct LogTable: Sendable, Equatable {
       logs.change(id, counting)
     }
     (bytes, limitedCount, producerCount) = (sum, count, producers)
+    awaitingCount = awaiting
+  }
+
+  /// Gives the logs the deletion vectors that they have in `other`. Only for deliberate bugs.
+  mutating func takeRemovals(of other: LogTable) {
+    for old in all {
+      update(old.id) { log in
+        log.forgetRemovals()
+        log.remove(other[id: old.id]?.removed ?? DeletionVector())
+      }
+    }
   }
 
   /// Puts `busy` back into `logs`.
@@ -189,6 +232,8 @@ package struct LogTable: Sendable, Equatable {
     bytes += log.bytes
     producerCount += log.producerCount
     if log.isLimited { limitedCount += 1 }
+    if log.awaitsCompaction { awaitingCount += 1 }
+    vectorBytes += log.removed.encodedBytes
     creators.add(1, to: log.creator)
     logs.insert(log)
     names.insert(Name(key: log.name, id: log.id))

@@ -10,17 +10,22 @@ package struct NamedLog: Keyed, Equatable {
     let created: UInt64
     let creator: String
     let settings: LogSettings
+    let compaction: CompactionState?
 
-    init(_ name: String, _ created: UInt64, _ creator: String, _ settings: LogSettings) {
+    init(
+      _ name: String, _ created: UInt64, _ creator: String, _ settings: LogSettings,
+      _ compaction: CompactionState? = nil
+    ) {
       self.name = name
       self.created = created
       self.creator = creator
       self.settings = settings
+      self.compaction = compaction
     }
 
     static func == (left: Facts, right: Facts) -> Bool {
       (left.name, left.created, left.settings) == (right.name, right.created, right.settings)
-        && left.creator == right.creator
+        && left.creator == right.creator && left.compaction == right.compaction
     }
   }
 
@@ -39,6 +44,9 @@ package struct NamedLog: Keyed, Equatable {
   private var hasLimits: Bool
   /// Whether no setting can refuse an append.
   private(set) var isWritable: Bool
+  private var compacts: Bool = false
+  /// Whether compaction is on, and there are records that no pass has seen, or tombstones.
+  package private(set) var awaitsCompaction: Bool = false
   /// Number of records in the last part's entry, up to the end of that part; 0 if unknown.
   private(set) var lastRecord: UInt32 = 0
   package private(set) var parts: PartTree
@@ -56,6 +64,7 @@ package struct NamedLog: Keyed, Equatable {
     hasLimits = settings.hasLimits
     isWritable = settings.isWritable
     parts = PartTree(log: id)
+    compacts = settings.compacts
   }
 
   /// Counted from 1. A name that is created again gets a new id.
@@ -74,19 +83,45 @@ package struct NamedLog: Keyed, Equatable {
   package var partitions: UInt32 { facts.settings.partitions }
   /// The timestamp from which the highest one of the next part counts.
   package var timestampOfNextPart: UInt64 { subtreeTimes.ofNextLinks(in: parts) ?? maxTimestamp }
-  /// Size of the parts with records that are not deleted.
-  package var bytes: UInt64 { totalBytes - start.bytes }
+  package var removed: DeletionVector { parts.removed }
+  /// Number of records that are neither deleted nor removed.
+  package var records: UInt64 { parts.endOffset - start.offset - removed.count }
+  /// Their size, as they were appended.
+  package var bytes: UInt64 { max(totalBytes - start.bytes, removed.bytes) - removed.bytes }
   /// Whether the log has limits of its own, or a start to look up.
   package var isLimited: Bool { hasLimits || start.isRough }
 
   package var settings: LogSettings {
     get { facts.settings }
     set {
-      facts = Facts(name, created, creator, newValue)
+      facts = Facts(name, created, creator, newValue, facts.compaction)
       hasLimits = newValue.hasLimits
       isWritable = newValue.isWritable
+      updateCompactionFlags()
     }
   }
+
+  package internal(set) var compaction: CompactionState {
+    get { facts.compaction ?? CompactionState() }
+    set {
+      facts = Facts(name, created, creator, settings, newValue)
+      updateCompactionFlags()
+    }
+  }
+
+  /// The first offset that no complete pass has seen.
+  package var compactedEnd: UInt64 {
+    min(max(facts.compaction?.offset ?? 0, start.offset), parts.endOffset)
+  }
+
+  private mutating func updateCompactionFlags() {
+    compacts = facts.settings.compacts
+    awaitsCompaction =
+      compacts && (compactedEnd < parts.endOffset || !compaction.tombstones.isEmpty)
+  }
+
+  /// Only for a deliberate bug.
+  mutating func forgetRemovals() { parts.removed = DeletionVector() }
 
   package var stream: StreamState { streamBox?.state ?? StreamState() }
   var producerCount: Int { streamBox?.state.producers.count ?? 0 }
@@ -107,29 +142,53 @@ package struct NamedLog: Keyed, Equatable {
   }
 
   /// Adds the log's next part, which is in the entry `index`.
-  /// - Parameter mayBeAhead: whether the cluster has `FeatureLevel.futureTimestamps`.
+  /// - Parameter mayBeAhead: whether the cluster has `FeatureLevel.futureTimestamps`, and with it `NamedLogStart.deletedIndex`.
   package mutating func add(
     _ part: PartHeader, in index: UInt64, lastRecord: UInt32 = 0, mayBeAhead: Bool = false
   ) {
     self.lastRecord = lastRecord
-    if offsets.isEmpty { start = NamedLogStart(part.baseOffset, in: part, of: index) }
+    if offsets.isEmpty {
+      start = NamedLogStart(part.baseOffset, in: part, of: index)
+      if mayBeAhead, let last = parts.roots.last {
+        (start.deletedIndex, start.deletedPosition) = (last.index, last.position)
+      }
+    }
     subtreeTimes.add(part, to: parts, highest: maxTimestamp, mayBegin: mayBeAhead)
     parts.add(part, in: index)
     // `bytesBefore` also counts a change that precedes the part in its entry.
     totalBytes = max(totalBytes, part.bytesBefore) + part.bytes
     lastTime = part.logTime
+    awaitsCompaction = compacts
     maxTimestamp = max(maxTimestamp, part.maxTimestamp)
   }
 
+  /// Adds those of these offsets that the log has to its deletion vector.
+  package mutating func remove(_ records: DeletionVector) {
+    parts.removed.add(records, in: offsets)
+  }
+
+  /// Where the log starts once the records before `offset` are deleted: directly after the last of them. So a reader among
+  /// the removed offsets that follow is not told of a loss.
+  package func start(deletingBefore offset: UInt64) -> UInt64 { removed.endOfKept(before: offset) }
+
   /// Moves the start forward, never back.
-  package mutating func moveStart(to new: NamedLogStart) {
-    guard (start.offset...parts.endOffset).contains(new.offset) else { return }
-    start.offset = new.offset
+  package mutating func moveStart(to wanted: NamedLogStart) {
+    guard (start.offset...parts.endOffset).contains(wanted.offset) else { return }
+    let offset: UInt64 = start(deletingBefore: wanted.offset)
+    let new: NamedLogStart = offset == wanted.offset ? wanted : NamedLogStart(roughly: offset)
+    if offset > start.offset || new.deletedIndex > 0 {
+      (start.deletedIndex, start.deletedPosition) = (new.deletedIndex, new.deletedPosition)
+    }
+    // The vector's bytes before the start must not count for the log again.
+    start.bytes += removed.bytes(in: 0..<offset)
+    parts.removed.trim(before: offset)
+    start.offset = offset
     start.index = max(start.index, new.index)
     start.bytes = offsets.isEmpty ? totalBytes : min(totalBytes, max(start.bytes, new.bytes))
     start.partBytes = new.partBytes
     start.time = max(start.time, new.time)
     start.isRough = new.isRough && !offsets.isEmpty
+    updateCompactionFlags()
   }
 }
 
@@ -163,7 +222,8 @@ extension NamedLogStart {
 
 extension NamedLog {
   init(_ state: NamedLogState) {
-    facts = Facts(state.name, state.created, state.creator, state.settings ?? LogSettings())
+    facts = Facts(
+      state.name, state.created, state.creator, state.settings ?? LogSettings(), state.compaction)
     hasLimits = facts.settings.hasLimits
     isWritable = facts.settings.isWritable
     let numbers = state.roots
@@ -186,6 +246,12 @@ extension NamedLog {
       subtreeTimes = SubtreeTimes(state.rootTimestamps)
     }
     streamBox = state.stream.map(StreamBox.init)
+    if let vector = DeletionVector(encoded: state.removed),
+      vector.count(in: offsets) == vector.count
+    {
+      parts.removed = vector
+    }
+    updateCompactionFlags()
   }
 
   /// Writes the fields of a `NamedLogState`. Building one first would take five times as long, for each log at each checkpoint.
@@ -213,5 +279,7 @@ extension NamedLog {
     writer.string(12, facts.creator)
     writer.varint(13, lastRecord)
     writer.packed(14, subtreeTimes.ofRoots) { $0.rawVarint($1) }
+    writer.bytes(15, removed.encoded)
+    if let compaction = facts.compaction { writer.message(16, compaction) }
   }
 }

@@ -20,6 +20,10 @@ extension ReplicatedState {
     featureLevel = checkpoint.featureLevel
     cursors = CursorTable(checkpoint.cursors)
     logs = LogTable(checkpoint.logs, lastID: checkpoint.lastLog)
+    // A log does not take an invalid deletion vector. Without one, it would serve removed records.
+    guard logs.vectorBytes == checkpoint.logs.reduce(0, { $0 + $1.removed.count }) else {
+      throw .malformedVarint
+    }
     isPacked = checkpoint.isPacked
     histories = Histories(checkpoint)
     logs.firstID = histories.current

@@ -112,6 +112,9 @@ package struct ReplicatedState: Sendable {
       if let entry = try? LogSettings(serialized: entry.body) { settings = entry }
     case .level:
       if let entry = try? LevelEntry(serialized: entry.body) {
+        if featureLevel < FeatureLevel.sortedPacks, entry.level >= FeatureLevel.sortedPacks {
+          logs.requestDeletedPlaces()
+        }
         featureLevel = max(featureLevel, entry.level)
         if featureLevel >= FeatureLevel.groups { histories.beginLeaderEpochs(at: header.logTime) }
       }
@@ -144,6 +147,8 @@ package struct ReplicatedState: Sendable {
     if mutant == .snapshotWithoutProducers { producers = ProducerTable() }
     if mutant == .snapshotWithoutSequences { sequences = SequenceTable() }
     if mutant == .logStartBeforeCommit { start = latest.start }
+    if mutant == .snapshotWithoutVectors { logs.takeRemovals(of: LogTable()) }
+    if mutant == .compactsByUncommitted { logs.takeRemovals(of: latest.logs) }
   }
 
   private mutating func applyChanges(in entry: PendingEntry, skipsLogs: Bool) {

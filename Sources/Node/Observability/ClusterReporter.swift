@@ -97,10 +97,10 @@ package final class ClusterReporter: Sendable {
     case .packingFailed(let error):
       logger.error("packing failed: retrying every second", metadata: ["error": "\(error)"])
     case .packFaults(nil): logger.notice("the packed records were restored from other servers")
-    case .logDeleted(let name, let offsets, let hasExpired):
+    case .logDeleted(let name, let records, let hasExpired):
       logger.info(
         hasExpired ? "a log has expired and was deleted" : "a log was deleted",
-        metadata: ["log": "\(name)", "records": .stringConvertible(offsets.count)])
+        metadata: ["log": "\(name)", "records": .stringConvertible(records)])
     case .cursorLoss(let loss):
       logger.warning(
         "records were deleted that a cursor had not passed",
@@ -112,6 +112,10 @@ package final class ClusterReporter: Sendable {
     case .retentionFailed(let error):
       logger.error(
         "retention failed: retrying every second", metadata: ["error": "\(error)"])
+    case .compactionFailed(let log, let error):
+      logger.error(
+        "compaction of a log failed: retrying later",
+        metadata: ["log": "\(log)", "error": "\(error)"])
     case .tooManyReads(let limit):
       logger.info(
         "a client has reached a limit", metadata: ["limit": "\(limit) waiting linearizable reads"])

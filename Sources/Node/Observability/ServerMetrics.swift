@@ -58,6 +58,7 @@ package final class ServerMetrics: Sendable {
     if let runner {
       writeLog(runner, to: &text)
       await writeCursors(runner, to: &text)
+      await writeCompaction(runner, to: &text)
       await writeRaft(runner, to: &text)
       runner.tracer?.writeMetrics(to: &text)
     }
@@ -112,6 +113,22 @@ package final class ServerMetrics: Sendable {
     for kind in alarms.sorted() {
       text.add("distlog_alarm", [("kind", kind)], 1)
     }
+  }
+
+  private func writeCompaction(_ runner: GroupRunner, to text: inout MetricsText) async {
+    guard let status = await runner.compactionStatus() else { return }
+    text.write(
+      "distlog_compaction_passes_total", .counter,
+      "Passes that this server has completed as the leader.", status.passes)
+    text.write(
+      "distlog_compaction_removed_records_total", .counter, "Records that its passes have removed.",
+      status.removedRecords)
+    text.write(
+      "distlog_compaction_failures_total", .counter, "Passes that could not read their log.",
+      status.failures)
+    text.write(
+      "distlog_deletion_vector_bytes", .gauge, "Size of the deletion vectors of all logs.",
+      runner.logs.named.vectorBytes)
   }
 
   /// Maximum number of cursors, or of named logs, with a value of their own: each is a time series in the monitoring system.

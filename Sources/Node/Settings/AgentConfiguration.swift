@@ -77,6 +77,9 @@ package struct AgentConfiguration: Sendable {
   package var scrubRate: Int
   /// Whether old segments are packed when most of their records are dead.
   package var packs: Bool
+  /// Nil: segments are packed only to free space.
+  package var packAfter: Duration?
+  package var compaction: CompactionSettings = CompactionSettings()
   package var retention: Retention
   /// Whether retention keeps records that a cursor has not passed yet.
   package var retainsForCursors: Bool
@@ -184,6 +187,11 @@ package struct AgentConfiguration: Sendable {
     policy = try read.file("acl.policy", "the access rules")
     segmentBytes = try read.size("storage.segmentBytes", (1 << 20)...(1 << 32))
     packs = try read.choice("storage.pack", Switch.self) == .on
+    packAfter =
+      read.isOff("storage.packAfter") ? nil : try read.duration("storage.packAfter", .zero)
+    compaction.keyIndexBytes = try read.size("limits.keyIndexBytes", (1 << 10)...(1 << 40))
+    compaction.deletionVectorBytes = try read.size(
+      "limits.deletionVectorBytes", (1 << 10)...(256 << 20))
     if packs { freeSpace = FreeSpace(packingSegmentsOf: segmentBytes) }
     freeSpace.low = try read.mark("storage.low", freeSpace.low)
     freeSpace.full = try read.mark("storage.full", freeSpace.full)
@@ -309,7 +317,7 @@ private final class Reader {
 
   private func trimmed(_ key: String) -> String { TypedText.trimmed(values[key].text) }
 
-  private func isOff(_ key: String) -> Bool {
+  func isOff(_ key: String) -> Bool {
     // 0 could also mean any free port.
     trimmed(key).isEmpty || trimmed(key) != "0" && TypedText.isOn(trimmed(key)) == false
   }

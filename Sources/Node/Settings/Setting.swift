@@ -68,6 +68,7 @@ extension Setting {
     storage.full                |                | Refuse records while less disk space than this is free (default: 3% up to 2GiB, or two segments); 0 = never.
     storage.scrubRate           | 16MiB          | Bytes per second of the daily check for damage; 0 = never.
     storage.pack                | on             | Copy the live records out of old segments that are mostly dead, and remove those: on or off.
+    storage.packAfter           | 10min          | Compress a segment this long after its last write; off = only when that frees needed space.
     logs.retentionBytes         | 0              | Size that each log keeps, unless it has a limit of its own; 0 = keep all.
     logs.retentionAge           | 0s             | How long each log keeps its records, unless it has a limit of its own; 0s = for ever.
     logs.retainForCursors       | off            | Keep records that a cursor has not passed yet although they exceed these limits: on or off.
@@ -80,6 +81,8 @@ extension Setting {
     raft.slowDiskTimeout        | 2s             | A leader steps down when its disk hangs for this long.
     limits.messageBytes         | 4MiB           | Deprecated. Maximum size of a gRPC message from a client, up to 12MiB.
     limits.memoryBytes          |                | Memory for requests and responses in progress (default: a quarter of the machine's or cgroup's, 1GiB at most).
+    limits.keyIndexBytes        | 256MiB         | Memory for the keys of logs, up to 38 bytes each: a quarter for compaction, the rest for get.
+    limits.deletionVectorBytes  | 32MiB          | Maximum size of the lists of offsets that compaction has removed, in all logs. The leader's setting counts.
     limits.connections          | 10000          | Maximum number of client connections.
     limits.httpConnections      | 4096           | Maximum number of connections to listen.http; at most a quarter of the limit of open files.
     limits.kafkaConnections     | 4096           | Maximum number of connections to listen.kafka; at most a quarter of the limit of open files.

@@ -96,6 +96,8 @@ struct ServerOptions: ParsableCommand {
   var storageScrubRate: String?
   @Option(name: .long, help: help("storage.pack"))
   var storagePack: String?
+  @Option(name: .long, help: help("storage.packAfter"))
+  var storagePackAfter: String?
   @Option(name: .long, help: help("logs.autoCreate"))
   var logsAutoCreate: String?
   @Option(name: .long, help: help("logs.retentionBytes"))
@@ -122,6 +124,10 @@ struct ServerOptions: ParsableCommand {
   var limitsStreamsPerConnection: String?
   @Option(name: .long, help: help("limits.memoryBytes"))
   var limitsMemoryBytes: String?
+  @Option(name: .long, help: help("limits.keyIndexBytes"))
+  var limitsKeyIndexBytes: String?
+  @Option(name: .long, help: help("limits.deletionVectorBytes"))
+  var limitsDeletionVectorBytes: String?
   @Option(name: .long, help: help("limits.connections"))
   var limitsConnections: String?
   @Option(name: .long, help: help("limits.groupsPerSubject"))
@@ -163,6 +169,9 @@ struct ServerOptions: ParsableCommand {
       "acl.policy": aclPolicy, "storage.segmentBytes": storageSegmentBytes,
       "storage.low": storageLow, "storage.full": storageFull, "storage.scrubRate": storageScrubRate,
       "storage.pack": storagePack,
+      "storage.packAfter": storagePackAfter,
+      "limits.keyIndexBytes": limitsKeyIndexBytes,
+      "limits.deletionVectorBytes": limitsDeletionVectorBytes,
       "logs.autoCreate": logsAutoCreate, "logs.retentionBytes": logsRetentionBytes,
       "logs.retentionAge": logsRetentionAge,
       "logs.retainForCursors": logsRetainForCursors,

@@ -101,6 +101,26 @@ package struct LogSettings: ProtobufMessage, Equatable {
   package var partitions: UInt32 = 0
   /// 1 = on, -1 = off, 0 = off and never chosen, as in the logs of version 1.1. Needs feature level 7.
   package var keepBatches: Int64 = 0
+  /// Whether only the latest record of each key is kept: 1 = on, -1 = off, 0 = off and never chosen. Needs feature level 7.
+  package var compact: Int64 = 0
+  /// The age from which records take part in compaction, in milliseconds: 0 = the default, -1 = at once.
+  package var compactAfterMs: Int64 = 0
+  /// How long a tombstone stays after it has deleted its key, in milliseconds: 0 = the default, -1 = not at all.
+  package var tombstoneRetentionMs: Int64 = 0
+
+  package static let defaultCompactAfterMs: Int64 = 600_000
+  package static let defaultTombstoneRetentionMs: Int64 = 86_400_000
+
+  /// Never for the default log.
+  package var compacts: Bool { compact > 0 }
+  /// Whether these settings, as a change, turn compaction on or set one of its times.
+  package var setsCompaction: Bool { compacts || compactAfterMs != 0 || tombstoneRetentionMs != 0 }
+  package var effectiveCompactAfterMs: Int64 {
+    compactAfterMs == 0 ? Self.defaultCompactAfterMs : max(0, compactAfterMs)
+  }
+  package var effectiveTombstoneRetentionMs: Int64 {
+    tombstoneRetentionMs == 0 ? Self.defaultTombstoneRetentionMs : max(0, tombstoneRetentionMs)
+  }
 
   /// Whether Kafka's record batches are stored as they were sent. Never for the default log.
   package var keepsBatches: Bool { keepBatches > 0 }
@@ -123,6 +143,8 @@ package struct LogSettings: ProtobufMessage, Equatable {
     FieldDescription(8, "expires", .fixed64), FieldDescription(9, "is_closed", .bool),
     FieldDescription(10, "idle_ms", .sint64), FieldDescription(11, "partitions", .uint32),
     FieldDescription(12, "keep_batches", .sint64),
+    FieldDescription(13, "compact", .sint64), FieldDescription(14, "compact_after_ms", .sint64),
+    FieldDescription(15, "tombstone_retention_ms", .sint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -140,6 +162,9 @@ package struct LogSettings: ProtobufMessage, Equatable {
       case .varint(10): idleMs = try reader.sint64()
       case .varint(11): partitions = try reader.uint32()
       case .varint(12): keepBatches = try reader.sint64()
+      case .varint(13): compact = try reader.sint64()
+      case .varint(14): compactAfterMs = try reader.sint64()
+      case .varint(15): tombstoneRetentionMs = try reader.sint64()
       default: try reader.skip(tag)
       }
     }
@@ -158,5 +183,8 @@ package struct LogSettings: ProtobufMessage, Equatable {
     writer.zigZag(10, idleMs)
     writer.varint(11, partitions)
     writer.zigZag(12, keepBatches)
+    writer.zigZag(13, compact)
+    writer.zigZag(14, compactAfterMs)
+    writer.zigZag(15, tombstoneRetentionMs)
   }
 }

@@ -54,6 +54,10 @@ package struct LogChange: ProtobufMessage, Equatable {
   package var creator = ""
   /// With `start`: the group position after the last deleted record; 0 if unknown, and below feature level 6.
   package var deletedEnd: UInt64 = 0
+  /// An encoded deletion vector, which is added to that of the log. Needs feature level 7.
+  package var removed: [UInt8] = []
+  /// Set at the end of a pass. Needs feature level 7.
+  package var compaction: CompactionState?
 
   package init() {}
 
@@ -71,6 +75,8 @@ package struct LogChange: ProtobufMessage, Equatable {
     FieldDescription(8, "is_read", .bool),
     FieldDescription(9, "creator", .string),
     FieldDescription(10, "deleted_end", .uint64),
+    FieldDescription(11, "removed", .bytes),
+    FieldDescription(12, "compaction", .message, of: "raft.v1.CompactionState"),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -86,6 +92,8 @@ package struct LogChange: ProtobufMessage, Equatable {
       case .varint(8): isRead = try reader.bool()
       case .length(9): creator = try reader.string(field: 9)
       case .varint(10): deletedEnd = try reader.varint()
+      case .length(11): removed = try reader.byteArray()
+      case .length(12): try reader.message(into: &compaction)
       default: try reader.skip(tag)
       }
     }
@@ -102,6 +110,8 @@ package struct LogChange: ProtobufMessage, Equatable {
     writer.bool(8, isRead)
     writer.string(9, creator)
     writer.varint(10, deletedEnd)
+    writer.bytes(11, removed)
+    writer.message(12, compaction)
   }
 }
 
@@ -119,6 +129,9 @@ package struct NamedLogStart: ProtobufMessage, Equatable {
   package var isRough = false
   /// Size of that part.
   package var partBytes: UInt64 = 0
+  /// The entry with the record before the start, and the position of its part; 0 if unknown. Needs feature level 7.
+  package var deletedIndex: UInt64 = 0
+  package var deletedPosition: UInt32 = 0
 
   package init() {}
 
@@ -129,6 +142,7 @@ package struct NamedLogStart: ProtobufMessage, Equatable {
     FieldDescription(3, "bytes", .uint64),
     FieldDescription(4, "time", .fixed64),
     FieldDescription(5, "is_rough", .bool), FieldDescription(6, "part_bytes", .uint64),
+    FieldDescription(7, "deleted_index", .uint64), FieldDescription(8, "deleted_position", .uint32),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -140,6 +154,8 @@ package struct NamedLogStart: ProtobufMessage, Equatable {
       case .fixed64(4): time = try reader.fixed64()
       case .varint(5): isRough = try reader.bool()
       case .varint(6): partBytes = try reader.varint()
+      case .varint(7): deletedIndex = try reader.varint()
+      case .varint(8): deletedPosition = try reader.uint32()
       default: try reader.skip(tag)
       }
     }
@@ -152,6 +168,8 @@ package struct NamedLogStart: ProtobufMessage, Equatable {
     writer.fixed64(4, time)
     writer.bool(5, isRough)
     writer.varint(6, partBytes)
+    writer.varint(7, deletedIndex)
+    writer.varint(8, deletedPosition)
   }
 }
 
@@ -177,6 +195,9 @@ package struct NamedLogState: ProtobufMessage, Equatable {
   package var lastRecord: UInt32 = 0
   /// The highest timestamp below each root; empty unless the log has had a record from the future. Needs feature level 7.
   package var rootTimestamps: [UInt64] = []
+  /// The encoded deletion vector.
+  package var removed: [UInt8] = []
+  package var compaction: CompactionState?
 
   package init() {}
 
@@ -196,6 +217,8 @@ package struct NamedLogState: ProtobufMessage, Equatable {
     FieldDescription(12, "creator", .string),
     FieldDescription(13, "last_record", .uint32),
     FieldDescription(14, "root_timestamps", .uint64, repeated: true),
+    FieldDescription(15, "removed", .bytes),
+    FieldDescription(16, "compaction", .message, of: "raft.v1.CompactionState"),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -216,6 +239,8 @@ package struct NamedLogState: ProtobufMessage, Equatable {
         try reader.packed { number throws(ProtobufError) in roots.append(try number.varint()) }
       case .length(12): creator = try reader.string(field: 12)
       case .varint(13): lastRecord = try reader.uint32()
+      case .length(15): removed = try reader.byteArray()
+      case .length(16): try reader.message(into: &compaction)
       case .varint(14): rootTimestamps.append(try reader.varint())
       case .length(14):
         try reader.packed { number throws(ProtobufError) in
@@ -241,5 +266,7 @@ package struct NamedLogState: ProtobufMessage, Equatable {
     writer.string(12, creator)
     writer.varint(13, lastRecord)
     writer.packed(14, rootTimestamps) { $0.rawVarint($1) }
+    writer.bytes(15, removed)
+    writer.message(16, compaction)
   }
 }

@@ -35,15 +35,23 @@ package struct LogRequest: Sendable {
     }
   }
 
-  /// The request for a cluster with this feature level. Below `FeatureLevel.batches`, no log stores that setting.
+  /// Whether the request needs the feature level `FeatureLevel.compaction`.
+  var setsCompaction: Bool {
+    switch action {
+    case .create(let settings, _), .update(let settings): settings.setsCompaction
+    case .close, .truncate, .delete: false
+    }
+  }
+
+  /// The request for a cluster with this feature level. Below `FeatureLevel.batches`, no log stores that setting, or that compaction is off.
   func limited(toLevel level: UInt32) -> LogRequest {
     guard level < FeatureLevel.batches else { return self }
     switch action {
     case .create(var settings, let ifNotExists):
-      settings.keepBatches = 0
+      (settings.keepBatches, settings.compact) = (0, 0)
       return LogRequest(name, .create(settings, ifNotExists: ifNotExists), by: subject)
     case .update(var settings):
-      settings.keepBatches = 0
+      (settings.keepBatches, settings.compact) = (0, 0)
       return LogRequest(name, .update(settings), by: subject)
     case .close, .truncate, .delete: return self
     }
@@ -57,6 +65,7 @@ package struct LogRequest: Sendable {
       try initial.merge(settings)
       initial.contentType = settings.contentType
       initial.keepBatches = settings.keepBatches
+      initial.compact = settings.compact
       return logs.creation(of: name, initial)
     }
     var change = LogChange(of: log.id)
@@ -69,7 +78,7 @@ package struct LogRequest: Sendable {
       guard offset <= log.offsets.upperBound else {
         throw .beyondEnd(offset: offset, offsets: log.offsets)
       }
-      if offset > log.offsets.lowerBound {
+      if log.start(deletingBefore: offset) > log.offsets.lowerBound {
         change.start = NamedLogStart(roughly: offset)
         if let deletedEnd, deletedEnd.log == log.id { change.deletedEnd = deletedEnd.position }
       }
@@ -91,6 +100,7 @@ package enum LogRefusal: Error, Hashable, Sendable {
   case closed(String)
   case beyondEnd(offset: UInt64, offsets: Range<UInt64>)
   case tooManyLabels
+  case defaultNotCompacted
   case partitions(String, PartitionRefusal)
   case stream(StreamRefusal)
 }
@@ -124,6 +134,9 @@ extension LogSettings {
     if change.keepBatches != 0, change.keepsBatches != keepsBatches {
       keepBatches = change.keepBatches
     }
+    if change.compact != 0, change.compacts != compacts { compact = change.compact }
+    if change.compactAfterMs != 0 { compactAfterMs = change.compactAfterMs }
+    if change.tombstoneRetentionMs != 0 { tombstoneRetentionMs = change.tombstoneRetentionMs }
     for (name, value) in change.labels.pairs { labels[name] = value.isEmpty ? nil : value }
     func fit(settings: Bool, count: Int, bytes: Int) -> Bool {
       let sizes: [Int] = labels.pairs.filter { (Self.topicSetting($0.key) != nil) == settings }.map

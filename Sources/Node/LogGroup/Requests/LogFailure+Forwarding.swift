@@ -34,7 +34,7 @@ extension LogFailure {
       .init(22, [why.kind.rawValue, why.number, why.end, why.isClosed ? 1 : 0], [why.contentType])
     case .log(.subjectLimit(let subject, let limit)): .init(23, [UInt64(limit)], [subject])
     case .log(.partitions(let name, let why)): .init(30, [why.rawValue], [name])
-    case .log(.exists), .log(.beyondEnd), .log(.tooManyLabels):
+    case .log(.exists), .log(.beyondEnd), .log(.tooManyLabels), .log(.defaultNotCompacted):
       preconditionFailure("an append cannot fail with \(self)")
     }
   }

@@ -54,7 +54,7 @@ struct MemberHolds: Sendable {
     }
     let lengths: Set<Int> = Set(prefixes.keys.map(\.count))
     func isUnfinished(_ log: NamedLog) -> Bool {
-      !log.offsets.isEmpty
+      log.records > 0
         && lengths.contains { prefixes[String(log.name.prefix($0))] ?? .max < log.endPosition }
     }
     return Set(

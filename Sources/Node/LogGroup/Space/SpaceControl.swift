@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import LogState
+import Protobuf
 import Raft
 
 /// Decisions about disk space (rule 39): what the leader admits and sends, and who leads.
@@ -19,6 +20,8 @@ struct SpaceControl {
   private var cluster = ClusterSpace()
   /// What the commands that are admitted, but not yet in the log, may add to the state.
   private var queuedState: UInt64 = 0
+  /// What compaction has taken of the space for deletions, less what has become free since.
+  private var compactionDebt: UInt64 = 0
   /// Until then, this leader does not try again to hand over because its disk is full.
   private var nextHandOver = Instant.zero
   private let defaults: UInt32
@@ -39,6 +42,9 @@ struct SpaceControl {
   // MARK: This server's disk
 
   mutating func measured(_ measurement: SpaceMeasurement?) {
+    if let new = measurement?.free, let old = budget.last?.free, new > old {
+      compactionDebt -= min(compactionDebt, new - old)
+    }
     budget.measured(measurement)
     // Commands that have changed nothing are still counted.
     queuedState /= 2
@@ -142,6 +148,36 @@ struct SpaceControl {
   private func needsLaggingVoter(_ isCurrent: (NodeID) -> Bool, _ fits: (Room) -> Bool) -> Bool {
     mutant != .admitsByOwnDisk
       && cluster.needsLaggingVoter(appended: budget.appended, isCurrent: isCurrent, where: fits)
+  }
+
+  // MARK: Compaction
+
+  /// How many records the next step may read, so that there is room for its entry. After the room for commands, compaction
+  /// may use half of that for deletions.
+  func recordsToCompact(atMost records: Int, own: Room) -> Int {
+    // A run takes about four bytes, and at most each second record begins one.
+    let (ofEntry, ofRecord): (UInt64, UInt64) = (192, 2 * (1 + SpacePlan.costOfState))
+    let share: UInt64 = min(budget.last?.plan.allowance ?? 0, window) / 2
+    let spare: UInt64 = share - min(share, compactionDebt)
+    var count: UInt64 = min(UInt64(records), max(1, window / ofRecord))
+    while count > 0 {
+      let cost: UInt64 = ofEntry + count * ofRecord
+      if cost <= spare || admits(own, { $0.commands > cost }) { break }
+      count /= 2
+    }
+    return Int(count)
+  }
+
+  /// Call after each step that has made progress, before its entry. Holds end only when compaction has nothing left to free.
+  mutating func compacted(_ changes: [LogChange], own: Room) {
+    cluster.restartExhaustion()
+    guard !admits(records: 0, own: own) else { return compactionDebt = 0 }
+    var cost: UInt64 = UInt64(FrameHeader.size)
+    for change in changes {
+      cost +=
+        UInt64(change.serialized().count) + UInt64(change.removed.count) * SpacePlan.costOfState
+    }
+    if !changes.isEmpty, !admits(own, { $0.commands > cost }) { compactionDebt += cost }
   }
 
   // MARK: A full disk

@@ -1,0 +1,136 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+import Raft
+
+/// One pass over one log: it maps the keys of the new records, then scans the log for the records that they supersede.
+///
+/// It may stop after any step. It removes a key's last record only if that is a tombstone for which an earlier pass was complete.
+final class CompactionPass {
+  enum Outcome {
+    case goesOn
+    case found(CompactionResult.Finding)
+    /// Nothing was removed. All vectors together would have to be this small.
+    case tooLarge(fitsAt: Int)
+  }
+
+  private enum Phase {
+    case mapping
+    /// A scan that only finds out how large the vector gets: `peak` is its largest size so far, `before` its first.
+    case measuring(DeletionVector, before: Int, peak: Int)
+    case removing
+  }
+
+  /// More than the runs of a large vector take on average.
+  private static let bytesOfRun: Int = 8
+
+  let id: UInt64
+  let settings: LogSettings
+  /// Whether the pass has left out new records for lack of memory.
+  private(set) var isPartial: Bool = false
+  private var new: Range<UInt64>
+  /// The tombstones before this offset have had their time.
+  private let expiredEnd: UInt64
+  private let index: KeyIndex
+  private let limits: CompactionSettings
+  private let mutant: RaftMutant?
+  private var phase: Phase = .mapping
+  private var cursor: LogCursor = LogCursor(nextOffset: 0)
+  private var scanEnd: UInt64 = 0
+  private var tombstoneEnd: UInt64 = 0
+
+  init(
+    of log: NamedLog, new: Range<UInt64>, expiredEnd: UInt64, _ index: KeyIndex,
+    _ limits: CompactionSettings, _ mutant: RaftMutant?
+  ) {
+    (id, settings) = (log.id, log.settings)
+    (self.new, self.expiredEnd, self.index, self.limits, self.mutant) = (
+      new, expiredEnd, index, limits, mutant
+    )
+  }
+
+  /// Goes on until `left` is used up, or a phase ends.
+  /// - Parameter vectorBytes: the size of the vectors of all logs.
+  func step<D: Disk>(_ log: NamedLog, _ reader: LogReader<D>, left: inout Int, vectorBytes: Int)
+    throws(CommitLogError) -> Outcome
+  {
+    switch phase {
+    case .mapping:
+      let before: Int = index.work
+      let progress: KeyIndex.Progress = try index.update(
+        from: reader, of: log.parts, in: new.clamped(to: log.offsets), maxRecords: left,
+        mayBlock: true)
+      left -= index.work - before
+      if progress != .behind { endMapping(log, vectorBytes: vectorBytes) }
+    case .measuring(var vector, let before, var peak):
+      vector.add(DeletionVector(try scan(log, reader, left: &left)), in: log.offsets)
+      peak = max(peak, vector.encodedBytes)
+      phase = .measuring(vector, before: before, peak: peak)
+      guard cursor.nextOffset >= scanEnd else { break }
+      var fitsAt: Int = peak > before ? limits.deletionVectorBytes - (peak - before) : .max
+      if vector.encodedBytes > before {
+        fitsAt = min(fitsAt, limits.restingVectorBytes - (vector.encodedBytes - before))
+      }
+      guard vectorBytes <= fitsAt else { return .tooLarge(fitsAt: fitsAt) }
+      (phase, cursor) = (.removing, LogCursor(nextOffset: 0))
+    case .removing:
+      let runs: [DeletionVector.Run] = try scan(log, reader, left: &left)
+      var finding: CompactionResult.Finding = CompactionResult.Finding(log: id, settings: settings)
+      (finding.removed, finding.removedEnd) = (
+        DeletionVector(runs), runs.last?.offsets.upperBound ?? 0
+      )
+      guard cursor.nextOffset >= scanEnd else { return runs.isEmpty ? .goesOn : .found(finding) }
+      var state: CompactionState = log.compaction
+      state.offset = new.upperBound
+      state.bytes = try reader.appendedBytes(before: new.upperBound, of: log)
+      state.tombstones.removeAll { $0.end <= expiredEnd }
+      (finding.state, finding.tombstoneEnd) = (state, tombstoneEnd)
+      return .found(finding)
+    }
+    return .goesOn
+  }
+
+  private func endMapping(_ log: NamedLog, vectorBytes: Int) {
+    isPartial = index.end < new.upperBound
+    new = new.lowerBound..<min(index.end, new.upperBound)
+    scanEnd = index.keys > 0 ? new.upperBound : expiredEnd
+    let records: UInt64 = log.removed.keptCount(in: (0..<scanEnd).clamped(to: log.offsets))
+    // A record that stays lies between any two runs.
+    let runs: Int = Int(min(records / 2, records - min(records, index.superseded))) + 2
+    let size: Int = log.removed.encodedBytes
+    let fits: Bool = vectorBytes + runs * Self.bytesOfRun <= limits.restingVectorBytes
+    phase = fits ? .removing : .measuring(log.removed, before: size, peak: size)
+  }
+
+  /// The next records to remove.
+  private func scan<D: Disk>(_ log: NamedLog, _ reader: LogReader<D>, left: inout Int)
+    throws(CommitLogError) -> [DeletionVector.Run]
+  {
+    var next: LogCursor =
+      cursor.nextOffset < log.offsets.lowerBound
+      ? LogCursor(nextOffset: log.offsets.lowerBound) : cursor
+    var runs: [DeletionVector.Run] = []
+    while left > 0, next.nextOffset < scanEnd {
+      var work: Int = 0
+      _ = try reader.readSized(
+        &next, of: log.parts, limit: scanEnd, maxRecords: left, maxBytes: KeyIndex.readBytes
+      ) { record, bytes in
+        work += record.work
+        if removes(record) {
+          runs.append(DeletionVector.Run(record.offset..<record.offset + 1, bytes: bytes))
+        }
+      }
+      left -= max(1, work)
+    }
+    cursor = next
+    return runs
+  }
+
+  private func removes(_ record: StoredRecords.Element) -> Bool {
+    guard let (key, isTombstone) = record.keyAndKind else { return false }
+    if let mutant, mutant == .tombstoneFirst { return isTombstone }
+    if let last = index.lastOffset(ofBytes: key), last > record.offset { return true }
+    if isTombstone, record.offset >= new.lowerBound { tombstoneEnd = record.offset + 1 }
+    return isTombstone && record.offset < expiredEnd
+  }
+}

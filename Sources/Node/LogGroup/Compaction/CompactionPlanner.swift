@@ -1,0 +1,142 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+import Raft
+
+/// Decides which logs are worth a pass, and how far it may go. Ages and holds are those of a retention run.
+struct CompactionPlanner {
+  /// A quiet log up to this size gets a pass for any new record.
+  private static let smallBytes: UInt64 = 256 << 10
+
+  private var run: RetentionRun
+  private let settings: CompactionSettings
+  private let pressure: CleaningPressure
+  /// The first dead letter that a group may still read by its offset, by the id of the log.
+  private var letters: [UInt64: UInt64] = [:]
+  /// Results of `ReplicaDisk.lastIndex`, by the age.
+  private var lastOld: [UInt64: UInt64] = [:]
+
+  init(
+    _ run: RetentionRun, _ groups: GroupTable, _ settings: CompactionSettings,
+    _ pressure: CleaningPressure
+  ) {
+    self.run = run
+    self.settings = settings
+    self.pressure = pressure
+    for group in groups.all {
+      let waiting: [LetterRun] = group.letters.live { run.logs[id: $0]?.offsets.lowerBound }
+      for held in group.letters.queue + waiting {
+        letters[held.log] = min(held.offsets.lowerBound, letters[held.log] ?? .max)
+      }
+    }
+  }
+
+  /// Whether `plan` may find work. Reads nothing from the disk.
+  func mayBeDue(_ log: NamedLog) -> Bool {
+    if let first = log.compaction.tombstones.first, isOld(first.time, log.tombstoneRetention) {
+      return true
+    }
+    return log.compactedEnd < log.offsets.upperBound && isWorthPass(log, upTo: log.totalBytes)
+  }
+
+  /// The records that a pass maps, and the offset before which it removes tombstones; nil if none is due.
+  mutating func plan<D: Disk>(
+    _ log: NamedLog, _ disk: ReplicaDisk<D>, _ reader: LogReader<D>
+  ) throws(CommitLogError) -> (new: Range<UInt64>, expiredEnd: UInt64)? {
+    let letter: UInt64 = letters[log.id] ?? .max
+    let held: UInt64 = min(letter, try firstHeld(of: log, disk, reader))
+    var expiredEnd: UInt64 = 0
+    for mark in log.compaction.tombstones {
+      guard mark.end <= held, isOld(mark.time, log.tombstoneRetention),
+        try mark.index <= lastIndex(olderThan: log.tombstoneRetention, disk)
+      else { break }
+      expiredEnd = mark.end
+    }
+    let start: UInt64 = log.compactedEnd
+    // When full disks end the holds, a cursor still gets the latest record of each key, tombstones too.
+    var end: UInt64 = min(log.offsets.upperBound, run.bytesToRelease > 0 ? letter : held)
+    let lag: UInt64 = log.compactionLag
+    let last: UInt64 = try lastIndex(olderThan: lag, disk)
+    if start < end, log.parts.lastEntry ?? 0 > last || !isOld(log.lastTime, lag) {
+      let young: PartHeader? = try reader.first(of: log.parts, from: start) {
+        $1 > last || !isOld($0.logTime, lag)
+      }?.header
+      end = min(end, young?.baseOffset ?? end)
+    }
+    guard expiredEnd == 0 else { return (start..<max(start, end), expiredEnd) }
+    guard start < end, isWorthPass(log, upTo: try reader.appendedBytes(before: end, of: log)) else {
+      return nil
+    }
+    return (start..<end, 0)
+  }
+
+  /// A pass reads the whole log, so the new bytes must be a share of the compacted ones.
+  private func isWorthPass(_ log: NamedLog, upTo end: UInt64) -> Bool {
+    if pressure == .full || isOld(max(log.created, log.compaction.time), settings.interval) {
+      return true
+    }
+    let start: UInt64 = min(log.totalBytes, max(log.compaction.bytes, log.start.bytes))
+    let new: UInt64 = end - min(end, start)
+    let compacted: UInt64 = log.bytes - min(log.bytes, log.totalBytes - start)
+    let isQuiet: Bool = isOld(log.lastTime, max(log.compactionLag, settings.quietTime))
+    if isQuiet, compacted <= Self.smallBytes { return true }
+    return new >= (isQuiet || pressure != .none ? compacted / 16 : compacted)
+  }
+
+  /// The first record that is kept for a cursor or group; `.max` if none is.
+  private mutating func firstHeld<D: Disk>(
+    of log: NamedLog, _ disk: ReplicaDisk<D>, _ reader: LogReader<D>
+  ) throws(CommitLogError) -> UInt64 {
+    guard log.settings.retainsForCursors(orElse: run.retainsForCursors) else { return .max }
+    disk.addGroupHold(on: log, to: &run)
+    let needed: UInt64 = run.basis.members.holdsAll(of: log) ? 0 : run.firstNeeded[log.id] ?? .max
+    guard needed < log.offsets.upperBound, log.bytes > run.maxBytesForCursors else {
+      return max(needed, log.offsets.lowerBound)
+    }
+    // A consumer that never comes back keeps only so much.
+    let least: UInt64 = log.totalBytes - run.maxBytesForCursors
+    let part: PartHeader? = try reader.first(of: log.parts, from: log.offsets.lowerBound) {
+      part, _ in
+      part.bytesBefore + part.bytes > least
+    }?.header
+    return max(needed, part?.baseOffset ?? log.offsets.upperBound)
+  }
+
+  private func isOld(_ time: UInt64, _ age: UInt64) -> Bool {
+    let now: UInt64 = run.now ?? 0
+    return now - min(now, time) >= age
+  }
+
+  private mutating func lastIndex<D: Disk>(olderThan age: UInt64, _ disk: ReplicaDisk<D>)
+    throws(CommitLogError) -> UInt64
+  {
+    guard age > 0 else { return run.applied }
+    if let known = lastOld[age] { return known }
+    let index: UInt64 = try disk.lastIndex(olderThan: age, run)
+    lastOld[age] = index
+    return index
+  }
+}
+
+extension NamedLog {
+  /// In nanoseconds, like the next one.
+  var compactionLag: UInt64 { Self.nanoseconds(ofSetting: settings.effectiveCompactAfterMs) }
+  var tombstoneRetention: UInt64 {
+    Self.nanoseconds(ofSetting: settings.effectiveTombstoneRetentionMs)
+  }
+
+  private static func nanoseconds(ofSetting milliseconds: Int64) -> UInt64 {
+    min(UInt64(milliseconds), UInt64.max / 1_000_000) * 1_000_000
+  }
+}
+
+extension LogReader {
+  /// The size of the parts that a log has ever had before the one with `offset`.
+  func appendedBytes(before offset: UInt64, of log: NamedLog) throws(CommitLogError) -> UInt64 {
+    guard offset < log.offsets.upperBound else { return log.totalBytes }
+    let part: PartHeader? = try first(of: log.parts, from: max(offset, log.offsets.lowerBound)) {
+      _, _ in true
+    }?.header
+    return part?.bytesBefore ?? log.totalBytes
+  }
+}

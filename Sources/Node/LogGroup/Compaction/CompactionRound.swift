@@ -1,0 +1,103 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+import Raft
+
+/// Gives each log that is due one pass, in steps. Small logs share a step.
+final class CompactionRound: @unchecked Sendable {
+  // Safe: only steps use the variables, and one runs at a time.
+
+  /// A step looks at so many logs at most.
+  private static let maxLogs: Int = 512
+
+  /// The state when the round began.
+  let retention: RetentionRun
+  private let groups: GroupTable
+  private let pressure: CleaningPressure
+  private let settings: CompactionSettings
+  private let budget: KeyIndexBudget
+  private var delays: CompactionDelays
+  /// Made by the first step, like the next one, and so not on Raft's loop.
+  private lazy var planner: CompactionPlanner = CompactionPlanner(
+    retention, groups, settings, pressure)
+  private lazy var waiting: ArraySlice<UInt64> = retention.logs.idsAwaitingCompaction {
+    mayBeDue($0)
+  }[...]
+  private var pass: CompactionPass?
+
+  init(
+    _ retention: RetentionRun, _ groups: GroupTable, _ pressure: CleaningPressure,
+    _ settings: CompactionSettings,
+    _ budget: KeyIndexBudget, _ delays: CompactionDelays
+  ) {
+    (self.retention, self.groups, self.pressure) = (retention, groups, pressure)
+    (self.settings, self.budget, self.delays) = (settings, budget, delays)
+  }
+
+  fileprivate func step<D: Disk>(_ run: CompactionRun, _ disk: ReplicaDisk<D>) -> CompactionResult {
+    var result: CompactionResult = CompactionResult()
+    var (left, vectorBytes): (Int, Int) = (run.maxRecords, run.logs.vectorBytes)
+    let reader: LogReader<D> = LogReader(disk.engine)
+    if let id = pass?.id, run.rejected.contains(id) || run.logs[id: id]?.settings != pass?.settings
+    {
+      pass = nil
+    }
+    while left > 0, let id = pass?.id ?? waiting.popFirst() {
+      guard let log = run.logs[id: id], log.settings.compacts else { continue }
+      do throws(CommitLogError) {
+        guard let outcome = try pass?.step(log, reader, left: &left, vectorBytes: vectorBytes)
+        else {
+          left -= max(1, settings.stepRecords / Self.maxLogs)
+          try begin(log, disk, reader)
+          continue
+        }
+        switch outcome {
+        case .goesOn: continue
+        case .tooLarge(let fitsAt):
+          delays.backOff(log, first: settings.quietTime, fitsAt: fitsAt, at: run.began)
+        case .found(let finding):
+          result.findings.append(finding)
+          vectorBytes += finding.removed.encodedBytes
+          guard finding.state != nil else { continue }
+          delays.pause(log, until: run.began + (pass?.isPartial == true ? 0 : pause(for: log)))
+        }
+      } catch {
+        result.failures.append((log.name, error))
+        delays.backOff(log, first: settings.quietTime / 8, at: run.began)
+      }
+      pass = nil
+    }
+    result.hasOpenPass = pass != nil
+    guard pass == nil, waiting.isEmpty else { return result }
+    delays.finish(run.logs)
+    result.delays = delays
+    return result
+  }
+
+  private func mayBeDue(_ log: NamedLog) -> Bool {
+    let waits: Bool = delays.holdsBack(
+      log, vectorBytes: retention.logs.vectorBytes, at: retention.began)
+    return (!waits || retention.bytesToRelease > 0) && planner.mayBeDue(log)
+  }
+
+  private func begin<D: Disk>(_ log: NamedLog, _ disk: ReplicaDisk<D>, _ reader: LogReader<D>)
+    throws(CommitLogError)
+  {
+    guard let plan = try planner.plan(log, disk, reader) else {
+      return delays.pause(log, until: retention.began + pause(for: log))
+    }
+    pass = CompactionPass(
+      of: log, new: plan.new, expiredEnd: plan.expiredEnd, budget.newIndex(forPass: true), settings,
+      disk.mutant)
+  }
+
+  /// A look at a log reads from the disk, and a pass writes an entry. Thousands of busy logs must not get one each second.
+  private func pause(for log: NamedLog) -> UInt64 {
+    min(max(log.compactionLag / 8, settings.quietTime / 4), 6 * settings.quietTime)
+  }
+}
+
+extension ReplicaDisk {
+  /// Runs one step. It only reads committed records, as a consumer does, so it may run beside all other work.
+  package func compact(_ run: CompactionRun) -> CompactionResult { run.round.step(run, self) }
+}

@@ -1,0 +1,146 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+import Raft
+
+/// Schedules the leader's steps of compaction, and turns their findings into entries. A step begins when the entry of the
+/// one before is committed.
+struct CompactionSchedule {
+  /// The longest pause between two steps, in nanoseconds.
+  private static let maxPause: UInt64 = 250_000_000
+
+  private(set) var status: CompactionStatus = CompactionStatus()
+  private let settings: CompactionSettings
+  private let retainsForCursors: Bool
+  private let budget: KeyIndexBudget
+  private var round: CompactionRound?
+  private var delays: CompactionDelays = CompactionDelays()
+  private var rejected: Set<UInt64> = []
+  private var next: Instant = .never
+  /// When the current step began; nil if none is running.
+  private var began: Instant?
+  /// The entry of the last step that had one.
+  private var awaited: UInt64 = 0
+  /// The log's last entry after the last step.
+  private var lastIndex: UInt64 = 0
+
+  init(_ settings: ReplicaSettings, _ budget: KeyIndexBudget) {
+    (self.settings, retainsForCursors, self.budget) = (
+      settings.compaction, settings.retainsForCursors, budget
+    )
+  }
+
+  func due(applied: UInt64) -> Instant { applied >= awaited ? next : .never }
+
+  /// Begins a round with the input of a retention run, or lets the current one go on.
+  mutating func offer(_ run: RetentionRun, _ groups: GroupTable, _ pressure: CleaningPressure) {
+    guard began == nil, next == .never else { return }
+    round = round ?? CompactionRound(run, groups, pressure, settings, budget, delays)
+    next = run.began
+  }
+
+  /// Waits for the next `offer`.
+  mutating func postpone() { next = .never }
+
+  /// Gives up the round. Call whenever one of its entries may be lost: a later one would declare the pass complete.
+  mutating func stop() {
+    (round, next, awaited) = (nil, .never, 0)
+    (delays, status.limitedLogs) = (CompactionDelays(), [])
+  }
+
+  mutating func begin(_ logs: LogTable, maxRecords: Int, at now: Instant) -> ReplicaEffect? {
+    next = .never
+    guard let round else { return nil }
+    began = now
+    return .compact(
+      CompactionRun(
+        round: round, logs: logs, rejected: rejected, maxRecords: maxRecords, began: now))
+  }
+
+  /// Ends a step. Returns the changes that must be the next entry.
+  /// - Parameter time: the log time of that entry.
+  mutating func end(
+    _ result: CompactionResult, in latest: ReplicatedState, time: UInt64, isUrgent: Bool,
+    at now: Instant
+  ) -> [LogChange] {
+    let took: UInt64 = now.since(began.take() ?? now)
+    guard let basis = round?.retention.basis else { return [] }
+    rejected = outdated(result.findings, basis, latest)
+    var changes: [LogChange] = []
+    for finding in result.findings where !rejected.contains(finding.log) {
+      var change: LogChange = LogChange(of: finding.log)
+      (change.removed, change.compaction) = (finding.removed.encoded, finding.state)
+      change.compaction?.time = time
+      if finding.tombstoneEnd > 0, let log = latest.logs[id: finding.log] {
+        let mark: TombstoneMark = TombstoneMark(
+          end: finding.tombstoneEnd, index: latest.tail.nextIndex, time: time)
+        change.compaction?.add(mark, retention: log.tombstoneRetention)
+      }
+      status.removedRecords += finding.removed.count
+      status.passes += finding.state == nil ? 0 : 1
+      changes.append(change)
+    }
+    // Beside other writes, compaction takes a quarter of the time.
+    next = now + (isUrgent || latest.position.index == lastIndex ? 0 : min(3 * took, Self.maxPause))
+    lastIndex = latest.position.index + (changes.isEmpty ? 0 : 1)
+    if !changes.isEmpty { awaited = lastIndex }
+    if let last = result.delays {
+      (round, next, delays, status.limitedLogs) = (nil, .never, last, last.limitedLogs)
+    }
+    return changes
+  }
+
+  /// The effects for a step's failures. One damaged file may fail many logs, so only the first is reported.
+  mutating func report(_ result: CompactionResult) -> [ReplicaEffect] {
+    var effects: [ReplicaEffect] = []
+    for (log, error) in result.failures {
+      switch error {
+      // Retention has overtaken the pass, or the records are being fetched.
+      case .offsetTruncated, .incomplete, .closed: continue
+      default: status.failures += 1
+      }
+      guard effects.isEmpty else { continue }
+      effects.append(.compactionFailed(log: log, error))
+      if error.damagedSegment != nil { effects.append(.damaged(error)) }
+    }
+    return effects
+  }
+
+  /// The logs that clients have deleted, configured or protected meanwhile.
+  private func outdated(
+    _ findings: [CompactionResult.Finding], _ basis: RetentionBasis, _ latest: ReplicatedState
+  ) -> Set<UInt64> {
+    var (ids, trims): (Set<UInt64>, [LogTrim]) = ([], [])
+    for finding in findings {
+      if latest.logs[id: finding.log]?.settings != finding.settings {
+        ids.insert(finding.log)
+      } else if finding.removedEnd > 0,
+        finding.settings.retainsForCursors(orElse: retainsForCursors)
+      {
+        // What would stop retention from deleting these records also stops their removal.
+        var change: LogChange = LogChange(of: finding.log)
+        change.start = NamedLogStart(roughly: finding.removedEnd)
+        trims.append(LogTrim(change: change, settings: finding.settings, lastUse: nil))
+      }
+    }
+    guard !trims.isEmpty else { return ids }
+    let valid: [LogChange] = basis.confirm(
+      nil, trims, in: latest, retainsForCursors: retainsForCursors
+    ).changes
+    return ids.union(trims.map(\.change.log)).subtracting(valid.map(\.log))
+  }
+}
+
+extension CompactionState {
+  private static let maxMarks: Int = 6
+
+  /// A mark may replace the last one, whose tombstones then stay longer: by half the retention at most, unless they are held.
+  mutating func add(_ mark: TombstoneMark, retention: UInt64) {
+    if let earlier = tombstones.dropLast().last?.time,
+      tombstones.count >= Self.maxMarks || mark.time - min(mark.time, earlier) < retention / 2
+    {
+      tombstones.removeLast()
+    }
+    tombstones.append(mark)
+  }
+}

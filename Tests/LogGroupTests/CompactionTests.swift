@@ -1,0 +1,130 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+import Protobuf
+import Raft
+import TestSupport
+import Testing
+
+@testable import LogGroup
+
+/// One server with the log "a". A step reads four records.
+@Suite struct CompactionTests {
+  private let group: Group
+  private var log: NamedLog { get throws { try #require(group[1].applied.logs["a"]) } }
+
+  init() throws {
+    group = try Group.withLogs(1).0
+    var settings = LogSettings(retainForCursors: 1)
+    (settings.compact, settings.compactAfterMs, settings.tombstoneRetentionMs) = (1, 2_000, 20_000)
+    group.changeLog("a", .create(settings, ifNotExists: false))
+  }
+
+  /// A record for each word: "-" has no key, "0" the empty one, and a capital letter is a tombstone.
+  private func write(_ words: String) {
+    let batch = AppendBatch { _, _ in }
+    let records = words.split(separator: " ").map { word -> Record in
+      var record = Record(
+        value: [], key: word == "-" || word == "0" ? [] : Array(word.lowercased().utf8))
+      (record.hasEmptyKey, record.hasNullValue) = (word == "0", word.lowercased() != word)
+      return record
+    }
+    batch.add(records, log: "a", for: NotingCall())
+    group.carryOut(1, group[1].append(batch, at: group.now))
+    group.run(milliseconds: 10)
+  }
+
+  @discardableResult
+  private func kept(after seconds: Int, until isDone: () -> Bool = { false }) throws -> [UInt64] {
+    for _ in 0..<seconds where !isDone() {
+      try group.applyRetention(1)
+      group.run(milliseconds: 1_005, until: isDone)
+    }
+    let log = try log
+    return log.offsets.filter { !log.removed.contains($0) }
+  }
+
+  @Test func `keys are hashed as by OpenSSL's SipHash with one and three rounds`() {
+    let hash = [UInt8](0..<15).withUnsafeBytes {
+      KeyHash($0, secret: (0x0706_0504_0302_0100, 0x0F0E_0D0C_0B0A_0908))
+    }
+    #expect(hash.low.byteSwapped == 0xC17E_5505_B2BD_526C)
+    #expect(hash.high.byteSwapped == 0x2921_CDEC_1E7E_0109)
+  }
+
+  @Test func `an index finds all keys within its budget, and displaces an idle one`() throws {
+    for first in 0..<4 {
+      write((0..<6_000).map { "k\(first * 6_000 + $0)" }.joined(separator: " "))
+    }
+    let log = try log
+    var settings = CompactionSettings()
+    settings.keyIndexBytes = 1_400_000
+    let budget = KeyIndexBudget(settings)
+    func update(_ index: KeyIndex) throws -> KeyIndex.Progress {
+      try index.update(
+        from: LogReader(group[1].engine), of: log.parts, in: log.offsets, maxRecords: .max,
+        mayBlock: true)
+    }
+    let second = budget.take(of: 2)
+    do {
+      let first = budget.take(of: 1)
+      #expect(try [update(first), update(second)] == [.current, .full])
+      budget.keep(first, of: 1)
+    }
+    #expect(try update(second) == .current)
+    #expect(log.offsets.allSatisfy { second.lastOffset(of: Array("k\($0)".utf8)) == $0 })
+    #expect(second.lastOffset(of: []) == nil)
+    #expect(budget.take(of: 1).end == 0)
+  }
+
+  @Test
+  func
+    `records and tombstones stay for their time although the clock jumps, and an idle log writes nothing`()
+    throws
+  {
+    write("a - 0 b a - 0 B")
+    for clock in group.clocks + group.steadyClocks { clock.now += 3_600_000_000_000 }
+    #expect(try kept(after: 1).count == 8)
+    #expect(try kept(after: 6) == [1, 4, 5, 6, 7])
+    for clock in group.clocks + group.steadyClocks { clock.now += 3_600_000_000_000 }
+    #expect(try kept(after: 12) == [1, 4, 5, 6, 7])
+    #expect(try kept(after: 14) == [1, 4, 5, 6])
+    let position = group[1].latest.position
+    try kept(after: 10)
+    #expect(group[1].latest.position == position)
+    #expect(!group[1].applied.logs.awaitsCompaction)
+  }
+
+  @Test func `tombstones expire under continuous passes`() throws {
+    for round in 0..<50 {
+      write("K\(round)" + String(repeating: " a", count: 40))
+      let first = try kept(after: 1).first ?? 0
+      #expect(round > 20 || first == 0)
+      #expect(round < 40 || first > 0)
+      #expect(try log.compaction.tombstones.count <= 6)
+    }
+  }
+
+  @Test func `a cursor that appears during a pass keeps its records`() throws {
+    write(String(repeating: "a ", count: 40))
+    try kept(after: 9) { group[1].compactionStatus.removedRecords > 0 }
+    var change = CursorChange(name: "c", nextOffset: 20)
+    change.log = try log.id
+    _ = group.request(.changeCursor(change), of: 1)
+    #expect(try kept(after: 9).drop { $0 < 20 }.count == 20)
+    #expect(try log.compaction.offset == 20)
+  }
+
+  @Test func `a checkpoint with an invalid deletion vector is rejected`() throws {
+    write("a a")
+    #expect(try kept(after: 7) == [1])
+    var checkpoint = try Checkpoint(serialized: group[1].applied.serialized())
+    #expect(try ReplicatedState(serialized: checkpoint.serialized()).logs == group[1].applied.logs)
+    for removed: [UInt8] in [[0x80], [1, 2, 9]] {
+      checkpoint.logs[2].removed = removed
+      #expect(throws: ProtobufError.self) {
+        try ReplicatedState(serialized: checkpoint.serialized())
+      }
+    }
+  }
+}

@@ -1,0 +1,53 @@
+"""Compaction within limits.deletionVectorBytes and limits.keyIndexBytes."""
+
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import checks
+import servers
+from checks import HANG, equal, true, within
+from logclient import Client
+from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+
+check = checks.Checks()
+
+
+def compacted(client, name, keys):
+    client.create(name, compact=pb.TOGGLE_ON, compact_after_ms=-1)
+    records = [pb.Record(key=b"%d" % key, value=b"%d" % offset) for offset, key in enumerate(keys)]
+    client.log.Produce(pb.ProduceRequest(log=name, records=records), timeout=30)
+
+
+def alarm(client):
+    status = rpc.ClusterStub(client.channel).GetStatus(pb.GetStatusRequest(), timeout=30)
+    return "".join(found.message for found in status.alarms if found.kind == "COMPACTION_LIMITED")
+
+
+@check
+def a_pass_that_would_outgrow_the_vectors_waits_whole_and_others_go_on(workspace):
+    client = Client(workspace.server("--limits-deletion-vector-bytes", "1KiB").start())
+    # Each has 150 runs of three bytes.
+    for name in "first", "second":
+        compacted(client, name, [offset // 2 for offset in range(300)])
+    compacted(client, "dense", [*range(300), *range(300)])
+    message = within(HANG, lambda: alarm(client), "the alarm")
+    true('"second"' in message and "limits.deletionVectorBytes" in message, message)
+    within(HANG, lambda: client.describe("dense").removed_records == 300, "a log with one run is compacted")
+    equal([len(client.read(name)) for name in ("first", "second")], [150, 300])
+    client.delete("first")
+    within(HANG, lambda: len(client.read("second")) == 150 and not alarm(client), "the pass follows, and the alarm ends")
+
+
+@check
+def several_passes_compact_a_log_whose_keys_exceed_the_memory(workspace):
+    client = Client(workspace.server("--limits-key-index-bytes", "16KiB").start())
+    compacted(client, "wide", [*range(150), *range(150)])
+    within(HANG, lambda: client.describe("wide").removed_records == 150, "all passes are done")
+    equal(client.read("wide"), [b"%d" % offset for offset in range(150, 300)])
+
+
+if __name__ == "__main__":
+    checks.give_up_after(600)
+    sys.exit(check.run_apart(servers.Workspace, only=sys.argv[1:]))
