@@ -197,8 +197,8 @@ let tests: [Target] = [
     uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState"),
   test(
     "LogGroupTests",
-    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup",
-    "SimulatedDisk", "TestSupport"),
+    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "KafkaRecords",
+    "LogState", "LogGroup", "SimulatedDisk", "TestSupport"),
   test(
     "GroupRunnerTests",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import KafkaRecords
 import LogState
 import Raft
 import CommitLog
@@ -58,6 +59,8 @@ final class Group {
   private(set) var fetches = 0
   /// `storage.pack` of the nodes that are started from now on.
   var mayPack = true
+  /// The same for `storage.packAfter`.
+  var packAfter: UInt64?
   var sequenceLimits = SequenceLimits()
   var holdsEndAfter: UInt64? = 60_000_000_000
   /// `storage.full`, for disks that have a `volume`.
@@ -112,6 +115,8 @@ final class Group {
     settings.appendBytes = 1024
     settings.upgradeDelay = upgradeDelay
     settings.packs = mayPack
+    settings.packAfter = packAfter
+    if packAfter != nil { settings.log.codec = ZstdBlockCodec() }
     settings.compaction.stepRecords = 4
     settings.sequenceLimits = sequenceLimits
     settings.holdsEndAfter = holdsEndAfter

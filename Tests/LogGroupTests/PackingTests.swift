@@ -339,8 +339,10 @@ import Testing
     try #require(engine.lastPacked > 0)
     // As another server sends it after the records before offset 5 were deleted.
     let writer = try PackWriter(engine, from: 1, name: "fetched")
-    try writer.add(through: engine.lastPacked, of: PieceReader(engine), asOfIndex: 1 << 20) {
-      $0.log > 1 || !(3..<5).contains($0.baseOffset)
+    try writer.add(through: engine.lastPacked) { (next) throws(CommitLogError) in
+      try PieceReader(engine).read(next, asOfIndex: 1 << 20) {
+        $0.log > 1 || !(3..<5).contains($0.baseOffset)
+      }
     }
     try writer.finish()
     try #require(try engine.install(writer))

@@ -40,4 +40,8 @@ package enum FeatureLevel {
   package static let offsetsAhead: UInt32 = 7
   /// The level from which a part may have a batch as its producer has sent it.
   package static let batches: UInt32 = 7
+  /// The level from which logs have deletion vectors.
+  package static let compaction: UInt32 = 7
+  /// The level from which packs have format 2: sorted by log, compressed, and without links.
+  package static let sortedPacks: UInt32 = 7
 }

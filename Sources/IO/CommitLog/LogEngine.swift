@@ -14,6 +14,13 @@ package final class LogEngine<D: Disk>: Sendable {
   private let home: DataFolder
   private let level: Mutex<UInt32>
   private let savedMark = Atomic<UInt64>(0)
+  private let live: Mutex<LiveLogs?> = Mutex(nil)
+
+  /// Explains to a reader with an older state what packs lack. Set it before a pack is written as of this state.
+  package var liveLogs: LiveLogs? {
+    get { live.withLock { $0 } }
+    set { _ = live.withLock { exchange(&$0, with: newValue) } }
+  }
 
   /// Opens the data folder at `path`, and creates it if it does not exist.
   package convenience init(
@@ -255,7 +262,9 @@ package final class LogEngine<D: Disk>: Sendable {
   package func lastLogTime(below end: UInt64) throws(CommitLogError) -> UInt64? {
     try consistently { (view) throws(CommitLogError) in
       guard view.startOffset < end else { return nil }
-      if end <= view.floorOffset { return try view.defaultPiece(holding: end - 1)?.part.logTime }
+      if end <= view.floorOffset {
+        return try view.defaultPiece(holding: end - 1, packLoader())?.part.logTime
+      }
       return try view.firstFrame(where: { $0.nextOffset >= end })?.header.logTime
     }
   }
@@ -269,7 +278,7 @@ package final class LogEngine<D: Disk>: Sendable {
     try consistently { (view) throws(CommitLogError) in
       let start = max(first, view.startOffset)
       guard view.tail.maxTimestamp >= timestamp, start < min(end, view.tail.nextOffset),
-        let batch = try view.firstBatch(reaching: timestamp), batch.lowerBound < end
+        let batch = try view.firstBatch(reaching: timestamp, packLoader()), batch.lowerBound < end
       else { return nil }
       let reader = EngineReader(self)
       var found: (offset: UInt64, timestamp: UInt64)?
@@ -290,8 +299,10 @@ package final class LogEngine<D: Disk>: Sendable {
 
 extension LogView {
   /// The offsets of the first readable batch up to which there is a record with this timestamp or a later one.
-  fileprivate func firstBatch(reaching timestamp: UInt64) throws(CommitLogError) -> Range<UInt64>? {
-    let packed = try firstPiece(ofDefault: true) {
+  fileprivate func firstBatch(reaching timestamp: UInt64, _ loader: PackLoader<File>)
+    throws(CommitLogError) -> Range<UInt64>?
+  {
+    let packed = try firstPiece(ofDefault: true, loader) {
       $0.part.maxTimestamp >= timestamp && $0.part.endOffset > startOffset
     }
     if let part = packed?.part { return part.baseOffset..<part.endOffset }

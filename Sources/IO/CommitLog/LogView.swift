@@ -33,7 +33,15 @@ struct LogView<File: DiskFile>: Sendable {
   /// The log's segments in order, never empty. The last one is the active segment, which receives the writes.
   var segments: [Segment<File>]
   /// What is kept of earlier entries: nothing, or packs and gaps from the entry 1 to at least the one before the segments.
-  var packs: [Pack<File>] = []
+  var packs: [Pack<File>] = [] {
+    didSet {
+      let rest: ArraySlice<Pack<File>> = packs[
+        (packs.lastIndex { $0.header.isSorted } ?? packs.count)...]
+      lastSorted = rest.prefix { $0.header.isSorted || $0.file == nil }.last?.header.lastIndex ?? 0
+    }
+  }
+  /// The end of the last sorted pack, or of the gaps after it.
+  var lastSorted: UInt64 = 0
   /// The lowest readable offset.
   var startOffset: UInt64
   var tail: LogTail

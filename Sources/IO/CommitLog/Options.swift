@@ -19,6 +19,8 @@ extension CommitLog {
     package var keepsReserve = false
     /// Without one, the records of a `SentBatch` cannot be read.
     package var decoder: (any BatchDecoder)?
+    /// Without one, packs are written uncompressed, and compressed records cannot be read.
+    package var codec: (any BlockCodec)?
     /// Generates the ids of a new data folder.
     package var newIdentity: @Sendable () -> LogIdentity = {
       LogIdentity(clusterID: .random(), storageID: .random(), logInstanceID: .random())

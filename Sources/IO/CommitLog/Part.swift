@@ -32,16 +32,26 @@ package struct PartLink: Sendable, Equatable {
 ///       40     8  log time, ns since 1970
 ///       48     8  highest record timestamp of the log up to this part, or at least of it and those that it links to
 ///       56     2  number of links
-///       58     1  0 for records. Bit 0: a `SentBatch`; bit 1: its records have the log time; bit 2: one is traced
+///       58     1  0 for records. Bit 0: a `SentBatch`; bit 1: its records have the log time; bit 2: one is traced.
+///                 Bit 3: the part is detached: it comes from a sorted pack, has no links, and may lack removed records
 ///       59     1  codec of the batch
 ///       60        links to earlier parts (`PartTree`): index 8, end offset 8, position 4, length 4
 ///                 only with a batch: term 8, decoded size 4
+///                 only if detached: `bytes` 4, `overheadBytes` 4, `storedCount` 4
 ///                 the records or the batch
 package struct PartHeader: Sendable, Equatable {
   static let size = 60
   /// Maximum size of a header with its links, in bytes: three for each level of a `PartTree`.
   static let maxBytes = size + 3 * 32 * PartLink.size + batchBytes
   static let batchBytes: Int = 12
+  private static let detachedBytes: Int = 12
+
+  /// What the length of a detached part no longer says. All 0 for other parts.
+  struct Detached: Sendable, Equatable {
+    var bytes: UInt32 = 0
+    var overheadBytes: UInt32 = 0
+    var storedCount: UInt32 = 0
+  }
 
   package var log: UInt64 = 0
   package var baseOffset: UInt64 = 0
@@ -56,15 +66,30 @@ package struct PartHeader: Sendable, Equatable {
   package var position: UInt32 = 0
   /// Nil if the part has records in the log's own encoding. Each of those has its term.
   var batch: SentBatch.Format?
+  var detached: Detached = Detached()
   var term: UInt64 = 0
 
   package init() {}
 
   package var endOffset: UInt64 { baseOffset + UInt64(recordCount) }
   /// The disk space that counts for the part's log. A part at the start of a body is charged for the frame's header.
-  package var bytes: UInt64 { UInt64(length) + UInt64(position == FrameHeader.size ? position : 0) }
+  package var bytes: UInt64 {
+    isDetached
+      ? UInt64(detached.bytes)
+      : UInt64(length) + UInt64(position == FrameHeader.size ? position : 0)
+  }
   package var offsets: Range<UInt64> { baseOffset..<endOffset }
-  var recordsStart: Int { linksEnd + (batch == nil ? 0 : Self.batchBytes) }
+  /// How many of its records the part still has.
+  package var storedCount: UInt32 { isDetached ? detached.storedCount : recordCount }
+  package var isCut: Bool { storedCount < recordCount }
+  var isDetached: Bool { detached.bytes > 0 }
+  /// How much of `bytes` belongs to no single record: all, if the part was appended as a batch.
+  var overheadBytes: UInt64 {
+    isDetached ? UInt64(detached.overheadBytes) : bytes - UInt64(batch == nil ? contentBytes : 0)
+  }
+  var recordsStart: Int {
+    linksEnd + (batch == nil ? 0 : Self.batchBytes) + (isDetached ? Self.detachedBytes : 0)
+  }
   var contentBytes: Int { Int(length) - recordsStart }
   /// 0 without a batch.
   var decodedBytes: Int { Int(batch?.decodedBytes ?? 0) }
@@ -83,18 +108,51 @@ package struct PartHeader: Sendable, Equatable {
     maxTimestamp = base.little64(48)
     linkCount = UInt32(base.little16(56))
     self.position = UInt32(position)
-    if base.little16(58) != 0 {
-      guard bytes[58] & ~0b110 == 1, log != 0, linksEnd + Self.batchBytes <= bytes.count,
+    if base.little16(58) & ~8 != 0 {
+      guard bytes[58] & ~0b1110 == 1, log != 0, linksEnd + Self.batchBytes <= bytes.count,
         case let decoded = base.little32(linksEnd + 8), decoded <= FrameHeader.maxBodyBytes
       else { return nil }
       term = base.little64(linksEnd)
       batch = .init(decodedBytes: decoded, codec: bytes[59], hasAppendTime: bytes[58] & 2 != 0)
       batch?.isTraced = bytes[58] & 4 != 0
     }
+    if bytes[58] & 8 != 0 {
+      guard case let start = recordsStart, start + Self.detachedBytes <= bytes.count else {
+        return nil
+      }
+      detached = Detached(
+        bytes: base.little32(start), overheadBytes: base.little32(start + 4),
+        storedCount: base.little32(start + 8))
+      guard isValidDetached else { return nil }
+    }
     guard recordsStart <= min(bytes.count, Int(length), Self.maxBytes), recordCount > 0,
       max(baseOffset, bytesBefore) < CountLimit.end,
       CRC32C.checksum(UnsafeRawBufferPointer(rebasing: bytes[4..<recordsStart])) == base.little32(0)
     else { return nil }
+  }
+
+  var isValidDetached: Bool {
+    isDetached && linkCount == 0 && overheadBytes <= bytes && storedCount <= recordCount
+      && (!isCut || batch == nil && log != 0)
+  }
+
+  /// Drops the links.
+  /// - Parameter rest: the number and size of the records that replace the content.
+  mutating func detach(keeping rest: (count: Int, bytes: Int)? = nil) {
+    let content: Int = rest?.bytes ?? contentBytes
+    detached = Detached(
+      bytes: UInt32(bytes), overheadBytes: UInt32(overheadBytes),
+      storedCount: rest.map { UInt32($0.count) } ?? storedCount)
+    if rest != nil { (batch, term) = (nil, 0) }
+    linkCount = 0
+    length = UInt32(recordsStart + content)
+  }
+
+  /// A record's share of `bytes`. The shares of all records add up to it.
+  func bytes(ofRecord offset: UInt64, size: Int) -> UInt64 {
+    let (number, overhead): (UInt64, UInt64) = (offset - baseOffset, overheadBytes)
+    return overhead * (number + 1) / UInt64(recordCount) - overhead * number / UInt64(recordCount)
+      + UInt64(overhead == bytes ? 0 : size)
   }
 
   /// Writes the header before the links, which must be there already.
@@ -113,6 +171,12 @@ package struct PartHeader: Sendable, Equatable {
       bytes.store16(UInt16(batch.codec) << 8 | flags, 58)
       bytes.store64(term, linksEnd)
       bytes.store32(batch.decodedBytes, linksEnd + 8)
+    }
+    if isDetached {
+      bytes.store16(UnsafeRawPointer(bytes).little16(58) | 8, 58)
+      bytes.store32(detached.bytes, recordsStart - 12)
+      bytes.store32(detached.overheadBytes, recordsStart - 8)
+      bytes.store32(detached.storedCount, recordsStart - 4)
     }
     bytes.store32(
       CRC32C.checksum(UnsafeRawBufferPointer(start: bytes + 4, count: recordsStart - 4)), 0)
@@ -184,7 +248,11 @@ package struct PartTree: Sendable, Equatable {
   package private(set) var roots: PartRoots
   /// Offset after the log's last record.
   package private(set) var endOffset: UInt64
-  /// The entry with that record; nil if the log never had one.
+  /// The records that every read skips. Invariant: they are among the log's offsets.
+  package var removed: DeletionVector = DeletionVector()
+  /// Whether each part has the highest timestamp of the whole log up to it.
+  package var hasAscendingTimes: Bool = true
+  /// The entry with the last record; nil if the log never had one.
   package var lastEntry: UInt64? { roots.last?.index }
 
   package init(log: UInt64, count: UInt64 = 0, roots: [PartLink] = []) {

@@ -179,6 +179,22 @@ enum RecordFormat {
     return next + Int(length)
   }
 
+  /// The offset in the record that `write` has put at `position`; nil if none starts there.
+  static func offset(ofRecordAt position: Int, in body: UnsafeRawBufferPointer) -> UInt64? {
+    var next: Int = position + 1
+    guard let end = end(ofRecordAt: position, in: body), readVarint(body, &next) != nil else {
+      return nil
+    }
+    if next < end, body[next] == valueTag {
+      next += 1
+      guard let length = readVarint(body, &next), length <= end - next else { return nil }
+      next += Int(length)
+    }
+    guard next < end, body[next] == offsetTag else { return 0 }
+    next += 1
+    return readVarint(body, &next)
+  }
+
   /// The position of the record number `number` in `body`, counted from 0; nil if there is none.
   static func start(ofRecord number: Int, in body: UnsafeRawBufferPointer) -> Int? {
     var byte = 0
@@ -306,13 +322,15 @@ extension RecordFormat {
   static func flaw(of run: RecordRun) -> String? {
     let body = run.bytes
     var place = 0
-    for offset in run.offsets {
+    var offset: UInt64 = run.firstOffset
+    for later in (0..<UInt64(run.count)).reversed() {
       guard let record = read(body, &place) else {
         return "the record at offset \(offset) cannot be read"
       }
-      guard record.offset == offset else {
+      guard (offset..<run.endOffset - later).contains(record.offset) else {
         return "the record at offset \(offset) contains the wrong offset \(record.offset)"
       }
+      offset = record.offset + 1
     }
     return place == body.count
       ? nil : "\(body.count - place) bytes follow the last record of a frame"

@@ -244,7 +244,8 @@ extension LogEngine {
     let whole = currentView
     let view = isShared ? whole.fromStart : whole
     let sizes = isShared ? view.defaultBytes : view.segments.map(\.end)
-    var expired = try whole.expiredInPacks(retention, now: now, laterBytes: sizes.reduce(0, +))
+    var expired = try whole.expiredInPacks(
+      retention, now: now, laterBytes: sizes.reduce(0, +), packLoader())
     var (rest, kept, count) = (view, sizes.dropFirst().reduce(0, +), 0)
     while let cause = try rest.expiry(retention, now: now, keptBytes: kept) {
       rest.segments.removeFirst()
@@ -306,7 +307,8 @@ extension LogEngine {
   package func lastIndex(before offset: UInt64) throws(CommitLogError) -> UInt64 {
     try consistently { (view) throws(CommitLogError) in
       guard offset >= view.floorOffset else {
-        guard !view.packs.isEmpty, let piece = try view.defaultPiece(holding: offset) else {
+        guard !view.packs.isEmpty, let piece = try view.defaultPiece(holding: offset, packLoader())
+        else {
           throw .offsetTruncated(offset: offset, start: view.startOffset)
         }
         return piece.index - 1
@@ -342,7 +344,7 @@ extension LogEngine {
           return segment.firstIndex - 1
         }
         guard view.packsBelowFloor.allSatisfy(view.mayRead) else { return 0 }
-        return try view.lastPiece(ofDefault: false, storedBefore: time)?.index ?? 0
+        return try view.lastPiece(ofDefault: false, storedBefore: time, packLoader())?.index ?? 0
       }
       return view.tail.nextIndex - 1
     }

@@ -135,7 +135,7 @@ extension LogEngine {
     guard pack.hasSoundHeader(of: identity.logInstanceID) else {
       throw pack.damaged(at: 0, "the header of the pack is damaged")
     }
-    try pack.check()
+    try pack.check(codec: options.codec)
   }
 
   /// Replaces an unreadable index. Without an index, each lookup in the segment reads the store from its start.

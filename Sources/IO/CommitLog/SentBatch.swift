@@ -79,7 +79,7 @@ extension PartHeader {
   ) throws(Undecodable) -> Value {
     let decoded: RecordBuffer? = batch == nil ? nil : try decode(content, with: decoder)
     defer { withExtendedLifetime(decoded) {} }
-    return body(RecordRun(decoded?.bytes ?? content, offsets))
+    return body(RecordRun(decoded?.bytes ?? content, offsets, count: Int(storedCount)))
   }
 
   private func undecodable(_ why: String) -> Undecodable {

@@ -51,7 +51,7 @@ extension GroupRunner {
         indexes.contains(response.lastIndex)
           ? Pieces(
             indexes.lowerBound...response.lastIndex, asOfIndex: response.asOfIndex,
-            bytes: response.frames) : nil
+            bytes: response.frames, isUnlinked: response.isUnlinked) : nil
       }
       eventLoop.execute { [self] in step { replica.fetched(pieces, at: $0) } }
     }
@@ -76,6 +76,7 @@ extension GroupRunner {
       response.frames = pieces.bytes
       response.lastIndex = pieces.indexes.upperBound
       response.asOfIndex = pieces.asOfIndex
+      response.isUnlinked = pieces.isUnlinked
       return .success(response)
     case .success(nil), .failure(.incomplete): return .failure(missing)
     case .failure(let error):

@@ -30,7 +30,7 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   let marks: FreeSpace
   let packs: Bool
   /// Highest feature level that this server supports.
-  private let featureLevel: UInt32
+  let featureLevel: UInt32
   /// A deliberate bug, set only by the simulator.
   let mutant: RaftMutant?
   /// The error of the last failed write in the current list of jobs.
@@ -54,6 +54,10 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
     self.initialMembers = initialMembers
     self.checkpointed = Mutex(checkpointed)
     self.mutant = mutant
+    if applied.logs.vectorBytes > 0 {
+      engine.liveLogs =
+        Liveness(of: applied, applied: applied.position.index, now: nil, sorts: true).all
+    }
   }
 
   /// Performs jobs in order, and combines consecutive writes into as few writes and fsyncs as segments allow. Stops at
@@ -129,7 +133,9 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
       }
       // The follower may have the only copy of what this server lacks, so it must keep its log until it has packs.
       if let liveness, lacksRecords(liveness) { state.isPacked = true }
-      if mutant == .snapshotWithoutProducers || mutant == .snapshotWithoutSequences {
+      if mutant == .snapshotWithoutProducers || mutant == .snapshotWithoutSequences
+        || mutant == .snapshotWithoutVectors
+      {
         state.damage(by: mutant, latest: state)
       }
       return StateSnapshot(session: session, position: state.position, bytes: state.serialized())

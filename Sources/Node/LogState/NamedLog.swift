@@ -155,6 +155,7 @@ package struct NamedLog: Keyed, Equatable {
     }
     subtreeTimes.add(part, to: parts, highest: maxTimestamp, mayBegin: mayBeAhead)
     parts.add(part, in: index)
+    parts.hasAscendingTimes = subtreeTimes.ofRoots.isEmpty
     // `bytesBefore` also counts a change that precedes the part in its entry.
     totalBytes = max(totalBytes, part.bytesBefore) + part.bytes
     lastTime = part.logTime
@@ -170,6 +171,12 @@ package struct NamedLog: Keyed, Equatable {
   /// Where the log starts once the records before `offset` are deleted: directly after the last of them. So a reader among
   /// the removed offsets that follow is not told of a loss.
   package func start(deletingBefore offset: UInt64) -> UInt64 { removed.endOfKept(before: offset) }
+
+  /// The run with the record before the start; nil if there is none, or it has not been looked up.
+  package var lastDeleted: RunPlace? {
+    if offsets.isEmpty { return parts.roots.last.map { ($0.index, $0.position) } }
+    return start.deletedIndex == 0 ? nil : (start.deletedIndex, start.deletedPosition)
+  }
 
   /// Moves the start forward, never back.
   package mutating func moveStart(to wanted: NamedLogStart) {
@@ -244,6 +251,7 @@ extension NamedLog {
     maxTimestamp = state.maxTimestamp
     if state.rootTimestamps.count == parts.roots.count {
       subtreeTimes = SubtreeTimes(state.rootTimestamps)
+      parts.hasAscendingTimes = state.rootTimestamps.isEmpty
     }
     streamBox = state.stream.map(StreamBox.init)
     if let vector = DeletionVector(encoded: state.removed),

@@ -12,6 +12,22 @@ package struct PackSummary: Sendable {
   package let isSound: Bool
   /// Whether the pack is a whole segment.
   package let isSegment: Bool
+  package let isSorted: Bool
+  /// `bytes` without compression.
+  package let rawBytes: UInt64
+  fileprivate let sections: [PackSection]
+  /// The first offset of the default log's records.
+  package let defaultStart: UInt64
+
+  /// The most logs in one section of a sorted pack.
+  package var logCount: UInt64 { sections.reduce(0) { max($0, $1.logs.count) } }
+
+  /// Whether all logs in a sorted pack match. `fits` gets each with the first entry of each section that has it.
+  package func allLogs(_ fits: (_ log: UInt64, _ entry: UInt64) -> Bool) -> Bool {
+    sections.allSatisfy { section in
+      section.logs.allSatisfy { fits($0, section.entries.lowerBound) }
+    }
+  }
 }
 
 extension LogEngine {
@@ -20,7 +36,9 @@ extension LogEngine {
     currentView.packs.map {
       PackSummary(
         indexes: $0.header.indexes, bytes: $0.header.fileBytes - UInt64(PackHeader.size),
-        isGap: $0.file == nil, isSound: $0.isSound, isSegment: $0.header.isSegment)
+        isGap: $0.file == nil, isSound: $0.isSound, isSegment: $0.header.isSegment,
+        isSorted: $0.header.isSorted, rawBytes: $0.header.rawBytes - UInt64(PackHeader.size),
+        sections: $0.sections, defaultStart: $0.header.defaultStart)
     }
   }
 
@@ -28,7 +46,9 @@ extension LogEngine {
   package var lastPacked: UInt64 { currentView.packs.lastIndex }
 
   /// No records of earlier entries are on this disk, or to be fetched.
-  package var firstKeptIndex: UInt64 { currentView.firstKeptIndex }
+  package var firstKeptIndex: UInt64 {
+    @_specialize(where D == LinuxDisk) get { currentView.firstKeptIndex }
+  }
 
   /// Throws `incomplete` unless consumers may read the entry `index`, which is before the log's first.
   package func checkReadable(_ index: UInt64) throws(CommitLogError) {
@@ -82,6 +102,11 @@ extension LogEngine {
     return zip(view.segments, ends).filter { $0.firstIndex < $1 }.map {
       ($0.firstIndex...$1 - 1, $0.end, $0 === view.segments.last)
     }
+  }
+
+  /// When the oldest segment was last written, in nanoseconds since 1970.
+  package func oldestSegmentTime() throws(CommitLogError) -> UInt64 {
+    try currentView.segments[0].store.modificationTime()
   }
 
   /// Size of the oldest segment, and of all.
@@ -155,7 +180,7 @@ extension LogEngine {
     try disk.rename(new.path, to: path)
     do throws(CommitLogError) {
       try disk.syncFolder(folder)
-      return Pack(new.header, try disk.open(path))
+      return Pack(new.header, try disk.open(path), sections: new.sections)
     } catch {
       if error.isRetryable, replaces || (try? disk.remove(path)) != nil { throw error }
       try withWriter { (writer) in writer.poison = writer.poison ?? error.description }
@@ -172,9 +197,12 @@ extension LogEngine {
     if let last = packs.last, last.header.lastIndex >= view.firstIndex {
       packs.removeLast()
       if last.file != nil {
+        let reader: PieceReader<D> = PieceReader(self, view: view)
         let writer = try PackWriter(self, from: last.header.firstIndex, name: "cut")
         defer { writer.discard() }
-        try writer.add(through: view.firstIndex - 1, of: PieceReader(view)) { _ in true }
+        try writer.add(through: view.firstIndex - 1) { (indexes) throws(CommitLogError) in
+          try reader.read(indexes) { _ in true }
+        }
         try writer.finish()
         packs.append(try publish(writer))
       }

@@ -5,6 +5,9 @@ extension LogView {
   /// The default log's first offset in the segments.
   var floorOffset: UInt64 { segments[0].baseOffset }
 
+  /// Whether a link into this entry cannot be followed: a `PackSearch` finds the parts up to there.
+  func isUnlinked(_ index: UInt64) -> Bool { index <= lastSorted && index < firstIndex }
+
   var packsBelowFloor: ArraySlice<Pack<File>> {
     packs.isEmpty || firstIndex == 1 ? [] : packs[...packs.place(ofIndex: firstIndex - 1)]
   }
@@ -49,14 +52,23 @@ extension LogView {
     return packsBelowFloor.filter { $0.file == nil || $0.header.defaultEnd > startOffset }
   }
 
+  /// The first pack with the default log's record `offset` or a later one.
+  func defaultPack(from offset: UInt64) -> Pack<File>? {
+    packsBelowFloor.first { $0.header.defaultEnd > offset }
+  }
+
   /// The piece with the default log's record `offset`, which is before the floor; nil if reading would block.
-  func defaultPiece(holding offset: UInt64, mayBlock: Bool = true) throws(CommitLogError) -> Piece?
+  func defaultPiece(holding offset: UInt64, _ loader: PackLoader<File>, mayBlock: Bool = true)
+    throws(CommitLogError) -> Piece?
   {
-    let pack = packsBelowFloor.first { $0.header.defaultEnd > offset }
     var next = floorOffset
-    if let pack {
+    if let pack = defaultPack(from: offset) {
       try checkReadable(CollectionOfOne(pack))
-      guard let piece = try pack.defaultPiece(from: offset, mayBlock: mayBlock) else { return nil }
+      let found: Piece? =
+        try pack.header.isSorted
+        ? firstDefault(in: pack, loader) { $0.part.endOffset > offset }
+        : pack.defaultPiece(from: offset, mayBlock: mayBlock)
+      guard let piece = found else { return nil }
       if piece.part.baseOffset <= offset { return piece }
       next = min(next, piece.part.baseOffset)
     }
@@ -64,30 +76,51 @@ extension LogView {
     throw .offsetTruncated(offset: offset, start: next)
   }
 
-  /// The first piece before the floor that matches `fits`. All pieces after a match must match, too.
-  func firstPiece(ofDefault: Bool, where fits: (Piece) -> Bool) throws(CommitLogError) -> Piece? {
+  private func firstDefault(
+    in sorted: Pack<File>, _ loader: PackLoader<File>, where fits: (Piece) -> Bool
+  ) throws(CommitLogError) -> Piece? {
+    let header: PackHeader = sorted.header
+    var search: PackSearch<File> = PackSearch(.default, from: header.defaultStart, self, loader)
+    let found: Piece? = try search.first(
+      near: header.firstIndex, through: header.lastIndex, where: fits)?.piece
+    try search.confirm(0..<(found?.part.baseOffset ?? header.defaultEnd))
+    return found
+  }
+
+  /// The first piece before the floor that matches `fits`. All pieces after a match must match, too. Unless `ofDefault`, `fits`
+  /// may use only the entry and the times.
+  func firstPiece(ofDefault: Bool, _ loader: PackLoader<File>, where fits: (Piece) -> Bool)
+    throws(CommitLogError) -> Piece?
+  {
     func rows(_ pack: Pack<File>) -> Range<Int> {
       ofDefault ? pack.header.defaultRows : pack.header.rows
+    }
+    func first(in pack: Pack<File>, onlyLast: Bool) throws(CommitLogError) -> Piece? {
+      guard let last = pack.sections.last?.last else {
+        return try pack.first(of: onlyLast ? rows(pack).suffix(1) : rows(pack), where: fits)
+      }
+      if ofDefault { return try firstDefault(in: pack, loader, where: fits) }
+      return onlyLast ? (fits(last) ? last : nil) : try loader.first(in: pack, where: fits)
     }
     var packs = ofDefault ? defaultPacks : Array(packsBelowFloor)
     try checkReadable(packs)
     packs.removeAll { rows($0).isEmpty }
-    var (low, high) = (0, packs.count)
-    while low < high {
-      let middle = (low + high) / 2
-      let last = try packs[middle].first(of: rows(packs[middle]).suffix(1), where: fits)
-      if last != nil { high = middle } else { low = middle + 1 }
+    let place: Int = try packs.indices.firstMatch { (place) throws(CommitLogError) in
+      try first(in: packs[place], onlyLast: true) != nil
     }
-    guard low < packs.count, let piece = try packs[low].first(of: rows(packs[low]), where: fits)
-    else { return nil }
+    guard place < packs.count, let piece = try first(in: packs[place], onlyLast: false) else {
+      return nil
+    }
     return piece.index < firstIndex ? piece : nil
   }
 
   /// The last piece that was stored before `time`, among those in the packs before the floor.
-  func lastPiece(ofDefault: Bool, storedBefore time: UInt64) throws(CommitLogError) -> Piece? {
+  func lastPiece(ofDefault: Bool, storedBefore time: UInt64, _ loader: PackLoader<File>)
+    throws(CommitLogError) -> Piece?
+  {
     // The times come from several clocks, so they may go back. But what precedes an old piece is old.
     var last: Piece?
-    _ = try firstPiece(ofDefault: ofDefault) { piece in
+    _ = try firstPiece(ofDefault: ofDefault, loader) { piece in
       guard piece.storedBy < time, piece.index < firstIndex else { return true }
       if piece.index >= last?.index ?? 0 { last = piece }
       return false
@@ -98,7 +131,7 @@ extension LogView {
   /// The default log's records in packs that `retention` does not keep, pack by pack.
   /// - Parameter laterBytes: size of its records in segments.
   func expiredInPacks(
-    _ retention: Retention, now: UInt64?, laterBytes: UInt64
+    _ retention: Retention, now: UInt64?, laterBytes: UInt64, _ loader: PackLoader<File>
   ) throws(CommitLogError) -> [ExpiredRecords] {
     // The records of a missing pack expire together with the next ones. Those that a segment still has are counted for it.
     let packs = defaultPacks.filter { $0.file != nil && $0.header.lastIndex < firstIndex }
@@ -106,7 +139,8 @@ extension LogView {
     var oldEnd: UInt64 = 0
     if retention.age > 0, let now, now > retention.age, packsBelowFloor.allSatisfy(mayRead) {
       oldEnd =
-        try lastPiece(ofDefault: true, storedBefore: now - retention.age)?.part.endOffset ?? 0
+        try lastPiece(ofDefault: true, storedBefore: now - retention.age, loader)?.part.endOffset
+        ?? 0
     }
     var kept = packs.reduce(laterBytes) { $0 + $1.header.defaultBytes }
     var expired: [ExpiredRecords] = []

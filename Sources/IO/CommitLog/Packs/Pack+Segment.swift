@@ -8,7 +8,7 @@ extension Pack {
     let path = file.path
     guard let first = try segmentHeader(of: file)
     else {
-      return Pack(try PackHeader(of: file, log: log), file)
+      return try Pack(file, of: log)
     }
     guard first.logInstanceID == log else {
       throw .foreign(file: path, expected: "\(log)", found: "\(first.logInstanceID)")

@@ -1,9 +1,10 @@
-/// The first 128 bytes of a pack. The pieces follow, then a table with a row for each, then one for those of the default log.
+/// The first 128 bytes of a pack. In format 1, the pieces follow with their links, then a table with a row for each, then one for
+/// those of the default log. In format 2, the sorted one, sections follow, then their table.
 ///
 ///     byte  size  field
 ///        0     4  magic "DLPK"
 ///        4     4  CRC-32C over bytes 8 to 127
-///        8     8  format, 1
+///        8     8  format, 1 or 2
 ///       16    16  log instance id
 ///       32    96  the numbers below, 8 bytes each, in order of declaration
 struct PackHeader: Sendable, Equatable {
@@ -11,7 +12,7 @@ struct PackHeader: Sendable, Equatable {
   /// Appended to the name of a pack that is a whole segment, for the name of its index.
   static let placesSuffix = ".places"
   private static let magic: UInt32 = 0x4B50_4C44
-  private static let format: UInt64 = 1
+  private static let sortedFormat: UInt64 = 2
 
   /// The entries that the pack replaces.
   var firstIndex: UInt64
@@ -28,11 +29,20 @@ struct PackHeader: Sendable, Equatable {
   var defaultBytes: UInt64 = 0
   var defaultStart: UInt64 = 0
   var defaultEnd: UInt64 = 0
+  /// Only in a sorted pack: the size of its `Pieces`, and that of its table.
+  var pieceBytes: UInt64 = 0
+  var tableBytes: UInt64 = 0
+  var isSorted: Bool = false
   /// Whether the pack is a whole segment. Its header is not stored then: `count` has its entries, and `defaultCount` records.
   var isSegment = false
 
   var indexes: ClosedRange<UInt64> { firstIndex...lastIndex }
-  var fileBytes: UInt64 { isSegment ? end : end + (count + defaultCount) * UInt64(PackRow.size) }
+  var fileBytes: UInt64 {
+    isSorted ? table.end : isSegment ? end : end + (count + defaultCount) * UInt64(PackRow.size)
+  }
+  /// The size without compression.
+  var rawBytes: UInt64 { isSorted ? UInt64(Self.size) + pieceBytes : fileBytes }
+  var table: PackChunk { PackChunk(place: end, count: Int(tableBytes)) }
   var rows: Range<Int> { 0..<Int(count) }
   var defaultRows: Range<Int> { Int(count)..<Int(count + defaultCount) }
 
@@ -56,11 +66,11 @@ struct PackHeader: Sendable, Equatable {
 
   func encoded(for log: UniqueID) -> [UInt8] {
     var covered = LittleEndianWriter()
-    covered.add(Self.format)
+    covered.add(isSorted ? Self.sortedFormat : 1)
     covered.add(log)
     for number in [
       firstIndex, lastIndex, asOfIndex, firstKept, end, count, defaultCount, defaultBytes,
-      defaultStart, defaultEnd, 0, 0,
+      defaultStart, defaultEnd, pieceBytes, tableBytes,
     ] { covered.add(number) }
     var start = LittleEndianWriter()
     start.add(Self.magic)
@@ -80,19 +90,20 @@ extension PackHeader {
     guard reader.number() == Self.magic, reader.number() == CRC32C.checksum(Array(bytes[8...]))
     else { throw damaged("the header of the pack is damaged") }
     let format: UInt64 = reader.number()
-    guard format == Self.format else {
+    guard (1...Self.sortedFormat).contains(format) else {
       throw .unsupportedFormat(
-        file: file.path, found: Int(clamping: format), supported: Int(Self.format))
+        file: file.path, found: Int(clamping: format), supported: Int(Self.sortedFormat))
     }
     let found = reader.id()
     guard found == log else {
       throw .foreign(file: file.path, expected: "\(log)", found: "\(found)")
     }
-    let numbers: [UInt64] = (0..<10).map { _ in reader.number() }
+    let numbers: [UInt64] = (0..<12).map { _ in reader.number() }
     self.init(
       firstIndex: numbers[0], lastIndex: numbers[1], asOfIndex: numbers[2], firstKept: numbers[3],
       end: numbers[4], count: numbers[5], defaultCount: numbers[6], defaultBytes: numbers[7],
-      defaultStart: numbers[8], defaultEnd: numbers[9])
+      defaultStart: numbers[8], defaultEnd: numbers[9], pieceBytes: numbers[10],
+      tableBytes: numbers[11], isSorted: format == Self.sortedFormat)
     let size = try file.size()
     guard numbers.allSatisfy({ $0 < CountLimit.end }), max(count, defaultCount) <= size,
       fileBytes == size, file.path.hasSuffix(name) || file.path.hasSuffix(".new")

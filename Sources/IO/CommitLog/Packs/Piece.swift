@@ -7,7 +7,7 @@
 ///       16     8  a time at which the entry was stored already, ns since 1970
 ///       24     4  position of the part in its frame; 0 for the default log
 ///       28     4  number of the entry's records before the part
-///       32        the part, unchanged. Records of the default log get the header of a part of the log 0
+///       32        the part, unchanged or detached. Records of the default log get the header of a part of the log 0
 package struct Piece: Sendable {
   static let size = 32
   /// Maximum size of all that precedes the records.
@@ -48,6 +48,25 @@ package struct Piece: Sendable {
     if let rest { bytes += rest }
   }
 
+  /// Appends a piece without links.
+  func write(content: UnsafeRawBufferPointer, to bytes: inout [UInt8]) {
+    var part: PartHeader = part
+    part.recordsChecksum = CRC32C.checksum(content)
+    withUnsafeTemporaryAllocation(byteCount: part.recordsStart, alignment: 8) { start in
+      if let base = start.baseAddress { part.write(to: base) }
+      write(UnsafeRawBufferPointer(start), content, to: &bytes)
+    }
+  }
+
+  /// The offsets whose records the piece has, from its bytes.
+  package func storedOffsets(in bytes: UnsafeRawBufferPointer) -> [Range<UInt64>] {
+    guard part.isCut else { return [part.offsets] }
+    let records: StoredRecords = StoredRecords(
+      RecordRun(content(in: bytes), part.offsets, count: Int(part.storedCount)))
+    return DeletionVector(records.map { .init($0.offset..<$0.offset + 1, bytes: 0) }).runs().map(
+      \.offsets)
+  }
+
   /// The records or the batch, from the bytes of the piece.
   func content(in bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
     UnsafeRawBufferPointer(rebasing: bytes[Self.size + part.recordsStart..<self.bytes])
@@ -67,19 +86,13 @@ extension Piece {
       CRC32C.checksum(.init(rebasing: bytes[8..<Self.size + 4])) == base.little32(4),
       let part = PartHeader(
         checking: .init(rebasing: bytes[Self.size...]), at: Int(base.little32(24))),
-      base.little64(8) < CountLimit.end, part.length <= FrameHeader.maxBodyBytes + PartHeader.size,
+      base.little64(8) < CountLimit.end,
+      part.length <= FrameHeader.maxBodyBytes + PartHeader.maxBytes,
       (part.log == 0) == (part.position == 0), base.little32(28) < 1 << 30
     else { return nil }
     self.init(
       index: base.little64(8), storedBy: base.little64(16), recordsBefore: base.little32(28),
       part: part)
-  }
-}
-
-extension PartHeader {
-  /// What the part takes in a pack.
-  package var packedBytes: UInt64 {
-    UInt64(length) + UInt64(Piece.size + (log == 0 ? 2 : 1) * PackRow.size)
   }
 }
 
@@ -90,8 +103,13 @@ package struct Pieces: Sendable {
   package var asOfIndex: UInt64
   /// The pieces, in the order of the log.
   package var bytes: [UInt8]
+  /// Whether links may no longer lead to all of them. They need a sorted pack then.
+  package var isUnlinked: Bool
 
-  package init(_ indexes: ClosedRange<UInt64>, asOfIndex: UInt64, bytes: [UInt8] = []) {
+  package init(
+    _ indexes: ClosedRange<UInt64>, asOfIndex: UInt64, bytes: [UInt8] = [], isUnlinked: Bool = false
+  ) {
+    self.isUnlinked = isUnlinked
     self.indexes = indexes
     self.asOfIndex = asOfIndex
     self.bytes = bytes
@@ -109,5 +127,22 @@ package struct Pieces: Sendable {
       }
       return true
     }
+  }
+
+  /// The same for a `body` that throws.
+  func passAll(_ body: (Piece, UnsafeRawBufferPointer) throws(CommitLogError) -> Bool)
+    throws(CommitLogError) -> Bool
+  {
+    var failure: CommitLogError?
+    let hasPassedAll: Bool = allSatisfy { piece, bytes in
+      do throws(CommitLogError) {
+        return try body(piece, bytes)
+      } catch {
+        failure = error
+        return false
+      }
+    }
+    if let failure { throw failure }
+    return hasPassedAll
   }
 }

@@ -1,87 +1,175 @@
 /// Takes the wanted records out of committed entries, whether those are in segments or in packs. Reads only the headers of
 /// the others. May wait for the disk.
 package struct PieceReader<D: Disk> {
-  private typealias Frames = SegmentPieces<D.File>
+  /// About what the header of a piece takes in a sorted pack.
+  private static var sortedHeaderBytes: Int { 32 }
 
+  /// Whether the packs that this folder gets are sorted ones.
+  package let sorts: Bool
   private let view: LogView<D.File>
   private let region = ReadRegion(capacity: 0)
+  /// Holds the blocks of the last read. Where logs are interleaved, the next one needs them again.
+  private let loader: PackLoader<D.File>
+  private let decoder: (any BatchDecoder)?
   /// The present time, if it is known: a later one in a file comes from a fast clock.
   private let now: UInt64
   /// The last entry that is read from packs.
   private var lastPacked: UInt64
 
   /// Reads the log as it is now.
-  /// - Parameter prefersPacks: also reads packs beyond the floor, which were fetched for a snapshot.
-  package init(_ engine: LogEngine<D>, now: UInt64? = nil, prefersPacks: Bool = false) {
-    self.init(engine.currentView, now: now)
+  /// - Parameters:
+  ///   - prefersPacks: also reads packs beyond the floor, which were fetched for a snapshot.
+  ///   - sharesCache: false for a single pass, which would only displace what consumers need.
+  package init(
+    _ engine: LogEngine<D>, now: UInt64? = nil, prefersPacks: Bool = false, sharesCache: Bool = true
+  ) {
+    self.init(engine, view: engine.currentView, now: now)
+    if sharesCache { loader.cache = engine.cache }
     if prefersPacks { lastPacked = max(lastPacked, view.packs.lastIndex) }
   }
 
-  init(_ view: LogView<D.File>, now: UInt64? = nil) {
+  init(_ engine: LogEngine<D>, view: LogView<D.File>, now: UInt64? = nil) {
     self.view = view
     self.now = now ?? .max
+    (sorts, decoder) = (engine.featureLevel >= FeatureLevel.sortedPacks, engine.options.decoder)
+    loader = PackLoader(codec: engine.options.codec, cache: RecordCache())
     lastPacked = view.firstIndex - 1
   }
 
   /// The wanted records of the first of these entries, and of those after it up to about `maxBytes`. A log without packs
   /// has none before its first entry.
-  /// - Parameter asOfIndex: the entry as of which `isWanted` decides.
+  /// - Parameters:
+  ///   - asOfIndex: the entry as of which `isWanted` decides.
+  ///   - logs: covers the wanted ones, so that a sorted pack need not read the headers of others.
   package func read(
     _ indexes: ClosedRange<UInt64>, asOfIndex: UInt64 = 0, maxBytes: Int = 512 << 10,
+    of logs: LogSet? = nil,
     where isWanted: (PartHeader) -> Bool
   ) throws(CommitLogError) -> Pieces {
     if view.isClosed { throw .closed }
     region.forget()
     let first = indexes.lowerBound
-    var pieces = Pieces(indexes, asOfIndex: asOfIndex)
+    var pieces = Pieces(indexes, asOfIndex: asOfIndex, isUnlinked: sorts)
     var last = min(indexes.upperBound, lastPacked)
     if first > lastPacked {
       let segment = view.segments[view.segment(ofIndex: first)]
-      last = try Frames(segment, region, now: now).read(
-        indexes, into: &pieces.bytes, maxBytes, isWanted)
-    } else if !view.packs.isEmpty {
-      let pack = view.packs[view.packs.place(ofIndex: first)]
+      last = try SegmentPieces(segment, region, now: now).read(
+        indexes, into: &pieces.bytes, maxBytes
+      ) { isWanted($0.part) }
+    } else if let pack = pack(of: first) {
       pieces.asOfIndex = max(asOfIndex, pack.header.asOfIndex)
-      last = try read(
-        pack, first...min(last, pack.header.lastIndex), into: &pieces.bytes, maxBytes, isWanted)
+      let own: ClosedRange<UInt64> = first...min(last, pack.header.lastIndex)
+      let earlier: HeldValues? = exchange(&loader.held, with: HeldValues())
+      defer { withExtendedLifetime(earlier) {} }
+      last =
+        try pack.header.isSorted
+        ? loader.read(pack, own, of: logs, into: &pieces.bytes, maxBytes, isWanted)
+        : pack.readLinked(own, region, now: now, into: &pieces.bytes, maxBytes) {
+          isWanted($0.part)
+        }
     }
     pieces.indexes = first...last
     return pieces
   }
 
-  /// Returns the last entry that was read.
-  private func read(
-    _ pack: Pack<D.File>, _ indexes: ClosedRange<UInt64>, into bytes: inout [UInt8],
-    _ maxBytes: Int, _ isWanted: (PartHeader) -> Bool
-  ) throws(CommitLogError) -> UInt64 {
-    if let segment = pack.segment {
-      return try pack.watching { () throws(CommitLogError) in
-        try Frames(segment, region, now: now).read(indexes, into: &bytes, maxBytes, isWanted)
-      }
+  /// The same for the live records.
+  /// - Parameter cutsBatches: whether a batch with removed records is replaced by the others, which can take more space.
+  package func read(
+    _ indexes: ClosedRange<UInt64>, keeping logs: LiveLogs, cutsBatches: Bool = false,
+    maxBytes: Int = 512 << 10
+  ) throws(CommitLogError) -> Pieces {
+    var needsCut: Bool = false
+    var pieces: Pieces = try read(indexes, asOfIndex: logs.asOfIndex, maxBytes: maxBytes) { part in
+      guard let live = logs.records(part.log), live.keeps(part.offsets) else { return false }
+      precondition(
+        sorts || live.removed.isEmpty,
+        "the log \(part.log) has removed records, so it needs sorted packs")
+      needsCut = needsCut || sorts && live.cuts(part)
+      return true
     }
-    let start = try pack.firstRow(of: pack.header.rows) { $0.key >= indexes.lowerBound }?.place ?? 0
-    // The entry that is being read, and the size of `bytes` before it.
-    var (place, index, before) = (start, indexes.lowerBound, 0)
-    do throws(CommitLogError) {
-      while place < pack.header.end,
-        let piece = try pack.piece(at: place, region, want: Frames.readBytes),
-        piece.index <= indexes.upperBound
-      {
-        if piece.index > index {
-          guard bytes.count < maxBytes, place - start < Frames.maxScanBytes else {
-            return piece.index - 1
-          }
-          (index, before) = (piece.index, bytes.count)
+    if needsCut { pieces.cut(to: logs, cutsBatches ? decoder : nil) }
+    return pieces
+  }
+
+  /// Passes each part that a new pack of these entries would have to `body`, with an estimate of its size there. It takes
+  /// records to compress as they do now. Only parts that would be cut are read.
+  package func weigh(
+    _ indexes: ClosedRange<UInt64>, keeping logs: LiveLogs,
+    _ body: (PartHeader, _ bytes: Double) -> Void
+  ) throws(CommitLogError) {
+    var next: UInt64 = indexes.lowerBound
+    while next <= indexes.upperBound {
+      if let pack = pack(of: next), pack.header.isSorted {
+        for section in pack.sections(from: next) { try weigh(section, of: pack, logs, body) }
+        next = pack.header.lastIndex + 1
+        continue
+      }
+      var toCut: Pieces = try read(next...indexes.upperBound) { part in
+        guard let live = logs.records(part.log), live.keeps(part.offsets) else { return false }
+        guard sorts else {
+          body(part, Double(Int(part.length) + Piece.size + (part.log == 0 ? 2 : 1) * PackRow.size))
+          return false
         }
-        if isWanted(piece.part) { bytes += try pack.bytes(of: piece, at: place, region) }
-        place += UInt64(piece.bytes)
+        guard let content = contentBytes(of: part, live) else { return true }
+        body(part, Double(Self.sortedHeaderBytes + content))
+        return false
       }
-    } catch {
-      // The entries before the damage may be what another server lacks. The next call reports it.
-      guard index > indexes.lowerBound else { throw error }
-      bytes.removeLast(bytes.count - before)
-      return index - 1
+      toCut.cut(to: logs, nil)
+      _ = toCut.allSatisfy { piece, _ in
+        body(piece.part, Double(Self.sortedHeaderBytes + piece.part.contentBytes))
+        return true
+      }
+      next = toCut.indexes.upperBound + 1
     }
-    return indexes.upperBound
+  }
+
+  func isSorted(_ index: UInt64) -> Bool { pack(of: index)?.header.isSorted == true }
+
+  private func pack(of index: UInt64) -> Pack<D.File>? {
+    index > lastPacked || view.packs.isEmpty ? nil : view.packs[view.packs.place(ofIndex: index)]
+  }
+
+  /// The size of a part's live records; nil if they have to be read for that.
+  private func contentBytes(of part: PartHeader, _ live: LiveRecords) -> Int? {
+    guard live.cuts(part) else { return part.contentBytes }
+    let count: Int = Int(live.count(in: part.offsets))
+    return part.batch == nil && count > 0 ? nil : part.contentBytes * count / Int(part.recordCount)
+  }
+
+  private func weigh(
+    _ section: PackSection, of pack: Pack<D.File>, _ logs: LiveLogs,
+    _ body: (PartHeader, Double) -> Void
+  ) throws(CommitLogError) {
+    let cache: RecordCache? = loader.cache.take()
+    defer { loader.cache = cache }
+    loader.held = nil
+    let blocks: [PackBlock] = try loader.directory(of: section, in: pack).blocks
+    let tables: Double =
+      Double(section.directory.count + 4) + Double(pack.header.tableBytes + 4)
+      / Double(pack.sections.count)
+    for block in blocks {
+      let headers: BlockHeaders = try loader.headers(of: block, in: pack)
+      let each: Double =
+        (tables / Double(blocks.count) + Double(block.headers.end - block.headers.place))
+        / Double(headers.pieces.count)
+      let ratio: Double =
+        Double(block.content.end - block.content.place) / Double(max(1, block.rawBytes))
+      var loaded: RecordBuffer?
+      for (number, piece) in headers.pieces.enumerated() {
+        guard let live = logs.records(piece.part.log), live.keeps(piece.part.offsets) else {
+          continue
+        }
+        var bytes: Int? = contentBytes(of: piece.part, live)
+        if bytes == nil {
+          let content: RecordBuffer =
+            if let loaded { loaded } else { try loader.content(of: block, in: pack) }
+          bytes = withExtendedLifetime(content) {
+            live.select(headers.content(of: number, in: content), of: piece.part).bytes.count
+          }
+          loaded = content
+        }
+        body(piece.part, each + ratio * Double(bytes ?? 0))
+      }
+    }
   }
 }

@@ -19,7 +19,7 @@ struct SegmentPieces<File: DiskFile> {
   /// Returns the last entry that was read. Damage after the first entry ends the call, and the next one reports it.
   func read(
     _ indexes: ClosedRange<UInt64>, into bytes: inout [UInt8], _ maxBytes: Int,
-    _ isWanted: (PartHeader) -> Bool
+    _ isWanted: (Piece) -> Bool
   ) throws(CommitLogError) -> UInt64 {
     let written = try segment.store.modificationTime()
     let start = try segment.frame(at: Int(indexes.lowerBound - segment.firstIndex)).position
@@ -53,11 +53,11 @@ struct SegmentPieces<File: DiskFile> {
   /// Appends the wanted records of one frame. `first` describes those of the default log.
   private func read(
     _ frame: FramePlace, _ first: Piece, _ bytes: inout [UInt8],
-    _ isWanted: (PartHeader) -> Bool
+    _ isWanted: (Piece) -> Bool
   ) throws(CommitLogError) {
     let header = frame.header
     var piece = first
-    if header.recordCount > 0, isWanted(piece.part) {
+    if header.recordCount > 0, isWanted(piece) {
       let whole = try load(header.frameBytes, at: frame.position)
       if let flaw = header.flaw(ofFrame: whole) { throw damaged(frame.position, flaw) }
       let records = header.records(in: .init(rebasing: whole[FrameHeader.size...])).bytes
@@ -78,7 +78,7 @@ struct SegmentPieces<File: DiskFile> {
       piece.recordsBefore += piece.part.recordCount
       piece.part = part
       position += Int(part.length)
-      guard isWanted(part) else { continue }
+      guard isWanted(piece) else { continue }
       let whole = try load(Int(part.length), at: place)
       guard CRC32C.checksum(.init(rebasing: whole[part.recordsStart...])) == part.recordsChecksum
       else {

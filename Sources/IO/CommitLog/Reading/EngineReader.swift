@@ -66,9 +66,7 @@ final class EngineReader<D: Disk> {
       guard cursor.nextOffset < limit else { return .atEnd }
       if !view.packs.isEmpty, cursor.nextOffset < view.floorOffset {
         if cursor.upcoming.last?.endOffset ?? 0 <= cursor.nextOffset {
-          guard let piece = try view.defaultPiece(holding: cursor.nextOffset, mayBlock: mayBlock)
-          else { return .wouldBlock }
-          (cursor.upcoming, cursor.byteInPart) = ([piece.link], 0)
+          guard try findPacked(&cursor, view, mayBlock: mayBlock) else { return .wouldBlock }
         }
         return try parts.read(
           &cursor, of: PartTree(log: 0, roots: cursor.upcoming), limit: limit,
@@ -101,6 +99,28 @@ final class EngineReader<D: Disk> {
         guard engine.currentView.epoch != view.epoch else { throw error }
       }
     }
+  }
+
+  /// Gives the cursor a link that leads to its record before the floor. Returns false if reading would block.
+  private func findPacked(_ cursor: inout LogCursor, _ view: LogView<D.File>, mayBlock: Bool)
+    throws(CommitLogError) -> Bool
+  {
+    if let header = view.defaultPack(from: cursor.nextOffset)?.header, header.isSorted {
+      let end: PartLink = PartLink(
+        index: min(header.lastIndex, view.firstIndex - 1),
+        endOffset: min(header.defaultEnd, view.floorOffset), position: 0, length: 0)
+      // An earlier record may be in a pack that is missing.
+      (cursor.upcoming, cursor.entry) = (
+        [end], header.defaultStart <= cursor.nextOffset ? header.firstIndex : 0
+      )
+      return true
+    }
+    guard
+      let piece = try view.defaultPiece(
+        holding: cursor.nextOffset, parts.loader, mayBlock: mayBlock)
+    else { return false }
+    (cursor.upcoming, cursor.entry) = ([piece.link], piece.index)
+    return true
   }
 
   private func unreadable(_ view: LogView<D.File>, _ place: LogCursor.Place) -> CommitLogError {

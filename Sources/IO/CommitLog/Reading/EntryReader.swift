@@ -66,7 +66,9 @@ extension LogEngine {
   /// Index of the first entry that was appended at `time` (ns since 1970) or later; nil if there is none.
   package func index(atLogTime time: UInt64) throws(CommitLogError) -> UInt64? {
     try consistently { (view) throws(CommitLogError) in
-      if let piece = try view.firstPiece(ofDefault: false, where: { $0.part.logTime >= time }) {
+      if let piece = try view.firstPiece(
+        ofDefault: false, packLoader(), where: { $0.part.logTime >= time })
+      {
         return piece.index
       }
       return try view.firstFrame(where: { $0.logTime >= time })?.header.index

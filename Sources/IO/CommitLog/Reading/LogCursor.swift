@@ -15,8 +15,20 @@ package struct LogCursor: Sendable, Equatable {
   var place: Place?
   /// In a named log: parts that lead to the next records, the nearest one last.
   var upcoming: [PartLink] = []
-  /// In a named log: where the record after the last one read begins among the records of its part; 0 if unknown.
-  var byteInPart = 0
+  /// In packs: no earlier entry has the next record; 0 if unknown.
+  var entry: UInt64 = 0
+
+  /// Where the last read has ended within a part.
+  struct PlaceInPart: Sendable, Equatable {
+    /// Tell the part from others, and from what a later pack has left of it.
+    var endOffset: UInt64 = 0
+    var size: Int = 0
+    /// The offset after the last record, and its position among the records.
+    var offset: UInt64 = 0
+    var byte: Int = 0
+  }
+
+  var inPart: PlaceInPart = PlaceInPart()
 
   package init(nextOffset: UInt64) {
     self.nextOffset = nextOffset
@@ -31,7 +43,7 @@ package struct LogCursor: Sendable, Equatable {
 package enum ReadOutcome: Sendable, Equatable {
   /// Records were passed to the `body` of the `read` call.
   case run
-  /// The cursor is at the log's end, or at the `limit` of the `read` call.
+  /// The cursor is at the log's end, or at the `limit` of the `read` call. It may have passed removed offsets.
   case atEnd
   /// The data is not in the page cache, or takes long to decode. Call `prepare` on a thread that may block, and retry.
   case wouldBlock

@@ -8,6 +8,7 @@ package struct EntryRun {
 
   package var log: UInt64 { part.log }
   package var offsets: Range<UInt64> { part.offsets }
+  /// Removed records count, as they do in positions.
   package var count: UInt32 { part.recordCount }
   /// Orders the runs of an entry, also when deleted ones have left the disk. 0 for the default log.
   package var position: UInt32 { part.position }
@@ -94,12 +95,16 @@ extension LogReader {
   }
 
   /// Passes the wanted runs that this server has of one entry to `body`.
+  /// - Parameter logs: covers the wanted ones; nil for all.
   package func forEachRun(
-    in entry: UInt64, where isWanted: (_ log: UInt64, _ offsets: Range<UInt64>) -> Bool,
+    in entry: UInt64, of logs: [UInt64]? = nil,
+    where isWanted: (_ log: UInt64, _ offsets: Range<UInt64>) -> Bool,
     _ body: (EntryRun) throws(CommitLogError) -> Void
   ) throws(CommitLogError) {
     guard entry >= max(1, firstKeptEntry) else { return }
-    let pieces: Pieces = try PieceReader(engine).read(entry...entry) {
+    let pieces: Pieces = try PieceReader(engine).read(
+      entry...entry, of: logs.map { LogSet(ascending: $0.sorted()) }
+    ) {
       isWanted($0.log, $0.offsets)
     }
     _ = try pieces.allRuns { (run) throws(CommitLogError) in
@@ -108,14 +113,31 @@ extension LogReader {
     }
   }
 
-  /// Only within the `body` that has got the run.
+  /// Passes the records from `offset` on that are not removed, which may be none. Only within the `body` that has got the run.
   @_specialize(where D == LinuxDisk)
-  package func withRecords(of run: EntryRun, _ body: (RecordRun) -> Void) throws(CommitLogError) {
-    guard run.part.batch != nil else { return body(RecordRun(run.content, run.offsets)) }
-    let decoded: RecordBuffer = try engine.decoded(run.part, run.content)
+  package func withRecords(
+    of run: EntryRun, from offset: UInt64 = 0, without removed: DeletionVector,
+    _ body: (RecordRun) -> Void
+  ) throws(CommitLogError) {
+    let wanted: Range<UInt64> =
+      min(
+        run.part.endOffset, removed.firstKept(from: max(offset, run.part.baseOffset)))..<run.part
+      .endOffset
+    guard !wanted.isEmpty else {
+      return body(RecordRun(UnsafeRawBufferPointer(start: nil, count: 0), wanted))
+    }
+    let decoded: RecordBuffer? =
+      run.part.batch == nil ? nil : try engine.decoded(run.part, run.content)
     defer { withExtendedLifetime(decoded) {} }
-    scannedBytes += decoded.bytes.count
-    body(RecordRun(decoded.bytes, run.offsets))
+    scannedBytes += decoded?.bytes.count ?? 0
+    let records: UnsafeRawBufferPointer = decoded?.bytes ?? run.content
+    guard !run.part.isCut, !removed.overlaps(wanted) else {
+      return SelectedRecords(records, wanted, without: removed).withRun(body)
+    }
+    let start: Int =
+      RecordFormat.start(ofRecord: run.count(before: wanted.lowerBound), in: records)
+      ?? records.count
+    body(RecordRun(UnsafeRawBufferPointer(rebasing: records[start...]), wanted))
   }
 
   private func scanPieces(
@@ -135,13 +157,20 @@ extension LogReader {
       return wanted
     }
     var upcoming: [SearchedLog]?
+    var ids: LogSet?
     var span: UInt64 = scan.only == nil ? scan.last : Self.denseShare
     for _ in 0..<Self.maxReads where scan.next <= scan.last && scannedBytes < Self.maxBytes {
+      let isSorted: Bool = reader.isSorted(scan.next)
+      if isSorted, ids == nil, let only = scan.only {
+        ids = LogSet(ascending: only().map(\.parts.log).sorted())
+      }
       let pieces: Pieces = try reader.read(
-        scan.next...min(scan.last, scan.next + span - 1), maxBytes: 128 << 10, where: wants)
+        scan.next...(isSorted ? scan.last : min(scan.last, scan.next + span - 1)),
+        maxBytes: 128 << 10, of: ids, where: wants)
       guard pieces.asOfIndex <= scan.asOf else { return scan.neededEntry = pieces.asOfIndex }
-      guard let hits = try pass(pieces, &scan, body), let only = scan.only, scan.next <= scan.last
-      else { return }
+      guard let hits = try pass(pieces, &scan, body), scan.next <= scan.last else { return }
+      if isSorted { continue }
+      guard let only = scan.only else { return }
       let read: UInt64 = UInt64(pieces.indexes.count)
       if span > 1, hits * Self.denseShare >= read {
         span = 2 * read
@@ -179,19 +208,11 @@ extension Pieces {
   fileprivate func allRuns(_ body: (EntryRun) throws(CommitLogError) -> Bool) throws(CommitLogError)
     -> Bool
   {
-    var failure: CommitLogError?
-    let hasPassedAll: Bool = allSatisfy { piece, bytes in
-      do throws(CommitLogError) {
-        return try body(
-          EntryRun(
-            entry: piece.index, recordsBefore: piece.recordsBefore, part: piece.part,
-            content: piece.content(in: bytes)))
-      } catch {
-        failure = error
-        return false
-      }
+    try passAll { (piece, bytes) throws(CommitLogError) in
+      try body(
+        EntryRun(
+          entry: piece.index, recordsBefore: piece.recordsBefore, part: piece.part,
+          content: piece.content(in: bytes)))
     }
-    if let failure { throw failure }
-    return hasPassedAll
   }
 }

@@ -10,8 +10,8 @@ extension LogReader {
     guard log.log != 0 else {
       return try engine.offset(at: timestamp, from: offsets.lowerBound, below: offsets.upperBound)
     }
-    var passed: UInt64 = 0
-    return try parts.offset(at: timestamp, of: log, from: offsets.lowerBound, passed: &passed)
+    var search: TimeSearch<D> = TimeSearch(for: timestamp, in: log, from: offsets.lowerBound, parts)
+    return try search.run()
   }
 
   /// The first of these records that is in `entry` or a later one, and its entry; nil if there is none.
@@ -24,8 +24,10 @@ extension LogReader {
       return offset < offsets.upperBound ? (offset, try engine.lastIndex(before: offset) + 1) : nil
     }
     guard entry <= log.lastEntry ?? 0 else { return nil }
-    return try parts.first(of: log, from: offsets.lowerBound) { $1 >= entry }
-      .map { (max(offsets.lowerBound, $0.header.baseOffset), $0.index) }
+    return try first(of: log, from: offsets.lowerBound) { $1 >= entry }
+      .map {
+        (log.removed.firstKept(from: max(offsets.lowerBound, $0.header.baseOffset)), $0.index)
+      }
   }
 
   /// The offset of that record, or else the end of `offsets`.
@@ -51,7 +53,7 @@ extension LogReader {
   /// The run with the record before `offset`. In a named log, that record may be deleted; the result may then be a later run.
   package func place(before offset: UInt64, of log: PartTree) throws(CommitLogError) -> RunPlace? {
     guard log.log != 0 else { return (try engine.lastIndex(before: offset - 1) + 1, 0) }
-    return try parts.link(before: offset, of: log).map { ($0.index, $0.position) }
+    return try PartSearch(log, parts).place(before: offset)
   }
 
   /// The number of an entry's records up to the one before `offset`; nil if this server's entry does not have that one.
@@ -60,14 +62,15 @@ extension LogReader {
   {
     var count: UInt32?
     try forEachRun(
-      in: entry, where: { $0 == log && $1.lowerBound < offset && offset <= $1.upperBound }
+      in: entry, of: [log],
+      where: { $0 == log && $1.lowerBound < offset && offset <= $1.upperBound }
     ) {
       count = $0.recordsBefore + UInt32($0.count(before: offset))
     }
     return count
   }
 
-  /// The end of a log's last run before a place. If deleted runs have left the disk, it may be less.
+  /// The end of a log's last run before a place. If deleted or removed runs have left the disk, it may be less.
   package func offset(before place: RunPlace, of log: PartTree, in offsets: Range<UInt64>)
     throws(CommitLogError) -> UInt64
   {
@@ -76,15 +79,7 @@ extension LogReader {
       guard place.entry >= firstKeptEntry else { return 0 }
       return try firstOffset(of: log, in: stored..<offsets.upperBound, fromEntry: place.entry)
     }
-    var (offset, links): (UInt64, ArraySlice<PartLink>) = (0, ArraySlice(log.roots))
-    while let link = links.popFirst() {
-      if (link.index, link.position) < place {
-        offset = link.endOffset
-      } else {
-        links = try parts.links(in: link, of: log.log)?[...] ?? []
-      }
-    }
-    return offset
+    return try PartSearch(log, parts).offset(before: place, start: offsets.lowerBound)
   }
 
   // MARK: Only for the default log, whose state does not have the entry of its start
@@ -118,11 +113,11 @@ extension LogReader {
     var time: UInt64 = .max
     // Each miss gives the next time to try, which may be that of a deleted record.
     for _ in 0..<8 {
-      var passed: UInt64 = 0
-      if let found = try parts.offset(at: time, of: log, from: start, passed: &passed) {
+      var search: TimeSearch<D> = TimeSearch(for: time, in: log, from: start, parts)
+      if let found = try search.run() {
         return found.timestamp >= time ? found : nil
       }
-      time = passed / unit * unit
+      time = search.passed / unit * unit
     }
     return nil
   }
@@ -133,13 +128,13 @@ extension LogReader {
   )
     throws(CommitLogError) -> (header: PartHeader, index: UInt64)?
   {
-    try parts.first(of: log, from: start, where: fits)
+    try PartSearch(log, parts).first(from: start, where: fits)
   }
 
   /// The offset after the records from `start` on in entries that this server lacks; nil if they have none, `.max` if unknown.
   package func endOfRecords(of log: PartTree, from start: UInt64, in entries: ClosedRange<UInt64>)
     -> UInt64?
   {
-    parts.endOfRecords(of: log, from: start, in: entries)
+    PartSearch(log, parts).endOfRecords(from: start, in: entries)
   }
 }

@@ -5,6 +5,9 @@
 package final class LogReader<D: Disk> {
   /// `prepare` loads this much of a named log. Its parts may be scattered, so the kernel's read-ahead does not bring them.
   private static var preparedBytes: Int { 32 << 10 }
+  /// The same for a reader that goes on in sorted packs, where each block needs `prepare`, and the memory at which that ends.
+  private static var preparedPackBytes: Int { 512 << 10 }
+  private static var maxHeldBytes: Int { 2 << 20 }
 
   let frames: EngineReader<D>
   private(set) lazy var entries: EntryReader<D> = EntryReader(engine)
@@ -18,14 +21,14 @@ package final class LogReader<D: Disk> {
   /// - Parameter verifiesAlways: reads the disk even for records that other readers have left in the cache.
   package init(_ engine: LogEngine<D>, verifiesAlways: Bool = false) {
     frames = EngineReader(engine)
-    if verifiesAlways { parts.verifiesAlways = true }
+    if verifiesAlways { parts.loader.cache = nil }
   }
 
   /// Whether even a small run may take tens of microseconds.
-  package var isSlow: Bool { hasPartialEntries || parts.hasDecoded }
+  package var isSlow: Bool { hasPartialEntries || parts.lastPart.batch != nil }
 
   /// Passes the next records to `body` and advances the cursor: at least one record, otherwise at most `maxRecords` and
-  /// `maxBytes`, all of them below the offset `limit`.
+  /// `maxBytes`, all of them below the offset `limit`. Skips removed offsets.
   @_specialize(where D == LinuxDisk)
   package func read(
     _ cursor: inout LogCursor, of log: PartTree = .default, limit: UInt64, maxRecords: Int,
@@ -60,12 +63,14 @@ package final class LogReader<D: Disk> {
   }
 
   /// Loads and decodes what a read on another thread would have blocked for. That read reports any error.
-  /// - Returns: the decoded records. They stay in the cache while they are held.
   package func prepare(
     _ cursor: LogCursor, of log: PartTree, limit: UInt64, maxBytes: Int, taking filter: BatchFilter?
-  ) -> [RecordBuffer] {
+  ) -> HeldValues {
     var (cursor, bytes): (LogCursor, Int) = (cursor, 0)
-    parts.held = []
+    let goesOn: Bool = cursor.entry > 0 && (filter != nil || cursor.inPart.size > 0)
+    let most: Int =
+      goesOn ? Self.preparedPackBytes : log.log == 0 ? 0 : min(maxBytes, Self.preparedBytes)
+    parts.loader.held = HeldValues()
     repeat {
       let outcome: ReadOutcome? = try? read(
         &cursor, of: log, limit: limit, maxBytes: maxBytes, taking: filter, mayBlock: true
@@ -75,8 +80,23 @@ package final class LogReader<D: Disk> {
         _ = withUnsafeTemporaryAllocation(byteCount: batch.byteCount, alignment: 1, batch.load)
       }
       guard outcome == .run else { break }
-    } while log.log != 0 && bytes < min(maxBytes, Self.preparedBytes)
-    return parts.held.take() ?? []
+    } while bytes < most && parts.loader.held?.bytes ?? 0 < Self.maxHeldBytes
+    return parts.loader.held.take() ?? HeldValues()
+  }
+
+  /// Passes the records of one run of a named log to `body`, each with its share of the bytes that were appended.
+  package func readSized(
+    _ cursor: inout LogCursor, of log: PartTree, limit: UInt64, maxRecords: Int = .max,
+    maxBytes: Int, _ body: (StoredRecords.Element, _ appendedBytes: UInt64) -> Void
+  ) throws(CommitLogError) -> ReadOutcome {
+    try read(
+      &cursor, of: log, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes, mayBlock: true
+    ) { run in
+      let part: PartHeader = parts.lastPart
+      for record in StoredRecords(run) {
+        body(record, part.bytes(ofRecord: record.offset, size: record.field.count))
+      }
+    }
   }
 
   /// Copies of the records of one run.

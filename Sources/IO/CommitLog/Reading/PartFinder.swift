@@ -64,9 +64,18 @@ final class PartFinder<D: Disk> {
     walk.index = index
     while walk.ahead.last?.link.index ?? .max < index { walk.ahead.removeLast() }
     if walk.ahead.isEmpty { add(Array(log.parts.roots)) }
+    let search: PartSearch<D> = PartSearch(log.parts, parts)
     while let (link, isOpened) = walk.ahead.last, !isOpened, link.index > index {
       let links: [PartLink]?
-      do { links = try parts.links(in: link, of: log.parts.log) } catch { return nil }
+      do throws(CommitLogError) {
+        guard !search.isUnlinked(link) else {
+          return try search.firstPacked(from: 0, near: index, through: link) { $0.index >= index }?
+            .piece.index ?? link.index
+        }
+        links = try search.load(link)?.links
+      } catch {
+        return nil
+      }
       guard links != nil || link.endOffset <= log.start else { return nil }
       walk.ahead[walk.ahead.count - 1].isOpened = true
       add(links ?? [])

@@ -1,7 +1,24 @@
 import Synchronization
 
-/// The verified records of one part, in memory that nothing changes.
-package final class RecordBuffer: @unchecked Sendable {
+/// What `RecordCache` can hold. It never changes.
+protocol CachedValue: AnyObject, Sendable {
+  var memoryBytes: Int { get }
+}
+
+/// Keeps values in the cache while it exists.
+package struct HeldValues: Sendable {
+  private var values: [ObjectIdentifier: any CachedValue] = [:]
+  private(set) var bytes: Int = 0
+
+  mutating func add(_ value: any CachedValue) {
+    if values.updateValue(value, forKey: ObjectIdentifier(value)) == nil {
+      bytes += value.memoryBytes
+    }
+  }
+}
+
+/// The verified records of a part or a block.
+final class RecordBuffer: CachedValue, @unchecked Sendable {
   let bytes: UnsafeRawBufferPointer
   private let region: ReadRegion
 
@@ -9,28 +26,40 @@ package final class RecordBuffer: @unchecked Sendable {
     (self.bytes, self.region) = (bytes, region)
   }
 
-  /// Includes its entry in the cache.
-  var memoryBytes: Int { region.memory.count + 256 }
+  var memoryBytes: Int { region.memory.count }
 }
 
-/// The records that all readers of a log share: decoded batches, and large parts that were read only in part. Any thread.
+/// What all readers of a log share: blocks and tables of packs, decoded batches, and large parts that were read only in part. Any thread.
 ///
 /// The oldest are evicted first, but none while a reader holds it. So the reported size includes all decoded bytes.
 package final class RecordCache: Sendable {
-  /// Committed parts never change.
-  private struct Key: Hashable {
-    let log: UInt64
-    let offset: UInt64
+  /// Committed parts and packs never change.
+  struct Key: Hashable {
+    enum Kind {
+      /// Of a log and an offset.
+      case part, entry
+      /// Of a pack and a place in it.
+      case directory, headers, content, links
+    }
 
-    init(_ part: PartHeader) { (log, offset) = (part.log, part.baseOffset) }
+    let kind: Kind
+    let owner: UInt64
+    let place: UInt64
+
+    init(_ kind: Kind, _ owner: UInt64, _ place: UInt64) {
+      (self.kind, self.owner, self.place) = (kind, owner, place)
+    }
+    init(_ part: PartHeader) { self.init(.part, part.log, part.baseOffset) }
   }
 
-  private struct Entry {
-    var records: RecordBuffer
+  private struct Entry: @unchecked Sendable {  // `value` is a `CachedValue`
+    var value: AnyObject
+    /// Includes the entry.
+    let bytes: Int
     /// Since the last `evictIdle`.
     var wasUsed: Bool = true
 
-    mutating func isHeld() -> Bool { !isKnownUniquelyReferenced(&records) }
+    mutating func isHeld() -> Bool { !isKnownUniquelyReferenced(&value) }
   }
 
   private struct State {
@@ -54,7 +83,7 @@ package final class RecordCache: Sendable {
     mutating func visitOldest(evicts: (inout Entry) -> Bool) {
       guard let key = order.popFirst(), let place = entries.index(forKey: key) else { return }
       guard evicts(&entries.values[place]) else { return order.append(key) }
-      bytes -= entries.remove(at: place).value.records.memoryBytes
+      bytes -= entries.remove(at: place).value.bytes
     }
   }
 
@@ -76,20 +105,28 @@ package final class RecordCache: Sendable {
     }
   }
 
-  func records(of part: PartHeader) -> RecordBuffer? {
+  /// All keys of a kind have values of one type.
+  func value<Value: CachedValue>(_ key: Key) -> Value? {
     state.withLock { state in
-      guard let place = state.entries.index(forKey: Key(part)) else { return nil }
+      guard let place = state.entries.index(forKey: key) else { return nil }
       state.entries.values[place].wasUsed = true
-      return state.entries.values[place].records
+      return state.entries.values[place].value as? Value
     }
   }
 
-  func add(_ records: RecordBuffer, of part: PartHeader, reserved: Int = 0) {
+  /// Returns the value that the cache has now: another thread may have been faster.
+  @discardableResult
+  func add<Value: CachedValue>(_ value: Value, as key: Key, reserved: Int = 0) -> Value {
     state.withLock { state in
-      guard state.entries[Key(part)] == nil else { return state.grow(by: -reserved) }
-      state.grow(by: records.memoryBytes - reserved)
-      state.entries[Key(part)] = Entry(records: records)
-      state.order.append(Key(part))
+      if let known = state.entries[key]?.value as? Value {
+        state.grow(by: -reserved)
+        return known
+      }
+      let entry: Entry = Entry(value: value, bytes: value.memoryBytes + 256)
+      state.grow(by: entry.bytes - reserved)
+      state.entries[key] = entry
+      state.order.append(key)
+      return value
     }
   }
 
@@ -102,14 +139,13 @@ extension LogEngine {
   func decoded(_ part: PartHeader, _ content: UnsafeRawBufferPointer) throws(CommitLogError)
     -> RecordBuffer
   {
-    if let known = cache.records(of: part) { return known }
+    if let known: RecordBuffer = cache.value(.init(part)) { return known }
     // The decompressed batch and its records exist at the same time.
     let needed: Int = 2 * part.decodedBytes
     cache.reserve(needed)
     do {
-      let records: RecordBuffer = try part.decode(content, with: options.decoder)
-      cache.add(records, of: part, reserved: needed)
-      return records
+      return cache.add(
+        try part.decode(content, with: options.decoder), as: .init(part), reserved: needed)
     } catch {
       cache.reserve(-needed)
       throw .corrupt(file: folder, position: 0, offset: part.baseOffset, what: error.what)

@@ -1,11 +1,15 @@
-/// Consecutive encoded records, ready to be sent as the `records` fields of a ConsumeResponse.
+/// Encoded records of one log in order, ready to be sent as the `records` fields of a ConsumeResponse.
 package struct RecordRun {
   package let bytes: UnsafeRawBufferPointer
-  /// The next read begins at their end.
+  /// From the first record to after the last. The next read begins at their end.
   package let offsets: Range<UInt64>
+  /// Less than the number of offsets if records between the first and the last are removed.
+  package let count: Int
 
-  package init(_ bytes: UnsafeRawBufferPointer, _ offsets: Range<UInt64>) {
-    (self.bytes, self.offsets) = (bytes, offsets)
+  package init(_ bytes: UnsafeRawBufferPointer, _ offsets: Range<UInt64>, count: Int? = nil) {
+    (self.bytes, self.offsets, self.count) = (
+      bytes, offsets, count ?? Int(offsets.upperBound - offsets.lowerBound)
+    )
   }
 
   init(bytes: UnsafeRawBufferPointer, firstOffset: UInt64, count: Int) {
@@ -14,19 +18,12 @@ package struct RecordRun {
 
   @inlinable package var firstOffset: UInt64 { offsets.lowerBound }
   @inlinable package var endOffset: UInt64 { offsets.upperBound }
-  @inlinable package var count: Int { Int(endOffset - firstOffset) }
+  @inlinable package var hasGaps: Bool { UInt64(count) != endOffset - firstOffset }
 
   /// The records, as far as they can be decoded.
   package var decoded: [Record] {
     var position: Int = 0
     return Array(AnyIterator { RecordFormat.read(bytes, &position) })
-  }
-
-  /// The run without its first `number` records.
-  package func dropFirst(_ number: Int) -> RecordRun {
-    let start: Int = RecordFormat.start(ofRecord: number, in: bytes) ?? bytes.count
-    return RecordRun(
-      UnsafeRawBufferPointer(rebasing: bytes[start...]), firstOffset + UInt64(number)..<endOffset)
   }
 
   /// The first records: at least one, otherwise at most `maxRecords` and `maxBytes`.
@@ -35,14 +32,27 @@ package struct RecordRun {
     let run: (end: Int, count: Int) = RecordFormat.prefix(
       bytes, from: 0, maxRecords: maxRecords, maxBytes: maxBytes)
     return RecordRun(
-      bytes: UnsafeRawBufferPointer(rebasing: bytes[..<run.end]), firstOffset: firstOffset,
+      UnsafeRawBufferPointer(rebasing: bytes[..<run.end]), firstOffset..<offset(after: run.count),
       count: run.count)
   }
 
   /// What follows a result of `prefix`.
   package func rest(after first: RecordRun) -> RecordRun {
-    RecordRun(
-      UnsafeRawBufferPointer(rebasing: bytes[first.bytes.count...]), first.endOffset..<endOffset)
+    let next: UInt64 =
+      hasGaps
+      ? RecordFormat.offset(ofRecordAt: first.bytes.count, in: bytes) ?? endOffset : first.endOffset
+    return RecordRun(
+      UnsafeRawBufferPointer(rebasing: bytes[first.bytes.count...]), next..<endOffset,
+      count: count - first.count)
+  }
+
+  /// The offset after the first `number` records.
+  package func offset(after number: Int) -> UInt64 {
+    guard hasGaps, number > 0 else { return firstOffset + UInt64(number) }
+    guard number < count, let start = RecordFormat.start(ofRecord: number - 1, in: bytes),
+      let last = RecordFormat.offset(ofRecordAt: start, in: bytes)
+    else { return endOffset }
+    return last + 1
   }
 }
 
@@ -90,8 +100,11 @@ package struct StoredRecords: Sequence, IteratorProtocol {
   private let bytes: UnsafeRawBufferPointer
   private var position = 0
   private var offset: UInt64
+  private let hasGaps: Bool
 
-  package init(_ run: RecordRun) { (bytes, offset) = (run.bytes, run.firstOffset) }
+  package init(_ run: RecordRun) {
+    (bytes, offset, hasGaps) = (run.bytes, run.firstOffset, run.hasGaps)
+  }
 
   package mutating func next() -> Element? {
     guard position < bytes.count else { return nil }
@@ -99,6 +112,7 @@ package struct StoredRecords: Sequence, IteratorProtocol {
     guard let end = RecordFormat.end(ofRecordAt: position, in: bytes),
       RecordFormat.readVarint(bytes, &content) != nil
     else { preconditionFailure("a verified run of records is malformed at byte \(position)") }
+    if hasGaps { offset = RecordFormat.offset(ofRecordAt: position, in: bytes) ?? offset }
     defer { (position, offset) = (end, offset + 1) }
     return Element(
       field: UnsafeRawBufferPointer(rebasing: bytes[position..<end]),

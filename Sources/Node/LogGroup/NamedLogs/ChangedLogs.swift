@@ -1,3 +1,4 @@
+import ClusterProtocol
 import CommitLog
 import LogState
 
@@ -13,7 +14,7 @@ struct ChangedLogs {
 
   subscript(id: UInt64) -> NamedLog? { places[id].map { logs[$0] } }
 
-  /// - Parameter extra: bytes before the part that count for its log.
+  /// - Parameter extra: bytes before the part that count for its log, unless it is compacted: no removal would subtract them.
   mutating func beginPart(
     of id: UInt64, in table: borrowing LogTable, _ batch: FrameBatch, afterBytes extra: UInt64
   ) {
@@ -22,7 +23,8 @@ struct ChangedLogs {
     guard let log = found else { preconditionFailure("the log \(id) does not exist") }
     partitions = log.partitions
     batch.beginPart(
-      after: log.parts, bytesBefore: log.totalBytes + extra,
+      after: log.parts,
+      bytesBefore: log.totalBytes + (extra > 0 && log.settings.compacts ? 0 : extra),
       maxTimestampSoFar: log.timestampOfNextPart)
     guard open == logs.count else { return }
     places[id] = open

@@ -122,6 +122,7 @@ extension LogSettings {
 
   /// Takes the settings that are not 0 in `change`. An empty label is removed, and so is the expiry by `.max`.
   package mutating func merge(_ change: LogSettings) throws(LogRefusal) {
+    if change.compacts, compact == 0 { adoptFormerDelays() }
     if change.retentionBytes != 0 { retentionBytes = change.retentionBytes }
     if change.retentionMs != 0 { retentionMs = change.retentionMs }
     if change.retentionRecords != 0 { retentionRecords = change.retentionRecords }
@@ -146,6 +147,19 @@ extension LogSettings {
     guard fit(settings: false, count: Self.maxLabels, bytes: Self.maxLabelBytes),
       fit(settings: true, count: Self.maxTopicSettings, bytes: Self.maxTopicSettingBytes)
     else { throw .tooManyLabels }
+  }
+
+  /// A topic of version 1.1 has its delays only as labels. Compaction must not remove records earlier than they say.
+  private mutating func adoptFormerDelays() {
+    func delay(_ name: String, above usual: Int64) -> Int64 {
+      let text: String = labels["kafka." + name] ?? ""
+      let number: Int64 = Int64(String(text.filter { $0.isNumber })) ?? 0
+      return number > usual ? min(number, 1 << 43) : 0  // 278 years still fit as nanoseconds.
+    }
+    let lag: Int64 = delay("min.compaction.lag.ms", above: Self.defaultCompactAfterMs)
+    let tombstones: Int64 = delay("delete.retention.ms", above: Self.defaultTombstoneRetentionMs)
+    if compactAfterMs == 0 { compactAfterMs = lag }
+    if tombstoneRetentionMs == 0 { tombstoneRetentionMs = tombstones }
   }
 
   /// Why the log with these settings takes no records; nil if it does.

@@ -117,6 +117,7 @@ extension ReplicaDisk {
     if log.hasExpired(at: run.now) || log.isIdle(at: run.now) { return true }
     guard !log.offsets.isEmpty else { return false }
     if log.start.isRough { return true }
+    guard log.records > 0 else { return false }
     if let needed = run.firstNeeded(of: log), needed <= log.start.offset,
       log.bytes <= run.maxBytesForCursors
     {
@@ -125,7 +126,7 @@ extension ReplicaDisk {
     let (settings, limits) = (log.settings, retention(log.settings))
     return limits.bytes > 0 && log.bytes >= limits.bytes + log.start.partBytes
       || log.start.time < limits.oldestTime(at: run.now)
-      || settings.retentionRecords > 0 && log.offsets.count > settings.retentionRecords
+      || settings.retentionRecords > 0 && log.records > settings.retentionRecords
   }
 
   /// The first offset that a log's limits keep. As with the default log, at least the bytes of the limit are kept.
@@ -144,19 +145,25 @@ extension ReplicaDisk {
       }
       return try reader.first(of: log.parts, from: log.offsets.lowerBound) { part, index in
         isKept(
-          log.totalBytes - min(log.totalBytes, part.bytesBefore + part.bytes), part.logTime, index)
+          log.bytes(from: part.endOffset, after: part.bytesBefore + part.bytes), part.logTime, index
+        )
       }?.header.baseOffset ?? end
     }
     let kept = try first { bytesAfter, time, index in
       (limits.bytes == 0 || bytesAfter < limits.bytes) && (time >= oldestTime || index > lastOld)
     }
-    let offset = max(kept, log.settings.firstKept(of: end))
+    let offset = max(
+      kept,
+      log.settings.retentionRecords > 0
+        ? log.removed.start(ofLast: UInt64(log.settings.retentionRecords), in: 0..<end) : 0)
     guard let needed = run.firstNeeded(of: log), needed < offset else { return offset }
     // A consumer that never comes back keeps only so much.
     let part = try reader.first(of: log.parts, from: log.offsets.lowerBound) { part, _ in
       part.endOffset > offset
     }?.header
-    let most = (log.totalBytes - (part?.bytesBefore ?? log.totalBytes)) + run.maxBytesForCursors
+    let most =
+      (part.map { log.bytes(from: $0.baseOffset, after: $0.bytesBefore) } ?? 0)
+      + run.maxBytesForCursors
     return min(offset, max(needed, try first { bytesAfter, _, _ in bytesAfter < most }))
   }
 
@@ -171,7 +178,7 @@ extension ReplicaDisk {
     let first = try reader.first(of: log.parts, from: log.offsets.lowerBound) { _, _ in true }?
       .header
     let endOffset = first?.baseOffset ?? log.offsets.upperBound
-    guard endOffset > log.offsets.lowerBound else { return nil }
+    guard endOffset > log.removed.firstKept(from: log.offsets.lowerBound) else { return nil }
     let bytesAfter = first.map { log.totalBytes - $0.bytesBefore } ?? 0
     guard let first else { return (endOffset, bytesAfter, log.lastTime, firstIndex - 1) }
     var time = first.logTime
@@ -185,22 +192,34 @@ extension ReplicaDisk {
   private func start(
     of log: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: LogReader<D>
   ) throws(CommitLogError) -> NamedLogStart {
-    let end = log.offsets.upperBound
-    let offset = max(
-      log.offsets.lowerBound, try firstKept(of: log, run, lastOld: lastOld, reader))
+    let kept: UInt64 = try firstKept(of: log, run, lastOld: lastOld, reader)
+    let offset: UInt64 = log.start(deletingBefore: max(log.offsets.lowerBound, kept))
     // This server cannot tell in which entry such a start lies.
-    if let missing = try missing(of: log, reader), offset < missing.endOffset { return log.start }
-    guard
-      let part = try reader.first(
-        of: log.parts, from: log.offsets.lowerBound, where: { part, _ in part.endOffset > offset })
-    else {
-      // Records may have been appended since the run began.
-      var start = NamedLogStart(roughly: end)
-      start.index = run.applied + 1
-      start.bytes = log.totalBytes
-      return start
+    if let missing = try missing(of: log, reader),
+      log.removed.firstKept(from: offset) < missing.endOffset
+    {
+      return log.start
     }
-    return NamedLogStart(offset, in: part.header, of: part.index)
+    var start: NamedLogStart
+    if let part = try reader.first(of: log.parts, from: offset, where: { _, _ in true }) {
+      start = NamedLogStart(offset, in: part.header, of: part.index)
+    } else {
+      // Records may have been appended since the run began.
+      start = NamedLogStart(roughly: offset)
+      (start.index, start.bytes, start.isRough) = (
+        run.applied + 1, log.totalBytes, offset == log.offsets.upperBound
+      )
+    }
+    // The vector still counts the removed records that follow the start.
+    let removed: UInt64 = log.removed.bytes(in: offset..<log.removed.firstKept(from: offset))
+    start.bytes = max(log.start.bytes, start.bytes - min(start.bytes, removed))
+    if offset > 0, engine.featureLevel >= FeatureLevel.sortedPacks {
+      let known: RunPlace? = offset == log.start.offset ? log.lastDeleted : nil
+      let place: RunPlace? =
+        if let known { known } else { try reader.place(before: offset, of: log.parts) }
+      (start.deletedIndex, start.deletedPosition) = place ?? (0, 0)
+    }
+    return start
   }
 
   /// The last entry that no log needs, nor any entry before it.
@@ -242,6 +261,13 @@ extension ReplicaDisk {
 }
 
 extension NamedLog {
+  /// The size of the remaining records from a part's boundary on, before which `appended` bytes lie. If a removed run spans the
+  /// boundary, it is less, so that retention keeps more.
+  fileprivate func bytes(from offset: UInt64, after appended: UInt64) -> UInt64 {
+    let first: UInt64 = removed.contains(offset) ? removed.endOfKept(before: offset) : offset
+    return totalBytes - min(totalBytes, appended + removed.bytes(in: first..<UInt64.max))
+  }
+
   func hasExpired(at now: UInt64?) -> Bool {
     settings.expires > 0 && settings.expires <= now ?? 0
   }

@@ -18,7 +18,11 @@ extension OrderReader {
       let start: UInt64 = position.starts.first { $0.log == id }?.offset ?? 0
       let passed: UInt64 = try reader.offset(
         before: (position.index, position.part), of: logs.parts(of: id), in: logs.offsets(of: id))
-      return max(start, inEntry[id] ?? 0, passed)
+      let hasPassedDeleted: Bool =
+        logs.named[id: id]?.lastDeleted.map { $0 < (position.index, position.part) } ?? false
+      return logs.parts(of: id).removed.firstKept(
+        from: max(
+          start, inEntry[id] ?? 0, passed, hasPassedDeleted ? logs.offsets(of: id).lowerBound : 0))
     }
   }
 
@@ -27,7 +31,7 @@ extension OrderReader {
     -> UInt64?
   {
     let offsets: Range<UInt64> = logs.offsets(of: id)
-    let first: UInt64 = max(offset, offsets.lowerBound)
+    let first: UInt64 = logs.parts(of: id).removed.firstKept(from: max(offset, offsets.lowerBound))
     guard first < offsets.upperBound else { return nil }
     return try reader.place(before: first + 1, of: logs.parts(of: id))?.entry
   }
@@ -40,13 +44,15 @@ extension OrderReader {
       var sum: UInt64 = 0
       for id in ids {
         let offsets: Range<UInt64> = logs.offsets(of: id)
-        sum +=
-          try offsets.upperBound
-          - reader.firstOffset(ofNamed: logs.named[id: id], in: offsets, fromEntry: index)
+        let first: UInt64 = try reader.firstOffset(
+          ofNamed: logs.named[id: id], in: offsets, fromEntry: index)
+        sum += logs.parts(of: id).removed.keptCount(in: first..<offsets.upperBound)
       }
       return sum
     }
-    guard ids.reduce(0, { $0 + UInt64(logs.offsets(of: $1).count) }) > count else { return }
+    guard
+      ids.reduce(0, { $0 + logs.parts(of: $1).removed.keptCount(in: logs.offsets(of: $1)) }) > count
+    else { return }
     // Invariant: there are more than `count` from `low` on, and `later` from `high` on. The steps begin small, because a log
     // that ends before an entry needs no search.
     var (low, high, later, step): (UInt64, UInt64, UInt64, UInt64) = (
@@ -59,16 +65,21 @@ extension OrderReader {
     }
     position.index = high
     guard later < count else { return }
-    var runs: [(live: UInt32, end: UInt32, position: UInt32)] = []
+    var runs: [(log: UInt64, live: Range<UInt64>, end: UInt32, position: UInt32)] = []
     try forEachRun(of: ids, in: low) { run in
-      let deleted: UInt32 = UInt32(run.count(before: logs.offsets(of: run.log).lowerBound))
-      runs.append((run.count - deleted, run.recordsBefore + run.count, run.position))
+      runs.append(
+        (
+          run.log, run.offsets.clamped(to: logs.offsets(of: run.log)),
+          run.recordsBefore + run.count, run.position
+        ))
     }
     for run in runs.reversed() where later < count {
-      let taken: UInt64 = min(UInt64(run.live), count - later)
-      later += taken
+      let removed: DeletionVector = logs.parts(of: run.log).removed
+      let taken: Range<UInt64> =
+        removed.start(ofLast: count - later, in: run.live)..<run.live.upperBound
+      later += removed.keptCount(in: taken)
       position.index = low
-      position.record = run.end - UInt32(taken)
+      position.record = run.end - UInt32(taken.count)
       position.part = run.position
     }
   }
@@ -77,7 +88,9 @@ extension OrderReader {
     throws(CommitLogError)
   {
     let wanted: Set<UInt64> = Set(ids)
-    try reader.forEachRun(in: index, where: { log, _ in wanted.contains(log) }) { body($0) }
+    try reader.forEachRun(in: index, of: ids, where: { log, _ in wanted.contains(log) }) {
+      body($0)
+    }
   }
 }
 

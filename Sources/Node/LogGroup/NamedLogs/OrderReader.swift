@@ -69,15 +69,15 @@ package final class OrderReader<D: Disk> {
     }
   }
 
-  /// Consecutive records of one log.
+  /// Records of one log in one entry.
   package struct Found {
     package let log: LogLabel
     /// Of its topic; 0 for a plain log.
     package let partitions: UInt32
     /// The offsets that the log has.
     package let offsets: Range<UInt64>
-    /// Number of records before `run` that were deleted before the consumer reached them.
-    package let lost: UInt64
+    /// The records before `run` that were deleted before the consumer reached them.
+    package let lostOffsets: Range<UInt64>
     /// May be empty if records were lost.
     package let run: RecordRun
     /// The place before the first record of `run`.
@@ -85,11 +85,22 @@ package final class OrderReader<D: Disk> {
     /// Position of the records' part in its frame; 0 for the default log.
     fileprivate let part: UInt32
 
+    package var lost: UInt64 { UInt64(lostOffsets.count) }
+    /// The number of the entry's records up to the last lost one.
+    package var lostEnd: UInt32 {
+      position.record - UInt32(run.firstOffset - lostOffsets.upperBound)
+    }
+
     /// The place after the first `count` records of `run`.
     package func position(after count: Int) -> OrderPosition {
+      position(before: run.offset(after: count))
+    }
+
+    /// - Parameter offset: among those of `run`, or their end.
+    package func position(before offset: UInt64) -> OrderPosition {
       var after = position
-      after.record += UInt32(count)
-      after.part = max(after.part, count == run.count ? part + 1 : part)
+      after.record += UInt32(offset - run.firstOffset)
+      after.part = max(after.part, offset == run.endOffset ? part + 1 : part)
       return after
     }
   }
@@ -173,8 +184,8 @@ package final class OrderReader<D: Disk> {
     // This server has installed a snapshot, and does not know yet that the records before it are deleted.
     var mayHaveLost = false
     if position.index < first {
-      try forEachStart(logs, isWanted) { _, offsets, index in
-        if !offsets.isEmpty, index < first { mayHaveLost = true }
+      try forEachStart(logs, isWanted) { (log, offsets, index) throws(CommitLogError) in
+        if !offsets.isEmpty, index < first, try !hasFirstRecord(of: log) { mayHaveLost = true }
       }
     }
     try forEachStart(logs, trimmedFrom: position.index, isWanted) {
@@ -185,7 +196,10 @@ package final class OrderReader<D: Disk> {
       else {
         return
       }
-      let last = isPartial ? min(index, try self.index(before: offsets.lowerBound, of: log)) : index
+      let last = min(
+        index,
+        isPartial
+          ? try self.index(before: offsets.lowerBound, of: log) : log?.lastDeleted?.entry ?? index)
       mayHaveLost =
         last >= position.index
         && (known != nil || (isPartial ? last : min(last, first - 1)) > position.excusedThrough)
@@ -201,6 +215,13 @@ package final class OrderReader<D: Disk> {
     return mayHaveLost
   }
 
+  /// Whether a log whose start lies before all entries on this server lacks only removed records.
+  private func hasFirstRecord(of log: NamedLog?) throws(CommitLogError) -> Bool {
+    guard let log, !log.removed.isEmpty else { return false }
+    return try reader.firstOffset(of: log.parts, in: log.offsets, fromEntry: 0)
+      == log.removed.firstKept(from: log.offsets.lowerBound)
+  }
+
   /// The entry with the last deleted record of an existing log, or a later one.
   package func lastDeletedIndex(of id: UInt64, _ logs: Logs) throws(CommitLogError) -> UInt64 {
     let log = logs.named[id: id]
@@ -214,6 +235,7 @@ package final class OrderReader<D: Disk> {
   }
 
   private func place(before start: UInt64, of log: NamedLog) throws(CommitLogError) -> RunPlace? {
+    if start == log.offsets.lowerBound, let place = log.lastDeleted { return place }
     if let known = lastDeleted[log.id], known.start == start { return known.place }
     if lastDeleted.count >= LogTable.limit { lastDeleted = [:] }
     let place = try reader.place(before: start, of: log.parts)
@@ -295,7 +317,6 @@ package final class OrderReader<D: Disk> {
     let skipped = max(passed, whole.count(before: offsets.lowerBound))
     let next = whole.offset(after: skipped)
     var place = position
-    place.record = UInt32(before + skipped)
     var lost = position.index > position.excusedThrough ? UInt64(skipped - passed) : 0
     if let known = position.starts.firstIndex(where: { $0.log == whole.log }) {
       let start = position.starts[known].offset
@@ -304,18 +325,16 @@ package final class OrderReader<D: Disk> {
     }
     guard skipped < count || lost > 0 else { return true }
     var hasTakenAll = false
-    func give(_ run: RecordRun) {
+    try reader.withRecords(of: whole, from: next, without: log?.removed ?? DeletionVector()) {
+      run in
+      guard run.count > 0 || lost > 0 else { return hasTakenAll = true }
+      place.record = UInt32(before + whole.count(before: run.firstOffset))
       let found = Found(
-        log: LogLabel(log), partitions: log?.partitions ?? 0, offsets: offsets, lost: lost,
-        run: run,
+        log: LogLabel(log), partitions: log?.partitions ?? 0, offsets: offsets,
+        lostOffsets: next - lost..<next, run: run,
         position: place, part: whole.position)
       guard let taken = take(found) else { return }
       (position, hasTakenAll) = (found.position(after: taken), taken == run.count)
-    }
-    if skipped < count {
-      try reader.withRecords(of: whole) { give($0.dropFirst(skipped)) }
-    } else {
-      give(RecordRun(UnsafeRawBufferPointer(start: nil, count: 0), next..<next))
     }
     return hasTakenAll
   }

@@ -42,10 +42,13 @@ extension Replica {
 
   private func liveness(of state: ReplicatedState, at now: Instant) -> Liveness {
     Liveness(
-      index: committedIndex, asOfIndex: ahead.state?.position.index ?? committedIndex,
-      lastRemovable: state.start.index, logs: state.logs,
-      offsets: min(state.start.offset, state.tail.nextOffset)..<state.tail.nextOffset,
-      now: time(at: now).map { max($0, wallClock) })
+      of: state, applied: committedIndex, ahead: ahead.state?.position.index,
+      now: time(at: now).map { max($0, wallClock) },
+      sorts: state.featureLevel >= FeatureLevel.sortedPacks)
+  }
+
+  private var mayCompress: Bool {
+    settings.packs && applied.featureLevel >= FeatureLevel.sortedPacks
   }
 
   var mayPack: Bool {
@@ -60,7 +63,10 @@ extension Replica {
 
   /// Lets a run follow, if packing concerns this server. Called after each retention run.
   package func packSoon() {
-    guard mayPack || engine.lastPacked > 0 || packing.mayLackRecords else { return }
+    guard
+      mayPack || mayCompress && settings.packAfter != nil || engine.lastPacked > 0
+        || packing.mayLackRecords
+    else { return }
     packing.runAfterPause(at: now)
   }
 
@@ -74,11 +80,18 @@ extension Replica {
     let heard = core.followers.filter {
       now.since($0.lastHeard) < settings.raft.electionTimeout.lowerBound
     }
+    let isRash: Bool =
+      core.mutant == .packsByUncommitted
+      || core.mutant == .packsByUncommittedRemovals
+        && latest.logs.vectorBytes != applied.logs.vectorBytes
+    let clock: UInt64 = wallClock
     return PackingRun(
       liveness: liveness(
-        of: core.mutant == .packsByUncommitted ? latest : ahead.state ?? applied, at: now),
+        of: isRash ? latest : ahead.state ?? applied, at: now),
       began: now, mayPack: mayPack,
       mayKeepSegments: applied.featureLevel >= FeatureLevel.segmentPacks,
+      mayCompress: mayCompress,
+      compressBefore: mayCompress ? clock - min(clock, settings.packAfter ?? .max) : 0,
       knowsDeletions: mayFetch && knowsDeletions,
       isAlone: latest.members.count == 1 && core.role == .leader && core.hasCommittedInTerm,
       goal: max(packing.damaged, snapshotReceiver.postponedPosition?.index ?? 0),

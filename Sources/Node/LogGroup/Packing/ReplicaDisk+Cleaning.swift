@@ -47,6 +47,8 @@ extension ReplicaDisk {
   private static var spareSegments: UInt64 { 3 }
   /// The same on a leader, while a follower needs the oldest segment.
   private static var segmentsForFollowers: UInt64 { 16 }
+  /// `tidy` looks at so many packs in a run.
+  private static var packsToTidy: Int { 8 }
   /// Copying so much does not delay appends noticeably.
   private static var shortCopyBytes: UInt64 { 2 << 20 }
   /// A run reads the headers of about so many segments, so that retention does not wait for it.
@@ -63,12 +65,15 @@ extension ReplicaDisk {
     // After a full disk, all the space of a deleted log comes back, not only what lets writes resume.
     if run.pressure >= .high { packing.isSweeping = true }
     let isWanted =
-      packing.isSweeping || !run.liveness.logs.wasUsed
+      packing.isSweeping || !run.liveness.logs.wasUsed && !run.mayCompress
       || exceeds(twice: live, andSegments: Self.spareSegments)
     let pressure = run.mayPack ? max(run.pressure, isWanted ? .low : .none) : .none
     let segments = run.mayPack ? movableSegments(run, live: live) : []
     // The largest first: the file that a step frees becomes the reserve for the next one.
-    let packs = engine.packs.filter { isUsable($0, run) && $0.bytes > 0 }.sorted {
+    let packs = engine.packs.filter {
+      pressure > .none && isUsable($0, run) && $0.bytes > 0
+        && !run.liveness.isAllLive($0, maxLogs: UInt64(Census.maxLogs))
+    }.sorted {
       $0.bytes > $1.bytes
     }
     .map { Candidate(kind: .pack, indexes: $0.indexes, bytes: $0.bytes) }
@@ -81,7 +86,8 @@ extension ReplicaDisk {
       packing.isSweeping = false
     }
     let renews: Bool = found == nil && needsNewCheckpoint(pressure, run)
-    var isDue = found?.file.kind == .segment || renews
+    let rests: Bool = found == nil ? try oldestSegmentRests(run) : false
+    var isDue = found?.file.kind == .segment || renews || rests
     if found == nil, !isDue, let oldest = closed.first {
       isDue = try self.isDue(oldest, pressure, run, live: live)
     }
@@ -98,11 +104,11 @@ extension ReplicaDisk {
     // A segment that cannot go now must not keep the packs from making the space for that.
     if found?.file.kind == .segment { found = try choose(packs, pressure, run, &result) }
     if let pack = found?.file {
-      try copy(pack, run)
+      _ = try copy(pack, run)
       result.goesOn = true
     } else if !result.goesOn {
       let open: [Candidate] = segments.filter { $0.kind == .openSegment }
-      if !(renews && engine.segmentSizes.first?.isOpen == true),
+      if !((renews || rests) && engine.segmentSizes.first?.isOpen == true),
         try choose(open, pressure, run, &result) == nil
       {
         return
@@ -111,6 +117,52 @@ extension ReplicaDisk {
       try engine.roll()
       result.goesOn = engine.segmentCount > count
     }
+  }
+
+  /// Whether the oldest segment is to be compressed: it has not been written for `packAfter`, or space is low.
+  private func oldestSegmentRests(_ run: PackingRun) throws(CommitLogError) -> Bool {
+    guard run.compressBefore > 0, let oldest = engine.segmentSizes.first,
+      oldest.indexes.upperBound <= run.liveness.index,
+      oldest.indexes.upperBound < run.needed || engine.segmentCount > Self.segmentsForFollowers
+    else { return false }
+    // Each segment costs a checkpoint.
+    if oldest.isOpen,
+      oldest.bytes < max(UInt64(engine.options.segmentBytes / 64), checkpointBytes / 4)
+    {
+      return false
+    }
+    let isOld: Bool = try engine.oldestSegmentTime() < run.compressBefore
+    return (isOld || !oldest.isOpen && run.pressure > .none) && hasRoomToCompress(oldest.bytes)
+  }
+
+  /// Rewrites a sorted pack that is half dead, or a quarter if it has a compacted log. The size of the live records does not
+  /// tell whether there is one, since they are compressed. So each run looks at the oldest packs, and at some others in turn.
+  func tidy(_ run: PackingRun) throws(CommitLogError) -> Bool {
+    guard run.mayCompress, run.pressure < .high else { return false }
+    let packs: [PackSummary] = engine.packs.filter { $0.isSorted && $0.bytes > 0 }
+    let later: ArraySlice<PackSummary> = packs.dropFirst(2).drop {
+      $0.indexes.upperBound <= packing.tidied
+    }
+    var counted: UInt64 = 0
+    for pack in packs.prefix(2) + later.prefix(Self.packsToTidy) {
+      guard counted < UInt64(engine.options.segmentBytes) else { return true }
+      packing.tidied = max(packing.tidied, pack.indexes.upperBound)
+      guard isUsable(pack, run), !run.liveness.isAllLive(pack, maxLogs: .max) else { continue }
+      let file: Candidate = Candidate(kind: .pack, indexes: pack.indexes, bytes: pack.bytes)
+      let isPlain: Bool =
+        run.liveness.logs.vectorBytes == 0
+        || pack.allLogs { id, _ in run.liveness.records(of: id)?.removed.isEmpty != false }
+      let most: UInt64 = file.mostLiveBytes(deadOneIn: isPlain ? 2 : 4)
+      guard packing.censuses[pack.indexes.lowerBound]?.likelyLiveBytes(run) ?? 0 <= most,
+        hasRoomToCompress(pack.bytes)
+      else { continue }
+      counted += pack.rawBytes
+      guard try liveBytes(file, run) <= most else { continue }
+      _ = try copy(file, run)
+      return true
+    }
+    if later.count <= Self.packsToTidy { packing.tidied = 0 }
+    return false
   }
 
   /// Whether the floor moves to replace the oldest checkpoint: because much of its state is deleted, or because it is a stand-in,
@@ -196,10 +248,7 @@ extension ReplicaDisk {
     return nil
   }
 
-  var spaceForCopy: UInt64 {
-    let space = engine.disk.space(of: engine.folder)
-    return space.total == 0 ? .max : space.free + engine.reserve.largestFile
-  }
+  var spaceForCopy: UInt64 { min(freeBytes, .max / 2) + engine.reserve.largestFile }
 
   /// How much a pack of this file would take. Reads it unless that is known.
   private func liveBytes(_ file: Candidate, _ run: PackingRun) throws(CommitLogError) -> UInt64 {
@@ -276,13 +325,22 @@ extension ReplicaDisk {
   private func replace(_ segment: Candidate, deadOneIn divisor: UInt64, _ run: PackingRun)
     throws(CommitLogError)
   {
-    let (bytes, first) = (try liveBytes(segment, run), segment.indexes.lowerBound)
-    let isWorthCopying =
-      bytes <= segment.mostLiveBytes(deadOneIn: divisor)
-      && bytes + PackSummary.headerBytes <= spaceForCopy
+    let first: UInt64 = segment.indexes.lowerBound
     // A copy verifies the records, so it tells whether a damaged segment has to be fetched.
-    if isWorthCopying || segment.indexes.upperBound <= run.damaged || mutant == .packsGrow {
-      return try copy(segment, run)
+    if segment.indexes.upperBound <= run.damaged || mutant == .packsGrow {
+      return _ = try copy(segment, mayGrow: true, run)
+    }
+    if run.mayCompress, run.pressure < .full, hasRoomToCompress(segment.bytes),
+      case let next = engine.lastPacked + 1, next <= segment.indexes.upperBound,
+      try write(next...segment.indexes.upperBound, bytes: nil, atMost: segment.bytes, run) == nil
+    {
+      return
+    }
+    let bytes: UInt64 = try liveBytes(segment, run)
+    if bytes <= segment.mostLiveBytes(deadOneIn: divisor),
+      bytes + PackSummary.headerBytes <= spaceForCopy, try copy(segment, run)
+    {
+      return
     }
     if run.mayKeepSegments, engine.lastPacked < first {
       if engine.lastPacked < first - 1 { try write(1...first - 1, bytes: 0, run) }
@@ -295,18 +353,27 @@ extension ReplicaDisk {
         guard case .io(_, let call, _) = error, call == "link" else { throw error }
       }
     }
-    if bytes <= segment.bytes || run.pressure < .high { try copy(segment, run) }
+    if bytes <= segment.bytes || run.pressure < .high { _ = try copy(segment, mayGrow: true, run) }
   }
 
-  private func copy(_ file: Candidate, _ run: PackingRun) throws(CommitLogError) {
+  /// Returns false if the pack has turned out to be no smaller than the file, or not to fit.
+  private func copy(_ file: Candidate, mayGrow: Bool = false, _ run: PackingRun)
+    throws(CommitLogError) -> Bool
+  {
     let (first, last) = (
       file.kind == .pack ? file.indexes.lowerBound : engine.lastPacked + 1, file.indexes.upperBound
     )
     // A snapshot may have replaced the log meanwhile.
-    guard first <= last else { return }
+    guard first <= last else { return true }
     let bytes = try liveBytes(file, run)
     // A count that a snapshot has falsified must not have the file copied again and again.
-    packing.censuses[file.indexes.lowerBound] = nil
-    try write(first...last, bytes: bytes, run)
+    var census: Census? = packing.censuses.removeValue(forKey: file.indexes.lowerBound)
+    guard
+      let size = try write(
+        first...last, bytes: bytes, atMost: mayGrow ? .max : max(1, file.bytes) - 1, run)
+    else { return true }
+    census?.correct(to: size)
+    packing.censuses[file.indexes.lowerBound] = census
+    return false
   }
 }

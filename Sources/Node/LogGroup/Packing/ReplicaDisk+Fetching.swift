@@ -23,7 +23,13 @@ extension ReplicaDisk {
     guard let wanted = wanted(run), fetched.indexes.upperBound <= wanted.upperBound else {
       return true
     }
-    if let draft = packing.draft, !fits(draft, wanted) { packing.draft.take()?.discard() }
+    if fetched.isUnlinked {
+      guard featureLevel >= FeatureLevel.sortedPacks else { return false }
+      try engine.raiseFeatureLevel(to: FeatureLevel.sortedPacks)
+    }
+    if let draft = packing.draft, !fits(draft, wanted) || fetched.isUnlinked && !draft.isSorted {
+      packing.draft.take()?.discard()
+    }
     let draft =
       if let draft = packing.draft.take() { draft } else {
         try PackWriter(engine, from: wanted.lowerBound, name: "fetched")
@@ -52,9 +58,9 @@ extension ReplicaDisk {
         ?? pack.indexes.lowerBound,
       next > previous,
       case let isKnown = pack.indexes.upperBound <= run.liveness.index,
-      let pieces = try? PieceReader(engine).read(
-        next...pack.indexes.upperBound, asOfIndex: isKnown ? run.liveness.asOfIndex : 0,
-        where: { !isKnown || run.liveness.isLive($0) })
+      case let (reader, rest) = (PieceReader(engine), next...pack.indexes.upperBound),
+      let pieces = try? isKnown
+        ? reader.read(rest, keeping: run.liveness.all) : reader.read(rest, where: { _ in true })
     {
       previous = next
       _ = try store(pieces, run)
@@ -78,7 +84,7 @@ extension ReplicaDisk {
         packing.lackingLog = log.id
         return (log.name, end)
       }
-      // As in `isLive`, the default log's last deleted record counts, too, unless nothing precedes the gap.
+      // As in `Liveness`, the default log's last deleted record counts, too, unless nothing precedes the gap.
       let offsets = engine.defaultOffsets(inGap: gap)
       if case let end = offsets.upperBound + (gap.lowerBound > 1 ? 1 : 0), !offsets.isEmpty,
         end > run.liveness.offsets.lowerBound
@@ -102,9 +108,10 @@ extension ReplicaDisk {
       guard indexes.lowerBound <= liveness.index,
         indexes.lowerBound >= engine.firstIndex || !lacksRecords(liveness)
       else { return nil }
+      if liveness.sorts { try engine.raiseFeatureLevel(to: FeatureLevel.sortedPacks) }
       return try PieceReader(engine, now: liveness.now).read(
-        indexes.lowerBound...min(indexes.upperBound, liveness.index), asOfIndex: liveness.asOfIndex,
-        maxBytes: maxBytes, where: liveness.isLive)
+        indexes.lowerBound...min(indexes.upperBound, liveness.index), keeping: liveness.all,
+        maxBytes: maxBytes)
     }
   }
 

@@ -1,3 +1,4 @@
+import ClusterProtocol
 package import CommitLog
 import LogState
 import Raft
@@ -20,14 +21,41 @@ package struct Liveness: Sendable {
   /// Whether `logs` lead to parts that are not on this disk yet.
   var isAhead: Bool { asOfIndex > index }
 
-  /// Only for parts of the entries up to `asOfIndex`.
-  func isLive(_ part: PartHeader) -> Bool { isLive(log: part.log, endOffset: part.endOffset) }
+  /// Whether the leader looks up `NamedLog.lastDeleted`, which needs that part until then.
+  var sorts: Bool = false
 
-  func isLive(log: UInt64, endOffset: UInt64) -> Bool {
-    // The default log keeps its last deleted record, too. Its entry tells a consumer of several logs whether it has lost any.
-    guard log != 0 else { return endOffset >= offsets.lowerBound }
-    guard let offsets = logs[id: log]?.offsets else { return false }
-    return endOffset > offsets.lowerBound
+  /// Only for the entries up to `asOfIndex`. Nil if the log does not exist.
+  func records(of log: UInt64) -> LiveRecords? {
+    guard log != 0 else { return LiveRecords(from: offsets.lowerBound, keepsLastDeleted: true) }
+    return logs[id: log].map {
+      LiveRecords(
+        from: $0.offsets.lowerBound, without: $0.removed,
+        keepsLastDeleted: sorts && $0.lastDeleted == nil)
+    }
+  }
+
+  var all: LiveLogs { LiveLogs(asOfIndex: asOfIndex) { records(of: $0) } }
+
+  /// Whether it is certain without a read that a pack has no dead records.
+  func isAllLive(_ pack: PackSummary, maxLogs: UInt64) -> Bool {
+    pack.isSorted && pack.logCount <= maxLogs
+      && pack.allLogs { id, entry in
+        guard id != 0 else { return offsets.lowerBound <= pack.defaultStart }
+        guard let log = logs[id: id], log.removed.isEmpty else { return false }
+        return log.offsets.lowerBound == 0 || log.lastDeleted?.entry ?? .max < entry
+      }
+  }
+}
+
+extension Liveness {
+  /// - Parameter ahead: the entry of a `StateAhead`.
+  init(of state: ReplicatedState, applied: UInt64, ahead: UInt64? = nil, now: UInt64?, sorts: Bool)
+  {
+    self.init(
+      index: applied, asOfIndex: ahead ?? applied, lastRemovable: state.start.index,
+      logs: state.logs,
+      offsets: min(state.start.offset, state.tail.nextOffset)..<state.tail.nextOffset, now: now,
+      sorts: sorts)
   }
 }
 
@@ -39,6 +67,10 @@ package struct PackingRun: Sendable {
   let mayPack: Bool
   /// Whether all members know packs that are whole segments.
   package let mayKeepSegments: Bool
+  /// Whether packing is on, and all members know sorted packs.
+  let mayCompress: Bool
+  /// A segment that was last written before this time is compressed, in nanoseconds since 1970.
+  let compressBefore: UInt64
   /// As in `Replica`; false if no other member can send records.
   let knowsDeletions: Bool
   /// Whether this server is the only member, so that no other has what it lacks.
@@ -92,6 +124,10 @@ struct PackingProgress<D: Disk> {
   var isSweeping = false
   /// The id of the log that has last kept a gap open.
   var lackingLog: UInt64?
+  /// Entries for which a conversion or a merge has given a larger pack.
+  var futile: Set<ClosedRange<UInt64>> = []
+  /// The last entry of the pack that `tidy` has last looked at.
+  var tidied: UInt64 = 0
   var hasCheckedStart = false
   /// The last entry of the oldest segment, and how much of the log was dead when that segment was not worth packing.
   var measured: (through: UInt64, deadBytes: UInt64)?
@@ -107,6 +143,9 @@ extension ReplicaDisk {
       // A pack is not read until the entries that have deleted what it lacks count as committed. This makes them count at
       // once after a restart; if the disk is too full for it, they count when a leader has said so.
       try engine.saveCommitMark(run.liveness.index)
+      if mutant != .packsByUncommittedRemovals { engine.liveLogs = run.liveness.all }
+      // A `StateAhead` may have a higher level than this log.
+      if run.liveness.sorts { try engine.raiseFeatureLevel(to: FeatureLevel.sortedPacks) }
       do throws(CommitLogError) {
         if let fetched = run.fetched, try !store(fetched, run) { throw .invalidPieces }
         try storeSoundRecords(run)
@@ -120,8 +159,13 @@ extension ReplicaDisk {
         try settleMissingRecords(run.liveness)
         try restoreDefaultStart(run.liveness)
       }
-      try clean(run, &result)
-      if run.mayPack, try mergePacks(run) { result.goesOn = true }
+      if run.pressure < .high, run.goal < engine.firstIndex, try convertOldestPack(run) {
+        result.goesOn = true
+      } else {
+        try clean(run, &result)
+        if run.mayPack, try mergePacks(run) { result.goesOn = true }
+      }
+      if try tidy(run) { result.goesOn = true }
     } catch {
       result.failure = error
     }
@@ -135,28 +179,67 @@ extension ReplicaDisk {
   }
 
   /// Writes and installs the pack of these entries.
-  /// - Parameter bytes: as for `PackWriter`.
-  func write(_ indexes: ClosedRange<UInt64>, bytes: UInt64?, _ run: PackingRun)
-    throws(CommitLogError)
-  {
+  /// - Parameters:
+  ///   - bytes: an estimate of its size, if it may use the reserve.
+  ///   - most: a sorted pack is given up if it is larger. Only writing it tells how well it compresses.
+  /// - Returns: its size if it was given up.
+  @discardableResult
+  func write(
+    _ indexes: ClosedRange<UInt64>, bytes: UInt64?, atMost most: UInt64 = .max, _ run: PackingRun
+  ) throws(CommitLogError) -> UInt64? {
     let liveness = run.liveness
     require(
       indexes.upperBound <= liveness.asOfIndex || mutant != nil,
       "what is live in the entries \(indexes) is not known as of entry \(liveness.asOfIndex)")
     // An earlier step of this run may have used the reserve.
     refillReserve()
-    let reader = PieceReader(engine, now: liveness.now, prefersPacks: true)
-    let writer = try PackWriter(engine, from: indexes.lowerBound, name: "packed", bytes: bytes)
-    defer { writer.discard() }
-    try writer.add(
-      through: indexes.upperBound, of: reader,
-      asOfIndex: mutant == .stateAheadCountsAsApplied ? liveness.index : liveness.asOfIndex,
-      where: liveness.isLive)
-    try install(writer)
+    let reader = PieceReader(engine, now: liveness.now, prefersPacks: true, sharesCache: false)
+    var (logs, least): (LiveLogs, UInt64) = (liveness.all, .max)
+    let hasRemovals: Bool = liveness.logs.vectorBytes > 0
+    if mutant == .stateAheadCountsAsApplied { logs.asOfIndex = liveness.index }
+    if mutant == .cutCountsAsCurrent, hasRemovals { logs.asOfIndex = 0 }
+    // The rest of a batch can take more space than the batch.
+    for cutsBatches in hasRemovals ? [true, false] : [true] {
+      func fill(_ writer: PackWriter<D>) throws(CommitLogError) -> UInt64 {
+        try writer.add(through: indexes.upperBound) { (next) throws(CommitLogError) in
+          try reader.read(next, keeping: logs, cutsBatches: cutsBatches)
+        }
+        try writer.finish()
+        least = min(least, writer.bytes)
+        return writer.bytes
+      }
+      var size: UInt64? = bytes
+      // A file of the reserve must have the exact size.
+      if let bytes, reader.sorts,
+        freeBytes / 2 < (most == .max ? bytes : most) + PackSummary.headerBytes
+      {
+        let exact: UInt64 = try fill(PackWriter(engine, from: indexes.lowerBound, to: nil))
+        guard most == .max || exact <= most && exact + PackSummary.headerBytes <= spaceForCopy
+        else { continue }
+        size = exact
+      }
+      let writer = try PackWriter(engine, from: indexes.lowerBound, name: "packed", bytes: size)
+      defer { writer.discard() }
+      guard try fill(writer) <= most || !writer.isSorted else { continue }
+      try install(finished: writer)
+      return nil
+    }
+    return least
+  }
+
+  /// Without the reserve.
+  var freeBytes: UInt64 {
+    let space: DiskSpace = engine.disk.space(of: engine.folder)
+    return space.total == 0 ? .max : space.free
   }
 
   func install(_ writer: PackWriter<D>) throws(CommitLogError) {
     try writer.finish()
+    try install(finished: writer)
+  }
+
+  private func install(finished writer: PackWriter<D>) throws(CommitLogError) {
+    packing.censuses[writer.firstIndex] = nil
     // If a snapshot has replaced the log meanwhile, the pack may no longer fit. The next run sees what is to do then.
     _ = try checkpointed.withLock { (_) throws(CommitLogError) in try engine.install(writer) }
   }
@@ -174,17 +257,41 @@ extension ReplicaDisk {
   private func mergePacks(_ run: PackingRun) throws(CommitLogError) -> Bool {
     let (packs, most) = (engine.packs, UInt64(engine.options.segmentBytes))
     // Merging frees next to nothing, so it does not use the reserve.
-    let space = engine.disk.space(of: engine.folder)
-    let free = space.total == 0 ? .max : space.free
+    let free: UInt64 = freeBytes
     guard
       let (left, right) = zip(packs, packs.dropFirst()).first(where: { left, right in
-        left.bytes + right.bytes <= most && left.bytes + right.bytes + 4096 <= free
+        left.rawBytes + right.rawBytes <= most && left.bytes + right.bytes + 4096 <= free
           && !left.isSegment && !right.isSegment && right.indexes.upperBound < engine.firstIndex
-          && left.bytes <= 2 * right.bytes + most / 256
+          && left.rawBytes <= 2 * right.rawBytes + most / 256
           && isUsable(left, run) && isUsable(right, run)
+          && !packing.futile.contains(left.indexes.lowerBound...right.indexes.upperBound)
       })
     else { return false }
-    try write(left.indexes.lowerBound...right.indexes.upperBound, bytes: nil, run)
+    try rewrite(
+      left.indexes.lowerBound...right.indexes.upperBound, atMost: left.bytes + right.bytes, run)
     return true
+  }
+
+  /// Makes the oldest pack with links a sorted one. In this order, links still lead into the others.
+  private func convertOldestPack(_ run: PackingRun) throws(CommitLogError) -> Bool {
+    guard run.mayCompress,
+      let pack = engine.packs.first(where: {
+        !$0.isSorted && isUsable($0, run) && !packing.futile.contains($0.indexes)
+      }),
+      hasRoomToCompress(pack.bytes)
+    else { return false }
+    try rewrite(pack.indexes, atMost: pack.bytes, run)
+    return true
+  }
+
+  /// Compression may free nothing, so it does not use the reserve, and leaves room for appends.
+  func hasRoomToCompress(_ bytes: UInt64) -> Bool { bytes + 4096 <= freeBytes / 2 }
+
+  private func rewrite(_ indexes: ClosedRange<UInt64>, atMost most: UInt64, _ run: PackingRun)
+    throws(CommitLogError)
+  {
+    guard try write(indexes, bytes: nil, atMost: most, run) != nil else { return }
+    let firsts: Set<UInt64> = Set(engine.packs.map(\.indexes.lowerBound))
+    packing.futile = packing.futile.filter { firsts.contains($0.lowerBound) }.union([indexes])
   }
 }

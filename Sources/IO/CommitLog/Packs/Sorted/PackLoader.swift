@@ -1,0 +1,104 @@
+extension CommitLogError {
+  /// Thrown by a `PackLoader` that must not block. It never leaves this module.
+  static let wouldBlock: CommitLogError = .io(file: "", call: "read", code: 0)
+}
+
+/// Loads, verifies and decompresses the chunks of sorted packs, through the cache. Belongs to one thread.
+final class PackLoader<File: DiskFile> {
+  /// If false, only the cache is used.
+  var mayBlock: Bool = true
+  /// Nil if the disk is always read.
+  var cache: RecordCache?
+  /// Unless nil, collects the values that are used, which keeps them in the cache.
+  var held: HeldValues?
+  private let codec: (any BlockCodec)?
+
+  init(codec: (any BlockCodec)?, cache: RecordCache?) { (self.codec, self.cache) = (codec, cache) }
+
+  func value<Value: CachedValue>(_ key: RecordCache.Key, make: () throws(CommitLogError) -> Value)
+    throws(CommitLogError) -> Value
+  {
+    var value: Value
+    if let known: Value = cache?.value(key) {
+      value = known
+    } else {
+      guard mayBlock else { throw .wouldBlock }
+      value = try make()
+      if let cache { value = cache.add(value, as: key) }
+    }
+    held?.add(value)
+    return value
+  }
+
+  func directory(of section: PackSection, in pack: Pack<File>) throws(CommitLogError)
+    -> SectionDirectory
+  {
+    try value(.init(.directory, pack.id, section.place)) { () throws(CommitLogError) in
+      try pack.parse(section.directory) { SectionDirectory($0.bytes, of: section) }
+    }
+  }
+
+  func headers(of block: PackBlock, in pack: Pack<File>) throws(CommitLogError) -> BlockHeaders {
+    // A block may have no bytes, and so no place of its own.
+    guard block.headers.count > 0 else {
+      return try pack.parse(block.headers) { BlockHeaders($0.bytes, of: block) }
+    }
+    return try value(.init(.headers, pack.id, block.headers.place)) { () throws(CommitLogError) in
+      try pack.parse(block.headers) { BlockHeaders($0.bytes, of: block) }
+    }
+  }
+
+  func content(of block: PackBlock, in pack: Pack<File>) throws(CommitLogError) -> RecordBuffer {
+    guard block.rawBytes > 0 else { return try pack.parse(block.content) { $0 } }
+    return try value(.init(.content, pack.id, block.content.place)) { () throws(CommitLogError) in
+      guard block.isCompressed else { return try pack.parse(block.content) { $0 } }
+      guard let codec else { throw pack.lacksCodec }
+      let region: ReadRegion = ReadRegion(capacity: block.rawBytes)
+      return try pack.parse(block.content) {
+        codec.decompress($0.bytes, into: region.memory)
+          ? RecordBuffer(UnsafeRawBufferPointer(region.memory), in: region) : nil
+      }
+    }
+  }
+}
+
+extension LogEngine {
+  func packLoader() -> PackLoader<D.File> { PackLoader(codec: options.codec, cache: cache) }
+}
+
+extension Pack {
+  /// The error of a program that cannot decompress.
+  var lacksCodec: CommitLogError {
+    .notADataFolder(
+      folder: file?.path ?? "", why: "its records are compressed, and only distlogd can read those")
+  }
+
+  /// Reads and verifies a chunk. `make` returns nil if it is malformed.
+  func parse<Value>(_ chunk: PackChunk, _ make: (RecordBuffer) -> Value?) throws(CommitLogError)
+    -> Value
+  {
+    let region: ReadRegion = ReadRegion(capacity: 0)
+    var bytes: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
+    if chunk.count > 0 {
+      guard let stored = try load(chunk.count + 4, at: chunk.place, into: region),
+        stored.count == chunk.count + 4,
+        case let content = UnsafeRawBufferPointer(rebasing: stored[..<chunk.count]),
+        stored.baseAddress?.little32(chunk.count) == chunk.checksum(content)
+      else { throw damaged(at: chunk.place, "the checksum of packed records is wrong") }
+      bytes = content
+    }
+    guard let value = withExtendedLifetime(region, { make(RecordBuffer(bytes, in: region)) }) else {
+      throw damaged(at: chunk.place, "packed records cannot be decoded")
+    }
+    return value
+  }
+
+  func readSections() throws(CommitLogError) -> [PackSection] {
+    try parse(header.table) { PackSection.all(in: $0.bytes, of: header) }
+  }
+
+  /// The sections with pieces of this entry or a later one.
+  func sections(from index: UInt64) -> ArraySlice<PackSection> {
+    sections[sections.indices.firstMatch { sections[$0].entries.upperBound >= index }...]
+  }
+}

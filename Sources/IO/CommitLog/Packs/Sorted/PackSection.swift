@@ -1,0 +1,244 @@
+// The tables of a sorted pack (docs/storage.md#packs). All their numbers are varints.
+
+/// A range of a sorted pack that ends with its own checksum. An empty one has none.
+struct PackChunk: Sendable, Equatable {
+  let place: UInt64
+  /// Without the checksum.
+  let count: Int
+
+  var end: UInt64 { place + UInt64(count == 0 ? 0 : count + 4) }
+
+  /// Depends on the place, so that misplaced bytes are noticed.
+  func checksum(_ bytes: UnsafeRawBufferPointer) -> UInt32 {
+    CRC32C.checksum(bytes, continuing: UInt32(truncatingIfNeeded: place))
+  }
+}
+
+/// The pieces of consecutive entries, sorted by log and offset. This much of it is always in memory.
+struct PackSection: Sendable {
+  /// From the entry of its first piece to that of its last.
+  let entries: ClosedRange<UInt64>
+  /// The times of the last entry.
+  let logTime: UInt64
+  let storedBy: UInt64
+  let logs: LogSet
+  /// Where its blocks begin. The directory follows them.
+  let place: UInt64
+  let directory: PackChunk
+
+  /// Has only the entry and the times.
+  var last: Piece {
+    var part: PartHeader = PartHeader()
+    part.logTime = logTime
+    return Piece(index: entries.upperBound, storedBy: storedBy, recordsBefore: 0, part: part)
+  }
+
+  func write(to bytes: inout [UInt8]) {
+    let ids: [UInt8] = logs.ids.encoded
+    for number in [entries.lowerBound, entries.upperBound - entries.lowerBound, logTime] {
+      bytes.addVarint(number)
+    }
+    bytes.addVarint(storedBy, near: logTime)
+    for number in [directory.place - place, UInt64(directory.count), UInt64(ids.count)] {
+      bytes.addVarint(number)
+    }
+    bytes += ids
+  }
+
+  /// Parses the table that ends a pack; nil if it does not fit the header.
+  static func all(in bytes: UnsafeRawBufferPointer, of header: PackHeader) -> [PackSection]? {
+    var (reader, sections): (VarintReader, [PackSection]) = (VarintReader(bytes), [])
+    var (place, next): (UInt64, UInt64) = (UInt64(PackHeader.size), header.firstIndex)
+    while reader.hasMore {
+      let first: UInt64 = reader.number()
+      let (last, logTime): (UInt64, UInt64) = (first + reader.number(), reader.number(atMost: .max))
+      let storedBy: UInt64 = reader.number(near: logTime)
+      let directory: PackChunk = PackChunk(
+        place: place + reader.number(), count: Int(reader.number32()))
+      let size: Int = Int(reader.number32())
+      guard reader.isValid, size <= bytes.count - reader.position, first >= next,
+        last <= header.lastIndex, directory.end <= header.end,
+        let ids = DeletionVector(encoded: Array(bytes[reader.position..<reader.position + size]))
+      else { return nil }
+      sections.append(
+        PackSection(
+          entries: first...last, logTime: logTime, storedBy: storedBy, logs: LogSet(ids: ids),
+          place: place, directory: directory))
+      (reader, place, next) = (
+        VarintReader(bytes, at: reader.position + size), directory.end, last + 1
+      )
+    }
+    return place == header.end ? sections : nil
+  }
+}
+
+/// Ids of logs. Consecutive ones take no space, since they are stored like removed offsets.
+package struct LogSet: Sendable {
+  fileprivate let ids: DeletionVector
+
+  package var count: UInt64 { ids.count }
+
+  func contains(_ log: UInt64) -> Bool { ids.contains(log) }
+  func overlaps(_ logs: ClosedRange<UInt64>) -> Bool {
+    ids.overlaps(logs.lowerBound..<logs.upperBound + 1)
+  }
+  func overlaps(_ other: LogSet) -> Bool { other.ids.runs().contains { ids.overlaps($0.offsets) } }
+  package func allSatisfy(_ fits: (UInt64) -> Bool) -> Bool {
+    ids.runs().allSatisfy { $0.offsets.allSatisfy(fits) }
+  }
+}
+
+extension LogSet {
+  init(ascending logs: some Sequence<UInt64>) {
+    ids = DeletionVector(logs.lazy.map { .init($0..<$0 + 1, bytes: 0) })
+  }
+}
+
+/// A row of a section's directory: pieces whose contents are compressed together.
+struct PackBlock: Sendable {
+  /// The most that contents can take: a block ends with the piece that fills it.
+  static let maxBytes: UInt64 = UInt64(2 * FrameHeader.maxBodyBytes)
+
+  let last: Piece
+  let logs: ClosedRange<UInt64>
+  let entries: ClosedRange<UInt64>
+  let maxTimestamp: UInt64
+  /// The headers of the pieces before `last`.
+  let headers: PackChunk
+  let content: PackChunk
+  let rawBytes: Int
+
+  var isCompressed: Bool { content.count < rawBytes }
+
+  func write(after previous: Piece, to bytes: inout [UInt8]) {
+    last.writeHeader(after: previous, to: &bytes)
+    for number in [
+      logs.upperBound - logs.lowerBound, last.index - entries.lowerBound,
+      entries.upperBound - last.index,
+      maxTimestamp - last.part.maxTimestamp, UInt64(headers.count), UInt64(content.count),
+      UInt64(rawBytes - content.count),
+    ] { bytes.addVarint(number) }
+  }
+}
+
+final class SectionDirectory: CachedValue {
+  let blocks: [PackBlock]
+
+  var memoryBytes: Int { blocks.capacity * MemoryLayout<PackBlock>.stride }
+
+  init?(_ bytes: UnsafeRawBufferPointer, of section: PackSection) {
+    var (reader, blocks, place): (VarintReader, [PackBlock], UInt64) = (
+      VarintReader(bytes), [], section.place
+    )
+    while reader.hasMore {
+      guard let last = Piece(header: &reader, after: blocks.last?.last ?? section.last) else {
+        return nil
+      }
+      let logs: ClosedRange<UInt64> =
+        last.part.log - reader.number(atMost: last.part.log)...last.part.log
+      let first: UInt64 = last.index - reader.number(atMost: last.index)
+      let entries: ClosedRange<UInt64> = first...last.index + reader.number()
+      let highest: UInt64 = last.part.maxTimestamp &+ reader.number(atMost: .max)
+      let headers: PackChunk = PackChunk(
+        place: place, count: Int(reader.number(atMost: PackBlock.maxBytes)))
+      let content: PackChunk = PackChunk(
+        place: headers.end, count: Int(reader.number(atMost: PackBlock.maxBytes)))
+      blocks.append(
+        PackBlock(
+          last: last, logs: logs, entries: entries, maxTimestamp: highest, headers: headers,
+          content: content,
+          rawBytes: content.count + Int(reader.number(atMost: PackBlock.maxBytes))))
+      place = content.end
+    }
+    guard reader.isValid, place == section.directory.place else { return nil }
+    self.blocks = blocks
+  }
+}
+
+/// The headers of the pieces in one block.
+final class BlockHeaders: CachedValue {
+  let pieces: [Piece]
+  /// Where the content of each begins, and where the last one ends.
+  private let starts: [Int]
+
+  var memoryBytes: Int { pieces.capacity * (MemoryLayout<Piece>.stride + 8) }
+
+  init?(_ bytes: UnsafeRawBufferPointer, of block: PackBlock) {
+    var (reader, pieces, starts): (VarintReader, [Piece], [Int]) = (VarintReader(bytes), [], [0])
+    pieces.reserveCapacity(bytes.count / 20 + 1)
+    var previous: Piece = block.last
+    while reader.hasMore {
+      guard let piece = Piece(header: &reader, after: previous), block.entries.contains(piece.index)
+      else { return nil }
+      pieces.append(piece)
+      previous = piece
+    }
+    pieces.append(block.last)
+    starts.reserveCapacity(pieces.count + 1)
+    for number in pieces.indices {
+      starts.append(starts[number] + pieces[number].part.contentBytes)
+    }
+    guard starts.last == block.rawBytes else { return nil }
+    (self.pieces, self.starts) = (pieces, starts)
+  }
+
+  func content(of number: Int, in block: RecordBuffer) -> UnsafeRawBufferPointer {
+    UnsafeRawBufferPointer(rebasing: block.bytes[starts[number]..<starts[number + 1]])
+  }
+}
+
+/// The header of a detached piece in a sorted pack: its differences from the one before.
+extension Piece {
+  func writeHeader(after previous: Piece, to bytes: inout [UInt8]) {
+    bytes.addVarint(index, near: previous.index)
+    bytes.addVarint(storedBy, near: previous.storedBy)
+    bytes.addVarint(UInt64(recordsBefore))
+    bytes.addVarint(UInt64(part.position))
+    bytes.addVarint(part.log, near: previous.part.log)
+    bytes.addVarint(part.baseOffset, near: previous.part.endOffset)
+    bytes.addVarint(part.bytesBefore, near: previous.part.bytesBefore + previous.part.bytes)
+    bytes.addVarint(part.logTime, near: previous.part.logTime)
+    bytes.addVarint(
+      part.maxTimestamp &- part.logTime, near: previous.part.maxTimestamp &- previous.part.logTime)
+    bytes.addVarint(UInt64(part.recordCount))
+    bytes.addVarint(UInt64(part.storedCount))
+    bytes.addVarint(UInt64(part.contentBytes))
+    bytes.addVarint(part.overheadBytes)
+    bytes.addVarint(part.bytes, near: part.overheadBytes + UInt64(part.contentBytes))
+    guard let batch = part.batch else { return bytes.addVarint(0) }
+    bytes.addVarint(
+      UInt64(batch.codec) << 3 | (batch.isTraced ? 4 : 0) | (batch.hasAppendTime ? 3 : 1))
+    bytes.addVarint(UInt64(batch.decodedBytes))
+    bytes.addVarint(part.term, near: previous.part.term)
+  }
+
+  fileprivate init?(header reader: inout VarintReader, after previous: Piece) {
+    self.init(
+      index: reader.number(near: previous.index), storedBy: reader.number(near: previous.storedBy),
+      recordsBefore: reader.number32(), part: PartHeader())
+    part.position = reader.number32()
+    part.log = reader.number(near: previous.part.log)
+    part.baseOffset = reader.number(near: previous.part.endOffset)
+    part.bytesBefore = reader.number(near: previous.part.bytesBefore + previous.part.bytes)
+    part.logTime = reader.number(near: previous.part.logTime)
+    part.maxTimestamp =
+      part.logTime &+ reader.number(near: previous.part.maxTimestamp &- previous.part.logTime)
+    part.recordCount = reader.number32()
+    part.detached.storedCount = reader.number32()
+    let content: UInt64 = reader.number(atMost: PackBlock.maxBytes)
+    part.detached.overheadBytes = reader.number32()
+    part.detached.bytes = UInt32(
+      truncatingIfNeeded: reader.number(near: UInt64(part.detached.overheadBytes) + content))
+    if case let flags = reader.number(atMost: 0x7FF), flags != 0 {
+      part.batch = .init(
+        decodedBytes: UInt32(reader.number(atMost: UInt64(FrameHeader.maxBodyBytes))),
+        codec: UInt8(flags >> 3), hasAppendTime: flags & 2 != 0)
+      part.batch?.isTraced = flags & 4 != 0
+      part.term = reader.number(near: previous.part.term)
+    }
+    part.length = UInt32(part.recordsStart) + UInt32(content)
+    guard reader.isValid, part.isValidDetached, part.recordCount > 0,
+      index | part.log | part.baseOffset | part.bytesBefore < CountLimit.end
+    else { return nil }
+  }
+}

@@ -1,0 +1,131 @@
+/// Turns pieces into the bytes that follow the header of a sorted pack. Holds one section in memory.
+struct SortedEncoder: PackEncoder {
+  private static let maxSectionPieces: Int = 128 << 10
+  private static let maxBlockPieces: Int = 512
+
+  private let codec: (any BlockCodec)?
+  private let sectionBytes: Int
+  private let blockBytes: Int
+  /// Those of the open section, in the order of their entries, and where each begins in `contents`.
+  private var pieces: [(piece: Piece, start: Int)] = []
+  private var contents: [UInt8] = []
+  private var table: [UInt8] = []
+  private var place: UInt64 = UInt64(PackHeader.size)
+
+  init(_ options: CommitLog.Options) {
+    codec = options.codec
+    sectionBytes = min(16 << 20, options.segmentBytes / 4)
+    blockBytes = min(64 << 10, sectionBytes / 4)
+  }
+
+  mutating func add(_ piece: Piece, _ bytes: UnsafeRawBufferPointer, _ output: PackOutput)
+    throws(CommitLogError)
+  {
+    if contents.count >= sectionBytes || pieces.count >= Self.maxSectionPieces,
+      piece.index != pieces.last?.piece.index
+    {
+      try closeSection(output)
+    }
+    // Doubling would take twice the memory of a section.
+    if contents.count > sectionBytes / 16 {
+      contents.reserveCapacity(sectionBytes + sectionBytes / 8)
+    }
+    pieces.append((piece, contents.count))
+    pieces[pieces.count - 1].piece.part.detach()
+    contents += piece.content(in: bytes)
+  }
+
+  mutating func finish(_ header: inout PackHeader, _ output: PackOutput) throws(CommitLogError) {
+    try closeSection(output)
+    (pieces, contents) = ([], [])
+    (header.end, header.tableBytes) = (place, UInt64(table.count))
+    _ = try write(table, output)
+  }
+
+  private mutating func closeSection(_ output: PackOutput) throws(CommitLogError) {
+    guard let first = pieces.first?.piece, let last = pieces.last?.piece else { return }
+    let order: [(log: UInt64, number: Int)] = pieces.indices.map { (pieces[$0].piece.part.log, $0) }
+      .sorted { $0 < $1 }
+    let sectionPlace: UInt64 = place
+    var (blocks, start, size): ([PackBlock], Int, Int) = ([], 0, 0)
+    for end in 1...order.count {
+      size += pieces[order[end - 1].number].piece.part.contentBytes
+      // A large piece gets a block of its own, so that readers of other logs need not decompress it.
+      guard
+        end == order.count || size >= blockBytes || end - start == Self.maxBlockPieces
+          || pieces[order[end].number].piece.part.contentBytes >= 128 << 10
+      else { continue }
+      blocks.append(try writeBlock(order[start..<end].map { $0.number }, size: size, output))
+      (start, size) = (end, 0)
+    }
+    let logs: LogSet = LogSet(ascending: order.lazy.map { $0.log })
+    func section(_ directory: PackChunk) -> PackSection {
+      PackSection(
+        entries: first.index...last.index, logTime: last.part.logTime, storedBy: last.storedBy,
+        logs: logs, place: sectionPlace, directory: directory)
+    }
+    var (directory, previous): ([UInt8], Piece) = ([], section(PackChunk(place: 0, count: 0)).last)
+    for block in blocks {
+      block.write(after: exchange(&previous, with: block.last), to: &directory)
+    }
+    section(try write(directory, output)).write(to: &table)
+    pieces.removeAll(keepingCapacity: true)
+    contents.removeAll(keepingCapacity: true)
+  }
+
+  private mutating func writeBlock(_ numbers: [Int], size: Int, _ output: PackOutput)
+    throws(CommitLogError) -> PackBlock
+  {
+    let last: Piece = pieces[numbers[numbers.count - 1]].piece
+    var (headers, raw, previous): ([UInt8], [UInt8], Piece) = ([], [], last)
+    var (low, high, highest, isCompressed): (UInt64, UInt64, UInt64, Bool) = (.max, 0, 0, true)
+    raw.reserveCapacity(size)
+    for number in numbers {
+      let (piece, start): (Piece, Int) = pieces[number]
+      if number != numbers.last {
+        piece.writeHeader(after: exchange(&previous, with: piece), to: &headers)
+      }
+      raw += contents[start..<start + piece.part.contentBytes]
+      (low, high, highest) = (
+        min(low, piece.index), max(high, piece.index), max(highest, piece.part.maxTimestamp)
+      )
+      // Small batches still have much in common.
+      if piece.part.batch?.codec ?? 0 == 0 || piece.part.contentBytes < 4096 {
+        isCompressed = false
+      }
+    }
+    return PackBlock(
+      last: last, logs: pieces[numbers[0]].piece.part.log...last.part.log, entries: low...high,
+      maxTimestamp: highest,
+      headers: try write(headers, output),
+      content: try write(isCompressed ? raw : compressed(raw) ?? raw, output), rawBytes: size)
+  }
+
+  /// Nil unless that saves a sixteenth.
+  private func compressed(_ raw: [UInt8]) -> [UInt8]? {
+    guard let codec, raw.count >= 64 else { return nil }
+    let most: Int = raw.count - raw.count / 16
+    let result: [UInt8] = Array(unsafeUninitializedCapacity: most) { target, count in
+      count =
+        raw.withUnsafeBytes {
+          codec.compress(
+            $0, into: UnsafeMutableRawBufferPointer(start: target.baseAddress, count: most))
+        } ?? 0
+    }
+    return result.isEmpty ? nil : result
+  }
+
+  private mutating func write(_ bytes: [UInt8], _ output: PackOutput) throws(CommitLogError)
+    -> PackChunk
+  {
+    let chunk: PackChunk = PackChunk(place: place, count: bytes.count)
+    guard !bytes.isEmpty else { return chunk }
+    bytes.withUnsafeBytes { bytes in
+      output.bytes += bytes
+      withUnsafeBytes(of: chunk.checksum(bytes).littleEndian) { output.bytes += $0 }
+    }
+    place = chunk.end
+    try output.writeIfFull()
+    return chunk
+  }
+}

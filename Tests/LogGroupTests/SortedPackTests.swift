@@ -1,0 +1,117 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+import Protobuf
+import Raft
+import SimulatedDisk
+import TestSupport
+import Testing
+
+@testable import LogGroup
+
+/// The log "kept" has 60 records in parts of five, between those of "gone" and the default log. All are in sorted packs.
+@Suite struct SortedPackTests {
+  private let group: Group
+  private var log: NamedLog { get throws { try #require(group[1].applied.logs["kept"]) } }
+  /// What `remove` leaves: whole parts go, and others are cut.
+  private let rest: [UInt64] = [7, 9, 20, 21, 22, 23, 24, 41]
+
+  init() throws {
+    group = try Group.withLogs(1).0
+    group.packAfter = 1_000_000_000
+    group.cutPower(1, .all)
+    try group.start(1)
+    group.run(milliseconds: 1_000)
+    var random = SeededRandom(seed: 1)
+    for _ in 0..<12 {
+      let batch = AppendBatch { _, _ in }
+      batch.add(
+        (0..<5).map { _ in
+          Record(value: (0..<60).map { _ in UInt8.random(in: 0...255, using: &random) })
+        }, log: "kept", for: NotingCall())
+      group.carryOut(1, group[1].append(batch, at: group.now))
+      group.append(to: [nil, "gone"], bytes: 200)
+      for clock in group.clocks + group.steadyClocks { clock.now += 1_000 }
+    }
+    for _ in 0..<2 {
+      for clock in group.clocks + group.steadyClocks { clock.now += 60_000_000_000 }
+      try group.maintain(rounds: 1)
+    }
+    try #require(try group[1].engine.firstIndex > log.parts.lastEntry ?? .max)
+  }
+
+  private func remove() throws {
+    var change = LogChange(of: try log.id)
+    change.removed =
+      DeletionVector((0..<60).filter { !rest.contains($0) }.map { .init($0..<$0 + 1, bytes: 1) })
+      .encoded
+    group.carryOut(1, group[1].within(group.now) { group[1].propose(.logs, LogChanges([change])) })
+    group.run(milliseconds: 20)
+  }
+
+  /// Reads as an event loop does.
+  private func records(_ tree: PartTree) throws -> [Record] {
+    var (cursor, records, reader) = (
+      LogCursor(nextOffset: 0), [Record](), LogReader(group[1].engine)
+    )
+    for _ in 0..<200 where cursor.nextOffset < 60 {
+      let outcome = try reader.read(
+        &cursor, of: tree, limit: .max, maxRecords: 3, maxBytes: .max, mayBlock: false
+      ) { records += $0.decoded }
+      guard outcome == .wouldBlock else { continue }
+      _ = reader.prepare(cursor, of: tree, limit: .max, maxBytes: 1, taking: nil)
+      reader = LogReader(group[1].engine)
+    }
+    return records
+  }
+
+  private var packedBytes: UInt64 { group[1].engine.packs.reduce(0) { $0 + $1.bytes } }
+
+  @Test func `removed records leave the packs, and readers with either state skip them`() throws {
+    let (old, before) = (try log.parts, packedBytes)
+    let expected = try records(old).filter { rest.contains($0.offset) }
+    #expect(expected.count == rest.count && before < 7_000)
+    try remove()
+    #expect(try records(log.parts) == expected)
+    try group.maintain(rounds: 2)
+    #expect(packedBytes + 2_500 < before)
+    #expect(try [records(log.parts), records(old)] == [expected, expected])
+    let found = try expected.map {
+      try LogReader(group[1].engine).offset(at: $0.timestamp - 500, of: log.parts, in: 0..<60)?
+        .offset
+    }
+    #expect(found == [7, 7, 20, 20, 20, 20, 20, 41])
+  }
+
+  @Test func `a truncation ends after the last record that it deletes`() throws {
+    try remove()
+    group.changeLog("kept", .truncate(before: 15))
+    try group.maintain(rounds: 2)
+    #expect(try log.offsets == 10..<60 && log.records == 6)
+  }
+
+  @Test(arguments: [CrashFate.coin, .torn])
+  func `a power cut at any call of a rewrite loses nothing, and brings nothing back`(
+    _ fate: CrashFate
+  ) throws {
+    try remove()
+    try group[1].engine.saveCommitMark(group[1].committedIndex)
+    let (expected, before) = (try records(log.parts), packedBytes)
+    var random = SeededRandom(seed: 1)
+    let original = group.disks[0].afterPowerCut(.all, &random)
+    for calls in 0... {
+      group.cutPower(1)
+      let disk = original.afterPowerCut(.all, &random)
+      group.disks[0] = disk
+      try group.start(1)
+      let last = disk.calls + calls
+      disk.faults.powerOffAfter = last
+      while disk.calls <= last, group[1].disk.pack(group[1].packingRun(at: group.now)).goesOn {}
+      guard disk.calls >= last else { return #expect(calls > 20 && packedBytes + 2_500 < before) }
+      group.cutPower(1, fate, calls: last - disk.calls)
+      try group.start(1)
+      try #require(try records(log.parts) == expected, "after \(calls) calls")
+      #expect(try [group.readable(nil, on: 1), group.readable("gone", on: 1)] == [12, 12])
+    }
+  }
+}
