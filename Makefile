@@ -216,6 +216,8 @@ test-upgrade: deps-test release ## upgrade from the previous release, or from VE
 	  --old "$$(scripts/build/old.sh $(or $(VERSION),$(PREVIOUS)))"
 	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/recovery/upgrade_space.py \
 	  --old "$$(scripts/build/old.sh 1.0.0)"
+	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/recovery/upgrade_clients.py \
+	  --old "$$(scripts/build/old.sh 1.1.0)"
 	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/recovery/upgrade_kafka.py \
 	  --old "$$(scripts/build/old.sh 1.1.0)"
 	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/kafka/kafka_backup.py \

@@ -139,6 +139,8 @@ static const ProtobufCMessageDescriptor *const messages[] = {
     &raft__v1__log_settings__labels_entry__descriptor,
     &raft__v1__log_changes__descriptor,
     &raft__v1__log_change__descriptor,
+    &raft__v1__compaction_state__descriptor,
+    &raft__v1__tombstone_mark__descriptor,
     &raft__v1__named_log_start__descriptor,
     &raft__v1__deletions__descriptor,
     &raft__v1__deleted_log__descriptor,

@@ -1459,6 +1459,96 @@ void   raft__v1__log_change__free_unpacked
   assert(message->base.descriptor == &raft__v1__log_change__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raft__v1__compaction_state__init
+                     (Raft__V1__CompactionState         *message)
+{
+  static const Raft__V1__CompactionState init_value = RAFT__V1__COMPACTION_STATE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__compaction_state__get_packed_size
+                     (const Raft__V1__CompactionState *message)
+{
+  assert(message->base.descriptor == &raft__v1__compaction_state__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__compaction_state__pack
+                     (const Raft__V1__CompactionState *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__compaction_state__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__compaction_state__pack_to_buffer
+                     (const Raft__V1__CompactionState *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__compaction_state__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__CompactionState *
+       raft__v1__compaction_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__CompactionState *)
+     protobuf_c_message_unpack (&raft__v1__compaction_state__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__compaction_state__free_unpacked
+                     (Raft__V1__CompactionState *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__compaction_state__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__tombstone_mark__init
+                     (Raft__V1__TombstoneMark         *message)
+{
+  static const Raft__V1__TombstoneMark init_value = RAFT__V1__TOMBSTONE_MARK__INIT;
+  *message = init_value;
+}
+size_t raft__v1__tombstone_mark__get_packed_size
+                     (const Raft__V1__TombstoneMark *message)
+{
+  assert(message->base.descriptor == &raft__v1__tombstone_mark__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__tombstone_mark__pack
+                     (const Raft__V1__TombstoneMark *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__tombstone_mark__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__tombstone_mark__pack_to_buffer
+                     (const Raft__V1__TombstoneMark *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__tombstone_mark__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__TombstoneMark *
+       raft__v1__tombstone_mark__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__TombstoneMark *)
+     protobuf_c_message_unpack (&raft__v1__tombstone_mark__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__tombstone_mark__free_unpacked
+                     (Raft__V1__TombstoneMark *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__tombstone_mark__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raft__v1__named_log_start__init
                      (Raft__V1__NamedLogStart         *message)
 {
@@ -3307,7 +3397,7 @@ const ProtobufCMessageDescriptor raft__v1__fetch_request__descriptor =
   (ProtobufCMessageInit) raft__v1__fetch_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__fetch_response__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raft__v1__fetch_response__field_descriptors[6] =
 {
   {
     "frames",
@@ -3369,10 +3459,23 @@ static const ProtobufCFieldDescriptor raft__v1__fetch_response__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_unlinked",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__FetchResponse, is_unlinked),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__fetch_response__field_indices_by_name[] = {
   4,   /* field[4] = as_of_index */
   0,   /* field[0] = frames */
+  5,   /* field[5] = is_unlinked */
   3,   /* field[3] = last_index */
   2,   /* field[2] = packed_index */
   1,   /* field[1] = start_index */
@@ -3380,7 +3483,7 @@ static const unsigned raft__v1__fetch_response__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__fetch_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raft__v1__fetch_response__descriptor =
 {
@@ -3390,7 +3493,7 @@ const ProtobufCMessageDescriptor raft__v1__fetch_response__descriptor =
   "Raft__V1__FetchResponse",
   "raft.v1",
   sizeof(Raft__V1__FetchResponse),
-  5,
+  6,
   raft__v1__fetch_response__field_descriptors,
   raft__v1__fetch_response__field_indices_by_name,
   1,  raft__v1__fetch_response__number_ranges,
@@ -5399,7 +5502,7 @@ const ProtobufCMessageDescriptor raft__v1__log_settings__labels_entry__descripto
   (ProtobufCMessageInit) raft__v1__log_settings__labels_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[12] =
+static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[15] =
 {
   {
     "retention_bytes",
@@ -5545,8 +5648,46 @@ static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "compact",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogSettings, compact),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "compact_after_ms",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogSettings, compact_after_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "tombstone_retention_ms",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogSettings, tombstone_retention_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_settings__field_indices_by_name[] = {
+  12,   /* field[12] = compact */
+  13,   /* field[13] = compact_after_ms */
   5,   /* field[5] = content_type */
   7,   /* field[7] = expires */
   9,   /* field[9] = idle_ms */
@@ -5559,11 +5700,12 @@ static const unsigned raft__v1__log_settings__field_indices_by_name[] = {
   0,   /* field[0] = retention_bytes */
   1,   /* field[1] = retention_ms */
   3,   /* field[3] = retention_records */
+  14,   /* field[14] = tombstone_retention_ms */
 };
 static const ProtobufCIntRange raft__v1__log_settings__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 12 }
+  { 0, 15 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor =
 {
@@ -5573,7 +5715,7 @@ const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor =
   "Raft__V1__LogSettings",
   "raft.v1",
   sizeof(Raft__V1__LogSettings),
-  12,
+  15,
   raft__v1__log_settings__field_descriptors,
   raft__v1__log_settings__field_indices_by_name,
   1,  raft__v1__log_settings__number_ranges,
@@ -5644,7 +5786,7 @@ const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor =
   (ProtobufCMessageInit) raft__v1__log_changes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[10] =
+static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[12] =
 {
   {
     "log",
@@ -5766,8 +5908,33 @@ static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[10
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "removed",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogChange, removed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "compaction",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogChange, compaction),
+    &raft__v1__compaction_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_change__field_indices_by_name[] = {
+  11,   /* field[11] = compaction */
   8,   /* field[8] = creator */
   9,   /* field[9] = deleted_end */
   4,   /* field[4] = deletes */
@@ -5776,13 +5943,14 @@ static const unsigned raft__v1__log_change__field_indices_by_name[] = {
   1,   /* field[1] = name */
   6,   /* field[6] = order */
   5,   /* field[5] = producer */
+  10,   /* field[10] = removed */
   2,   /* field[2] = settings */
   3,   /* field[3] = start */
 };
 static const ProtobufCIntRange raft__v1__log_change__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 10 }
+  { 0, 12 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_change__descriptor =
 {
@@ -5792,14 +5960,155 @@ const ProtobufCMessageDescriptor raft__v1__log_change__descriptor =
   "Raft__V1__LogChange",
   "raft.v1",
   sizeof(Raft__V1__LogChange),
-  10,
+  12,
   raft__v1__log_change__field_descriptors,
   raft__v1__log_change__field_indices_by_name,
   1,  raft__v1__log_change__number_ranges,
   (ProtobufCMessageInit) raft__v1__log_change__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__named_log_start__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raft__v1__compaction_state__field_descriptors[4] =
+{
+  {
+    "offset",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__CompactionState, offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "bytes",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__CompactionState, bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "time",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__CompactionState, time),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "tombstones",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__CompactionState, n_tombstones),
+    offsetof(Raft__V1__CompactionState, tombstones),
+    &raft__v1__tombstone_mark__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__compaction_state__field_indices_by_name[] = {
+  1,   /* field[1] = bytes */
+  0,   /* field[0] = offset */
+  2,   /* field[2] = time */
+  3,   /* field[3] = tombstones */
+};
+static const ProtobufCIntRange raft__v1__compaction_state__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raft__v1__compaction_state__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.CompactionState",
+  "CompactionState",
+  "Raft__V1__CompactionState",
+  "raft.v1",
+  sizeof(Raft__V1__CompactionState),
+  4,
+  raft__v1__compaction_state__field_descriptors,
+  raft__v1__compaction_state__field_indices_by_name,
+  1,  raft__v1__compaction_state__number_ranges,
+  (ProtobufCMessageInit) raft__v1__compaction_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__tombstone_mark__field_descriptors[3] =
+{
+  {
+    "end",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__TombstoneMark, end),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "index",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__TombstoneMark, index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "time",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__TombstoneMark, time),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__tombstone_mark__field_indices_by_name[] = {
+  0,   /* field[0] = end */
+  1,   /* field[1] = index */
+  2,   /* field[2] = time */
+};
+static const ProtobufCIntRange raft__v1__tombstone_mark__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raft__v1__tombstone_mark__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.TombstoneMark",
+  "TombstoneMark",
+  "Raft__V1__TombstoneMark",
+  "raft.v1",
+  sizeof(Raft__V1__TombstoneMark),
+  3,
+  raft__v1__tombstone_mark__field_descriptors,
+  raft__v1__tombstone_mark__field_indices_by_name,
+  1,  raft__v1__tombstone_mark__number_ranges,
+  (ProtobufCMessageInit) raft__v1__tombstone_mark__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__named_log_start__field_descriptors[8] =
 {
   {
     "offset",
@@ -5873,9 +6182,35 @@ static const ProtobufCFieldDescriptor raft__v1__named_log_start__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "deleted_index",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogStart, deleted_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "deleted_position",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogStart, deleted_position),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__named_log_start__field_indices_by_name[] = {
   2,   /* field[2] = bytes */
+  6,   /* field[6] = deleted_index */
+  7,   /* field[7] = deleted_position */
   1,   /* field[1] = index */
   4,   /* field[4] = is_rough */
   0,   /* field[0] = offset */
@@ -5885,7 +6220,7 @@ static const unsigned raft__v1__named_log_start__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__named_log_start__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raft__v1__named_log_start__descriptor =
 {
@@ -5895,7 +6230,7 @@ const ProtobufCMessageDescriptor raft__v1__named_log_start__descriptor =
   "Raft__V1__NamedLogStart",
   "raft.v1",
   sizeof(Raft__V1__NamedLogStart),
-  6,
+  8,
   raft__v1__named_log_start__field_descriptors,
   raft__v1__named_log_start__field_indices_by_name,
   1,  raft__v1__named_log_start__number_ranges,
@@ -6121,7 +6456,7 @@ const ProtobufCMessageDescriptor raft__v1__deleted_log__descriptor =
   (ProtobufCMessageInit) raft__v1__deleted_log__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descriptors[16] =
 {
   {
     "id",
@@ -6291,9 +6626,34 @@ static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descripto
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "removed",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogState, removed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "compaction",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__NamedLogState, compaction),
+    &raft__v1__compaction_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__named_log_state__field_indices_by_name[] = {
   5,   /* field[5] = bytes */
+  15,   /* field[15] = compaction */
   3,   /* field[3] = created */
   11,   /* field[11] = creator */
   0,   /* field[0] = id */
@@ -6302,6 +6662,7 @@ static const unsigned raft__v1__named_log_state__field_indices_by_name[] = {
   8,   /* field[8] = max_timestamp */
   1,   /* field[1] = name */
   6,   /* field[6] = parts */
+  14,   /* field[14] = removed */
   13,   /* field[13] = root_timestamps */
   9,   /* field[9] = roots */
   2,   /* field[2] = settings */
@@ -6311,7 +6672,7 @@ static const unsigned raft__v1__named_log_state__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__named_log_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor =
 {
@@ -6321,7 +6682,7 @@ const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor =
   "Raft__V1__NamedLogState",
   "raft.v1",
   sizeof(Raft__V1__NamedLogState),
-  14,
+  16,
   raft__v1__named_log_state__field_descriptors,
   raft__v1__named_log_state__field_indices_by_name,
   1,  raft__v1__named_log_state__number_ranges,

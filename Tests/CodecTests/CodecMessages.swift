@@ -45,6 +45,7 @@ let codecMessages: [any ProtobufMessage.Type] = [
   ProduceAllRequest.self, ProduceAllResponse.self, CreateLogRequest.self, CloseLogRequest.self,
   DeleteLogRequest.self, DeleteLogResponse.self,
   LogChanges.self, LogChange.self, NamedLogStart.self, NamedLogState.self,
+  CompactionState.self, TombstoneMark.self,
   Deletions.self, DeletedLog.self, ProducerBatches.self,
   GroupChange.self, GroupOrigin.self, GroupSettings.self, GroupMemberState.self,
   KafkaGroupChange.self, KafkaMemberState.self, KafkaMemberProtocol.self, KafkaSubscription.self,

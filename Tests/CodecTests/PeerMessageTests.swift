@@ -39,9 +39,10 @@ import Testing
     PeerMessage(message, frames: []).write(to: &head, beforeFrames: sent.frames.count)
     #expect(try PeerMessage(serialized: head.bytes() + sent.frames) == received)
     let bytes = sent.serialized()
-    let split = try bytes.withUnsafeBytes { try PeerMessage.withoutFrames(in: $0) }
-    #expect(split.message == PeerMessage(message, frames: []))
-    #expect(Array(bytes[split.frames]) == sent.frames)
+    var place = 0..<0
+    let split = try bytes.withUnsafeBytes { try PeerMessage.withoutFrames(in: $0, at: &place) }
+    #expect(split == PeerMessage(message, frames: []))
+    #expect(Array(bytes[place]) == sent.frames)
     switch message {
     case .append, .snapshot: #expect(received.frames == [1, 2, 3])
     default: #expect(received.frames.isEmpty)

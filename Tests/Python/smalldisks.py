@@ -3,6 +3,7 @@
 import contextlib
 import errno
 import json
+import random
 import subprocess
 
 import grpc
@@ -47,8 +48,13 @@ class SmallDisks:
     def __init__(self, cluster, segment):
         self.cluster, self.nodes, self.segment = cluster, cluster.nodes, segment
         self.ballast = [FullDisk(node.data.parent) for node in self.nodes]
-        self.value = bytes(segment // 66)
+        self.chance = random.Random(1)
         self.client = None
+
+    @property
+    def value(self):
+        """A new one each time, so that compression frees no space."""
+        return self.chance.randbytes(self.segment // 66)
 
     def start(self):
         self.cluster.start()
@@ -74,8 +80,10 @@ class SmallDisks:
             return False
 
     def write(self, log, segments):
-        for _ in range(int(segments * 66)):
-            self.client.produce(log, self.value)
+        values = [self.value for _ in range(int(segments * 66))]
+        for value in values:
+            self.client.produce(log, value)
+        return values
 
     def fill(self, log):
         """Writes until two servers are full."""

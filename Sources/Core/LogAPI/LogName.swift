@@ -40,11 +40,15 @@ package enum LogName {
 
   /// Whether valid names can begin with `text`, which may be empty.
   package static func isPrefix(_ text: String) -> Bool {
-    text.utf8.count <= maxBytes
-      && text.utf8.allSatisfy { byte in
+    var text: String = text
+    // Much faster than `utf8`.
+    return text.withUTF8 { (bytes: UnsafeBufferPointer<UInt8>) -> Bool in
+      guard bytes.count <= maxBytes else { return false }
+      return bytes.allSatisfy { (byte: UInt8) -> Bool in
         (0x61...0x7A).contains(byte | 0x20) || (0x30...0x39).contains(byte) || byte == 0x2E
           || byte == 0x5F || byte == 0x2D
       }
+    }
   }
 
   /// Whether no log may be created with the valid name `name`: distlog keeps it for itself, or Kafka's tools would take the log

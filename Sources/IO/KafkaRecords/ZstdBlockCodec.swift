@@ -1,5 +1,5 @@
 import CZstd
-package import CommitLog
+import CommitLog
 import Synchronization
 
 /// Compresses each block of a pack as one Zstandard frame.

@@ -34,7 +34,8 @@ final class DeliverCall: ServerCallHandler {
     let packet: Packet
     let traces: [String]
     do {
-      let (received, place) = try PeerMessage.withoutFrames(in: message)
+      var place: Range<Int> = 0..<0
+      let received: PeerMessage = try PeerMessage.withoutFrames(in: message, at: &place)
       let frames = place.isEmpty ? [] : kept().dropFirst(place.lowerBound).prefix(place.count)
       packet = Packet(
         try received.message(), frames: frames, clock: received.clock,

@@ -15,7 +15,7 @@ extension GroupRunner {
     add(diskSpaceAlarm())
     add(retentionAlarm())
     add(lossAlarm())
-    add(raisedAlarms.lasting(clockFault: clockFault(), at: Self.now()))
+    add(raisedAlarms.clockAlarm)
     add(raisedAlarms.pinnedSpaceAlarm)
     add(incompleteAlarm)
     add(compactionAlarm)
@@ -47,7 +47,7 @@ extension GroupRunner {
   }
 
   private func diskSpaceAlarm() -> ServerAlarm? {
-    switch (replica.diskFullError, replica.budget.level) {
+    switch (replica.diskFullError, replica.spaceLevel) {
     case (.outOfFiles(let file)?, _):
       ServerAlarm(
         "DISK_FULL",
@@ -114,6 +114,10 @@ extension GroupRunner {
 
   /// Accepted difference between the clocks of a cluster's servers, in nanoseconds.
   private static let clockTolerance: UInt64 = 10_000_000_000
+
+  func checkClock() {
+    raisedAlarms.clockAlarm = raisedAlarms.lasting(clockFault: clockFault(), at: Self.now())
+  }
 
   /// What is wrong at the moment with this server's clock, or with the timestamps of the newest entries.
   private func clockFault() -> ServerAlarm? {

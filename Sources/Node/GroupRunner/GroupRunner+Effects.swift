@@ -47,7 +47,7 @@ extension GroupRunner {
       endTurnSoon()
     case .committed(_, let end): committed(end: end)
     case .logsChanged(let logs):
-      let table = replica.applied.logs
+      let table = replica.states.applied.logs
       expiringLogs.note(logs) { table.expiresWhenIdle($0) }
       onLogsChange(logs)
     case .logDeleted(let name, let records, let hasExpired):
@@ -179,10 +179,11 @@ extension GroupRunner {
   }
 
   /// Closes links to removed members, reopens broken links to the others, and publishes which servers are reachable.
-  /// Called every 250 ms.
+  /// Also checks the clock. Called every 250 ms.
   func maintainLinks() {
     if links.expire(at: Self.now()) { connect() }
     links.keepOpen()
+    checkClock()
     publish()
   }
 }

@@ -37,8 +37,8 @@ extension GroupRunner {
       let first = try LogReader(log.engine).first(of: named.parts, from: offsets.lowerBound) {
         _, _ in true
       }
-      return max(
-        offsets.lowerBound, first?.header.baseOffset ?? offsets.upperBound)..<offsets.upperBound
+      let stored: UInt64 = first?.header.baseOffset ?? offsets.upperBound
+      return max(offsets.lowerBound, named.start(deletingBefore: stored))..<offsets.upperBound
     } catch {
       // A read of these records reports the error.
       return offsets

@@ -91,7 +91,7 @@ extension JSONObject {
   private init(partition: KafkaPartitionInfo) {
     self.init()
     set("log", partition.log)
-    set("nextOffset", partition.nextOffset)
+    if partition.isCommitted { set("nextOffset", partition.nextOffset) }
     set("endOffset", partition.endOffset)
     set("lag", partition.lag)
     set("member", partition.member)

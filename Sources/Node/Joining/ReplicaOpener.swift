@@ -39,10 +39,9 @@ package struct ReplicaOpener: Sendable {
     self.listen = listen
     self.onDamage = onDamage
     self.mayCreate = mayCreate
-    var options = CommitLog.Options()
+    var options: CommitLog.Options = .withCodecs
     options.segmentBytes = configuration.segmentBytes
     options.retention = configuration.retention
-    options.decoder = KafkaBatchDecoder()
     options.note = { note in
       logger.warning("found a problem in the log's files", metadata: ["note": "\(note)"])
     }

@@ -44,7 +44,7 @@ extension KafkaErrorCode {
       case .log(.notFound): .unknownTopicOrPartition
       case .log(.exists): .topicAlreadyExists
       case .log(.beyondEnd): .offsetOutOfRange
-      case .log(.tooManyLabels): .invalidConfig
+      case .log(.tooManyLabels), .log(.defaultNotCompacted): .invalidConfig
       case .log(.partitions): .invalidPartitions
       case .log(.tooMany), .log(.subjectLimit), .log(.readOnly), .log(.closed), .log(.stream):
         .policyViolation

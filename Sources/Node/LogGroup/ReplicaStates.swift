@@ -52,7 +52,10 @@ package struct ReplicaStates {
       index + 1 >= latest.tail.nextIndex && !pending.contains { $0.header.kind == .logs }
       && applied.histories.current == latest.histories.current
     while count < pending.count, pending[count].header.index <= index {
-      noteChangedLogs(by: pending[count], in: &changed, oldStarts: &oldStarts, &effects)
+      for part in pending[count].parts where part.log != changed.last { changed.append(part.log) }
+      if pending[count].header.kind == .logs {
+        noteChangedLogs(by: pending[count], in: &changed, oldStarts: &oldStarts, &effects)
+      }
       applied.apply(pending[count], mutant, skipsParts: catchesUp)
       onEntry?(pending[count], true)
       if pending[count].header.kind == .logStart { found.movesStart = true }
@@ -87,14 +90,12 @@ package struct ReplicaStates {
     effects.append(.cursorLoss(loss))
   }
 
-  /// Adds the ids of the named logs that an entry changes. Reports those that it deletes, so call this before it is applied.
+  /// Adds the ids of the named logs that a `logs` entry changes. Reports those that it deletes, so call this before it is applied.
   /// - Parameter oldStarts: gets the start of each log that the entry truncates, unless it has an earlier one.
   private func noteChangedLogs(
     by entry: PendingEntry, in ids: inout [UInt64], oldStarts: inout [UInt64: UInt64],
     _ effects: inout [ReplicaEffect]
   ) {
-    for part in entry.parts where part.log != ids.last { ids.append(part.log) }
-    guard entry.header.kind == .logs else { return }
     let changes = (try? LogChanges(serialized: entry.body))?.changes ?? []
     for change in changes where change.deletes {
       guard let log = applied.logs[id: change.log] else { continue }

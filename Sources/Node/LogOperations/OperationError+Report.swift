@@ -247,6 +247,9 @@ extension ErrorReport {
     case .beyondEnd(let offset, let offsets):
       self = .offsetOutOfRange(offset: offset, available: offsets)
     case .partitions(let name, let why): self.init(why, of: name)
+    case .defaultNotCompacted:
+      self = .invalid(
+        "config.compact", "the log \"default\" cannot be compacted: create a named log")
     case .tooManyLabels:
       self = .invalid(
         "config.labels",

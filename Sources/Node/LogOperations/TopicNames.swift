@@ -38,6 +38,7 @@ extension LogName {
       return try LogName.wholeTopic(topic, field: field())
     }
     if given.isEmpty { return LogName.default }
+    if LogName.isValid(given) { return given }
     guard let partition = TopicPartition(given) else { throw .noSuchLog(given, field: field()) }
     return partition.index == 0 ? partition.topic : given
   }

@@ -19,6 +19,8 @@ package struct LogTable: Sendable, Equatable {
   private var logs = SortedTree<NamedLog>()
   /// A log that gets one part after another. Replaces its element of `logs`, so that its commits copy no nodes.
   private var busy: NamedLog?
+  /// Whether `busy` is set. Comparing it with nil would copy it.
+  private var hasBusy: Bool = false
   /// The log of the last part. Only this one can be `busy`.
   private var lastAdded: UInt64 = 0
   private var names = SortedTree<Name>()
@@ -58,7 +60,7 @@ package struct LogTable: Sendable, Equatable {
 
   package subscript(id id: UInt64) -> NamedLog? { isBusy(id) ? busy : logs[id] }
 
-  private func isBusy(_ id: UInt64) -> Bool { id == lastAdded && busy != nil }
+  private func isBusy(_ id: UInt64) -> Bool { id == lastAdded && hasBusy }
 
   /// The id of a log whose settings cannot refuse an append; otherwise nil. Faster than a copy of the log.
   package func id(ifWritable name: String) -> UInt64? {
@@ -73,7 +75,7 @@ package struct LogTable: Sendable, Equatable {
 
   /// - Parameter name: a valid name of a log.
   package subscript(name: String) -> NamedLog? {
-    busy?.name == name ? busy : names[name].flatMap { self[id: $0.id] }
+    hasBusy && busy?.name == name ? busy : names[name].flatMap { self[id: $0.id] }
   }
 
   /// Passes the logs after the name `after` whose names start with `prefix` to `body`, by name, until it returns false.
@@ -170,7 +172,12 @@ package struct LogTable: Sendable, Equatable {
   package mutating func add(
     _ part: PartHeader, in index: UInt64, lastRecord: UInt32 = 0, mayBeAhead: Bool = false
   ) {
-    if part.log != lastAdded { settle() } else if busy == nil { busy = logs[part.log] }
+    if part.log != lastAdded {
+      settle()
+    } else if !hasBusy, let log = logs[part.log] {
+      busy = log
+      hasBusy = true
+    }
     lastAdded = part.log
     update(part.log) { $0.add(part, in: index, lastRecord: lastRecord, mayBeAhead: mayBeAhead) }
   }
@@ -188,7 +195,7 @@ package struct LogTable: Sendable, Equatable {
       body(&log)
       (sum, count) = (sum + log.bytes, count + (log.isLimited ? 1 : 0))
     }
-    if id == lastAdded, var log = busy.take() {
+    if isBusy(id), var log = busy.take() {
       counting(&log)
       busy = log
     } else {
@@ -210,7 +217,9 @@ package struct LogTable: Sendable, Equatable {
 
   /// Puts `busy` back into `logs`.
   private mutating func settle() {
-    if busy != nil, let log = busy.take() { logs.change(log.id) { $0 = log } }
+    guard hasBusy, let log = busy.take() else { return }
+    hasBusy = false
+    logs.change(log.id) { $0 = log }
   }
 
   private var settled: SortedTree<NamedLog> {

@@ -156,7 +156,8 @@ package final class ServerMetrics: Sendable {
       }
     }
     write("distlog_cursor_lag_records", "Records that a consumer has not processed yet.") {
-      $0.lag(in: offsets($0))
+      let removed: DeletionVector = logs[id: $0.log]?.removed ?? DeletionVector()
+      return removed.keptCount(in: offsets($0).clamped(to: $0.nextOffset..<UInt64.max))
     }
     write("distlog_cursor_lost_records", "Records deleted before a consumer processed them.") {
       $0.lost(before: offsets($0))

@@ -49,6 +49,8 @@ typedef struct Raft__V1__LogSettings Raft__V1__LogSettings;
 typedef struct Raft__V1__LogSettings__LabelsEntry Raft__V1__LogSettings__LabelsEntry;
 typedef struct Raft__V1__LogChanges Raft__V1__LogChanges;
 typedef struct Raft__V1__LogChange Raft__V1__LogChange;
+typedef struct Raft__V1__CompactionState Raft__V1__CompactionState;
+typedef struct Raft__V1__TombstoneMark Raft__V1__TombstoneMark;
 typedef struct Raft__V1__NamedLogStart Raft__V1__NamedLogStart;
 typedef struct Raft__V1__Deletions Raft__V1__Deletions;
 typedef struct Raft__V1__DeletedLog Raft__V1__DeletedLog;
@@ -370,10 +372,14 @@ struct  Raft__V1__FetchResponse
    * only_live: the entries up to this one have deleted all records that the answer lacks
    */
   uint64_t as_of_index;
+  /*
+   * only_live: links may no longer lead to all records, so they need a pack of format 2
+   */
+  protobuf_c_boolean is_unlinked;
 };
 #define RAFT__V1__FETCH_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__fetch_response__descriptor) \
-    , {0,NULL}, 0, 0, 0, 0 }
+    , {0,NULL}, 0, 0, 0, 0, 0 }
 
 
 struct  Raft__V1__StateRequest
@@ -997,10 +1003,22 @@ struct  Raft__V1__LogSettings
    * 1 = on, -1 = off, 0 = off and never chosen; needs feature level 7
    */
   int64_t keep_batches;
+  /*
+   * likewise; this and the following need feature level 7
+   */
+  int64_t compact;
+  /*
+   * age from which records take part; 0 = 10 minutes, -1 = at once
+   */
+  int64_t compact_after_ms;
+  /*
+   * 0 = a day, -1 = none
+   */
+  int64_t tombstone_retention_ms;
 };
 #define RAFT__V1__LOG_SETTINGS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_settings__descriptor) \
-    , 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0, 0, 0, 0, 0 }
 
 
 /*
@@ -1061,10 +1079,68 @@ struct  Raft__V1__LogChange
    * with start: the group position after the last deleted record; 0 if unknown, and below feature level 6
    */
   uint64_t deleted_end;
+  /*
+   * added to the log's deletion vector, encoded as in NamedLogState; needs feature level 7
+   */
+  ProtobufCBinaryData removed;
+  /*
+   * at the end of a pass; needs feature level 7
+   */
+  Raft__V1__CompactionState *compaction;
 };
 #define RAFT__V1__LOG_CHANGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_change__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, NULL, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0 }
+    , 0, (char *)protobuf_c_empty_string, NULL, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, {0,NULL}, NULL }
+
+
+/*
+ * How far a log is compacted. The last entry of each complete pass replaces it.
+ */
+struct  Raft__V1__CompactionState
+{
+  ProtobufCMessage base;
+  /*
+   * before it, no two records have the same key
+   */
+  uint64_t offset;
+  /*
+   * size of all parts that the log has had before it
+   */
+  uint64_t bytes;
+  /*
+   * log time of that entry, ns since 1970
+   */
+  uint64_t time;
+  /*
+   * ascending; they cover all tombstones before the offset
+   */
+  size_t n_tombstones;
+  Raft__V1__TombstoneMark **tombstones;
+};
+#define RAFT__V1__COMPACTION_STATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__compaction_state__descriptor) \
+    , 0, 0, 0, 0,NULL }
+
+
+/*
+ * The entry from which the retention of tombstones counts. The earlier records of their keys were removed by then.
+ */
+struct  Raft__V1__TombstoneMark
+{
+  ProtobufCMessage base;
+  /*
+   * offset after the last of them
+   */
+  uint64_t end;
+  uint64_t index;
+  /*
+   * log time, ns since 1970
+   */
+  uint64_t time;
+};
+#define RAFT__V1__TOMBSTONE_MARK__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__tombstone_mark__descriptor) \
+    , 0, 0, 0 }
 
 
 /*
@@ -1097,10 +1173,18 @@ struct  Raft__V1__NamedLogStart
    * its size
    */
   uint64_t part_bytes;
+  /*
+   * the entry with the record before the start; 0 if unknown; needs feature level 7
+   */
+  uint64_t deleted_index;
+  /*
+   * byte position of that record's part in the frame
+   */
+  uint32_t deleted_position;
 };
 #define RAFT__V1__NAMED_LOG_START__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__named_log_start__descriptor) \
-    , 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0, 0 }
 
 
 /*
@@ -1215,10 +1299,15 @@ struct  Raft__V1__NamedLogState
    */
   size_t n_root_timestamps;
   uint64_t *root_timestamps;
+  /*
+   * the deletion vector; three varints for each run: distance from the one before, length, bytes
+   */
+  ProtobufCBinaryData removed;
+  Raft__V1__CompactionState *compaction;
 };
 #define RAFT__V1__NAMED_LOG_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__named_log_state__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, NULL, 0, NULL, 0, 0, 0, 0, 0,NULL, NULL, (char *)protobuf_c_empty_string, 0, 0,NULL }
+    , 0, (char *)protobuf_c_empty_string, NULL, 0, NULL, 0, 0, 0, 0, 0,NULL, NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, {0,NULL}, NULL }
 
 
 /*
@@ -2391,6 +2480,44 @@ Raft__V1__LogChange *
 void   raft__v1__log_change__free_unpacked
                      (Raft__V1__LogChange *message,
                       ProtobufCAllocator *allocator);
+/* Raft__V1__CompactionState methods */
+void   raft__v1__compaction_state__init
+                     (Raft__V1__CompactionState         *message);
+size_t raft__v1__compaction_state__get_packed_size
+                     (const Raft__V1__CompactionState   *message);
+size_t raft__v1__compaction_state__pack
+                     (const Raft__V1__CompactionState   *message,
+                      uint8_t             *out);
+size_t raft__v1__compaction_state__pack_to_buffer
+                     (const Raft__V1__CompactionState   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__CompactionState *
+       raft__v1__compaction_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__compaction_state__free_unpacked
+                     (Raft__V1__CompactionState *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__TombstoneMark methods */
+void   raft__v1__tombstone_mark__init
+                     (Raft__V1__TombstoneMark         *message);
+size_t raft__v1__tombstone_mark__get_packed_size
+                     (const Raft__V1__TombstoneMark   *message);
+size_t raft__v1__tombstone_mark__pack
+                     (const Raft__V1__TombstoneMark   *message,
+                      uint8_t             *out);
+size_t raft__v1__tombstone_mark__pack_to_buffer
+                     (const Raft__V1__TombstoneMark   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__TombstoneMark *
+       raft__v1__tombstone_mark__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__tombstone_mark__free_unpacked
+                     (Raft__V1__TombstoneMark *message,
+                      ProtobufCAllocator *allocator);
 /* Raft__V1__NamedLogStart methods */
 void   raft__v1__named_log_start__init
                      (Raft__V1__NamedLogStart         *message);
@@ -2894,6 +3021,12 @@ typedef void (*Raft__V1__LogChanges_Closure)
 typedef void (*Raft__V1__LogChange_Closure)
                  (const Raft__V1__LogChange *message,
                   void *closure_data);
+typedef void (*Raft__V1__CompactionState_Closure)
+                 (const Raft__V1__CompactionState *message,
+                  void *closure_data);
+typedef void (*Raft__V1__TombstoneMark_Closure)
+                 (const Raft__V1__TombstoneMark *message,
+                  void *closure_data);
 typedef void (*Raft__V1__NamedLogStart_Closure)
                  (const Raft__V1__NamedLogStart *message,
                   void *closure_data);
@@ -3083,6 +3216,8 @@ extern const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__log_settings__labels_entry__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__log_change__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__compaction_state__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__tombstone_mark__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__named_log_start__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__deletions__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__deleted_log__descriptor;

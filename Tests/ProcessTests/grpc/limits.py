@@ -215,6 +215,8 @@ def no_field_at_its_limits_crashes_a_server(cluster):
             for name in "a", "a" * 64:
                 node.call(lambda channel: log_pb2_grpc.LogsStub(channel).CreateLog(
                     log_pb2.CreateLogRequest(name=name, if_not_exists=True), timeout=clusters.LONG))
+            if path.endswith("/GetLatest"):
+                cluster.client("produce", "--record-key", "limits", "value")
             member = join(leader) if "Group" in path else None
             cases = list(requests(path, end_of(leader), member, rng))
             try:

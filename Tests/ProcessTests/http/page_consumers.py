@@ -411,8 +411,8 @@ def the_page_says_why_a_group_does_not_work(dev, context):
 @check
 def a_compacted_log_shows_its_tombstones_and_the_latest_record_of_a_key(dev, context):
     client = Client(dev.nodes[2])
-    records = [pb.Record(key=b"rice", has_null_value=True), *(pb.Record(key="té +".encode(), value=b"%d" % n) for n in range(150))]
-    write(client, "prices", records)
+    records = [pb.Record(key="té +".encode(), value=b"%d" % n) for n in range(150)]
+    write(client, "prices", [pb.Record(key=b"rice", has_null_value=True), *records])
     client.update("prices", compact=pb.TOGGLE_ON, compact_after_ms=-1)
     within(60, lambda: client.describe("prices").removed_records == 149, "compaction")
     page = visit(dev, context, "prices")

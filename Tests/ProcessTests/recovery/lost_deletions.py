@@ -18,7 +18,7 @@ import servers
 from checks import equal, within
 from cluster_doubt import tear
 from logclient import Client, request
-from packing import FLAGS, MIB, alarms, await_packing, distlogd, files
+from packing import FLAGS, MIB, alarms, await_packing, distlogd, files, noise
 
 check = checks.Checks()
 NO_ELECTION = [*FLAGS[:2], "--raft-election-timeout", "1h"]
@@ -36,8 +36,8 @@ def with_holes(workspace):
     client.create("busy", retention_records=1)
     # The first pack is too large to be merged with the second.
     for size in 190_000, 30_000:
-        for _ in range(5):
-            client.produce_all(request("short", bytes(size)), *(request(name, b"x") for name in ("", "empty", "whole")))
+        for seed in range(5):
+            client.produce_all(request("short", noise(size, seed)), *(request(name, b"x") for name in ("", "empty", "whole")))
         for _ in range(20):
             client.produce("busy", bytes(MIB // 4))
         await_packing(cluster.nodes)

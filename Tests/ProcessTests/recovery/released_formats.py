@@ -7,6 +7,7 @@ Each archive in Tests/Fixtures/released has the folder, the backup, and what the
 """
 
 # test: => level_0_opens_whole, level_6_opens_whole
+# long: => level_0_opens_whole, level_6_opens_whole
 
 import argparse
 import json
@@ -23,7 +24,7 @@ import released_level_6 as level_6
 import servers
 from checks import equal, true, within
 from logclient import Client, request
-from packing import distlogd, files
+from packing import distlogd, files, is_converted
 from streams import Stream
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
@@ -107,7 +108,20 @@ def opens_whole(workspace, level):
         before = content(server, client, level)
         equal(server.terminate(), 0, "the exit code")
         compare(content(server, Client(server.start()), level), before, f"{data} after a restart")
+        if checks.scaled(level == GROUPS, True):
+            convert(server)
+            compare(content(server, Client(server.start()), level), before, f"{data} in compressed packs")
         server.kill()
+
+
+def convert(server):
+    rpc.ClusterStub(Client(server).channel).FinishUpgrade(pb.FinishUpgradeRequest(), timeout=30)
+    server.kill()
+    server.flags += ["--storage-pack-after", "1s"]
+    server.start()
+    within(30, lambda: is_converted(server), "all files are converted")
+    equal(server.terminate(), 0, "the exit code")
+    distlogd("verify", server.data)
 
 
 def fill(server, client, level):

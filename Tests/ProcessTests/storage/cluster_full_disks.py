@@ -16,6 +16,7 @@ stopped. Needs a user namespace; prints NOT TRIED without one.
 import argparse
 import contextlib
 import json
+import os
 import pathlib
 import random
 import sys
@@ -169,14 +170,14 @@ def check_limits_of_named_logs(workspace):
     client.produce("short", b"not for long")
     logclient.expiring(client.update, "short", 5)
     for number in range(100):
-        client.produce("bulk", bytes(100_000))
+        client.produce("bulk", os.urandom(100_000))
         if number == 50:
             client.produce("kept", b"for ever")
     disk.fill()
     for size in 100_000, 1000, 1:
         with contextlib.suppress(grpc.RpcError):
             while True:
-                client.produce("bulk", bytes(size))
+                client.produce("bulk", os.urandom(size))
     server.kill()
     disk.fill()
     server.flags += ["--logs-retention-bytes", "2MiB"]
@@ -185,7 +186,7 @@ def check_limits_of_named_logs(workspace):
 
     def accepts():
         with contextlib.suppress(grpc.RpcError):
-            return client.produce("bulk", bytes(100_000))
+            return client.produce("bulk", os.urandom(100_000))
     within(20, accepts, "retention makes space")
     checks.equal(client.read("kept"), [b"for ever"], "the log without limits")
 

@@ -131,6 +131,26 @@ def a_deletion_frees_disks_whose_last_byte_another_program_has_taken(options):
 
 
 @check
+def compaction_frees_disks_that_have_only_their_reserve_left(options):
+    with started(options, 10, 10, 10) as disks:
+        with_old_record(disks)
+        values = [disks.value for _ in range(300)]
+        for number, value in enumerate(values):
+            # Each segment keeps a record.
+            record = log_pb2.Record(key=b"%d" % (number // 30), value=value)
+            disks.client.log.Produce(log_pb2.ProduceRequest(log="busy", record=record), timeout=30)
+        disks.expect_everywhere("quiet", [b"first"])
+        for node, ballast in zip(disks.nodes, disks.ballast, strict=True):
+            equal(node.terminate(), 0, "exit code")
+            ballast.fill()
+        disks.start()
+        true(not disks.accepts(""), "records are refused")
+        resumes_after(disks, "set", "busy", "--compact", "on", "--compact-after", "0s")
+        within(LONG, lambda: all(disks.stored(node) < 2 for node in disks.nodes), "the space comes back")
+        disks.expect_everywhere("busy", values[29::30])
+
+
+@check
 def a_folder_that_has_no_room_for_another_name_is_cleaned(options):
     with started(options, 8) as disks:
         with_old_record(disks)

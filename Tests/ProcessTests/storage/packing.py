@@ -9,6 +9,7 @@ import base64
 import json
 import os
 import pathlib
+import random
 import re
 import signal
 import struct
@@ -20,6 +21,7 @@ import threading
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import grpc
+import zstandard
 from grpc import StatusCode as Code
 
 import checks
@@ -60,6 +62,30 @@ def crc32c(data):
         for _ in range(8):
             crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
     return crc ^ 0xFFFFFFFF
+
+
+def noise(size, seed=0):
+    """Bytes that keep their size in a pack."""
+    return random.Random(seed).randbytes(size)
+
+
+def is_converted(server):
+    """Whether all closed segments are packs of format 2."""
+    try:
+        heads = [path.read_bytes()[:9] for path in files(server, "*.pack")]
+    except FileNotFoundError:
+        return False
+    return len(files(server, "*.store")) == 1 and {(head[:4], head[8]) for head in heads} == {(b"DLPK", 2)}
+
+
+def spoil(path, text, count=None):
+    """Writes SPOILED over `text`, or into the compressed blocks that have it."""
+    data = bytearray(path.read_bytes())
+    places = [found.start() for found in re.finditer(re.escape(zstandard.FRAME_HEADER), data)
+              if text in zstandard.ZstdDecompressor().decompressobj().decompress(data[found.start():])]
+    for place in (places or [found.start() for found in re.finditer(text, data)])[:count]:
+        data[place:place + 7] = b"SPOILED"
+    path.write_bytes(data)
 
 
 def value(number):
@@ -210,7 +236,7 @@ def damaged_and_missing_packs_are_fetched_again(workspace):
     for node in damaged, robbed:
         equal(node.terminate(), 0)
     for path in files(damaged, "*.pack"):
-        path.write_bytes(path.read_bytes().replace(b"value-0003", b"value-XXXX"))
+        spoil(path, b"value-0003")
     for path in files(robbed, "*.pack"):
         path.unlink()
     true("checksum of packed records" in distlogd("verify", damaged.data, code=10), "verify finds the damage")
@@ -254,11 +280,11 @@ def damage_that_nobody_reads_is_found_and_repaired(workspace):
     within(10, lambda: Client(node).offsets("quiet") == writer.client.offsets("quiet"), "the follower has all records")
     equal(node.terminate(), 0)
     for path in files(node, "*.pack") + files(node, "*.store")[-2:-1]:
-        path.write_bytes(path.read_bytes().replace(b"value-0003", b"value-XXXX", 1))
+        spoil(path, b"value-0003", 1)
 
     def damaged():
         try:
-            return {path.suffix for path in files(node, "*.pack", "*.store") if b"value-XXXX" in path.read_bytes()}
+            return {path.suffix for path in files(node, "*.pack", "*.store") if b"SPOILED" in path.read_bytes()}
         except FileNotFoundError:
             return damaged()
     equal(damaged(), {".pack", ".store"}, "damaged files")
@@ -309,8 +335,8 @@ def recover_deletes_what_precedes_records_that_the_old_cluster_has_deleted(works
     client.create("busy", retention_records=1)
     # The first pack is too large to be merged with the second.
     for size in 190_000, 30_000:
-        for _ in range(5):
-            client.produce_all(request("short", bytes(size)), *(request(name, b"x") for name in ("", "empty", "whole")))
+        for seed in range(5):
+            client.produce_all(request("short", noise(size, seed)), *(request(name, b"x") for name in ("", "empty", "whole")))
         for _ in range(20):
             client.produce("busy", bytes(MIB // 4))
         end = client.offsets("busy")[1]
@@ -389,9 +415,9 @@ def a_consumer_of_many_small_packed_records_does_not_hold_up_others(workspace):
 @check
 def damage_without_a_copy_ends_when_its_records_are_deleted(workspace):
     cluster, node, client = alone(workspace, "old", "junk", "quiet")
-    client.produce("old", bytes(900_000))  # so large that its pack is not merged with the next
+    client.produce("old", noise(900_000))  # so large that its pack is not merged with the next
     fill_and_pack(node)
-    client.produce("junk", b"JUNKJUNK")
+    client.produce("junk", b"JUNKJUNK" + bytes(128 << 10))  # so large that it shares no block
     for log in "old", "quiet":
         client.produce(log, b"kept")
     fill_and_pack(node)
@@ -399,7 +425,7 @@ def damage_without_a_copy_ends_when_its_records_are_deleted(workspace):
     first, *others = sole_packs(node)
     first.unlink()
     for path in others:
-        path.write_bytes(path.read_bytes().replace(b"JUNKJUNK", b"JUNKJUNX"))
+        spoil(path, b"JUNKJUNK")
     node.start()
     client = Client(cluster.leader(60))
     status = lambda: str(rpc.ClusterStub(client.channel).GetStatus(pb.GetStatusRequest(), timeout=30))

@@ -21,11 +21,6 @@ package struct CursorState: ProtobufMessage, Equatable {
 
   package init() {}
 
-  /// Number of records with these offsets that the consumer has not passed yet.
-  package func lag(in log: Range<UInt64>) -> UInt64 {
-    log.upperBound - min(max(nextOffset, log.lowerBound), log.upperBound)
-  }
-
   /// Number of records that were deleted before the consumer passed them.
   package func lost(before log: Range<UInt64>) -> UInt64 {
     log.lowerBound - min(nextOffset, log.lowerBound)

@@ -52,6 +52,8 @@ package struct FetchResponse: ProtobufMessage {
   /// With `onlyLive`: the last entry of the answer, and the entry by which all records that it lacks were deleted.
   package var lastIndex: UInt64 = 0
   package var asOfIndex: UInt64 = 0
+  /// With `onlyLive`: whether links may no longer lead to all records, so that they need a pack of format 2.
+  package var isUnlinked: Bool = false
 
   package init() {}
 
@@ -60,6 +62,7 @@ package struct FetchResponse: ProtobufMessage {
     FieldDescription(1, "frames", .bytes), FieldDescription(2, "start_index", .uint64),
     FieldDescription(3, "packed_index", .uint64), FieldDescription(4, "last_index", .uint64),
     FieldDescription(5, "as_of_index", .uint64),
+    FieldDescription(6, "is_unlinked", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -70,6 +73,7 @@ package struct FetchResponse: ProtobufMessage {
       case .varint(3): packedIndex = try reader.varint()
       case .varint(4): lastIndex = try reader.varint()
       case .varint(5): asOfIndex = try reader.varint()
+      case .varint(6): isUnlinked = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -81,5 +85,6 @@ package struct FetchResponse: ProtobufMessage {
     writer.varint(3, packedIndex)
     writer.varint(4, lastIndex)
     writer.varint(5, asOfIndex)
+    writer.bool(6, isUnlinked)
   }
 }

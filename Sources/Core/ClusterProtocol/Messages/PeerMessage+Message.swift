@@ -162,11 +162,12 @@ extension PeerMessage {
 }
 
 extension PeerMessage {
-  /// Decodes a message, but leaves its `frames` empty. Also returns where they are in `bytes`.
-  package static func withoutFrames(in bytes: UnsafeRawBufferPointer) throws(ProtobufError) -> (
-    message: PeerMessage, frames: Range<Int>
-  ) {
-    var (message, frames) = (PeerMessage(), 0..<0)
+  /// Decodes a message, but leaves its `frames` empty. Sets `frames` to where they are in `bytes`.
+  package static func withoutFrames(in bytes: UnsafeRawBufferPointer, at frames: inout Range<Int>)
+    throws(ProtobufError) -> PeerMessage
+  {
+    var message: PeerMessage = PeerMessage()
+    frames = 0..<0
     var reader = WireReader(bytes)
     try message.merge(from: &reader) { _, found in
       guard let base = bytes.baseAddress, let start = found.baseAddress else {
@@ -174,7 +175,7 @@ extension PeerMessage {
       }
       frames = start - base..<start - base + found.count
     }
-    return (message, frames)
+    return message
   }
 
   /// Writes a message without `frames`, so that `count` bytes of them can follow.

@@ -8,6 +8,8 @@ struct RaisedAlarms {
   /// handles the messages of that time, and with them an old cluster time.
   static let clockAlarmDelay: UInt64 = 5_000_000_000
 
+  /// Found by the last check of the clock, which is too slow for each turn.
+  var clockAlarm: ServerAlarm?
   /// Time at which each current alarm was raised, in nanoseconds since 1970, by kind of alarm.
   private var times: [String: UInt64] = [:]
   /// Since when the clock has been wrong without interruption; nil if it is right.

@@ -79,7 +79,7 @@ function slotText({ slot, attempts, rejected, suspect, retryAt, member }) {
 async function showWaiting(consumer, signal) {
   const next = consumer.lag && consumer.nextOffset !== undefined ? [{ log: consumer.logs[0], offset: consumer.nextOffset + consumer.lost }] : [];
   const behind = consumer.partitions?.filter(({ lag }) => lag).sort((one, other) => other.lag - one.lag).slice(0, PREVIEWS)
-    .map(({ log, nextOffset, lost = 0 }) => ({ log, offset: nextOffset + lost }));
+    .map(({ log, endOffset, lag, nextOffset = endOffset - lag, lost = 0 }) => ({ log, offset: nextOffset + lost }));
   const places = consumer.blocked?.length ? consumer.blocked : behind ?? next;
   fill($("waiting"), places.map((place, row) => {
     const action = () => readInto(row, place, signal).then((record) => record && openRecord(place.log, record));

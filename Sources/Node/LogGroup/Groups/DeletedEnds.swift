@@ -8,6 +8,7 @@ extension LogEngine {
   /// - Parameter log: its committed state; nil for the default log, whose record must be committed.
   package func deletedEnd(before start: UInt64, of log: NamedLog?) -> UInt64 {
     let reader: LogReader<D> = LogReader(self)
+    let start: UInt64 = log?.start(deletingBefore: start) ?? start
     guard start > log?.offsets.lowerBound ?? 0,
       let place = try? reader.place(before: start, of: log?.parts ?? .default),
       let count = try? reader.recordCount(in: place.entry, before: start, of: log?.id ?? 0)

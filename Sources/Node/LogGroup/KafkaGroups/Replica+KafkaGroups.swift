@@ -39,12 +39,17 @@ extension Replica {
     }
   }
 
+  private var hasKafkaGroupWork: Bool {
+    if kafkaCoordinator.hasRequests { return true }
+    if kafkaCoordinator.isStarted {
+      return kafkaCoordinator.due <= now || !latest.kafkaGroups.isEmpty
+    }
+    return core.role == .leader && (!latest.kafkaGroups.isEmpty || latest.sequences.count > 0)
+  }
+
   /// Appends the entry for expired timers and queued requests, when the disk can write it.
   func writeKafkaGroups() {
-    guard
-      kafkaCoordinator.hasRequests || kafkaCoordinator.isStarted || !latest.kafkaGroups.isEmpty
-        || latest.sequences.count > 0
-    else { return }
+    guard hasKafkaGroupWork else { return }
     // Without room no rebalance can end, so all members keep their partitions.
     if core.canPropose, !diskQueue.isBlocked, space.admitsCommand(own: room, core) {
       kafkaCoordinator.start(latest.kafkaGroups, at: now, mutant: core.mutant)

@@ -16,6 +16,8 @@ extension Replica {
   package func measured(_ measurement: SpaceMeasurement?) { space.measured(measurement) }
 
   package var budget: SpaceBudget { space.budget }
+  /// As in `budget`, which is slow to copy.
+  package var spaceLevel: FreeSpace.Level { space.budget.level }
 
   /// On the leader: the names of the members with other defaults for retention.
   package var otherDefaults: [String] { space.otherDefaults }
@@ -95,7 +97,9 @@ extension Replica {
       space.plannedAhead = index
       disk.planAhead(for: ahead.state)
     }
-    if let asked = space.budget.askForStateSize(states, at: now) {
+    if let asked = space.budget.askForStateSize(
+      applied: committedIndex, pending: states.pending, at: now)
+    {
       disk.measureNext(applied, growth: asked.growth)
       if asked.isUrgent { retention.runNow(now) }
     }

@@ -94,14 +94,14 @@ package struct SpaceBudget: Sendable {
   mutating func stateReplaced(logs: Int) { growth.replaced(logs: logs) }
 
   /// As `StateGrowth.ask`. The measurement `isUrgent` if requests may be refused until it is done.
-  mutating func askForStateSize(_ states: borrowing ReplicaStates, at now: Instant)
+  mutating func askForStateSize(applied index: UInt64, pending: [PendingEntry], at now: Instant)
     -> (growth: UInt64, isUrgent: Bool)?
   {
     guard let covered, growth.total > covered.state.growth else { return nil }
     let lacksSpace: Bool = pressure >= .high
     let asked: UInt64? = growth.ask(
       after: covered.state, headroom: covered.headroom, lacksSpace: lacksSpace,
-      states, at: now)
+      applied: index, pending: pending, at: now)
     return asked.map { ($0, debt > 0) }
   }
 
