@@ -16,6 +16,8 @@ struct ConsumeReply: ReadReply {
   private let isStream: Bool
   /// Whether the client expects responses without records.
   private let takesPositions: Bool
+  /// Nil unless the request starts at an offset.
+  private let start: UInt64?
   let firstPosition: FirstPosition
 
   /// Buffer size in bytes for the fields after the records: three offsets, the number of lost records, the log's id, partitions and history.
@@ -27,6 +29,7 @@ struct ConsumeReply: ReadReply {
   init(_ request: ConsumeRequest, isStream: Bool) {
     isSingle = request.maxRecords <= 1
     self.isStream = isStream
+    start = request.start == .offset ? request.offset : nil
     takesPositions =
       isStream ? request.heartbeatMs > 0 : request.waitMs > 0 || request.stop != .never
     firstPosition = request.start == .offset ? .withHeartbeat : .beforeWaiting
@@ -42,7 +45,12 @@ struct ConsumeReply: ReadReply {
           || source.log.partitions > 1)
     }
     guard takesPositions || source.isFiltered else {
-      throw .offsetOutOfRange(offset: source.next, available: source.log.offsets)
+      // If only removed offsets follow the start, it counts as the end. Clients take any other end for a start beyond the log.
+      let offsets: Range<UInt64> = source.log.offsets
+      let offset: UInt64 =
+        source.hasPassedGap ? max(offsets.lowerBound, start ?? source.next) : source.next
+      throw .offsetOutOfRange(
+        offset: offset, available: source.hasPassedGap ? offsets.clamped(to: 0..<offset) : offsets)
     }
     return true
   }

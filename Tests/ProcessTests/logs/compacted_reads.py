@@ -1,5 +1,8 @@
 """Each way to read a compacted log, compared with a model: from segments, from packs, after a snapshot and after a restart."""
 
+# ci:
+# long:
+
 import json
 import pathlib
 import sys
@@ -16,6 +19,7 @@ from grpc import StatusCode as Code
 from logclient import Client
 from packing import files, noise
 from streams import Stream, has, offset
+from stubs import expect
 from stubs import log_pb2 as pb
 from stubs import log_pb2_grpc as rpc
 
@@ -23,6 +27,8 @@ check = checks.Checks()
 # A word is a request, and a letter a record with that key. Capitals are tombstones, and a dot has no key.
 LOGS = {"s-inner": "a.bc bb dbe c.e", "s-edges": "xy yab xZ YY", "s-gone": "ab AB", "s-topic": "pq rpqp", "s-topic@1": "uv u wV"}
 TOPIC = ["s-topic", "s-topic@1"]
+# Reads start at every so many records.
+STEP = checks.scaled(4, 1)
 
 
 class Model:
@@ -74,15 +80,16 @@ def read(client, log, **fields):
 def compare_log(client, model, log):
     kept, end = model.offsets(log), model.ends[log]
     equal(client.read(log), [value for _, _, value in model.kept(log)], log)
-    for at in range(end):
+    for at in range(end - 1, -1, -STEP):
         rest = model.offsets(log, at)
-        equal(read(client, log, offset=at, max_records=at % 4), (rest, end), f"{log} from {at}")
+        equal(read(client, log, offset=at, max_records=at % 3), (rest, end), f"{log} from {at}")
         equal(read(client, log, stop=pb.STOP_OFFSET, stop_offset=at + 1), ([n for n in kept if n <= at], at + 1), log)
         single = client.log.Consume.future(pb.ConsumeRequest(log=log, offset=at), timeout=checks.HANG)
         if rest:
             equal((single.result().record.offset, single.result().lost_records), (rest[0], 0), f"{log} at {at}")
         else:
-            refused(single.result, "OFFSET_OUT_OF_RANGE", Code.OUT_OF_RANGE)
+            info = expect(single.result, Code.OUT_OF_RANGE).info
+            equal((info.reason, info.metadata["end"]), ("OFFSET_OUT_OF_RANGE", str(at)), log)
     for count in 1, 3, 99:
         equal(read(client, log, start=pb.START_TAIL, offset=count)[0], kept[-count:], f"the last {count} of {log}")
     equal(read(client, log, key_filter=b"b"), ([at for at in kept if model.keys[log][at] == "b"], end), f"a key of {log}")
@@ -103,15 +110,15 @@ def compare_order(client, model):
     equal(records, kept, "several logs")
     equal([(answer.lost_records, answer.gap) for answer in answers], [(0, "")] * len(kept), "their losses")
     written = [record for record in model.written if record[0] in LOGS]
-    for number, (record, position) in enumerate(zip(written, model.tokens, strict=True)):
+    for number, (record, position) in list(enumerate(zip(written, model.tokens, strict=True)))[::STEP]:
         rest = [each for each in written[number + 1:] if each in kept]
         equal(client.in_order("s-*", position=position)[0], rest, f"after {record[:2]}")
-    for number, answer in enumerate(answers):
+    for number, answer in list(enumerate(answers))[::STEP]:
         equal(client.in_order("s-*", position=answer.position)[0], kept[number + 1:], f"after {kept[number][:2]}")
     kept, whole = model.kept(*TOPIC), {"log": "s-topic", "whole_topic": True}
-    for count in range(1, len(kept) + 2):
+    for count in range(2, len(kept) + 2, STEP):
         equal(client.in_order(**whole, start=pb.START_TAIL, offset=count)[0], kept[-count:], f"the topic's last {count}")
-    for number, answer in enumerate(client.in_order(**whole, max_records=1)[1], 1):
+    for number, answer in list(enumerate(client.in_order(**whole, max_records=1)[1], 1))[::STEP]:
         request = pb.CommitCursorRequest(log="s-topic", name="whole", position=answer.position, allow_rewind=True)
         cursor = client.cursors.CommitCursor(request, timeout=checks.HANG)
         equal((cursor.lag, cursor.lost), (len(kept) - number, 0), "the topic's cursor")
@@ -213,6 +220,7 @@ def attempts_end_with_their_record_and_its_letter_stays(cluster, model, plain, l
         equal(member.move(member.own.slots[0].position, error="late").slots[0].attempts, 0, "attempts at a removed record")
         member.move(member.positions()[1], error="bad", never_retry=True)
         equal((member.show().slots[0].record.offset, member.show().lag), (3, 1))
+        member.call("DeleteGroup")
     equal(model.lettered.call("ResetGroup").dead_letters_waiting, 1, "letters after a reset")
 
 
@@ -238,8 +246,8 @@ def readers_of_packs_get_the_same(cluster, model, plain, late):
     leader = cluster.leader()
     segment = files(leader, "*.store")[-1]
     model.client.create("filler", retention_records=1)
-    # The leader keeps 16 segments for a follower.
-    for _ in range(40):
+    # The leader keeps 16 segments for a follower, and each of these records takes one.
+    for _ in range(20):
         model.client.produce("filler", bytes(1 << 19))
     within(60, lambda: not segment.exists(), "the records are in a pack")
     compare(leader, model)

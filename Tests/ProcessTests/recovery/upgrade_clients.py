@@ -37,6 +37,9 @@ def released_library(folder):
     archive = subprocess.check_output(["git", "archive", f"{commit}:Sources/Client/Python", "distlog"], cwd=servers.REPOSITORY)
     subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
     sys.path.insert(0, str(folder))
+    # Imported tests have loaded the current library.
+    for name in [name for name in sys.modules if name.split(".")[0] == "distlog"]:
+        del sys.modules[name]
     library = importlib.import_module("distlog")
     true(library.__file__.startswith(str(folder)), f"{library.__file__} is the released library")
     return library
