@@ -109,7 +109,7 @@ import Testing
     write(String(repeating: "a ", count: 40))
     try kept(after: 9) { group[1].compactionStatus.removedRecords > 0 }
     var change = CursorChange(name: "c", nextOffset: 20)
-    change.log = try log.id
+    change.log = "a"
     _ = group.request(.changeCursor(change), of: 1)
     #expect(try kept(after: 9).drop { $0 < 20 }.count == 20)
     #expect(try log.compaction.offset == 20)

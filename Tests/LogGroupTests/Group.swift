@@ -61,6 +61,8 @@ final class Group {
   var mayPack = true
   /// The same for `storage.packAfter`.
   var packAfter: UInt64?
+  /// The same for the highest feature level that they support.
+  var level: UInt32
   var sequenceLimits = SequenceLimits()
   var holdsEndAfter: UInt64? = 60_000_000_000
   /// `storage.full`, for disks that have a `volume`.
@@ -75,7 +77,8 @@ final class Group {
   private var random: SeededRandom
 
   init(
-    _ count: Int = 3, initialMembers: Int? = nil, retention: Retention = Retention(),
+    _ count: Int = 3, level: UInt32 = FeatureLevel.current, initialMembers: Int? = nil,
+    retention: Retention = Retention(),
     seed: UInt64 = 5,
     oldVersions: Set<Int> = [], upgradeDelay: UInt64 = 600_000_000_000
   ) throws(CommitLogError) {
@@ -84,6 +87,7 @@ final class Group {
     self.retention = retention
     self.initialMembers = initialMembers ?? count
     random = SeededRandom(seed: seed)
+    self.level = level
     disks = (0..<count).map { _ in SimulatedDisk() }
     clocks = (0..<count).map { _ in Clock() }
     steadyClocks = (0..<count).map { _ in Clock() }
@@ -121,6 +125,7 @@ final class Group {
     settings.sequenceLimits = sequenceLimits
     settings.holdsEndAfter = holdsEndAfter
     settings.freeSpace.full = DiskMark(share: 1, maxBytes: UInt64(Self.fullBytes))
+    settings.featureLevel = level
     if oldVersions.contains(number) { settings.featureLevel = 0 }
     let clock = clocks[number - 1]
     let steady = steadyClocks[number - 1]

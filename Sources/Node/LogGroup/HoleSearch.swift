@@ -21,7 +21,6 @@ struct HoleSearch<D: Disk> {
     var faults = 0
     /// Missing records next to unreadable entries.
     var doubtful: [Range<UInt64>] = []
-    var mayHaveKeys: Bool = false
 
     init(_ offsets: Range<UInt64>, without removed: DeletionVector = DeletionVector()) {
       (self.offsets, self.removed, end) = (offsets, removed, offsets.lowerBound)
@@ -67,7 +66,7 @@ struct HoleSearch<D: Disk> {
     guard engine.lastPacked > 0 else { return [] }
     try findHoles()
     try resolveDoubts()
-    let mayLackRemovals: Bool = engine.packs.contains(where: \.isSorted)
+    let mayLackRemovals: Bool = engine.packsLackRemoved
     return tracks.sorted { $0.key < $1.key }.compactMap {
       deletion(of: $0.key, $0.value, mayLackRemovals: mayLackRemovals)
     }
@@ -82,7 +81,7 @@ struct HoleSearch<D: Disk> {
     // A truncation to the end of a hole at the log's start deletes nothing else, and tells readers of their loss.
     guard
       log.settings.compacts
-        || mayLackRemovals && track.mayHaveKeys && last.lowerBound > track.offsets.lowerBound
+        || mayLackRemovals && last.lowerBound > track.offsets.lowerBound
     else {
       return MissedDeletion(log: id, name: log.name, start: last.upperBound)
     }
@@ -109,9 +108,6 @@ struct HoleSearch<D: Disk> {
           let id: UInt64 = piece.part.log
           for offsets in piece.storedOffsets(in: bytes) {
             tracks[id]?.found(offsets, afterFaults: faults)
-          }
-          if tracks[id]?.mayHaveKeys == false, piece.mayHaveKeys(in: bytes) {
-            tracks[id]?.mayHaveKeys = true
           }
           return true
         }

@@ -81,8 +81,10 @@ extension ReplicatedState {
         log.removed.keptCount(in: $0.offsets.clamped(to: log.offsets)) > 0
       }
     }
-    let first = deletion.log == 0 ? start.offset : logs[id: deletion.log]?.offsets.lowerBound
-    return (first ?? .max) < (deletion.start?.offset ?? 0)
+    let offset: UInt64 = deletion.start?.offset ?? 0
+    guard deletion.log != 0 else { return start.offset < offset }
+    return logs[id: deletion.log].map { $0.offsets.lowerBound < $0.start(deletingBefore: offset) }
+      ?? false
   }
 }
 

@@ -69,6 +69,13 @@ package struct LogTable: Sendable, Equatable {
     return isWritable == true ? id : nil
   }
 
+  /// Passes a log to `body` without copying it. Returns false if it does not exist.
+  package func visit(_ id: UInt64, _ body: (UnsafePointer<NamedLog>) -> Void) -> Bool {
+    guard isBusy(id), let log = busy else { return logs.find(id, body) != nil }
+    withUnsafePointer(to: log, body)
+    return true
+  }
+
   package func expiresWhenIdle(_ id: UInt64) -> Bool {
     limitedCount > 0 && (isBusy(id) ? busy?.idleMs : logs.find(id) { $0.pointee.idleMs }) ?? 0 > 0
   }
@@ -117,6 +124,17 @@ package struct LogTable: Sendable, Equatable {
     var ids: [UInt64] = []
     scan { if $0.pointee.awaitsCompaction, isDue($0.pointee) { ids.append($0.pointee.id) } }
     return ids
+  }
+
+  /// The logs that may have deleted records in this entry or a later one.
+  package func trimmed(fromEntry index: UInt64) -> [NamedLog] {
+    var found: [NamedLog] = []
+    scan {
+      if $0.pointee.start.offset > 0, $0.pointee.lastDeleted?.entry ?? .max >= index {
+        found.append($0.pointee)
+      }
+    }
+    return found
   }
 
   /// The last entry that no named log needs, nor any entry before it; `.max` if they need none at all.

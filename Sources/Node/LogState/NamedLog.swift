@@ -29,22 +29,28 @@ package struct NamedLog: Keyed, Equatable {
     }
   }
 
-  /// Keeps logs without this state small.
-  private final class StreamBox: Sendable, Equatable {
-    let state: StreamState
+  /// What few logs have. Each reference in a log makes commits slower, which copy their neighbors.
+  private final class Extras: Sendable, Equatable {
+    let stream: StreamState?
+    let times: SubtreeTimes
 
-    init(_ state: StreamState) { self.state = state }
+    init?(_ stream: StreamState?, _ times: SubtreeTimes) {
+      guard stream != nil || !times.ofRoots.isEmpty else { return nil }
+      (self.stream, self.times) = (stream, times)
+    }
 
-    static func == (left: StreamBox, right: StreamBox) -> Bool { left.state == right.state }
+    static func == (left: Extras, right: Extras) -> Bool {
+      left.stream == right.stream && left.times == right.times
+    }
   }
 
   private var facts: Facts
-  private var streamBox: StreamBox?
+  private var extras: Extras?
   /// Whether the settings limit what the log keeps. Stored here, so that a scan of all logs does not have to load `facts`.
   private var hasLimits: Bool
   /// Whether no setting can refuse an append.
   private(set) var isWritable: Bool
-  private var compacts: Bool = false
+  package private(set) var compacts: Bool = false
   /// Whether compaction is on, and there are records that no pass has seen, or tombstones.
   package private(set) var awaitsCompaction: Bool = false
   /// Number of records in the last part's entry, up to the end of that part; 0 if unknown.
@@ -57,14 +63,16 @@ package struct NamedLog: Keyed, Equatable {
   /// Log time of the last part, in nanoseconds since 1970; 0 if there was none.
   package private(set) var lastTime: UInt64 = 0
   private var maxTimestamp: UInt64 = 0
-  private var subtreeTimes: SubtreeTimes = SubtreeTimes()
+  private var subtreeTimes: SubtreeTimes { extras?.times ?? SubtreeTimes() }
+  /// As in `settings`. Each append reports it.
+  package private(set) var partitions: UInt32 = 0
 
   init(id: UInt64, name: String, settings: LogSettings, at time: UInt64, creator: String = "") {
     facts = Facts(name, time, creator, settings)
     hasLimits = settings.hasLimits
     isWritable = settings.isWritable
     parts = PartTree(log: id)
-    compacts = settings.compacts
+    (compacts, partitions) = (settings.compacts, settings.partitions)
   }
 
   /// Counted from 1. A name that is created again gets a new id.
@@ -80,9 +88,8 @@ package struct NamedLog: Keyed, Equatable {
   package var isClosed: Bool { facts.settings.isClosed }
   /// As in `settings`, which are slow to copy.
   package var idleMs: Int64 { facts.settings.idleMs }
-  package var partitions: UInt32 { facts.settings.partitions }
   /// The timestamp from which the highest one of the next part counts.
-  package var timestampOfNextPart: UInt64 { subtreeTimes.ofNextLinks(in: parts) ?? maxTimestamp }
+  package var timestampOfNextPart: UInt64 { extras?.times.ofNextLinks(in: parts) ?? maxTimestamp }
   package var removed: DeletionVector { parts.removed }
   /// Number of records that are neither deleted nor removed.
   package var records: UInt64 { parts.endOffset - start.offset - removed.count }
@@ -97,7 +104,7 @@ package struct NamedLog: Keyed, Equatable {
       facts = Facts(name, created, creator, newValue, facts.compaction)
       hasLimits = newValue.hasLimits
       isWritable = newValue.isWritable
-      updateCompactionFlags()
+      copyFacts()
     }
   }
 
@@ -105,7 +112,7 @@ package struct NamedLog: Keyed, Equatable {
     get { facts.compaction ?? CompactionState() }
     set {
       facts = Facts(name, created, creator, settings, newValue)
-      updateCompactionFlags()
+      copyFacts()
     }
   }
 
@@ -114,8 +121,8 @@ package struct NamedLog: Keyed, Equatable {
     min(max(facts.compaction?.offset ?? 0, start.offset), parts.endOffset)
   }
 
-  private mutating func updateCompactionFlags() {
-    compacts = facts.settings.compacts
+  private mutating func copyFacts() {
+    (compacts, partitions) = (facts.settings.compacts, facts.settings.partitions)
     awaitsCompaction =
       compacts && (compactedEnd < parts.endOffset || !compaction.tombstones.isEmpty)
   }
@@ -123,8 +130,8 @@ package struct NamedLog: Keyed, Equatable {
   /// Only for a deliberate bug.
   mutating func forgetRemovals() { parts.removed = DeletionVector() }
 
-  package var stream: StreamState { streamBox?.state ?? StreamState() }
-  var producerCount: Int { streamBox?.state.producers.count ?? 0 }
+  package var stream: StreamState { extras?.stream ?? StreamState() }
+  var producerCount: Int { extras?.stream?.producers.count ?? 0 }
 
   /// Applies what a change in the entry `index` means for `stream`.
   /// - Parameter room: how many producers the log may have.
@@ -138,7 +145,7 @@ package struct NamedLog: Keyed, Equatable {
       state.note(producer, room: room)
       state.isClosedByProducer = isClosed
     }
-    streamBox = StreamBox(state)
+    extras = Extras(state, subtreeTimes)
   }
 
   /// Adds the log's next part, which is in the entry `index`.
@@ -153,9 +160,12 @@ package struct NamedLog: Keyed, Equatable {
         (start.deletedIndex, start.deletedPosition) = (last.index, last.position)
       }
     }
-    subtreeTimes.add(part, to: parts, highest: maxTimestamp, mayBegin: mayBeAhead)
+    if !parts.hasAscendingTimes || mayBeAhead && SubtreeTimes.isAhead(part) {
+      var times: SubtreeTimes = subtreeTimes
+      times.add(part, to: parts, highest: maxTimestamp)
+      (extras, parts.hasAscendingTimes) = (Extras(extras?.stream, times), false)
+    }
     parts.add(part, in: index)
-    parts.hasAscendingTimes = subtreeTimes.ofRoots.isEmpty
     // `bytesBefore` also counts a change that precedes the part in its entry.
     totalBytes = max(totalBytes, part.bytesBefore) + part.bytes
     lastTime = part.logTime
@@ -195,7 +205,7 @@ package struct NamedLog: Keyed, Equatable {
     start.partBytes = new.partBytes
     start.time = max(start.time, new.time)
     start.isRough = new.isRough && !offsets.isEmpty
-    updateCompactionFlags()
+    copyFacts()
   }
 }
 
@@ -249,17 +259,16 @@ extension NamedLog {
     lastTime = state.lastTime
     lastRecord = state.lastRecord
     maxTimestamp = state.maxTimestamp
-    if state.rootTimestamps.count == parts.roots.count {
-      subtreeTimes = SubtreeTimes(state.rootTimestamps)
-      parts.hasAscendingTimes = state.rootTimestamps.isEmpty
-    }
-    streamBox = state.stream.map(StreamBox.init)
+    extras = Extras(
+      state.stream,
+      SubtreeTimes(state.rootTimestamps.count == parts.roots.count ? state.rootTimestamps : []))
+    parts.hasAscendingTimes = subtreeTimes.ofRoots.isEmpty
     if let vector = DeletionVector(encoded: state.removed),
       vector.count(in: offsets) == vector.count
     {
       parts.removed = vector
     }
-    updateCompactionFlags()
+    copyFacts()
   }
 
   /// Writes the fields of a `NamedLogState`. Building one first would take five times as long, for each log at each checkpoint.
@@ -283,7 +292,7 @@ extension NamedLog {
         }
       }
     }
-    if let streamBox { writer.message(11, streamBox.state) }
+    if let stream = extras?.stream { writer.message(11, stream) }
     writer.string(12, facts.creator)
     writer.varint(13, lastRecord)
     writer.packed(14, subtreeTimes.ofRoots) { $0.rawVarint($1) }

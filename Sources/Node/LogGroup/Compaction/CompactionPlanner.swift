@@ -13,6 +13,8 @@ struct CompactionPlanner {
   private let pressure: CleaningPressure
   /// The first dead letter that a group may still read by its offset, by the id of the log.
   private var letters: [UInt64: UInt64] = [:]
+  /// Results of `keysMayHaveMoved`, by the id of the log.
+  private var hasGrown: [UInt64: Bool] = [:]
   /// Results of `ReplicaDisk.lastIndex`, by the age.
   private var lastOld: [UInt64: UInt64] = [:]
 
@@ -46,7 +48,7 @@ struct CompactionPlanner {
     let letter: UInt64 = letters[log.id] ?? .max
     let held: UInt64 = min(letter, try firstHeld(of: log, disk, reader))
     var expiredEnd: UInt64 = 0
-    for mark in log.compaction.tombstones {
+    for mark in log.compaction.tombstones where !keysMayHaveMoved(in: log) {
       guard mark.end <= held, isOld(mark.time, log.tombstoneRetention),
         try mark.index <= lastIndex(olderThan: log.tombstoneRetention, disk)
       else { break }
@@ -63,11 +65,21 @@ struct CompactionPlanner {
       }?.header
       end = min(end, young?.baseOffset ?? end)
     }
-    guard expiredEnd == 0 else { return (start..<max(start, end), expiredEnd) }
-    guard start < end, isWorthPass(log, upTo: try reader.appendedBytes(before: end, of: log)) else {
-      return nil
+    if start < end, isWorthPass(log, upTo: try reader.appendedBytes(before: end, of: log)) {
+      return (start..<end, expiredEnd)
     }
-    return (start..<end, 0)
+    return expiredEnd == 0 ? nil : (start..<start, expiredEnd)
+  }
+
+  /// Whether the log's topic has records from before its last partition was added. A tombstone may then be all that hides an
+  /// older value in another partition.
+  private mutating func keysMayHaveMoved(in log: NamedLog) -> Bool {
+    if log.partitions > 1, hasGrown[log.id] == nil {
+      let all: [NamedLog] = run.logs.partitions(of: log)
+      let hasOlder: Bool = all.contains { $0.records > 0 && $0.start.time < all.last?.created ?? 0 }
+      for partition in all { hasGrown[partition.id] = hasOlder }
+    }
+    return hasGrown[log.id] ?? false
   }
 
   /// A pass reads the whole log, so the new bytes must be a share of the compacted ones.

@@ -67,7 +67,6 @@ final class CompactionRound: @unchecked Sendable {
       }
       pass = nil
     }
-    result.hasOpenPass = pass != nil
     guard pass == nil, waiting.isEmpty else { return result }
     delays.finish(run.logs)
     result.delays = delays

@@ -61,6 +61,4 @@ package struct CompactionResult: Sendable {
   var failures: [(log: String, error: CommitLogError)] = []
   /// Set by the last step of a round.
   var delays: CompactionDelays?
-  /// Whether a pass goes on in the next step.
-  var hasOpenPass: Bool = false
 }

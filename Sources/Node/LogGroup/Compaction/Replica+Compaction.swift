@@ -35,10 +35,10 @@ extension Replica {
       let changes: [LogChange] = compaction.end(
         result, in: latest, time: max(time(at: self.now) ?? 0, latest.tail.lastLogTime),
         isUrgent: !admitsNextWrite || budget.pressure >= .high, at: self.now)
-      guard result.hasOpenPass || !changes.isEmpty else { return }
+      guard !changes.isEmpty else { return }
       let own: Room = room
       space.compacted(changes, own: own)
-      if !changes.isEmpty { propose(.logs, LogChanges(changes)) }
+      propose(.logs, LogChanges(changes))
     }
   }
 }

@@ -168,7 +168,7 @@ struct SpaceControl {
     return Int(count)
   }
 
-  /// Call after each step that has made progress, before its entry. Holds end only when compaction has nothing left to free.
+  /// Call before each entry of compaction. Holds do not end while it frees space.
   mutating func compacted(_ changes: [LogChange], own: Room) {
     cluster.restartExhaustion()
     guard !admits(records: 0, own: own) else { return compactionDebt = 0 }
@@ -177,7 +177,7 @@ struct SpaceControl {
       cost +=
         UInt64(change.serialized().count) + UInt64(change.removed.count) * SpacePlan.costOfState
     }
-    if !changes.isEmpty, !admits(own, { $0.commands > cost }) { compactionDebt += cost }
+    if !admits(own, { $0.commands > cost }) { compactionDebt += cost }
   }
 
   // MARK: A full disk
