@@ -6,6 +6,7 @@ docs/performance.md has the method. Each single result goes to standard error.
 import argparse
 import collections
 import contextlib
+import hashlib
 import itertools
 import json
 import os
@@ -92,18 +93,20 @@ def cpu_seconds(cluster: clusters.Cluster) -> float:
 
 
 def await_rest(cluster: clusters.Cluster, seconds: int = 4) -> None:
-    """Waits until the servers have neither worked nor changed the size of a file for so long."""
+    """Waits until no file has changed its size for so long, and the servers have done little more than send heartbeats."""
     samples: collections.deque[tuple[float, int]] = collections.deque(maxlen=seconds + 1)
-    for _ in range(900):
+    for waited in range(1, 600):
         samples.append((cpu_seconds(cluster), sum(file_bytes(node, "*") for node in cluster.nodes)))
-        if len(samples) > seconds and all(new[0] - old[0] < 0.1 and new[1] == old[1] for old, new in itertools.pairwise(samples)):
+        if len(samples) > seconds and all(new[0] - old[0] < 0.3 and new[1] == old[1] for old, new in itertools.pairwise(samples)):
             return
+        if waited % 10 == 0:
+            note(f"waiting: the servers use {samples[-1][0] - samples[-2][0]:.2f} cores and {samples[-1][1] // MIB} MiB")
         time.sleep(1)
-    raise AssertionError("the servers have not come to rest in 15 minutes")
+    raise AssertionError("the servers have not come to rest in 10 minutes")
 
 
 def key(number: int) -> bytes:
-    return b"%0*d" % (KEY_BYTES, number)
+    return hashlib.blake2s(b"%d" % number, digest_size=KEY_BYTES).digest()
 
 
 def updates(keys: int) -> Iterator[bytes]:
