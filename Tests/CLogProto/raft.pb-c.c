@@ -3397,7 +3397,7 @@ const ProtobufCMessageDescriptor raft__v1__fetch_request__descriptor =
   (ProtobufCMessageInit) raft__v1__fetch_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__fetch_response__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raft__v1__fetch_response__field_descriptors[7] =
 {
   {
     "frames",
@@ -3471,11 +3471,24 @@ static const ProtobufCFieldDescriptor raft__v1__fetch_response__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "lacks_removed",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__FetchResponse, lacks_removed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__fetch_response__field_indices_by_name[] = {
   4,   /* field[4] = as_of_index */
   0,   /* field[0] = frames */
   5,   /* field[5] = is_unlinked */
+  6,   /* field[6] = lacks_removed */
   3,   /* field[3] = last_index */
   2,   /* field[2] = packed_index */
   1,   /* field[1] = start_index */
@@ -3483,7 +3496,7 @@ static const unsigned raft__v1__fetch_response__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__fetch_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raft__v1__fetch_response__descriptor =
 {
@@ -3493,7 +3506,7 @@ const ProtobufCMessageDescriptor raft__v1__fetch_response__descriptor =
   "Raft__V1__FetchResponse",
   "raft.v1",
   sizeof(Raft__V1__FetchResponse),
-  6,
+  7,
   raft__v1__fetch_response__field_descriptors,
   raft__v1__fetch_response__field_indices_by_name,
   1,  raft__v1__fetch_response__number_ranges,

@@ -10,8 +10,8 @@ import Testing
 /// Deleting the log "gone" has to free a full disk, even if most of the files stay live.
 @Suite struct CleaningTests {
   /// Live segments whose packs would be larger, then mixed ones, then dead ones. The disk is full, and "gone" not deleted yet.
-  private func filled() throws -> Group {
-    let (group, _) = try Group.withLogs(1)
+  private func filled(level: UInt32 = FeatureLevel.current) throws -> Group {
+    let (group, _) = try Group.withLogs(1, level: level)
     let small = (0..<6).map { "small\($0)" }
     for name in small { group.changeLog(name, .create(LogSettings(), ifNotExists: false)) }
     for _ in 0..<5 { group.append(to: [nil] + small, bytes: 100) }
@@ -31,8 +31,9 @@ import Testing
     group[1].disk.pack(group[1].packingRun(at: group.now))
   }
 
-  @Test func `no step of cleaning grows the folder, and the steps end`() throws {
-    let group = try filled()
+  @Test(arguments: [6, FeatureLevel.current])
+  func `no step of cleaning grows the folder, and the steps end`(_ level: UInt32) throws {
+    let group = try filled(level: level)
     try group.applyRetention(1)
     #expect(group.changeLog("gone", .delete) == .done)
     var sizes = [group[1].engine.sizeBytes]
@@ -40,7 +41,7 @@ import Testing
     #expect(
       sizes == sizes.sorted(by: >) && sizes.count < 100
         && group[1].engine.sizeBytes + 20_000 < sizes[0])
-    #expect(group[1].engine.packs.contains { $0.isSegment })
+    #expect(group[1].engine.packs.contains { level == 6 ? $0.isSegment : $0.isSorted })
     try expectWhole(group)
   }
 
@@ -56,7 +57,7 @@ import Testing
   @Test func `a segment that has become a pack is searched, verified and backed up like one`()
     throws
   {
-    let group = try filled()
+    let group = try filled(level: 6)
     let times = try LogReader(group[1].engine).read(from: 0, maxRecords: .max, maxBytes: .max)
       .map(\.timestamp)
     group.changeLog("gone", .delete)
@@ -76,7 +77,7 @@ import Testing
   }
 
   @Test func `the lost index of a segment that has become a pack is rebuilt`() throws {
-    let group = try filled()
+    let group = try filled(level: 6)
     group.changeLog("gone", .delete)
     try group.maintain()
     let places = try #require(group.disks[0].paths.first { $0.hasSuffix(".places") })
@@ -86,6 +87,18 @@ import Testing
     try group.start(1)
     try expectWhole(group)
     #expect(group.disks[0].bytes(of: places) == before)
+  }
+
+  @Test func `a pack with links is read behind a sorted one`() throws {
+    let group = try filled(level: 6)
+    group.changeLog("gone", .delete)
+    try group.maintain()
+    let engine = group[1].engine
+    let last = try #require(engine.packs.last?.indexes)
+    try engine.raiseFeatureLevel(to: FeatureLevel.sortedPacks)
+    try group[1].disk.write(last, bytes: nil, group[1].packingRun(at: group.now))
+    try #require(engine.packs[0].isSegment && engine.packs.last?.isSorted == true)
+    try expectWhole(group)
   }
 
   @Test func `a deletion frees its space although another program takes every free byte`() throws {

@@ -11,8 +11,10 @@ import Testing
 /// Finite disks, and the clients that fill them.
 extension Group {
   /// A group of the current feature level with the logs "kept" and "gone".
-  static func withLogs(_ count: Int) throws -> (Group, leader: Int) {
-    let group = try Group(count)
+  static func withLogs(_ count: Int, level: UInt32 = FeatureLevel.current) throws -> (
+    Group, leader: Int
+  ) {
+    let group = try Group(count, level: level)
     group.run(milliseconds: 300)
     let leader = try #require(group.leader)
     #expect(group.finishUpgrade(leader) == .done)

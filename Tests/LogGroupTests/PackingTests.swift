@@ -13,10 +13,12 @@ import Testing
   private static let rounds: UInt8 = 12
 
   /// A group in which dead records fill most of about twelve segments. Nothing is packed yet.
-  private func filled(_ count: Int = 1, away: Bool = false) throws -> (
-    Group, leader: Int, away: Int
-  ) {
-    let group = try Group(count)
+  private func filled(_ count: Int = 1, away: Bool = false, level: UInt32 = FeatureLevel.current)
+    throws -> (
+      Group, leader: Int, away: Int
+    )
+  {
+    let group = try Group(count, level: level)
     let leader = try #require(group.leader)
     let absent = leader % count + 1
     group.run(milliseconds: 300)
@@ -380,7 +382,8 @@ import Testing
   @Test func `two servers repair each other's packs, which are damaged in different records`()
     throws
   {
-    let (group, leader, away) = try filled(3)
+    // A sorted pack of this size has its records in one block.
+    let (group, leader, away) = try filled(3, level: 6)
     try pack(group, 1, 2, 3)
     group.cutPower(away)
     for (number, third) in [(leader, 1), (6 - leader - away, 2)] {
@@ -406,7 +409,7 @@ import Testing
   }
 
   @Test func `a restored log starts after records that its packs lack`() throws {
-    let (group, _, _) = try filled()
+    let (group, _, _) = try filled(level: 6)
     try group.applyRetention(1)
     // The first pack is too large to be merged with the next.
     for _ in 0..<4 { _ = group[1].disk.pack(group[1].packingRun(at: group.now)) }

@@ -18,6 +18,7 @@ import Testing
 
   init() throws {
     group = try Group.withLogs(1).0
+    group.disks[0].clock = { [clock = group.clocks[0]] in clock.now }
     group.packAfter = 1_000_000_000
     group.cutPower(1, .all)
     try group.start(1)
@@ -33,6 +34,10 @@ import Testing
       group.append(to: [nil, "gone"], bytes: 200)
       for clock in group.clocks + group.steadyClocks { clock.now += 1_000 }
     }
+    try settle()
+  }
+
+  private func settle() throws {
     for _ in 0..<2 {
       for clock in group.clocks + group.steadyClocks { clock.now += 60_000_000_000 }
       try group.maintain(rounds: 1)
@@ -81,6 +86,30 @@ import Testing
         .offset
     }
     #expect(found == [7, 7, 20, 20, 20, 20, 20, 41])
+  }
+
+  @Test func `many interleaved logs are read in the order of their commits`() throws {
+    let names = (0..<40).map { "many\($0)" }
+    for name in names { group.changeLog(name, .create(LogSettings(), ifNotExists: false)) }
+    let first = group[1].committedIndex + 1
+    for _ in 0..<3 { group.append(to: names.reversed(), bytes: 1) }
+    func scan(isPartial: Bool) throws -> [[UInt64]] {
+      var (scan, runs) = (
+        EntryScan(from: first, through: first + 2, asOf: .max, isPartial: isPartial), [[UInt64]]()
+      )
+      for _ in 0..<9 where scan.next <= first + 2 {
+        try LogReader(group[1].engine).scan(&scan, where: { $0 % 4 != 0 }) {
+          runs.append([$0.entry, $0.log, $0.offsets.lowerBound, UInt64($0.recordsBefore)])
+          return true
+        }
+      }
+      return runs
+    }
+    let expected = try scan(isPartial: false)
+    try settle()
+    #expect(
+      try scan(isPartial: true) == expected && expected.count == 90
+        && group[1].engine.firstIndex > first + 2)
   }
 
   @Test func `a truncation ends after the last record that it deletes`() throws {

@@ -41,6 +41,24 @@ package struct TableField<Message: Sendable>: Sendable {
   var readUnpacked: (@Sendable (inout Message, inout WireReader) throws(ProtobufError) -> Void)?
 }
 
+/// Reads a property by its offset. Applying a key path looks up generic types each time.
+private struct StoredProperty<Message: Sendable, Value>: Sendable {
+  private let path: TableField<Message>.Property<Value>
+  private let offset: Int?
+
+  init(_ path: TableField<Message>.Property<Value>) {
+    (self.path, offset) = (path, MemoryLayout<Message>.offset(of: path))
+  }
+
+  @inline(__always)
+  func value(in message: Message) -> Value {
+    guard let offset else { return message[keyPath: path] }
+    return withUnsafePointer(to: message) {
+      (UnsafeRawPointer($0) + offset).assumingMemoryBound(to: Value.self).pointee
+    }
+  }
+}
+
 extension TableField {
   package static func bool(_ number: UInt32, _ name: String, _ property: Property<Bool>) -> Self {
     varint(number, name, .bool, property, decode: { $0 != 0 }, encode: { $0 ? 1 : 0 })
@@ -96,7 +114,9 @@ extension TableField {
       read: { (message, reader) throws(ProtobufError) in
         message[keyPath: property] = decode(try reader.varint())
       },
-      write: { $1.varint(number, encode($0[keyPath: property])) })
+      write: { [stored = StoredProperty(property)] in
+        $1.varint(number, encode(stored.value(in: $0)))
+      })
   }
 
   package static func packed<Value: FixedWidthInteger & UnsignedInteger & Sendable>(
@@ -124,7 +144,7 @@ extension TableField {
       read: { (message, reader) throws(ProtobufError) in
         message[keyPath: property] = try reader.fixed64()
       },
-      write: { $1.fixed64(number, $0[keyPath: property]) })
+      write: { [stored = StoredProperty(property)] in $1.fixed64(number, stored.value(in: $0)) })
   }
 
   package static func string(
@@ -135,7 +155,7 @@ extension TableField {
       read: { (message, reader) throws(ProtobufError) in
         message[keyPath: property] = try reader.string(field: number)
       },
-      write: { $1.string(number, $0[keyPath: property]) })
+      write: { [stored = StoredProperty(property)] in $1.string(number, stored.value(in: $0)) })
   }
 
   package static func bytes(_ number: UInt32, _ name: String, _ property: Property<[UInt8]>) -> Self

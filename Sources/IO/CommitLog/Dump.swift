@@ -246,11 +246,6 @@ extension CommitLog {
 extension Pack {
   /// For those who need all records: `check` leaves out what it cannot decompress.
   func checkDecodable(with codec: (any BlockCodec)?) throws(CommitLogError) {
-    guard codec == nil, needsCodec else { return }
-    throw .notADataFolder(
-      folder: file?.path ?? header.name,
-      why:
-        "this pack is compressed, and only distlogd can read it; `CommitLog.restore` makes an uncompressed folder of a backup"
-    )
+    if codec == nil, needsCodec { throw lacksCodec }
   }
 }

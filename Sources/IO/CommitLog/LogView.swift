@@ -35,6 +35,7 @@ struct LogView<File: DiskFile>: Sendable {
   /// What is kept of earlier entries: nothing, or packs and gaps from the entry 1 to at least the one before the segments.
   var packs: [Pack<File>] = [] {
     didSet {
+      placesOfDefault = packs.indices.filter { packs[$0].header.defaultCount > 0 }
       let rest: ArraySlice<Pack<File>> = packs[
         (packs.lastIndex { $0.header.isSorted } ?? packs.count)...]
       lastSorted = rest.prefix { $0.header.isSorted || $0.file == nil }.last?.header.lastIndex ?? 0
@@ -42,6 +43,8 @@ struct LogView<File: DiskFile>: Sendable {
   }
   /// The end of the last sorted pack, or of the gaps after it.
   var lastSorted: UInt64 = 0
+  /// Where in `packs` those with records of the default log are.
+  var placesOfDefault: [Int] = []
   /// The lowest readable offset.
   var startOffset: UInt64
   var tail: LogTail

@@ -344,6 +344,10 @@ extension LogEngine {
           return segment.firstIndex - 1
         }
         guard view.packsBelowFloor.allSatisfy(view.mayRead) else { return 0 }
+        // Covers the entries after the last piece.
+        if try view.packsBelowFloor.last?.file?.modificationTime() ?? .max < time {
+          return segment.firstIndex - 1
+        }
         return try view.lastPiece(ofDefault: false, storedBefore: time, packLoader())?.index ?? 0
       }
       return view.tail.nextIndex - 1

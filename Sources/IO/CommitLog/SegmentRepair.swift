@@ -135,7 +135,8 @@ extension LogEngine {
     guard pack.hasSoundHeader(of: identity.logInstanceID) else {
       throw pack.damaged(at: 0, "the header of the pack is damaged")
     }
-    try pack.check(codec: options.codec)
+    // Checksums cover the stored bytes, and the writer has verified that those decompress.
+    try pack.check(codec: nil)
   }
 
   /// Replaces an unreadable index. Without an index, each lookup in the segment reads the store from its start.

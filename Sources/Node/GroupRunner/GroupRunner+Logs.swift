@@ -32,6 +32,8 @@ extension GroupRunner {
   package func available(_ named: NamedLog) -> Range<UInt64> {
     let offsets = named.offsets
     guard !offsets.isEmpty, named.start.index < log.engine.firstKeptIndex else { return offsets }
+    // Packs leave out removed records. A missing pack counts for `firstKeptIndex`.
+    if named.removed.contains(offsets.lowerBound), log.engine.lastPacked > 0 { return offsets }
     // This server lacks the oldest records, usually because it has installed a snapshot, but not yet the entry that deletes them.
     do throws(CommitLogError) {
       let first = try LogReader(log.engine).first(of: named.parts, from: offsets.lowerBound) {
@@ -45,8 +47,10 @@ extension GroupRunner {
     }
   }
 
-  /// Size of the default log on this server's disk, in bytes. Any thread.
-  package var defaultBytes: UInt64 { logs.named.wasUsed ? log.engine.defaultBytes : log.sizeBytes }
+  /// Size of the default log on this server without compression, in bytes. Any thread.
+  package var defaultBytes: UInt64 {
+    logs.named.wasUsed || log.engine.lastPacked > 0 ? log.engine.defaultBytes : log.sizeBytes
+  }
 
   /// The limits in force for a log with these settings: its own, or else those of this server's configuration.
   package func retention(_ settings: LogSettings) -> (limits: Retention, waitsForCursors: Bool) {

@@ -51,7 +51,8 @@ extension GroupRunner {
         indexes.contains(response.lastIndex)
           ? Pieces(
             indexes.lowerBound...response.lastIndex, asOfIndex: response.asOfIndex,
-            bytes: response.frames, isUnlinked: response.isUnlinked) : nil
+            bytes: response.frames, isUnlinked: response.isUnlinked,
+            lacksRemoved: response.lacksRemoved) : nil
       }
       eventLoop.execute { [self] in step { replica.fetched(pieces, at: $0) } }
     }
@@ -77,6 +78,7 @@ extension GroupRunner {
       response.lastIndex = pieces.indexes.upperBound
       response.asOfIndex = pieces.asOfIndex
       response.isUnlinked = pieces.isUnlinked
+      response.lacksRemoved = pieces.lacksRemoved
       return .success(response)
     case .success(nil), .failure(.incomplete): return .failure(missing)
     case .failure(let error):

@@ -349,7 +349,7 @@ struct EntryBuilder {
     return nil
   }
 
-  private func log(_ id: UInt64) -> NamedLog? { changed[id] ?? logs[id: id] }
+  private func log(_ id: UInt64) -> NamedLog? { changed.log(id, in: logs) }
 
   private func failure(of target: Target, expecting expected: UInt64?) -> LogFailure? {
     if let refusal = target.refusal { return .log(refusal) }

@@ -18,17 +18,12 @@ struct SubtreeTimes: Equatable, Sendable {
     ofRoots.isEmpty ? nil : ofRoots.suffix(tree.nextLinks.count).max() ?? 0
   }
 
+  static func isAhead(_ part: PartHeader) -> Bool { part.maxTimestamp > part.logTime &+ tolerance }
+
   /// Call before `tree` gets the part.
-  /// - Parameters:
-  ///   - highest: the highest timestamp of the earlier parts.
-  ///   - mayBegin: whether the cluster has `FeatureLevel.futureTimestamps`.
-  mutating func add(
-    _ part: PartHeader, to tree: borrowing PartTree, highest: UInt64, mayBegin: Bool
-  ) {
-    if ofRoots.isEmpty {
-      guard mayBegin, part.maxTimestamp > part.logTime &+ Self.tolerance else { return }
-      ofRoots = Array(repeating: highest, count: tree.roots.count)
-    }
+  /// - Parameter highest: the highest timestamp of the earlier parts.
+  mutating func add(_ part: PartHeader, to tree: borrowing PartTree, highest: UInt64) {
+    if ofRoots.isEmpty { ofRoots = Array(repeating: highest, count: tree.roots.count) }
     ofRoots.removeLast(min(ofRoots.count, Int(part.linkCount)))
     ofRoots.append(part.maxTimestamp)
   }

@@ -75,8 +75,8 @@ struct LogSetCommand: Verb {
     let isPartial: Bool = previews.contains(where: \.isPartial)
     if compacted > 0 || isPartial {
       changes.append(
-        "permanently remove all but the latest record of each key from log \"\(there.name)\" on every server: "
-          + (isPartial ? "at least " : "") + RecordsText.count(compacted))
+        "permanently remove \(isPartial ? "at least " : "")\(RecordsText.count(compacted)) from log \"\(there.name)\", keeping the latest of each key"
+      )
     }
     if there.compacts, options.compacts != false, let time = options.tombstoneRetention,
       time < there.tombstoneRetention

@@ -129,6 +129,13 @@ struct LogSettingOptions: ParsableArguments {
       context.notes.warn(
         "--compact-after and --tombstone-retention have no effect without --compact on")
     }
+    if log.compacts, compact != nil,
+      max(log.retentionBytes, log.retentionMilliseconds, log.retentionRecords) > 0
+    {
+      context.notes.warn(
+        "retention also deletes the latest record of a key; set the log's limits to none to keep it"
+      )
+    }
     try context.show(json: log.json.text, table: log.table)
   }
 }

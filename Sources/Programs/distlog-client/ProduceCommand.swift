@@ -150,6 +150,14 @@ struct ProduceCommand: Verb {
     var settings = ProduceSettings()
     settings.log =
       try partitioner == nil ? context.log(log) : context.topic(log, for: "--partitioner")
+    // Anywhere else it would hide the key from `get` only until it expires.
+    if tombstone, partitioner == nil, let log, LogName.isValid(log),
+      (try? await context.client().describeLog(log))?.partitions ?? 0 > 1
+    {
+      throw ValidationError(
+        "A tombstone must go to the partition of its key: add --partitioner, or use the log that `get \(log) KEY --format %l` prints; partition 0 is \(log)@0."
+      )
+    }
     settings.partitioner = partitioner
     settings.framing = frame
     settings.key = Array((recordKey ?? "").utf8)

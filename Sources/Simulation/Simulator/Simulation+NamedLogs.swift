@@ -175,7 +175,7 @@ extension Simulation {
         }
         let isBusy =
           options.hasBusyLogs && request.log != nil && request.log != NamedClients.names.last
-        let padding = [UInt8](repeating: 0, count: isBusy ? 2_000 : 0)
+        let padding: [UInt8] = self.padding(isBusy ? 2_000 : 0)
         batch.add(
           request.values.map { value in
             Record(value: withUnsafeBytes(of: value) { Array($0) } + padding)

@@ -58,6 +58,12 @@ extension Simulation {
 
   var hasFiniteDisks: Bool { plan.conditions.diskBytes != nil }
 
+  /// Bytes for a record's value. Where disks have to fill, `RunLengthCodec` cannot compress them.
+  func padding(_ count: Int) -> [UInt8] {
+    guard hasFiniteDisks else { return Array(repeating: 0, count: count) }
+    return (0..<count).map { UInt8(truncatingIfNeeded: $0) }
+  }
+
   func limitDisks() {
     for (node, size) in zip(nodes, plan.conditions.diskBytes ?? []) {
       node.disk.volume = .init(size: size)

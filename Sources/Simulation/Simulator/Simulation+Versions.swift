@@ -18,6 +18,8 @@ extension Simulation {
 
   /// The feature level of the previous version. Some runs write packs of format 1 until a rolling upgrade.
   var oldLevel: UInt32 {
+    // A sorted pack is hardly ever larger than its segment.
+    if options.mutant == .packsGrow { return FeatureLevel.sortedPacks - 1 }
     guard options.seed % 5 == 3, options.mutant == nil, startsUpgraded,
       options.packs || hasFiniteDisks
     else { return 0 }
@@ -25,7 +27,9 @@ extension Simulation {
       ? FeatureLevel.sortedPacks - 1 : 0
   }
 
-  private var upgradeTime: UInt64 { (options.duration - Self.quietEnd) / 3 }
+  private var upgradeTime: UInt64 {
+    (options.duration - Self.quietEnd) / (options.mutant == .packsGrow ? 1 : 3)
+  }
 
   mutating func planUpgrade(_ node: Int) {
     guard oldLevel > 0, nodes[node].isOldVersion else { return }

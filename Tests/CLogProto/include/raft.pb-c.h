@@ -376,10 +376,14 @@ struct  Raft__V1__FetchResponse
    * only_live: links may no longer lead to all records, so they need a pack of format 2
    */
   protobuf_c_boolean is_unlinked;
+  /*
+   * only_live: removed records may be missing
+   */
+  protobuf_c_boolean lacks_removed;
 };
 #define RAFT__V1__FETCH_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__fetch_response__descriptor) \
-    , {0,NULL}, 0, 0, 0, 0, 0 }
+    , {0,NULL}, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Raft__V1__StateRequest

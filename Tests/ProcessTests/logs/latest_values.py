@@ -52,7 +52,7 @@ def a_follower_returns_the_last_acknowledged_value_in_any_log(node, client):
             request = pb.GetLatestRequest(log=log, key=b"\0\xff +")
             for call in [follower.log.GetLatest.future(request, timeout=checks.HANG) for _ in range(5)]:
                 equal((call.result().log, call.result().record.offset, call.result().record.value), (log, offset, value))
-        equal([ask(node, "GET", f"keys/{log}?key=%00%ff%20+")], ask(node, "GET", f"stream/{log}?view=records&tail=1"))
+        equal([ask(node, "GET", f"keys/{log}?key=%00%ff+%2B")], ask(node, "GET", f"stream/{log}?view=records&tail=1"))
         client.produce(Record.tombstone("k9"), log=log)
         equal(client.latest("k4", log=log).value, b"v4")
         client.truncate_log(log, before=5)
@@ -74,6 +74,7 @@ def a_topic_answers_from_whichever_partition_got_the_key_last(node, client):
         equal((client.latest("k", log="topic").partition, ask(node, "GET", "keys/topic?key=k")["partition"]), (partition,) * 2)
     client.produce_all(*(distlog.Append(f"topic@{n}", [Record(str(n), key="k")]) for n in (7, 9, 8)))
     equal(client.latest("k", log="topic").value, list(client.consume(log="topic", all_partitions=True, stop="end"))[-1].value)
+    printed(node, "produce --log topic --key k --tombstone", code=64, says="partition of its key")
     client.produce(Record.tombstone("k"), log="topic@2")
     equal((client.latest("k", log="topic"), client.latest("k", log="topic@0").value), (None, b"0"))
 

@@ -60,6 +60,11 @@ class Record:
     has_empty_key: bool = field(default=False, repr=False)
     has_null_value: bool = field(default=False, repr=False)
 
+    def __repr__(self) -> str:
+        null: str = ", has_null_value=True" if self.has_null_value else ""
+        return (f"{type(self).__qualname__}(value={self.value!r}, key={self.key!r}, headers={self.headers!r}, "
+                f"timestamp={self.timestamp}, offset={self.offset}, log={self.log!r}{null})")
+
     @staticmethod
     def tombstone(key: str | bytes) -> Record:
         """A record that deletes its key."""

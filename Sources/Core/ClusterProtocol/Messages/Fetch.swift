@@ -54,6 +54,8 @@ package struct FetchResponse: ProtobufMessage {
   package var asOfIndex: UInt64 = 0
   /// With `onlyLive`: whether links may no longer lead to all records, so that they need a pack of format 2.
   package var isUnlinked: Bool = false
+  /// With `onlyLive`: whether removed records may be missing.
+  package var lacksRemoved: Bool = false
 
   package init() {}
 
@@ -63,6 +65,7 @@ package struct FetchResponse: ProtobufMessage {
     FieldDescription(3, "packed_index", .uint64), FieldDescription(4, "last_index", .uint64),
     FieldDescription(5, "as_of_index", .uint64),
     FieldDescription(6, "is_unlinked", .bool),
+    FieldDescription(7, "lacks_removed", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -74,6 +77,7 @@ package struct FetchResponse: ProtobufMessage {
       case .varint(4): lastIndex = try reader.varint()
       case .varint(5): asOfIndex = try reader.varint()
       case .varint(6): isUnlinked = try reader.bool()
+      case .varint(7): lacksRemoved = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -86,5 +90,6 @@ package struct FetchResponse: ProtobufMessage {
     writer.varint(4, lastIndex)
     writer.varint(5, asOfIndex)
     writer.bool(6, isUnlinked)
+    writer.bool(7, lacksRemoved)
   }
 }

@@ -29,6 +29,7 @@ extension PackLoader {
       var (rows, none, fault): ([LinkTable.Row], [UInt8], CommitLogError?) = ([], [], nil)
       let region: ReadRegion = ReadRegion(capacity: 0)
       var next: UInt64 = pack.header.firstIndex
+      var laterRows: Range<Int> = pack.header.rows
       while next <= pack.header.lastIndex {
         do throws(CommitLogError) {
           next = try pack.readLinked(
@@ -40,6 +41,14 @@ extension PackLoader {
         } catch {
           guard case .corrupt = error else { throw error }
           fault = error
+          if pack.segment == nil {
+            // Millions of entries without a piece may follow, and each would fail in the same way.
+            var key: UInt64 = 0
+            while key <= next, let number = laterRows.popFirst() {
+              key = (try? pack.row(number, region, want: 4096))?.key ?? 0
+            }
+            next = key > next ? key - 1 : pack.header.lastIndex
+          }
         }
         next += 1
       }

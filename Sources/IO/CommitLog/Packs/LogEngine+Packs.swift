@@ -42,6 +42,14 @@ extension LogEngine {
     }
   }
 
+  /// As in `Pieces`, for any pack.
+  package var packsLackRemoved: Bool { currentView.packs.contains { $0.header.lacksRemoved } }
+
+  /// The packs that are missing or damaged.
+  package var packFaults: [(indexes: ClosedRange<UInt64>, isGap: Bool)] {
+    currentView.packs.filter { !$0.isSound }.map { ($0.header.indexes, $0.file == nil) }
+  }
+
   /// The last entry that packs cover; 0 if there are none.
   package var lastPacked: UInt64 { currentView.packs.lastIndex }
 

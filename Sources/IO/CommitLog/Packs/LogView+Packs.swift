@@ -54,7 +54,16 @@ extension LogView {
 
   /// The first pack with the default log's record `offset` or a later one.
   func defaultPack(from offset: UInt64) -> Pack<File>? {
-    packsBelowFloor.first { $0.header.defaultEnd > offset }
+
+    let number: Int = placesOfDefault.indices.firstMatch {
+      packs[placesOfDefault[$0]].header.defaultEnd > offset
+        || packs[placesOfDefault[$0]].header.firstIndex >= firstIndex
+    }
+    guard number < placesOfDefault.count, case let pack = packs[placesOfDefault[number]],
+      pack.header.firstIndex < firstIndex
+    else { return nil }
+    return pack
+
   }
 
   /// The piece with the default log's record `offset`, which is before the floor; nil if reading would block.

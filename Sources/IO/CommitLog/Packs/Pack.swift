@@ -14,7 +14,7 @@ final class Pack<File: DiskFile>: Sendable {
   /// Names the pack in the cache.
   let id: UInt64 = lastPackID.add(1, ordering: .relaxed).newValue
   private let hasDamage = Atomic(false)
-  /// Those in its `LinkTable`, once that was made.
+  /// The logs that a pack with links has; nil until its `LinkTable` was made. Outlives that table in the cache.
   private let linkedLogs: Mutex<LogSet?> = Mutex(nil)
 
   init(

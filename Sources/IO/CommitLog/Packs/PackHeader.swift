@@ -4,7 +4,8 @@
 ///     byte  size  field
 ///        0     4  magic "DLPK"
 ///        4     4  CRC-32C over bytes 8 to 127
-///        8     8  format, 1 or 2
+///        8     4  format, 1 or 2
+///       12     4  1 if `lacksRemoved`, else 0
 ///       16    16  log instance id
 ///       32    96  the numbers below, 8 bytes each, in order of declaration
 struct PackHeader: Sendable, Equatable {
@@ -12,7 +13,7 @@ struct PackHeader: Sendable, Equatable {
   /// Appended to the name of a pack that is a whole segment, for the name of its index.
   static let placesSuffix = ".places"
   private static let magic: UInt32 = 0x4B50_4C44
-  private static let sortedFormat: UInt64 = 2
+  private static let sortedFormat: UInt32 = 2
 
   /// The entries that the pack replaces.
   var firstIndex: UInt64
@@ -21,7 +22,7 @@ struct PackHeader: Sendable, Equatable {
   var asOfIndex: UInt64 = 0
   /// Index of the entry of the first piece.
   var firstKept: UInt64 = 0
-  /// Position after the last piece.
+  /// Position of the tables: after the last piece, or the last section.
   var end = UInt64(PackHeader.size)
   var count: UInt64 = 0
   /// The pieces of the default log: their number, size, first offset, and the offset after them.
@@ -33,6 +34,8 @@ struct PackHeader: Sendable, Equatable {
   var pieceBytes: UInt64 = 0
   var tableBytes: UInt64 = 0
   var isSorted: Bool = false
+  /// As in `Pieces`.
+  var lacksRemoved: Bool = false
   /// Whether the pack is a whole segment. Its header is not stored then: `count` has its entries, and `defaultCount` records.
   var isSegment = false
 
@@ -67,6 +70,7 @@ struct PackHeader: Sendable, Equatable {
   func encoded(for log: UniqueID) -> [UInt8] {
     var covered = LittleEndianWriter()
     covered.add(isSorted ? Self.sortedFormat : 1)
+    covered.add(UInt32(lacksRemoved ? 1 : 0))
     covered.add(log)
     for number in [
       firstIndex, lastIndex, asOfIndex, firstKept, end, count, defaultCount, defaultBytes,
@@ -89,7 +93,7 @@ extension PackHeader {
     var reader = LittleEndianReader(bytes[...])
     guard reader.number() == Self.magic, reader.number() == CRC32C.checksum(Array(bytes[8...]))
     else { throw damaged("the header of the pack is damaged") }
-    let format: UInt64 = reader.number()
+    let (format, flags): (UInt32, UInt32) = (reader.number(), reader.number())
     guard (1...Self.sortedFormat).contains(format) else {
       throw .unsupportedFormat(
         file: file.path, found: Int(clamping: format), supported: Int(Self.sortedFormat))
@@ -103,7 +107,7 @@ extension PackHeader {
       firstIndex: numbers[0], lastIndex: numbers[1], asOfIndex: numbers[2], firstKept: numbers[3],
       end: numbers[4], count: numbers[5], defaultCount: numbers[6], defaultBytes: numbers[7],
       defaultStart: numbers[8], defaultEnd: numbers[9], pieceBytes: numbers[10],
-      tableBytes: numbers[11], isSorted: format == Self.sortedFormat)
+      tableBytes: numbers[11], isSorted: format == Self.sortedFormat, lacksRemoved: flags & 1 != 0)
     let size = try file.size()
     guard numbers.allSatisfy({ $0 < CountLimit.end }), max(count, defaultCount) <= size,
       fileBytes == size, file.path.hasSuffix(name) || file.path.hasSuffix(".new")
@@ -111,7 +115,7 @@ extension PackHeader {
   }
 }
 
-/// A row of a pack's tables, which are sorted by `key` and `position`.
+/// A row of the tables of format 1, which are sorted by `key` and `position`.
 ///
 ///     byte  size  field
 ///        0     8  key: the index of the piece's entry; in the table of the default log, the offset after the piece

@@ -107,6 +107,7 @@ package final class PackWriter<D: Disk> {
     }
     new.lastIndex = pieces.indexes.upperBound
     new.asOfIndex = max(new.asOfIndex, pieces.asOfIndex)
+    if pieces.lacksRemoved, isSorted { new.lacksRemoved = true }
     header = new
     return true
   }

@@ -99,16 +99,20 @@ extension Piece {
 /// What is left of consecutive committed entries when their dead records are dropped.
 package struct Pieces: Sendable {
   package var indexes: ClosedRange<UInt64>
-  /// All records that are missing were deleted by the entries up to this one.
+  /// All records that are missing were deleted or removed by the entries up to this one.
   package var asOfIndex: UInt64
   /// The pieces, in the order of the log.
   package var bytes: [UInt8]
   /// Whether links may no longer lead to all of them. They need a sorted pack then.
   package var isUnlinked: Bool
+  /// Whether records may be missing from the middle of a log, because they were removed.
+  package var lacksRemoved: Bool
 
   package init(
-    _ indexes: ClosedRange<UInt64>, asOfIndex: UInt64, bytes: [UInt8] = [], isUnlinked: Bool = false
+    _ indexes: ClosedRange<UInt64>, asOfIndex: UInt64, bytes: [UInt8] = [],
+    isUnlinked: Bool = false, lacksRemoved: Bool = false
   ) {
+    self.lacksRemoved = lacksRemoved
     self.isUnlinked = isUnlinked
     self.indexes = indexes
     self.asOfIndex = asOfIndex

@@ -6,6 +6,8 @@ package struct PieceReader<D: Disk> {
 
   /// Whether the packs that this folder gets are sorted ones.
   package let sorts: Bool
+  /// Whether another reader will probably go on where this one ends.
+  var isOfConsumer: Bool = false
   private let view: LogView<D.File>
   private let region = ReadRegion(capacity: 0)
   /// Holds the blocks of the last read. Where logs are interleaved, the next one needs them again.
@@ -58,15 +60,21 @@ package struct PieceReader<D: Disk> {
       ) { isWanted($0.part) }
     } else if let pack = pack(of: first) {
       pieces.asOfIndex = max(asOfIndex, pack.header.asOfIndex)
+      pieces.lacksRemoved = pack.header.lacksRemoved
       let own: ClosedRange<UInt64> = first...min(last, pack.header.lastIndex)
       let earlier: HeldValues? = exchange(&loader.held, with: HeldValues())
       defer { withExtendedLifetime(earlier) {} }
-      last =
-        try pack.header.isSorted
-        ? loader.read(pack, own, of: logs, into: &pieces.bytes, maxBytes, isWanted)
-        : pack.readLinked(own, region, now: now, into: &pieces.bytes, maxBytes) {
+      if !pack.header.isSorted {
+        last = try pack.readLinked(own, region, now: now, into: &pieces.bytes, maxBytes) {
           isWanted($0.part)
         }
+      } else if isOfConsumer, pack.isSound, logs?.count ?? .max >= MergedEntries.leastWantedLogs,
+        let merged = try? loader.merged(at: first, in: pack)
+      {
+        last = merged.read(own, into: &pieces.bytes, maxBytes, isWanted)
+      } else {
+        last = try loader.read(pack, own, of: logs, into: &pieces.bytes, maxBytes, isWanted)
+      }
     }
     pieces.indexes = first...last
     return pieces
@@ -78,15 +86,18 @@ package struct PieceReader<D: Disk> {
     _ indexes: ClosedRange<UInt64>, keeping logs: LiveLogs, cutsBatches: Bool = false,
     maxBytes: Int = 512 << 10
   ) throws(CommitLogError) -> Pieces {
-    var needsCut: Bool = false
+    var (needsCut, lacksRemoved): (Bool, Bool) = (false, false)
     var pieces: Pieces = try read(indexes, asOfIndex: logs.asOfIndex, maxBytes: maxBytes) { part in
-      guard let live = logs.records(part.log), live.keeps(part.offsets) else { return false }
+      guard let live = logs.records(part.log) else { return false }
+      if !live.removed.isEmpty { lacksRemoved = true }
+      guard live.keeps(part.offsets) else { return false }
       precondition(
         sorts || live.removed.isEmpty,
         "the log \(part.log) has removed records, so it needs sorted packs")
       needsCut = needsCut || sorts && live.cuts(part)
       return true
     }
+    if lacksRemoved { pieces.lacksRemoved = true }
     if needsCut { pieces.cut(to: logs, cutsBatches ? decoder : nil) }
     return pieces
   }

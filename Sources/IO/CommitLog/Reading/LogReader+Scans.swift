@@ -145,7 +145,8 @@ extension LogReader {
     _ body: (EntryRun) throws(CommitLogError) -> Bool
   ) throws(CommitLogError) {
     // Before the check, so that it reads the files that are checked.
-    let reader: PieceReader<D> = PieceReader(engine)
+    var reader: PieceReader<D> = PieceReader(engine)
+    reader.isOfConsumer = true
     guard scan.isPartial ? hasPartialEntries : scan.next >= firstWholeEntry else {
       throw .offsetTruncated(offset: scan.next, start: firstWholeEntry)
     }
@@ -169,7 +170,7 @@ extension LogReader {
         maxBytes: 128 << 10, of: ids, where: wants)
       guard pieces.asOfIndex <= scan.asOf else { return scan.neededEntry = pieces.asOfIndex }
       guard let hits = try pass(pieces, &scan, body), scan.next <= scan.last else { return }
-      if isSorted { continue }
+      if isSorted, ids != nil { continue }
       guard let only = scan.only else { return }
       let read: UInt64 = UInt64(pieces.indexes.count)
       if span > 1, hits * Self.denseShare >= read {

@@ -39,7 +39,7 @@ package final class RecordCache: Sendable {
       /// Of a log and an offset.
       case part, entry
       /// Of a pack and a place in it.
-      case directory, headers, content, links
+      case directory, headers, content, links, merged
     }
 
     let kind: Kind
@@ -56,6 +56,8 @@ package final class RecordCache: Sendable {
     var value: AnyObject
     /// Includes the entry.
     let bytes: Int
+    /// Whether it takes a scan of a whole pack to make, so that it stays while there is room.
+    let isCostly: Bool
     /// Since the last `evictIdle`.
     var wasUsed: Bool = true
 
@@ -94,12 +96,12 @@ package final class RecordCache: Sendable {
     state.withLock { ($0.limit, $0.report) = (bytes, report) }
   }
 
-  /// Frees the records that no reader has used since the last call.
+  /// Frees the values that no reader has used since the last call.
   package func evictIdle() {
     state.withLock { state in
       guard !state.order.isEmpty else { return }
       for _ in 0..<state.order.count {
-        state.visitOldest { !exchange(&$0.wasUsed, with: false) && !$0.isHeld() }
+        state.visitOldest { !exchange(&$0.wasUsed, with: false) && !$0.isCostly && !$0.isHeld() }
       }
       state.grow(by: 0)
     }
@@ -122,7 +124,8 @@ package final class RecordCache: Sendable {
         state.grow(by: -reserved)
         return known
       }
-      let entry: Entry = Entry(value: value, bytes: value.memoryBytes + 256)
+      let entry: Entry = Entry(
+        value: value, bytes: value.memoryBytes + 256, isCostly: key.kind == .links)
       state.grow(by: entry.bytes - reserved)
       state.entries[key] = entry
       state.order.append(key)

@@ -134,7 +134,9 @@ extension HTTPFrontend {
   private func latest(in log: String, _ service: LogService, _ reply: Reply, _ caller: Caller)
     throws(OperationError)
   {
-    guard let key = try reply.request.key() else { throw .badRequest("the query needs key=") }
+    guard let key = try reply.request.key(isForm: true) else {
+      throw .badRequest("the query needs key=")
+    }
     let encoding: RecordText.Encoding? = try reply.request.choice(
       "encoding", "text, json or base64", RecordText.Encoding.init)
     let lookup: KeyLookup = KeyLookup(

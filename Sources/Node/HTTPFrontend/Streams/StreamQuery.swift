@@ -117,9 +117,15 @@ extension HTTPRequest {
   }
 
   /// The key of a record.
-  func key() throws(OperationError) -> [UInt8]? {
+  /// - Parameter isForm: whether `+` is a space, as HTTP libraries send it.
+  func key(isForm: Bool = false) throws(OperationError) -> [UInt8]? {
     try choice(Self.binaryParameter, "at least one character") {
-      $0.isEmpty ? nil : Self.bytes(percentEncoded: $0)
+      $0.isEmpty
+        ? nil
+        : Self.bytes(
+          percentEncoded: isForm
+            ? $0.split(separator: Character("+"), omittingEmptySubsequences: false).joined(
+              separator: "%20") : $0)
     }
   }
 

@@ -7,7 +7,7 @@ import Raft
 struct CompactionDelays: Sendable {
   private struct Delay {
     let name: String
-    /// Other settings end the delay.
+    /// The delay ends when the log's settings change.
     let settings: LogSettings
     let end: Instant
     var setbacks: UInt64 = 0

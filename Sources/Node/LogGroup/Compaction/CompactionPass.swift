@@ -21,7 +21,7 @@ final class CompactionPass {
     case removing
   }
 
-  /// More than the runs of a large vector take on average.
+  /// A high estimate of the encoded size of one run.
   private static let bytesOfRun: Int = 8
 
   let id: UInt64
@@ -76,9 +76,7 @@ final class CompactionPass {
     case .removing:
       let runs: [DeletionVector.Run] = try scan(log, reader, left: &left)
       var finding: CompactionResult.Finding = CompactionResult.Finding(log: id, settings: settings)
-      (finding.removed, finding.removedEnd) = (
-        DeletionVector(runs), runs.last?.offsets.upperBound ?? 0
-      )
+      (finding.removed, finding.records) = (DeletionVector(runs), runs)
       guard cursor.nextOffset >= scanEnd else { return runs.isEmpty ? .goesOn : .found(finding) }
       var state: CompactionState = log.compaction
       state.offset = new.upperBound

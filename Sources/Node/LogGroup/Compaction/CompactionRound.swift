@@ -43,7 +43,7 @@ final class CompactionRound: @unchecked Sendable {
       pass = nil
     }
     while left > 0, let id = pass?.id ?? waiting.popFirst() {
-      guard let log = run.logs[id: id], log.settings.compacts else { continue }
+      guard let log = run.logs[id: id], log.compacts else { continue }
       do throws(CommitLogError) {
         guard let outcome = try pass?.step(log, reader, left: &left, vectorBytes: vectorBytes)
         else {

@@ -49,12 +49,20 @@ package struct CompactionResult: Sendable {
     /// Those with which the pass began.
     let settings: LogSettings
     var removed: DeletionVector = DeletionVector()
-    /// The offset after the last of them.
-    var removedEnd: UInt64 = 0
+    /// The same, one by one.
+    var records: [DeletionVector.Run] = []
     /// Set if the pass is complete. It lacks the time and the new tombstones, which count from the entry.
     var state: CompactionState?
     /// The offset after the last tombstone among the new records; 0 if there is none.
     var tombstoneEnd: UInt64 = 0
+
+    var removedEnd: UInt64 { records.last?.offsets.upperBound ?? 0 }
+
+    /// The log's start may have moved meanwhile. A vector can only estimate the bytes of a run that it cuts.
+    func removals(from start: UInt64) -> DeletionVector {
+      guard removed.overlaps(0..<start) else { return removed }
+      return DeletionVector(records.filter { $0.offsets.lowerBound >= start })
+    }
   }
 
   var findings: [Finding] = []

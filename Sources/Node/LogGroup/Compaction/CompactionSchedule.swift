@@ -69,14 +69,16 @@ struct CompactionSchedule {
     var changes: [LogChange] = []
     for finding in result.findings where !rejected.contains(finding.log) {
       var change: LogChange = LogChange(of: finding.log)
-      (change.removed, change.compaction) = (finding.removed.encoded, finding.state)
+      let start: UInt64 = latest.logs[id: finding.log]?.offsets.lowerBound ?? 0
+      let removed: DeletionVector = finding.removals(from: start)
+      (change.removed, change.compaction) = (removed.encoded, finding.state)
       change.compaction?.time = time
       if finding.tombstoneEnd > 0, let log = latest.logs[id: finding.log] {
         let mark: TombstoneMark = TombstoneMark(
           end: finding.tombstoneEnd, index: latest.tail.nextIndex, time: time)
         change.compaction?.add(mark, retention: log.tombstoneRetention)
       }
-      status.removedRecords += finding.removed.count
+      status.removedRecords += removed.count
       status.passes += finding.state == nil ? 0 : 1
       changes.append(change)
     }

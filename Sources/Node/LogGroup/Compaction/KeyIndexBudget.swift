@@ -40,7 +40,7 @@ package final class KeyIndexBudget: Sendable {
     let use: UInt64
   }
 
-  /// An index without keys has no memory that would count.
+  /// Bounds the idle indexes without keys, which the limit on bytes does not count.
   private static let maxIdle: Int = 100_000
 
   /// The setting `limits.keyIndexBytes`.
@@ -57,7 +57,7 @@ package final class KeyIndexBudget: Sendable {
     ofPasses = Share(limit: max(settings.keyIndexBytes / 4, KeyTable([]).bytes))
   }
 
-  /// The idle indexes refer to their share.
+  /// Breaks the reference cycle between the share and its idle indexes.
   deinit { ofLookups.idle.withLock { $0 = [:] } }
 
   /// The idle index of a log, or else an empty one.

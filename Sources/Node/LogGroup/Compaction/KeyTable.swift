@@ -6,7 +6,7 @@ struct KeyTable {
     var end: UInt64 = 0
   }
 
-  static let leastSlots: Int = 16
+  private static let leastSlots: Int = 16
 
   private(set) var slots: [Slot] = []
   private(set) var count: Int = 0

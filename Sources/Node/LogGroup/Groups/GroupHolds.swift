@@ -118,7 +118,9 @@ extension ReplicaDisk {
       return 0
     }
     // The search passes records that this server still lacks.
-    guard log?.start.index ?? .max >= engine.firstKeptIndex,
+    guard
+      log?.start.index ?? .max >= engine.firstKeptIndex
+        || log?.removed.contains(offsets.lowerBound) == true && engine.lastPacked > 0,
       log != nil || engine.offsets.lowerBound <= offsets.lowerBound
     else { return offset }
     groupHolds.withLock {

@@ -1,39 +1,65 @@
-import ClusterProtocol
 import CommitLog
 import LogState
 
 /// The named logs that have parts in a batch of entries, each with those parts.
 struct ChangedLogs {
-  private var logs: [NamedLog] = []
-  /// By the id of the log. Logs are large, so a dictionary of them would be slow to grow.
+  /// A log's last part. Most logs get only one, so a log is not copied until it gets a second.
+  private struct Change {
+    var part: PartHeader = PartHeader()
+    /// The entry of `part`; 0 while that is open.
+    var index: UInt64 = 0
+    /// The place in `copies` of the log before that part; nil if it is as in the table.
+    var copy: Int?
+  }
+
+  private var changes: [Change] = []
+  private var copies: [NamedLog] = []
+  /// The places in `changes`, by the id of the log.
   private var places: [UInt64: Int] = [:]
   /// The place of the log whose part is open.
   private var open = 0
   /// The number of partitions of that log's topic.
   private(set) var partitions: UInt32 = 0
 
-  subscript(id: UInt64) -> NamedLog? { places[id].map { logs[$0] } }
+  /// A log of the table, with its complete parts.
+  func log(_ id: UInt64, in table: borrowing LogTable) -> NamedLog? {
+    guard let place = places[id] else { return table[id: id] }
+    let change: Change = changes[place]
+    var log: NamedLog? = if let copy = change.copy { copies[copy] } else { table[id: id] }
+    if change.index > 0 { log?.add(change.part, in: change.index) }
+    return log
+  }
 
   /// - Parameter extra: bytes before the part that count for its log, unless it is compacted: no removal would subtract them.
   mutating func beginPart(
     of id: UInt64, in table: borrowing LogTable, _ batch: FrameBatch, afterBytes extra: UInt64
   ) {
-    open = places[id] ?? logs.count
-    let found: NamedLog? = open < logs.count ? logs[open] : table[id: id]
-    guard let log = found else { preconditionFailure("the log \(id) does not exist") }
-    partitions = log.partitions
-    batch.beginPart(
-      after: log.parts,
-      bytesBefore: log.totalBytes + (extra > 0 && log.settings.compacts ? 0 : extra),
-      maxTimestampSoFar: log.timestampOfNextPart)
-    guard open == logs.count else { return }
-    places[id] = open
-    logs.append(log)
+    var count: UInt32 = 0
+    func begin(_ log: UnsafePointer<NamedLog>) {
+      count = log.pointee.partitions
+      batch.beginPart(
+        after: log.pointee.parts,
+        bytesBefore: log.pointee.totalBytes + (log.pointee.compacts ? 0 : extra),
+        maxTimestampSoFar: log.pointee.timestampOfNextPart)
+    }
+    open = places[id] ?? changes.count
+    if open == changes.count {
+      places[id] = open
+      changes.append(Change())
+      guard table.visit(id, begin) else { preconditionFailure("the log \(id) does not exist") }
+    } else {
+      let copy: Int = changes[open].copy ?? copies.count
+      if copy == copies.count, let log = table[id: id] { copies.append(log) }
+      copies[copy].add(changes[open].part, in: changes[open].index)
+      (changes[open].copy, changes[open].index) = (copy, 0)
+      withUnsafePointer(to: &copies[copy], begin)
+    }
+    partitions = count
   }
 
   mutating func endPart(_ batch: FrameBatch, in index: UInt64) -> PartHeader {
     let part = batch.endPart()
-    logs[open].add(part, in: index)
+    (changes[open].part, changes[open].index) = (part, index)
     return part
   }
 }

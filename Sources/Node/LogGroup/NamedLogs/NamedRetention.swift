@@ -78,6 +78,8 @@ extension ReplicaDisk {
       run.logs.all.contains(where: {
         !$0.offsets.isEmpty && retention($0.settings).age > 0
           && $0.parts.lastEntry ?? 0 > closed || $0.idleMs > 0 && $0.lastUse.index > closed
+          || $0.awaitsCompaction
+            && max($0.parts.lastEntry ?? 0, $0.compaction.tombstones.last?.index ?? 0) > closed
       })
     else { return }
     try engine.roll()
@@ -213,12 +215,21 @@ extension ReplicaDisk {
     // The vector still counts the removed records that follow the start.
     let removed: UInt64 = log.removed.bytes(in: offset..<log.removed.firstKept(from: offset))
     start.bytes = max(log.start.bytes, start.bytes - min(start.bytes, removed))
+    // That is too little if they reach into the first remaining part.
+    if removed > 0, offset > 0,
+      let last = try reader.first(of: log.parts, from: offset - 1, where: { _, _ in true })?.header,
+      last.baseOffset < offset
+    {
+      start.bytes = max(start.bytes, last.bytesBefore + (last.endOffset == offset ? last.bytes : 0))
+    }
     if offset > 0, engine.featureLevel >= FeatureLevel.sortedPacks {
       let known: RunPlace? = offset == log.start.offset ? log.lastDeleted : nil
       let place: RunPlace? =
         if let known { known } else { try reader.place(before: offset, of: log.parts) }
       (start.deletedIndex, start.deletedPosition) = place ?? (0, 0)
     }
+    // Removed records leave the disk only by packing. Without a pack, a server with an older state would take them for lost.
+    if log.removed.contains(offset) { start.index = max(log.start.index, start.deletedIndex) }
     return start
   }
 

@@ -161,7 +161,7 @@ package final class OrderReader<D: Disk> {
       if counts(logs.offsets, index) { try body(nil, logs.offsets, index) }
     }
     let isPartial = reader.hasPartialEntries
-    for log in logs.named.all {
+    for log in first.map({ [logs.named.trimmed(fromEntry: $0)].joined() }) ?? logs.named.all {
       let isEmptied = log.offsets.isEmpty && log.parts.lastEntry != nil
       // A start that is not looked up yet may be in any later entry. Only whole entries still have the records before it.
       let isVague = isEmptied || log.start.isRough && first != nil && isPartial

@@ -22,8 +22,6 @@ struct Census {
   static let maxLogs = 256
   /// How long the other logs are taken as unchanged, unless the disk is full, in nanoseconds.
   private static let lifetime: UInt64 = 10_000_000_000
-  /// How long `likelyLiveBytes` relies on a count.
-  private static let longLifetime: UInt64 = 600_000_000_000
 
   /// The entry after those that were counted.
   private(set) var nextIndex: UInt64
@@ -33,11 +31,16 @@ struct Census {
   /// The true size of a pack, divided by the estimate.
   private var correction: Double = 1
   private let taken: Instant
+  /// How long `likelyLiveBytes` relies on this count. It doubles while the file stays, up to a day.
+  private var longLifetime: UInt64 = 600_000_000_000
   /// `LogTable.bytes` at that time.
   private let namedBytes: UInt64
 
-  init(from index: UInt64, _ liveness: Liveness, at now: Instant) {
+  init(from index: UInt64, _ liveness: Liveness, at now: Instant, after earlier: Census? = nil) {
     (nextIndex, taken, namedBytes) = (index, now, liveness.logs.bytes)
+    guard let earlier else { return }
+    correction = earlier.correction
+    longLifetime = max(earlier.longLifetime, 2 * min(now.since(earlier.taken), 43_200_000_000_000))
   }
 
   /// The size that the records take in a pack.
@@ -78,7 +81,7 @@ struct Census {
 
   /// What is still live if a log's records are of one size. For a server that can wait.
   func likelyLiveBytes(_ run: PackingRun) -> UInt64 {
-    guard run.began.since(taken) < Self.longLifetime else { return leastLiveBytes(run) }
+    guard run.began.since(taken) < longLifetime else { return leastLiveBytes(run) }
     return sum(others: true) {
       Double($1.liveCount(run.liveness.records(of: $0))) / Double(max(1, $1.count))
     }

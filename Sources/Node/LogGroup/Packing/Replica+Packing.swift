@@ -129,11 +129,11 @@ extension Replica {
         at: self.now)
       // A run also notes the commit index, on which it depends whether fetched packs may be read.
       if (try? engine.checkPacksReadable()) == nil { packing.retry(after: self.now) }
-      let packs = engine.packs
-      emit(packing.note(firstFault: packs.first { !$0.isSound }?.indexes))
+      let faults = engine.packFaults
+      emit(packing.note(firstFault: faults.first?.indexes))
       emit(fetcher.request(after: result, members: latest.members.map(\.id), leader: core.leader))
       continueSnapshot()
-      if packs.contains(where: \.isGap) { yieldLeadership() }
+      if faults.contains(where: \.isGap) { yieldLeadership() }
     }
   }
 

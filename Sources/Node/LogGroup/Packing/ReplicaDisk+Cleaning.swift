@@ -138,14 +138,17 @@ extension ReplicaDisk {
   /// Rewrites a sorted pack that is half dead, or a quarter if it has a compacted log. The size of the live records does not
   /// tell whether there is one, since they are compressed. So each run looks at the oldest packs, and at some others in turn.
   func tidy(_ run: PackingRun) throws(CommitLogError) -> Bool {
-    guard run.mayCompress, run.pressure < .high else { return false }
+    guard run.mayCompress, run.pressure < .high, run.began >= packing.nextTidy else { return false }
     let packs: [PackSummary] = engine.packs.filter { $0.isSorted && $0.bytes > 0 }
     let later: ArraySlice<PackSummary> = packs.dropFirst(2).drop {
       $0.indexes.upperBound <= packing.tidied
     }
-    var counted: UInt64 = 0
+    var (counted, pause): (UInt64, UInt64) = (0, 0)
+    defer { packing.nextTidy = run.began + pause }
     for pack in packs.prefix(2) + later.prefix(Self.packsToTidy) {
-      guard counted < UInt64(engine.options.segmentBytes) else { return true }
+      guard counted < UInt64(engine.options.segmentBytes) else { return false }
+      // Looking up very many logs takes at most a hundredth of the time.
+      pause += 50_000 * pack.logCount
       packing.tidied = max(packing.tidied, pack.indexes.upperBound)
       guard isUsable(pack, run), !run.liveness.isAllLive(pack, maxLogs: .max) else { continue }
       let file: Candidate = Candidate(kind: .pack, indexes: pack.indexes, bytes: pack.bytes)
@@ -159,6 +162,7 @@ extension ReplicaDisk {
       counted += pack.rawBytes
       guard try liveBytes(file, run) <= most else { continue }
       _ = try copy(file, run)
+      pause = 0
       return true
     }
     if later.count <= Self.packsToTidy { packing.tidied = 0 }
@@ -253,7 +257,7 @@ extension ReplicaDisk {
   /// How much a pack of this file would take. Reads it unless that is known.
   private func liveBytes(_ file: Candidate, _ run: PackingRun) throws(CommitLogError) -> UInt64 {
     let (first, last) = (file.indexes.lowerBound, file.indexes.upperBound)
-    var census = Census(from: first, run.liveness, at: run.began)
+    var census = Census(from: first, run.liveness, at: run.began, after: packing.censuses[first])
     if let known = packing.censuses[first], known.nextIndex <= last + 1,
       known.leastLiveBytes(run) == known.liveBytes
     {

@@ -4,61 +4,6 @@ import LogState
 import Raft
 import Synchronization
 
-/// Tells live records from dead ones, as of one committed entry.
-package struct Liveness: Sendable {
-  /// The last entry that this server has applied.
-  package let index: UInt64
-  /// The entry as of which the other fields are: `index`, or that of a `StateAhead`.
-  let asOfIndex: UInt64
-  /// All servers remove the entries up to this one.
-  let lastRemovable: UInt64
-  let logs: LogTable
-  /// The default log's offsets.
-  let offsets: Range<UInt64>
-  /// The later one of the cluster time and this machine's clock, in nanoseconds since 1970; nil if the first is unknown.
-  let now: UInt64?
-
-  /// Whether `logs` lead to parts that are not on this disk yet.
-  var isAhead: Bool { asOfIndex > index }
-
-  /// Whether the leader looks up `NamedLog.lastDeleted`, which needs that part until then.
-  var sorts: Bool = false
-
-  /// Only for the entries up to `asOfIndex`. Nil if the log does not exist.
-  func records(of log: UInt64) -> LiveRecords? {
-    guard log != 0 else { return LiveRecords(from: offsets.lowerBound, keepsLastDeleted: true) }
-    return logs[id: log].map {
-      LiveRecords(
-        from: $0.offsets.lowerBound, without: $0.removed,
-        keepsLastDeleted: sorts && $0.lastDeleted == nil)
-    }
-  }
-
-  var all: LiveLogs { LiveLogs(asOfIndex: asOfIndex) { records(of: $0) } }
-
-  /// Whether it is certain without a read that a pack has no dead records.
-  func isAllLive(_ pack: PackSummary, maxLogs: UInt64) -> Bool {
-    pack.isSorted && pack.logCount <= maxLogs
-      && pack.allLogs { id, entry in
-        guard id != 0 else { return offsets.lowerBound <= pack.defaultStart }
-        guard let log = logs[id: id], log.removed.isEmpty else { return false }
-        return log.offsets.lowerBound == 0 || log.lastDeleted?.entry ?? .max < entry
-      }
-  }
-}
-
-extension Liveness {
-  /// - Parameter ahead: the entry of a `StateAhead`.
-  init(of state: ReplicatedState, applied: UInt64, ahead: UInt64? = nil, now: UInt64?, sorts: Bool)
-  {
-    self.init(
-      index: applied, asOfIndex: ahead ?? applied, lastRemovable: state.start.index,
-      logs: state.logs,
-      offsets: min(state.start.offset, state.tail.nextOffset)..<state.tail.nextOffset, now: now,
-      sorts: sorts)
-  }
-}
-
 /// The input of a packing run, which copies at most one segment and one or two packs.
 package struct PackingRun: Sendable {
   let liveness: Liveness
@@ -128,6 +73,8 @@ struct PackingProgress<D: Disk> {
   var futile: Set<ClosedRange<UInt64>> = []
   /// The last entry of the pack that `tidy` has last looked at.
   var tidied: UInt64 = 0
+  var nextTidy: Instant = .zero
+  var firstSortingRun: Instant?
   var hasCheckedStart = false
   /// The last entry of the oldest segment, and how much of the log was dead when that segment was not worth packing.
   var measured: (through: UInt64, deadBytes: UInt64)?
@@ -159,7 +106,10 @@ extension ReplicaDisk {
         try settleMissingRecords(run.liveness)
         try restoreDefaultStart(run.liveness)
       }
-      if run.pressure < .high, run.goal < engine.firstIndex, try convertOldestPack(run) {
+      let canWait: Bool = run.pressure < .high && run.goal < engine.firstIndex
+      if canWait, leaderNeedsLinks(run) {
+        result.goesOn = false
+      } else if canWait, try convertOldestPack(run) {
         result.goesOn = true
       } else {
         try clean(run, &result)
@@ -270,6 +220,18 @@ extension ReplicaDisk {
     try rewrite(
       left.indexes.lowerBound...right.indexes.upperBound, atMost: left.bytes + right.bytes, run)
     return true
+  }
+
+  /// After an upgrade, only links lead to the last deleted records of logs. The first sorted pack waits up to a minute until
+  /// the leader has stored those places.
+  private func leaderNeedsLinks(_ run: PackingRun) -> Bool {
+    let began: Instant = packing.firstSortingRun ?? run.began
+    guard engine.featureLevel >= FeatureLevel.sortedPacks, run.began.since(began) < 60_000_000_000
+    else { return false }
+    packing.firstSortingRun = began
+    guard engine.firstIndex > 1, !engine.packs.contains(where: \.isSorted) else { return false }
+    return !run.liveness.sorts
+      || run.liveness.logs.limited.contains { $0.offsets.lowerBound > 0 && $0.lastDeleted == nil }
   }
 
   /// Makes the oldest pack with links a sorted one. In this order, links still lead into the others.

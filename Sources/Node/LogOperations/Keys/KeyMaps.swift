@@ -1,6 +1,7 @@
 import GroupAccess
 import LogGroup
 import LogState
+import NIOCore
 import Synchronization
 
 /// The key indexes that look-ups are using. Between look-ups, `KeyIndexBudget` keeps them while it has memory. Any thread.
@@ -23,6 +24,8 @@ final class KeyMaps: Sendable {
     var idle: Set<UInt64> = []
     /// The logs with a look-up that goes on without its caller.
     var unattended: Set<UInt64> = []
+    /// The searches that have not fit although they were alone: their records then, and until when they are refused.
+    var refused: [[UInt64]: (records: UInt64, end: NIODeadline)] = [:]
   }
 
   private let runner: any GroupAccess
@@ -48,6 +51,28 @@ final class KeyMaps: Sendable {
       guard map.log == 0 || runner.log(id: map.log) != nil else { return }
       runner.keyIndexBudget.keep(map.index.withLock { $0 }, of: map.log)
       if map.log != 0 { state.idle.insert(map.log) }
+    }
+  }
+
+  /// Call when the held indexes of these logs have no room for a key.
+  func noteOverflow(of logs: [UInt64]) {
+    state.withLock { state in
+      state.refused = state.refused.filter { $0.value.end > .now() }
+      if state.held.count == logs.count {
+        state.refused[logs] = (records(of: logs), .now() + .minutes(10))
+      }
+    }
+  }
+
+  /// Whether another attempt would only evict all other indexes, and fail again.
+  func refuses(_ logs: [UInt64]) -> Bool {
+    guard let known = state.withLock({ $0.refused[logs] }) else { return false }
+    return known.end > .now() && records(of: logs) >= known.records - known.records / 16
+  }
+
+  private func records(of logs: [UInt64]) -> UInt64 {
+    logs.reduce(0) {
+      $0 + ($1 == 0 ? UInt64(runner.available.count) : runner.log(id: $1)?.records ?? 0)
     }
   }
 

@@ -48,7 +48,10 @@ final class KeySearch: @unchecked Sendable {
     -> GetLatestResponse?
   {
     guard mayBlock || logs.count <= Self.maxLogsOnLoop else { return nil }
-    if maps.isEmpty { maps = logs.map(core.keyMaps.hold) }
+    if maps.isEmpty {
+      guard !core.keyMaps.refuses(logs) else { throw tooManyKeys }
+      maps = logs.map(core.keyMaps.hold)
+    }
     var updates: Int = 0
     while searched < maps.count {
       guard updates < Self.maxUpdates else { return nil }
@@ -83,15 +86,18 @@ final class KeySearch: @unchecked Sendable {
         from: reader, of: log.parts, in: log.offsets,
         maxRecords: mayBlock ? Self.maxRecords.offLoop : Self.maxRecords.onLoop, mayBlock: mayBlock)
     } catch {
-      guard hasLostRecords(log) else { throw core.failure(of: error) }
+      guard isOutdated(log) else { throw core.failure(of: error) }
       return false
     }
-    if progress == .full { throw tooManyKeys }
+    if progress == .full {
+      core.keyMaps.noteOverflow(of: logs)
+      throw tooManyKeys
+    }
     // The reader may have skipped records that only a newer state removes.
-    guard progress == .current, !hasLostRecords(log) else { return false }
+    guard progress == .current, !isOutdated(log) else { return false }
     // The index may have missed a tombstone that came and went. The record that it knows is then gone, too.
     if let offset = index.lastOffset(of: key), log.offsets.contains(offset),
-      log.removed.firstKept(from: offset) == offset
+      !log.removed.contains(offset)
     {
       matches.append((log, offset))
     }
@@ -122,7 +128,7 @@ final class KeySearch: @unchecked Sendable {
       failure = error
     }
     if response.record == nil || matches.count > 1,
-      matches.contains(where: { hasLostRecords($0.log) })
+      matches.contains(where: { isOutdated($0.log) })
     {
       (searched, matches) = (0, [])
       return nil
@@ -150,7 +156,11 @@ final class KeySearch: @unchecked Sendable {
 
   /// Throws if this server lacks the log's oldest records: the index would never learn their keys.
   private func current(_ id: UInt64) throws(OperationError) -> LogHandle {
-    guard id != 0 else { return LogHandle(nil, in: core.runner) }
+    guard id != 0 else {
+      let log: LogHandle = LogHandle(nil, in: core.runner)
+      guard log.offsets.lowerBound <= core.runner.committedStart else { throw incomplete }
+      return log
+    }
     guard let named = core.runner.log(id: id) else { throw .logDeleted(name) }
     let log: LogHandle = LogHandle(named, in: core.runner)
     let missing: Range<UInt64> = named.offsets.lowerBound..<log.offsets.lowerBound
@@ -159,7 +169,7 @@ final class KeySearch: @unchecked Sendable {
   }
 
   /// Whether records have been deleted or removed since this state of their log.
-  private func hasLostRecords(_ log: LogHandle) -> Bool {
+  private func isOutdated(_ log: LogHandle) -> Bool {
     guard let now = core.log(id: log.id) else { return true }
     return now.offsets.lowerBound != log.offsets.lowerBound
       || now.removed.count != log.removed.count

@@ -148,7 +148,9 @@ extension Simulation {
     let identity: LogIdentity = settings.log.newIdentity()
     let cluster: InitialCluster = InitialCluster(
       clusterID: "\(identity.clusterID)", logID: "\(identity.logInstanceID)", time: 0,
-      members: initialMembers())
+      members: initialMembers().map {
+        Member($0.id, name: $0.name, address: "\($0.name):1", isLearner: false)
+      })
     checkKeys(node, "the recovered ") { [watcher, instant] clients in
       try BootstrapFile(in: "/data", disk: disk).write(
         BootstrapState(.member, identity.storageID, cluster))

@@ -11,7 +11,7 @@ final class PackLoader<File: DiskFile> {
   var cache: RecordCache?
   /// Unless nil, collects the values that are used, which keeps them in the cache.
   var held: HeldValues?
-  private let codec: (any BlockCodec)?
+  let codec: (any BlockCodec)?
 
   init(codec: (any BlockCodec)?, cache: RecordCache?) { (self.codec, self.cache) = (codec, cache) }
 

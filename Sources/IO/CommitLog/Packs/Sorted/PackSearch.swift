@@ -24,7 +24,7 @@ struct PackSearch<File: DiskFile> {
     (self.tree, endBefore, self.view, self.loader) = (tree, start, view, loader)
   }
 
-  /// The first readable piece that matches, unless only removed records do so before the result. All pieces after a match must match, too.
+  /// The first readable piece that matches. It may skip matches whose records are all removed. All pieces after a match must match, too.
   /// - Parameters:
   ///   - near: an entry before which none matches, and after which one probably follows soon; 0 if none is known.
   ///   - last: the last entry to search. It must be before the floor.
@@ -84,7 +84,12 @@ struct PackSearch<File: DiskFile> {
       where section.entries.lowerBound < entries.upperBound {
         do throws(CommitLogError) {
           if section.logs.contains(tree.log) {
-            return (section.entries, try first(in: section, of: pack, fits))
+            var hasLog: Bool = false
+            let found: Found? = try first(in: section, of: pack) {
+              hasLog = true
+              return fits($0)
+            }
+            if hasLog { return (section.entries, found) }
           }
           passed += 1
           guard loader.mayBlock || passed <= Self.maxPassed else { throw .wouldBlock }

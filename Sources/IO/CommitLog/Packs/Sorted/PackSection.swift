@@ -21,6 +21,7 @@ struct PackSection: Sendable {
   /// The times of the last entry.
   let logTime: UInt64
   let storedBy: UInt64
+  /// At least those that it has.
   let logs: LogSet
   /// Where its blocks begin. The directory follows them.
   let place: UInt64
@@ -31,6 +32,13 @@ struct PackSection: Sendable {
     var part: PartHeader = PartHeader()
     part.logTime = logTime
     return Piece(index: entries.upperBound, storedBy: storedBy, recordsBefore: 0, part: part)
+  }
+
+  /// About how many entries have so many bytes of `Pieces` in these of its blocks.
+  func entryCount(withBytes bytes: Int, of blocks: [PackBlock]) -> UInt64 {
+    UInt64(
+      entries.count
+        / (1 + blocks.reduce(0) { $0 + $1.rawBytes + 5 * $1.headers.count } / max(1, bytes)))
   }
 
   func write(to bytes: inout [UInt8]) {
@@ -69,28 +77,6 @@ struct PackSection: Sendable {
       )
     }
     return place == header.end ? sections : nil
-  }
-}
-
-/// Ids of logs. Consecutive ones take no space, since they are stored like removed offsets.
-package struct LogSet: Sendable {
-  fileprivate let ids: DeletionVector
-
-  package var count: UInt64 { ids.count }
-
-  func contains(_ log: UInt64) -> Bool { ids.contains(log) }
-  func overlaps(_ logs: ClosedRange<UInt64>) -> Bool {
-    ids.overlaps(logs.lowerBound..<logs.upperBound + 1)
-  }
-  func overlaps(_ other: LogSet) -> Bool { other.ids.runs().contains { ids.overlaps($0.offsets) } }
-  package func allSatisfy(_ fits: (UInt64) -> Bool) -> Bool {
-    ids.runs().allSatisfy { $0.offsets.allSatisfy(fits) }
-  }
-}
-
-extension LogSet {
-  init(ascending logs: some Sequence<UInt64>) {
-    ids = DeletionVector(logs.lazy.map { .init($0..<$0 + 1, bytes: 0) })
   }
 }
 

@@ -111,10 +111,9 @@ extension PackLoader {
     let blocks: [PackBlock] = try directory(of: section, in: pack).blocks.filter {
       logs?.overlaps($0.logs) != false
     }
-    let steps: Int =
-      1 + blocks.reduce(0) { $0 + $1.rawBytes + 5 * $1.headers.count } / max(1, bytes)
     let first: UInt64 = entries.lowerBound
-    var last: UInt64 = min(entries.upperBound, first + UInt64(section.entries.count / steps))
+    var last: UInt64 = min(
+      entries.upperBound, first + section.entryCount(withBytes: bytes, of: blocks))
     for block in blocks where block.entries.overlaps(first...last) {
       do throws(CommitLogError) {
         merge.add(

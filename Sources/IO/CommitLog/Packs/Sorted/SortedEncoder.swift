@@ -58,7 +58,7 @@ struct SortedEncoder: PackEncoder {
       blocks.append(try writeBlock(order[start..<end].map { $0.number }, size: size, output))
       (start, size) = (end, 0)
     }
-    let logs: LogSet = LogSet(ascending: order.lazy.map { $0.log })
+    let logs: LogSet = LogSet(ascending: order.lazy.map { $0.log }).bounded
     func section(_ directory: PackChunk) -> PackSection {
       PackSection(
         entries: first.index...last.index, logTime: last.part.logTime, storedBy: last.storedBy,
@@ -78,7 +78,7 @@ struct SortedEncoder: PackEncoder {
   {
     let last: Piece = pieces[numbers[numbers.count - 1]].piece
     var (headers, raw, previous): ([UInt8], [UInt8], Piece) = ([], [], last)
-    var (low, high, highest, isCompressed): (UInt64, UInt64, UInt64, Bool) = (.max, 0, 0, true)
+    var (low, high, highest, isPrecompressed): (UInt64, UInt64, UInt64, Bool) = (.max, 0, 0, true)
     raw.reserveCapacity(size)
     for number in numbers {
       let (piece, start): (Piece, Int) = pieces[number]
@@ -91,14 +91,14 @@ struct SortedEncoder: PackEncoder {
       )
       // Small batches still have much in common.
       if piece.part.batch?.codec ?? 0 == 0 || piece.part.contentBytes < 4096 {
-        isCompressed = false
+        isPrecompressed = false
       }
     }
     return PackBlock(
       last: last, logs: pieces[numbers[0]].piece.part.log...last.part.log, entries: low...high,
       maxTimestamp: highest,
       headers: try write(headers, output),
-      content: try write(isCompressed ? raw : compressed(raw) ?? raw, output), rawBytes: size)
+      content: try write(isPrecompressed ? raw : compressed(raw) ?? raw, output), rawBytes: size)
   }
 
   /// Nil unless that saves a sixteenth.

@@ -1,0 +1,59 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+
+/// Tells live records from dead ones, as of one committed entry.
+package struct Liveness: Sendable {
+  /// The last entry that this server has applied.
+  package let index: UInt64
+  /// The entry as of which the other fields are: `index`, or that of a `StateAhead`.
+  let asOfIndex: UInt64
+  /// All servers remove the entries up to this one.
+  let lastRemovable: UInt64
+  let logs: LogTable
+  /// The default log's offsets.
+  let offsets: Range<UInt64>
+  /// The later one of the cluster time and this machine's clock, in nanoseconds since 1970; nil if the first is unknown.
+  let now: UInt64?
+
+  /// Whether `logs` lead to parts that are not on this disk yet.
+  var isAhead: Bool { asOfIndex > index }
+
+  /// Whether the cluster has `FeatureLevel.sortedPacks`. Packs then keep the part with a log's last deleted record until the
+  /// leader has stored its place in `NamedLog.lastDeleted`.
+  var sorts: Bool = false
+
+  /// Only for the entries up to `asOfIndex`. Nil if the log does not exist.
+  func records(of log: UInt64) -> LiveRecords? {
+    guard log != 0 else { return LiveRecords(from: offsets.lowerBound, keepsLastDeleted: true) }
+    return logs[id: log].map {
+      LiveRecords(
+        from: $0.offsets.lowerBound, without: $0.removed,
+        keepsLastDeleted: sorts && $0.lastDeleted == nil)
+    }
+  }
+
+  var all: LiveLogs { LiveLogs(asOfIndex: asOfIndex) { records(of: $0) } }
+
+  /// Whether it is certain without a read that a pack has no dead records.
+  func isAllLive(_ pack: PackSummary, maxLogs: UInt64) -> Bool {
+    pack.isSorted && pack.logCount <= maxLogs
+      && pack.allLogs { id, entry in
+        guard id != 0 else { return offsets.lowerBound <= pack.defaultStart }
+        guard let log = logs[id: id], log.removed.isEmpty else { return false }
+        return log.offsets.lowerBound == 0 || log.lastDeleted?.entry ?? .max < entry
+      }
+  }
+}
+
+extension Liveness {
+  /// - Parameter ahead: the entry of a `StateAhead`.
+  init(of state: ReplicatedState, applied: UInt64, ahead: UInt64? = nil, now: UInt64?, sorts: Bool)
+  {
+    self.init(
+      index: applied, asOfIndex: ahead ?? applied, lastRemovable: state.start.index,
+      logs: state.logs,
+      offsets: min(state.start.offset, state.tail.nextOffset)..<state.tail.nextOffset, now: now,
+      sorts: sorts)
+  }
+}
