@@ -23,6 +23,7 @@ extension MutantName {
     case .offsetsExpireByTimeOfDay: 13
     case .incompleteCountsAsUp: 14
     case .staleVotesCounted: 15
+    case .compactionStopsWhenFull: 16
     case .preVotesCountedAsVotes: 21
     case .packsBeyondApplied: 23
     case .resendsWholeLog: 26
