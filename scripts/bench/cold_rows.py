@@ -192,9 +192,9 @@ def interleaved(names: list[str], values: list[bytes]) -> Iterator[bytes]:
     chance: random.Random = random.Random(4)
     for _ in range(100):
         order: list[str] = chance.sample(names, len(names))
-        for first in range(0, len(order), 250):
+        for first in range(0, len(order), 100):
             request: pb.ProduceAllRequest = pb.ProduceAllRequest()
-            for name in order[first:first + 250]:
+            for name in order[first:first + 100]:
                 request.requests.add(log=name).record.value = chance.choice(values)
             yield request.SerializeToString()
 

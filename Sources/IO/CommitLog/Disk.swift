@@ -118,11 +118,15 @@ package protocol DiskFile: AnyObject, Sendable {
   func reserve(from position: UInt64, to end: UInt64) throws(CommitLogError) -> Bool
   /// Drops the file's clean pages from the page cache, so that the next read comes from the disk.
   func dropCache()
+  /// Begins to load these bytes into the page cache, without waiting.
+  func prefetch(_ bytes: Range<UInt64>)
   /// Maps `length` bytes, which may exceed the file's size. Only bytes within the file may be accessed.
   func map(_ length: Int) throws(CommitLogError) -> FileMapping
 }
 
 extension DiskFile {
+  package func prefetch(_ bytes: Range<UInt64>) {}
+
   /// Runs `body` to overwrite damaged bytes, then syncs. Keeps the modification time, which retention relies on.
   func repair(
     _ body: () throws(CommitLogError) -> Void

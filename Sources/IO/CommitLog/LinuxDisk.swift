@@ -330,6 +330,14 @@ package final class LinuxFile: DiskFile {
     return false
   }
 
+  package func prefetch(_ bytes: Range<UInt64>) {
+    // A length of 0 would mean the rest of the file.
+    if !bytes.isEmpty {
+      _ = posix_fadvise(
+        descriptor, off_t(bytes.lowerBound), off_t(bytes.count), POSIX_FADV_WILLNEED)
+    }
+  }
+
   package func dropCache() {
     _ = posix_fadvise(descriptor, 0, 0, POSIX_FADV_DONTNEED)
   }

@@ -27,6 +27,7 @@ struct VarintReader {
 
   var hasMore: Bool { isValid && position < bytes.count }
 
+  @inline(__always)
   mutating func number(atMost most: UInt64 = CountLimit.end) -> UInt64 {
     if let value = RecordFormat.readVarint(bytes, &position), value <= most { return value }
     isValid = false

@@ -154,8 +154,9 @@ struct ProduceCommand: Verb {
     if tombstone, partitioner == nil, let log, LogName.isValid(log),
       (try? await context.client().describeLog(log))?.partitions ?? 0 > 1
     {
-      throw ValidationError(
-        "A tombstone must go to the partition of its key: add --partitioner, or use the log that `get \(log) KEY --format %l` prints; partition 0 is \(log)@0."
+      throw ProgramFailure(
+        .usage, code: "USAGE",
+        "a tombstone must go to the partition of its key: add --partitioner, or use the log that `get \(log) KEY --format %l` prints; partition 0 is \(log)@0"
       )
     }
     settings.partitioner = partitioner

@@ -88,7 +88,7 @@ def the_command_line_asks_before_it_compacts_and_counts_what_remains(node, clien
     printed(node, "produce --log prices --key k1 --tombstone")
     change = "log set prices --compact on --compact-after 0s"
     equal(json.loads(printed(node, f"{change} --dry-run -o json"))["removedRecords"], 4)
-    printed(node, change, text=b"", code=64, says="on every server: 4 records. Nothing was done")
+    printed(node, change, text=b"", code=64, says="permanently remove 4 records from")
     true(not client.describe_log("prices").compacts, "compaction is on without a confirmation")
     printed(node, f"{change} --yes")
     printed(node, change, text=b"")

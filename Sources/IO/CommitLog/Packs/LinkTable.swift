@@ -1,5 +1,5 @@
 /// The directory of a pack with links that lies before a sorted one, so that no links lead into it. Made by a scan of its headers.
-final class LinkTable: CachedValue {
+final class LinkTable: CachedValue, @unchecked Sendable {
   typealias Row = (log: UInt64, link: PartLink)
 
   /// By log and offset.
@@ -7,7 +7,7 @@ final class LinkTable: CachedValue {
   /// Why some pieces are missing.
   let fault: CommitLogError?
 
-  var memoryBytes: Int { rows.capacity * MemoryLayout<Row>.stride }
+  override var memoryBytes: Int { rows.capacity * MemoryLayout<Row>.stride }
 
   fileprivate init(_ rows: [Row], fault: CommitLogError?) {
     (self.rows, self.fault) = (

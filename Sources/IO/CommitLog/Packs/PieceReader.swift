@@ -154,9 +154,10 @@ package struct PieceReader<D: Disk> {
     let cache: RecordCache? = loader.cache.take()
     defer { loader.cache = cache }
     loader.held = nil
-    let blocks: [PackBlock] = try loader.directory(of: section, in: pack).blocks
+    let blocks: [PackBlock] = try loader.blocks(of: section, in: pack)
     let tables: Double =
-      Double(section.directory.count + 4) + Double(pack.header.tableBytes + 4)
+      Double(section.pages.reduce(0) { $0 + $1.chunk.count + 4 }) + Double(
+        pack.header.tableBytes + 4)
       / Double(pack.sections.count)
     for block in blocks {
       let headers: BlockHeaders = try loader.headers(of: block, in: pack)

@@ -12,9 +12,8 @@ final class PartReader<D: Disk> {
   }
 
   /// The result of a long search, for the thread that must not make it.
-  private final class FoundEntry: CachedValue {
+  private final class FoundEntry: CachedValue, @unchecked Sendable {
     let index: UInt64
-    var memoryBytes: Int { 0 }
 
     init(_ index: UInt64) { self.index = index }
   }

@@ -1,16 +1,16 @@
 import Synchronization
 
-/// What `RecordCache` can hold. It never changes.
-protocol CachedValue: AnyObject, Sendable {
-  var memoryBytes: Int { get }
+/// What `RecordCache` can hold. It never changes. Not a protocol: `isKnownUniquelyReferenced` is always false for an existential.
+class CachedValue: @unchecked Sendable {
+  var memoryBytes: Int { 0 }
 }
 
 /// Keeps values in the cache while it exists.
 package struct HeldValues: Sendable {
-  private var values: [ObjectIdentifier: any CachedValue] = [:]
+  private var values: [ObjectIdentifier: CachedValue] = [:]
   private(set) var bytes: Int = 0
 
-  mutating func add(_ value: any CachedValue) {
+  mutating func add(_ value: CachedValue) {
     if values.updateValue(value, forKey: ObjectIdentifier(value)) == nil {
       bytes += value.memoryBytes
     }
@@ -26,7 +26,7 @@ final class RecordBuffer: CachedValue, @unchecked Sendable {
     (self.bytes, self.region) = (bytes, region)
   }
 
-  var memoryBytes: Int { region.memory.count }
+  override var memoryBytes: Int { region.memory.count }
 }
 
 /// What all readers of a log share: blocks and tables of packs, decoded batches, and large parts that were read only in part. Any thread.
@@ -52,8 +52,8 @@ package final class RecordCache: Sendable {
     init(_ part: PartHeader) { self.init(.part, part.log, part.baseOffset) }
   }
 
-  private struct Entry: @unchecked Sendable {  // `value` is a `CachedValue`
-    var value: AnyObject
+  private struct Entry {
+    var value: CachedValue
     /// Includes the entry.
     let bytes: Int
     /// Whether it takes a scan of a whole pack to make, so that it stays while there is room.

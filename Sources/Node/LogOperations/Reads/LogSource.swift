@@ -335,7 +335,10 @@ package final class LogSource: ReadSource {
       return log.isClosed ? .finished : .atEnd
     case .wouldBlock:
       coldReads += 1
-      return context.prepare(cursor, of: log, limit: limits.offset, maxBytes: limits.bytes)
+      return context.prepare(
+        cursor, of: log,
+        limit: limits.records == 1 && request.extent != .stream
+          ? min(limits.offset, next + 1) : limits.offset, maxBytes: limits.bytes)
     }
   }
 

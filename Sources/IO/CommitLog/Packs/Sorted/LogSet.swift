@@ -1,6 +1,6 @@
 /// Ids of logs. Consecutive ones take no space, since they are stored like removed offsets.
 package struct LogSet: Sendable {
-  fileprivate let ids: DeletionVector
+  let ids: DeletionVector
 
   package var count: UInt64 { ids.count }
 

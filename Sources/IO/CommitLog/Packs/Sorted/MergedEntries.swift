@@ -2,7 +2,7 @@
 ///
 /// Where many logs are interleaved, even a few entries need all blocks of their section. A consumer of several logs reads
 /// in small steps, so the cache keeps these for it, and not the blocks.
-final class MergedEntries: CachedValue {
+final class MergedEntries: CachedValue, @unchecked Sendable {
   /// A section is read in this way if it has at least `leastLogs`, and the reader wants at least `leastWantedLogs`.
   fileprivate static let leastLogs: UInt64 = 32
   static let leastWantedLogs: UInt64 = 256
@@ -12,7 +12,7 @@ final class MergedEntries: CachedValue {
   /// The entry of each piece, and its place in the bytes.
   private let starts: [(index: UInt64, byte: Int)]
 
-  var memoryBytes: Int { pieces.bytes.capacity + 16 * starts.capacity }
+  override var memoryBytes: Int { pieces.bytes.capacity + 16 * starts.capacity }
 
   fileprivate init(_ pieces: Pieces) {
     var (starts, byte): ([(index: UInt64, byte: Int)], Int) = ([], 0)
@@ -60,7 +60,7 @@ extension PackLoader {
     let count: UInt64 =
       1
       + section.entryCount(
-        withBytes: MergedEntries.wantedBytes, of: try directory(of: section, in: pack).blocks)
+        withBytes: MergedEntries.wantedBytes, of: try blocks(of: section, in: pack))
     let start: UInt64 = section.entries.lowerBound
     let first: UInt64 = start + (max(index, start) - start) / count * count
     return try value(.init(.merged, pack.id, first)) { () throws(CommitLogError) in

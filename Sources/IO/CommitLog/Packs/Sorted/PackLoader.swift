@@ -5,6 +5,9 @@ extension CommitLogError {
 
 /// Loads, verifies and decompresses the chunks of sorted packs, through the cache. Belongs to one thread.
 final class PackLoader<File: DiskFile> {
+  private static var prefetchedSections: Int { 32 }
+  private static var leastInterleavedLogs: UInt64 { 256 }
+
   /// If false, only the cache is used.
   var mayBlock: Bool = true
   /// Nil if the disk is always read.
@@ -30,12 +33,54 @@ final class PackLoader<File: DiskFile> {
     return value
   }
 
-  func directory(of section: PackSection, in pack: Pack<File>) throws(CommitLogError)
-    -> SectionDirectory
+  func blocks(on page: PackSection.Page, of section: PackSection, in pack: Pack<File>)
+    throws(CommitLogError) -> [PackBlock]
   {
-    try value(.init(.directory, pack.id, section.place)) { () throws(CommitLogError) in
-      try pack.parse(section.directory) { SectionDirectory($0.bytes, of: section) }
+    try value(.init(.directory, pack.id, page.place)) { () throws(CommitLogError) in
+      try pack.parse(page.chunk) { DirectoryPage($0.bytes, page, of: section) }
+    }.blocks
+  }
+
+  /// - Parameter logs: nil for all.
+  func blocks(of section: PackSection, in pack: Pack<File>, with logs: LogSet? = nil)
+    throws(CommitLogError) -> [PackBlock]
+  {
+    var (found, first): ([PackBlock], UInt64) = ([], 0)
+    for page in section.pages {
+      defer { first = page.lastLog + 1 }
+      guard logs?.overlaps(min(first, page.lastLog)...page.lastLog) != false else { continue }
+      found += try blocks(on: page, of: section, in: pack).filter {
+        logs?.overlaps($0.logs) != false
+      }
     }
+    return found
+  }
+
+  /// Has the disk load a small log's blocks in the next sections all at once. A reader would wait for one after the other.
+  /// - Returns: the last entry of those sections; 0 if the log is not small.
+  func prefetch(_ log: UInt64, after index: UInt64, _ view: LogView<File>) -> UInt64 {
+    var next: [(pack: Pack<File>, section: PackSection, page: PackSection.Page)] = []
+    for pack in view.packs[view.packs.place(ofIndex: index)...].prefix(Self.prefetchedSections) {
+      for section in pack.sections(from: index)
+      where section.entries.lowerBound > index && next.count < Self.prefetchedSections {
+        guard section.logs.count >= Self.leastInterleavedLogs, section.logs.contains(log),
+          let page = section.page(of: log)
+        else { continue }
+        pack.file?.prefetch(page.chunk.place..<page.chunk.end)
+        next.append((pack, section, page))
+      }
+    }
+    var last: UInt64 = 0
+    for (pack, section, page) in next {
+      // The read reports any error.
+      guard
+        let own = try? blocks(on: page, of: section, in: pack).filter({ $0.logs.contains(log) }),
+        own.count <= 2
+      else { break }
+      for block in own { pack.file?.prefetch(block.headers.place..<block.content.end) }
+      last = section.entries.upperBound
+    }
+    return last
   }
 
   func headers(of block: PackBlock, in pack: Pack<File>) throws(CommitLogError) -> BlockHeaders {

@@ -112,7 +112,8 @@ struct PackSearch<File: DiskFile> {
     func isReached(_ piece: Piece) -> Bool {
       piece.part.log == tree.log ? fits(piece) : piece.part.log > tree.log
     }
-    let all: [PackBlock] = try loader.directory(of: section, in: pack).blocks
+    guard let page = section.page(of: tree.log) else { return nil }
+    let all: [PackBlock] = try loader.blocks(on: page, of: section, in: pack)
     let blocks: ArraySlice<PackBlock> = all[all.indices.firstMatch { isReached(all[$0].last) }...]
     guard let block = blocks.first, block.logs.contains(tree.log) else { return nil }
     let headers: BlockHeaders = try loader.headers(of: block, in: pack)

@@ -23,9 +23,20 @@ struct PackSection: Sendable {
   let storedBy: UInt64
   /// At least those that it has.
   let logs: LogSet
-  /// Where its blocks begin. The directory follows them.
-  let place: UInt64
-  let directory: PackChunk
+  let pages: [Page]
+
+  /// The part of the directory with the blocks of some logs, so that a reader of one log needs no others.
+  struct Page: Sendable {
+    let lastLog: UInt64
+    /// Where its blocks begin. The page follows them.
+    let place: UInt64
+    let chunk: PackChunk
+  }
+
+  /// The only page that can have a log.
+  func page(of log: UInt64) -> Page? {
+    pages.dropFirst(pages.indices.firstMatch { pages[$0].lastLog >= log }).first
+  }
 
   /// Has only the entry and the times.
   var last: Piece {
@@ -47,9 +58,13 @@ struct PackSection: Sendable {
       bytes.addVarint(number)
     }
     bytes.addVarint(storedBy, near: logTime)
-    for number in [directory.place - place, UInt64(directory.count), UInt64(ids.count)] {
-      bytes.addVarint(number)
+    bytes.addVarint(UInt64(pages.count))
+    for page in pages {
+      for number in [page.lastLog, page.chunk.place - page.place, UInt64(page.chunk.count)] {
+        bytes.addVarint(number)
+      }
     }
+    bytes.addVarint(UInt64(ids.count))
     bytes += ids
   }
 
@@ -61,19 +76,25 @@ struct PackSection: Sendable {
       let first: UInt64 = reader.number()
       let (last, logTime): (UInt64, UInt64) = (first + reader.number(), reader.number(atMost: .max))
       let storedBy: UInt64 = reader.number(near: logTime)
-      let directory: PackChunk = PackChunk(
-        place: place + reader.number(), count: Int(reader.number32()))
+      var pages: [Page] = []
+      for _ in 0..<reader.number(atMost: UInt64(bytes.count)) where place <= header.end {
+        pages.append(
+          Page(
+            lastLog: reader.number(), place: place,
+            chunk: PackChunk(place: place + reader.number(), count: Int(reader.number32()))))
+        place = pages[pages.count - 1].chunk.end
+      }
       let size: Int = Int(reader.number32())
       guard reader.isValid, size <= bytes.count - reader.position, first >= next,
-        last <= header.lastIndex, directory.end <= header.end,
+        last <= header.lastIndex, place <= header.end,
         let ids = DeletionVector(encoded: Array(bytes[reader.position..<reader.position + size]))
       else { return nil }
       sections.append(
         PackSection(
           entries: first...last, logTime: logTime, storedBy: storedBy, logs: LogSet(ids: ids),
-          place: place, directory: directory))
-      (reader, place, next) = (
-        VarintReader(bytes, at: reader.position + size), directory.end, last + 1
+          pages: pages))
+      (reader, next) = (
+        VarintReader(bytes, at: reader.position + size), last + 1
       )
     }
     return place == header.end ? sections : nil
@@ -107,14 +128,15 @@ struct PackBlock: Sendable {
   }
 }
 
-final class SectionDirectory: CachedValue {
+/// The rows in one page of a directory.
+final class DirectoryPage: CachedValue, @unchecked Sendable {
   let blocks: [PackBlock]
 
-  var memoryBytes: Int { blocks.capacity * MemoryLayout<PackBlock>.stride }
+  override var memoryBytes: Int { blocks.capacity * MemoryLayout<PackBlock>.stride }
 
-  init?(_ bytes: UnsafeRawBufferPointer, of section: PackSection) {
+  init?(_ bytes: UnsafeRawBufferPointer, _ page: PackSection.Page, of section: PackSection) {
     var (reader, blocks, place): (VarintReader, [PackBlock], UInt64) = (
-      VarintReader(bytes), [], section.place
+      VarintReader(bytes), [], page.place
     )
     while reader.hasMore {
       guard let last = Piece(header: &reader, after: blocks.last?.last ?? section.last) else {
@@ -136,18 +158,18 @@ final class SectionDirectory: CachedValue {
           rawBytes: content.count + Int(reader.number(atMost: PackBlock.maxBytes))))
       place = content.end
     }
-    guard reader.isValid, place == section.directory.place else { return nil }
+    guard reader.isValid, place == page.chunk.place else { return nil }
     self.blocks = blocks
   }
 }
 
 /// The headers of the pieces in one block.
-final class BlockHeaders: CachedValue {
+final class BlockHeaders: CachedValue, @unchecked Sendable {
   let pieces: [Piece]
   /// Where the content of each begins, and where the last one ends.
   private let starts: [Int]
 
-  var memoryBytes: Int { pieces.capacity * (MemoryLayout<Piece>.stride + 8) }
+  override var memoryBytes: Int { pieces.capacity * (MemoryLayout<Piece>.stride + 8) }
 
   init?(_ bytes: UnsafeRawBufferPointer, of block: PackBlock) {
     var (reader, pieces, starts): (VarintReader, [Piece], [Int]) = (VarintReader(bytes), [], [0])

@@ -108,9 +108,7 @@ extension PackLoader {
     _ entries: ClosedRange<UInt64>, of logs: LogSet?, _ section: PackSection, _ pack: Pack<File>,
     _ bytes: Int, into merge: inout SectionMerge
   ) throws(CommitLogError) -> UInt64 {
-    let blocks: [PackBlock] = try directory(of: section, in: pack).blocks.filter {
-      logs?.overlaps($0.logs) != false
-    }
+    let blocks: [PackBlock] = try blocks(of: section, in: pack, with: logs)
     let first: UInt64 = entries.lowerBound
     var last: UInt64 = min(
       entries.upperBound, first + section.entryCount(withBytes: bytes, of: blocks))
@@ -131,7 +129,7 @@ extension PackLoader {
   func first(in pack: Pack<File>, where fits: (Piece) -> Bool) throws(CommitLogError) -> Piece? {
     guard let section = pack.sections.first(where: { fits($0.last) }) else { return nil }
     var found: Piece = section.last
-    for block in try directory(of: section, in: pack).blocks
+    for block in try blocks(of: section, in: pack)
     where block.entries.lowerBound < found.index {
       if block.last.index == block.entries.upperBound, !fits(block.last) { continue }
       for piece in try headers(of: block, in: pack).pieces
@@ -146,7 +144,7 @@ extension Pack {
   var needsCodec: Bool {
     let loader: PackLoader<File> = PackLoader(codec: nil, cache: nil)
     return sections.contains {
-      (try? loader.directory(of: $0, in: self))?.blocks.contains(where: \.isCompressed) == true
+      (try? loader.blocks(of: $0, in: self))?.contains(where: \.isCompressed) == true
     }
   }
 
@@ -159,7 +157,11 @@ extension Pack {
     do { _ = try readSections() } catch { try failed(error) }
     for section in sections {
       var (merge, blocks, bytes): (SectionMerge, [PackBlock], [UInt8]) = (SectionMerge(), [], [])
-      do { blocks = try loader.directory(of: section, in: self).blocks } catch { try failed(error) }
+      for page in section.pages {
+        do { blocks += try loader.blocks(on: page, of: section, in: self) } catch {
+          try failed(error)
+        }
+      }
       for block in blocks {
         do throws(CommitLogError) {
           let headers: BlockHeaders = try loader.headers(of: block, in: self)

@@ -2,10 +2,12 @@
 struct SortedEncoder: PackEncoder {
   private static let maxSectionPieces: Int = 128 << 10
   private static let maxBlockPieces: Int = 512
+  private static let sharedBlockBytes: Int = 6 << 10
 
   private let codec: (any BlockCodec)?
   private let sectionBytes: Int
   private let blockBytes: Int
+  private let pageBlocks: Int
   /// Those of the open section, in the order of their entries, and where each begins in `contents`.
   private var pieces: [(piece: Piece, start: Int)] = []
   private var contents: [UInt8] = []
@@ -16,6 +18,7 @@ struct SortedEncoder: PackEncoder {
     codec = options.codec
     sectionBytes = min(16 << 20, options.segmentBytes / 4)
     blockBytes = min(64 << 10, sectionBytes / 4)
+    pageBlocks = min(40, sectionBytes / blockBytes / 2)
   }
 
   mutating func add(_ piece: Piece, _ bytes: UnsafeRawBufferPointer, _ output: PackOutput)
@@ -46,29 +49,34 @@ struct SortedEncoder: PackEncoder {
     guard let first = pieces.first?.piece, let last = pieces.last?.piece else { return }
     let order: [(log: UInt64, number: Int)] = pieces.indices.map { (pieces[$0].piece.part.log, $0) }
       .sorted { $0 < $1 }
-    let sectionPlace: UInt64 = place
-    var (blocks, start, size): ([PackBlock], Int, Int) = ([], 0, 0)
+    let logs: LogSet = LogSet(ascending: order.lazy.map { $0.log }).bounded
+    func section(_ pages: [PackSection.Page]) -> PackSection {
+      PackSection(
+        entries: first.index...last.index, logTime: last.part.logTime, storedBy: last.storedBy,
+        logs: logs, pages: pages)
+    }
+    var (pages, blocks, start, size): ([PackSection.Page], [PackBlock], Int, Int) = ([], [], 0, 0)
     for end in 1...order.count {
+      let (isLast, log): (Bool, UInt64) = (end == order.count, order[end - 1].log)
+      let endsLog: Bool = isLast || order[end].log != log
       size += pieces[order[end - 1].number].piece.part.contentBytes
-      // A large piece gets a block of its own, so that readers of other logs need not decompress it.
+      // Readers of other logs should not have to decompress much. So shared blocks are small, and a large piece gets its own.
       guard
-        end == order.count || size >= blockBytes || end - start == Self.maxBlockPieces
+        isLast || size >= (endsLog ? min(blockBytes, Self.sharedBlockBytes) : blockBytes)
+          || end - start == Self.maxBlockPieces
           || pieces[order[end].number].piece.part.contentBytes >= 128 << 10
       else { continue }
       blocks.append(try writeBlock(order[start..<end].map { $0.number }, size: size, output))
       (start, size) = (end, 0)
+      guard isLast || endsLog && blocks.count >= pageBlocks else { continue }
+      var (rows, previous): ([UInt8], Piece) = ([], section([]).last)
+      for block in blocks { block.write(after: exchange(&previous, with: block.last), to: &rows) }
+      pages.append(
+        PackSection.Page(
+          lastLog: log, place: blocks[0].headers.place, chunk: try write(rows, output)))
+      blocks = []
     }
-    let logs: LogSet = LogSet(ascending: order.lazy.map { $0.log }).bounded
-    func section(_ directory: PackChunk) -> PackSection {
-      PackSection(
-        entries: first.index...last.index, logTime: last.part.logTime, storedBy: last.storedBy,
-        logs: logs, place: sectionPlace, directory: directory)
-    }
-    var (directory, previous): ([UInt8], Piece) = ([], section(PackChunk(place: 0, count: 0)).last)
-    for block in blocks {
-      block.write(after: exchange(&previous, with: block.last), to: &directory)
-    }
-    section(try write(directory, output)).write(to: &table)
+    section(pages).write(to: &table)
     pieces.removeAll(keepingCapacity: true)
     contents.removeAll(keepingCapacity: true)
   }
