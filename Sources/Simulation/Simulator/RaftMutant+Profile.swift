@@ -20,15 +20,13 @@ extension MutantName {
     case .cursorsJudgedByApplied, .removesWhatOtherLogsNeed, .atomicAppendInPieces,
       .fetchedCountsAsCurrent, .snapshotBeforeFetch:
       12
-    case .offsetsExpireByTimeOfDay: 13
-    case .incompleteCountsAsUp: 14
+    case .offsetsExpireByTimeOfDay, .packsBeyondApplied: 13
     case .staleVotesCounted: 15
     case .compactionStopsWhenFull: 16
     case .preVotesCountedAsVotes: 21
-    case .packsBeyondApplied: 23
     case .resendsWholeLog: 26
     case .confirmedByFirstAppend: 30
-    case .packsByUncommitted: 36
+    case .packsByUncommitted, .incompleteCountsAsUp: 36
     case .lateSurveyCounted: 58
     case .startsAtUncommitted: 68
     default: nil

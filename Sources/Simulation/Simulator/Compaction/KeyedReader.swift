@@ -91,11 +91,11 @@ final class KeyedReader {
         ) { records = Self.records(of: $0) }
       }
     } catch {
-      guard case .offsetTruncated = error else { throw error }
-      let lost: KeyedLog.Written = model.written[Int(from)]
-      guard
-        lost.deletedBy <= known.upperBound
-          || lost.deletedBy != .max && lost.entry < reader.firstKeptEntry
+      guard case .offsetTruncated(let offset, _) = error else { throw error }
+      // A full follower may know from the leader's state that the start has passed a removed record.
+      let lost: KeyedLog.Written = model.written[Int(max(from, offset))]
+      guard lost.deletedBy != .max,
+        !lost.isKept(asOf: known.upperBound) || lost.entry < reader.firstKeptEntry
       else {
         throw Breach(
           "false loss: offset \(from) of \(log.name), as of entry \(known.lowerBound): \(error)")

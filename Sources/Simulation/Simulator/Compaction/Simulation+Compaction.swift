@@ -166,6 +166,10 @@ extension Simulation {
       replica.engine.noteCommitted(replica.latest.position.index)
       let reader: KeyedReader = KeyedReader(
         replica.engine, replica.latest.logs, known: last.index...clients.model.index)
+      // Without packs there are no holes. What was deleted after a snapshot's entry is reported as lost.
+      if replica.engine.lastPacked == 0, reader.isOvertaken(clients.model) {
+        return try reader.readAll(clients.model)
+      }
       try reader.readAll(clients.model.withDeletionsAsRemovals)
     }
   }
