@@ -97,7 +97,7 @@ import Testing
     let last = try #require(engine.packs.last?.indexes)
     try engine.raiseFeatureLevel(to: FeatureLevel.sortedPacks)
     try group[1].disk.write(last, bytes: nil, group[1].packingRun(at: group.now))
-    try #require(engine.packs[0].isSegment && engine.packs.last?.isSorted == true)
+    try #require(engine.packs.contains(where: \.isSegment) && engine.packs.last?.isSorted == true)
     try expectWhole(group)
   }
 

@@ -95,6 +95,20 @@ import Testing
     #expect(!group[1].applied.logs.awaitsCompaction)
   }
 
+  @Test func `a topic that has grown keeps its tombstones while it has older records`() throws {
+    var settings = try log.settings
+    (settings.partitions, settings.tombstoneRetentionMs) = (1, -1)
+    group.changeLog("a", .delete)
+    group.changeLog("a", .create(settings, ifNotExists: false))
+    write("a")
+    settings.partitions = 2
+    group.changeLog("a", .update(settings))
+    write("B")
+    #expect(try kept(after: 12) == [0, 1])
+    write("a")
+    #expect(try kept(after: 12) == [2])
+  }
+
   @Test func `tombstones expire under continuous passes`() throws {
     for round in 0..<50 {
       write("K\(round)" + String(repeating: " a", count: 40))

@@ -112,6 +112,31 @@ import Testing
         && group[1].engine.firstIndex > first + 2)
   }
 
+  @Test(arguments: [false, true])
+  func `a pack that is missing, or has damaged headers, expires with later records`(
+    _ isMissing: Bool
+  ) throws {
+    let path = try #require(group.disks[0].paths.filter { $0.hasSuffix(".pack") }.min())
+    group.cutPower(1, .all)
+    var bytes = group.disks[0].bytes(of: path)
+    bytes[130] ^= 1
+    if isMissing {
+      try group.disks[0].remove(path)
+    } else {
+      group.disks[0].setBytes(bytes, of: path)
+    }
+    try group.start(1)
+    try? group[1].engine.checkPack(path)
+    group.run(milliseconds: 1_000)
+    try group.maintain(rounds: 1)
+    try #require(group[1].isIncomplete)
+    group.changeLog("gone", .delete)
+    group.changeLog("kept", .truncate(before: 59))
+    group.configure(1, LogSettings(retentionMs: 1_000))
+    try group.maintain()
+    #expect(group.offsets(nil, on: 1) == 12..<12 && !group[1].isIncomplete)
+  }
+
   @Test func `a truncation ends after the last record that it deletes`() throws {
     try remove()
     group.changeLog("kept", .truncate(before: 15))

@@ -93,7 +93,8 @@ import Testing
   }
 
   @Test func `holds stay if no file would be smaller without their records`() throws {
-    let (group, _) = try Group.withLogs(1)
+    // Packs of format 1 add more than this tenth to small records.
+    let (group, _) = try Group.withLogs(1, level: 6)
     let names = (0..<10).map { "small\($0)" }
     var limits = LogSettings(retainForCursors: 1)
     limits.retentionRecords = 1

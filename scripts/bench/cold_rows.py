@@ -131,7 +131,9 @@ def compaction(options: argparse.Namespace, scale: float) -> Figures:
         client: Client = Client(cluster.leader())
         client.create("table", **COMPACT)
         send(client, "Log/Produce", updates(keys))
-        await_rest(cluster, 8)
+        removed: int = -1
+        while removed < (removed := client.describe("table").removed_records):  # a pass on a busy machine looks like rest
+            await_rest(cluster, 8)
         yield "compaction: updates", client.describe("table").end_offset
         yield "records that remain", 10 * keys - client.describe("table").removed_records
         yield "stored, MiB", stored_bytes(cluster) / MIB

@@ -343,7 +343,6 @@ extension LogEngine {
         guard segment === view.segments[0], !view.packs.isEmpty else {
           return segment.firstIndex - 1
         }
-        guard view.packsBelowFloor.allSatisfy(view.mayRead) else { return 0 }
         // Covers the entries after the last piece.
         if try view.packsBelowFloor.last?.file?.modificationTime() ?? .max < time {
           return segment.firstIndex - 1

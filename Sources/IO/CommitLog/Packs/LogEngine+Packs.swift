@@ -16,8 +16,9 @@ package struct PackSummary: Sendable {
   /// `bytes` without compression.
   package let rawBytes: UInt64
   fileprivate let sections: [PackSection]
-  /// The first offset of the default log's records.
+  /// The first offset of the default log's records, and the one after the last.
   package let defaultStart: UInt64
+  package let defaultEnd: UInt64
 
   /// The most logs in one section of a sorted pack.
   package var logCount: UInt64 { sections.reduce(0) { max($0, $1.logs.count) } }
@@ -38,7 +39,8 @@ extension LogEngine {
         indexes: $0.header.indexes, bytes: $0.header.fileBytes - UInt64(PackHeader.size),
         isGap: $0.file == nil, isSound: $0.isSound, isSegment: $0.header.isSegment,
         isSorted: $0.header.isSorted, rawBytes: $0.header.rawBytes - UInt64(PackHeader.size),
-        sections: $0.sections, defaultStart: $0.header.defaultStart)
+        sections: $0.sections, defaultStart: $0.header.defaultStart,
+        defaultEnd: $0.header.defaultEnd)
     }
   }
 

@@ -98,7 +98,10 @@ extension LogView {
 
   /// The first piece before the floor that matches `fits`. All pieces after a match must match, too. Unless `ofDefault`, `fits`
   /// may use only the entry and the times.
-  func firstPiece(ofDefault: Bool, _ loader: PackLoader<File>, where fits: (Piece) -> Bool)
+  func firstPiece(
+    ofDefault: Bool, _ loader: PackLoader<File>, skipsFaults: Bool = false,
+    where fits: (Piece) -> Bool
+  )
     throws(CommitLogError) -> Piece?
   {
     func rows(_ pack: Pack<File>) -> Range<Int> {
@@ -112,6 +115,7 @@ extension LogView {
       return onlyLast ? (fits(last) ? last : nil) : try loader.first(in: pack, where: fits)
     }
     var packs = ofDefault ? defaultPacks : Array(packsBelowFloor)
+    if skipsFaults { packs.removeAll { !$0.isSound || !mayRead($0) } }
     try checkReadable(packs)
     packs.removeAll { rows($0).isEmpty }
     let place: Int = try packs.indices.firstMatch { (place) throws(CommitLogError) in
@@ -123,13 +127,13 @@ extension LogView {
     return piece.index < firstIndex ? piece : nil
   }
 
-  /// The last piece that was stored before `time`, among those in the packs before the floor.
+  /// The last piece that was stored before `time`, among those in the sound packs before the floor.
   func lastPiece(ofDefault: Bool, storedBefore time: UInt64, _ loader: PackLoader<File>)
     throws(CommitLogError) -> Piece?
   {
     // The times come from several clocks, so they may go back. But what precedes an old piece is old.
     var last: Piece?
-    _ = try firstPiece(ofDefault: ofDefault, loader) { piece in
+    _ = try firstPiece(ofDefault: ofDefault, loader, skipsFaults: true) { piece in
       guard piece.storedBy < time, piece.index < firstIndex else { return true }
       if piece.index >= last?.index ?? 0 { last = piece }
       return false
@@ -146,7 +150,7 @@ extension LogView {
     let packs = defaultPacks.filter { $0.file != nil && $0.header.lastIndex < firstIndex }
     guard !packs.isEmpty else { return [] }
     var oldEnd: UInt64 = 0
-    if retention.age > 0, let now, now > retention.age, packsBelowFloor.allSatisfy(mayRead) {
+    if retention.age > 0, let now, now > retention.age {
       oldEnd =
         try lastPiece(ofDefault: true, storedBefore: now - retention.age, loader)?.part.endOffset
         ?? 0

@@ -48,7 +48,7 @@ struct CompactionPlanner {
     let letter: UInt64 = letters[log.id] ?? .max
     let held: UInt64 = min(letter, try firstHeld(of: log, disk, reader))
     var expiredEnd: UInt64 = 0
-    for mark in log.compaction.tombstones where !keysMayHaveMoved(in: log) {
+    for mark in log.compaction.tombstones where !keysMayHaveMoved(in: log, reader) {
       guard mark.end <= held, isOld(mark.time, log.tombstoneRetention),
         try mark.index <= lastIndex(olderThan: log.tombstoneRetention, disk)
       else { break }
@@ -73,10 +73,19 @@ struct CompactionPlanner {
 
   /// Whether the log's topic has records from before its last partition was added. A tombstone may then be all that hides an
   /// older value in another partition.
-  private mutating func keysMayHaveMoved(in log: NamedLog) -> Bool {
+  private mutating func keysMayHaveMoved<D: Disk>(in log: NamedLog, _ reader: LogReader<D>) -> Bool
+  {
     if log.partitions > 1, hasGrown[log.id] == nil {
       let all: [NamedLog] = run.logs.partitions(of: log)
-      let hasOlder: Bool = all.contains { $0.records > 0 && $0.start.time < all.last?.created ?? 0 }
+      let grown: UInt64 = all.last?.created ?? 0
+      let hasOlder: Bool = all.contains { partition in
+        guard partition.records > 0, partition.start.time < grown else { return false }
+        // The first records may be removed. Those that cannot be read count as older.
+        let first: PartHeader? =
+          (try? reader.first(of: partition.parts, from: partition.offsets.lowerBound) { _, _ in true
+          })?.header
+        return first?.logTime ?? 0 < grown
+      }
       for partition in all { hasGrown[partition.id] = hasOlder }
     }
     return hasGrown[log.id] ?? false

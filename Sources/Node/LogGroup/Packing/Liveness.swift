@@ -35,6 +35,16 @@ package struct Liveness: Sendable {
 
   var all: LiveLogs { LiveLogs(asOfIndex: asOfIndex) { records(of: $0) } }
 
+  /// Whether it is certain without a read that a pack has only deleted records.
+  func isAllDeleted(_ pack: PackSummary) -> Bool {
+    pack.isSorted && pack.indexes.upperBound <= index
+      && pack.allLogs { id, _ in
+        guard id != 0 else { return offsets.lowerBound > pack.defaultEnd }
+        return logs[id: id].map { $0.offsets.isEmpty || $0.start.index > pack.indexes.upperBound }
+          ?? true
+      }
+  }
+
   /// Whether it is certain without a read that a pack has no dead records.
   func isAllLive(_ pack: PackSummary, maxLogs: UInt64) -> Bool {
     pack.isSorted && pack.logCount <= maxLogs

@@ -67,9 +67,22 @@ extension ReplicaDisk {
     }
   }
 
-  /// Puts an empty pack in the place of a missing one whose records are all dead. Returns records that prevent this.
+  /// Puts an empty pack in the place of a missing or damaged one whose records are all dead. Returns records that prevent this.
   func closeDeadGaps(_ run: PackingRun) throws(CommitLogError) -> LostRecords? {
     let (logs, reader) = (run.liveness.logs, LogReader(engine))
+    func empty(_ indexes: ClosedRange<UInt64>) throws(CommitLogError) {
+      let writer: PackWriter<D> = try PackWriter(engine, from: indexes.lowerBound, name: "packed")
+      defer { writer.discard() }
+      _ = try writer.add(
+        Pieces(indexes, asOfIndex: run.liveness.index, lacksRemoved: logs.vectorBytes > 0))
+      try install(writer)
+    }
+    for pack in engine.packs
+    where !pack.isSound && pack.indexes.upperBound < engine.firstIndex
+      && run.liveness.isAllDeleted(pack)
+    {
+      try empty(pack.indexes)
+    }
     // The newest first: later parts lead to the earlier ones.
     for gap in engine.packs.filter(\.isGap).map(\.indexes).reversed()
     where gap.upperBound < min(engine.firstIndex, run.liveness.index + 1) {
@@ -91,10 +104,7 @@ extension ReplicaDisk {
       {
         return ("default", end)
       }
-      let writer = try PackWriter(engine, from: gap.lowerBound, name: "packed")
-      defer { writer.discard() }
-      _ = try writer.add(Pieces(gap, asOfIndex: run.liveness.index))
-      try install(writer)
+      try empty(gap)
     }
     return nil
   }
