@@ -38,8 +38,10 @@ package struct KafkaReader: Sendable {
     guard length != -1 else { return nil }
     guard length <= Int16.max else { throw .stringTooLong(length) }
     let content: ArraySlice<UInt8> = try take(length)
-    // `init(validating:)` is not specialized, and slow.
-    if content.allSatisfy({ $0 < 0x80 }) { return String(decoding: content, as: UTF8.self) }
+    // `init(validating:)` is not specialized, and slow to start.
+    if length <= 64, content.allSatisfy({ $0 < 0x80 }) {
+      return String(decoding: content, as: UTF8.self)
+    }
     guard let text = String(validating: content, as: UTF8.self) else { throw .invalidUTF8 }
     return text
   }

@@ -394,6 +394,11 @@ def expect_repair(ports, list_files):
     equal(node.terminate(), 0, "exit code")
     path = list_files(node)[0]
     data = path.read_bytes()
+    if path.suffix == ".pack":  # its first block has them
+        start = data.index(zstandard.FRAME_HEADER)
+        block = zstandard.ZstdDecompressor().decompressobj().decompress(data[start:])
+        true(all(payload in block for payload in payloads), f"{path.name} lacks the bytes that were sent")
+        payloads = [data[start:start + 100]]
     for payload in payloads:
         true(payload in data, f"{path.name} lacks the bytes that were sent")
         data = data.replace(payload, payload[:-1] + bytes([payload[-1] ^ 1]), 1)
