@@ -73,7 +73,7 @@ extension CommitLog {
       }
     }
     try dumpEntries(folder: path) { (_) -> UInt64? in
-      // The segments are open by now, so none is missed that a running server packs meanwhile.
+      // The segments were opened first, so the dump misses none that a running server packs meanwhile.
       let goesOn: Bool = try dumpPacked(
         folder: path, log: tree.log, options.codec, skipped: skipped, pass)
       return goesOn ? start.index : nil

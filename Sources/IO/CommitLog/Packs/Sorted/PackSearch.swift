@@ -3,7 +3,7 @@ struct PackSearch<File: DiskFile> {
   struct Found {
     let piece: Piece
     let pack: Pack<File>
-    /// In a sorted pack: the blocks of its section from its own on, that block's headers, and its number there.
+    /// In a sorted pack: the blocks on its page from its own on, that block's headers, and its number there.
     var place: (blocks: ArraySlice<PackBlock>, headers: BlockHeaders, number: Int)?
   }
 
