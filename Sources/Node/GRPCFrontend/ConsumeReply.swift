@@ -16,6 +16,7 @@ struct ConsumeReply: ReadReply {
   private let isStream: Bool
   /// Whether the client expects responses without records.
   private let takesPositions: Bool
+  private let hasWaitTime: Bool
   /// Nil unless the request starts at an offset.
   private let start: UInt64?
   let firstPosition: FirstPosition
@@ -29,6 +30,7 @@ struct ConsumeReply: ReadReply {
   init(_ request: ConsumeRequest, isStream: Bool) {
     isSingle = request.maxRecords <= 1
     self.isStream = isStream
+    hasWaitTime = request.waitMs > 0
     start = request.start == .offset ? request.offset : nil
     takesPositions =
       isStream ? request.heartbeatMs > 0 : request.waitMs > 0 || request.stop != .never
@@ -44,6 +46,8 @@ struct ConsumeReply: ReadReply {
         && (source.isFiltered || source.hasPassedGap || source.lost > 0
           || source.log.partitions > 1)
     }
+    // An empty response would pass for the end of the log.
+    if !hasWaitTime, let open = source.transactionWait { throw open.error }
     guard takesPositions || source.isFiltered else {
       // If only removed offsets follow the start, it counts as the end. Clients take any other end for a start beyond the log.
       let offsets: Range<UInt64> = source.log.offsets
@@ -141,6 +145,9 @@ struct ConsumeReply: ReadReply {
     response.history = position.history(before: next)
     response.heartbeat = isStream
     response.stalled = isStalled
+    if let open = source.transactionWait {
+      (response.openTransaction, response.stableOffset) = (open.transaction, open.stableEnd)
+    }
     call.send(response)
   }
 

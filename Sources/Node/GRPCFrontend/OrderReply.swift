@@ -46,6 +46,7 @@ struct OrderReply: ReadReply {
     response.position = source.token
     response.partitions = source.partitions
     response.stalled = isStalled
+    response.openTransaction = source.transactionWait?.transaction ?? ""
     call.send(response)
   }
 

@@ -43,6 +43,9 @@ package struct LogHandle: Sendable {
     self.group = group
   }
 
+  /// The first offset in an open transaction, or else the end. Readers get only the records before it.
+  package var stableEnd: UInt64 { max(offsets.lowerBound, named?.stableEnd ?? offsets.upperBound) }
+  package var isStable: Bool { stableEnd == offsets.upperBound }
   package var isClosed: Bool { named?.isClosed ?? false }
   /// Number of partitions, of which this log is one; 0 for a plain log.
   package var partitions: UInt32 { named?.partitions ?? 0 }
@@ -68,13 +71,18 @@ package struct LogHandle: Sendable {
   package var parts: PartTree { named?.parts ?? .default }
   /// The offsets that every read skips.
   package var removed: DeletionVector { named?.removed ?? DeletionVector() }
-  /// Whether records have been removed, or may be.
+  /// Whether records before the stable end have been removed, or may be.
   package var mayHaveGaps: Bool {
     named.map { $0.settings.compacts || !$0.removed.isEmpty } ?? false
   }
   package var keepsBatches: Bool { named?.settings.keepsBatches ?? false }
 
-  /// The number of records that a read from `offset` on would get.
+  /// What a reader at the stable end waits for.
+  var transactionWait: TransactionWait? {
+    isStable ? nil : named.map { TransactionWait(in: $0, of: group.logs.named) }
+  }
+
+  /// The number of records from `offset` on, open ones too.
   func recordCount(from offset: UInt64 = 0) -> UInt64 {
     removed.keptCount(in: offsets.clamped(to: offset..<UInt64.max))
   }

@@ -353,6 +353,8 @@ extension ErrorReport {
         .failedPrecondition,
         "the request is too old, or was changed since it was sent first: it is unknown whether it was appended",
         reason: "SEQUENCE_TOO_OLD")
+    case .transaction(let why):
+      self.init(.invalidArgument, "\(why)", reason: "INVALID_ARGUMENT")
     }
   }
 

@@ -135,6 +135,17 @@ def indexes_evict_each_other_and_too_many_keys_name_the_setting(node, client):
 
 
 @check
+def look_ups_that_do_not_fit_together_wait_for_each_other(node, client):
+    for log in "left", "right":
+        client.create_log(log)
+        # A look-up then holds all its keys for several steps.
+        client.produce(*keyed(KEYS, log), *["no key"] * 7000, log=log)
+    stub = Client(node).log
+    calls = [stub.GetLatest.future(pb.GetLatestRequest(log=log, key=b"k7"), timeout=checks.HANG) for log in ["left", "right"] * 2]
+    equal([call.result().record.value for call in calls], [b"left7", b"right7"] * 2)
+
+
+@check
 def create_is_enough_at_creation_and_a_look_up_needs_consume(node, client):
     with connect(node, "nobody") as guest:
         for log in "mine", "mine-secret":

@@ -76,19 +76,22 @@ async function follow(place, signal) {
 
 /** Returns the next records, and moves `place` behind them. A topic may give none before its end. */
 async function readOn(place, parameters, signal) {
-  const response = await ask(`${source.path}&${parameters}&${place.query}`, { signal });
+  const response = await ask(`${source.path}&${parameters}&timeout=1&${place.query}`, { signal });
   const batch = await response.json();
   signal.throwIfAborted();
   const after = response.headers.get("stream-next-offset");
   place.query = `offset=${after}`;
+  place.transaction = response.headers.get("distlog-open-transaction");
   next = response.headers.has("stream-up-to-date") ? null : source.kind === "topic" ? after : parseInt(after);
   return batch;
 }
 
+const heldBack = (place) => (place.transaction ? `, up to the open transaction “${place.transaction}”` : "");
+
 async function readPage(place, signal) {
   do add(await readOn(place, `limit=${PAGE}`, signal));
-  while (source.kind === "topic" && next !== null && !records.length);
-  say(`${records.length ? source.extent(records) : "No records"}${next === null ? `, up to the end of the ${source.kind}` : ""}. Not following.`);
+  while (source.kind === "topic" && next !== null && !records.length && !place.transaction);
+  say(`${records.length ? source.extent(records) : "No records"}${next === null ? `, up to the end of the ${source.kind}` : heldBack(place)}. Not following.`);
 }
 
 /** Whether a record has exactly the key of the form, and its text in the value or a header, in whatever case. */
@@ -117,8 +120,8 @@ async function search(place, signal) {
     if (next >= source.end) next = null;
     place.first ??= batch[0]?.offset ?? next;
     $("progress").value = next === null ? 1 : (next - place.first) / (source.end - place.first);
-  } while (next !== null && records.length < PAGE);
-  say(found(place) + (next === null ? `, up to the end of the ${source.kind}.` : ". Next records searches on."));
+  } while (next !== null && records.length < PAGE && !place.transaction);
+  say(found(place) + (next === null ? `, up to the end of the ${source.kind}.` : `${records.length < PAGE ? heldBack(place) : ""}. Next records searches on.`));
 }
 
 /** Opens the latest record of the form's key. */

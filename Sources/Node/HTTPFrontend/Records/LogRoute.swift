@@ -60,7 +60,7 @@ enum LogRoute {
   var parameters: [String] {
     switch self {
     case .records: ["expectedOffset", "partitioner"]
-    case .keys: ["key", "encoding"]
+    case .keys: ["key", "encoding", "timeout"]
     case .cursors: ["prefix", "after", "afterLog"]
     case .cursor: ["partitions"]
     }

@@ -139,9 +139,10 @@ extension HTTPFrontend {
     }
     let encoding: RecordText.Encoding? = try reply.request.choice(
       "encoding", "text, json or base64", RecordText.Encoding.init)
+    let timeout: Int64 = try reply.request.waitSeconds()
     let lookup: KeyLookup = KeyLookup(
       GetLatestRequest(log: log, key: key), for: caller.subject,
-      on: service.loop(on: reply.eventLoop)
+      on: service.loop(on: reply.eventLoop), maxWait: .seconds(timeout)
     ) { [gate] result in
       do throws(OperationError) {
         // The rules may have changed while the log was read.

@@ -43,7 +43,7 @@ struct StreamQuery {
         view == nil
         ? nil : try request.choice("encoding", "text, json or base64", RecordText.Encoding.init)
       limit = try request.number("limit", 1...10_000).map(Int.init) ?? 10_000
-      timeout = try request.number("timeout", 1...300).map(Int64.init) ?? 20
+      timeout = try request.waitSeconds()
     }
   }
 
@@ -59,7 +59,7 @@ struct StreamQuery {
   let encoding: RecordText.Encoding?
   /// Maximum number of records in a response or event.
   let limit: Int
-  /// How long a long poll waits, in seconds.
+  /// In seconds.
   let timeout: Int64
   let cursor: UInt64?
 
@@ -114,6 +114,11 @@ extension HTTPRequest {
     guard all.count == 1 else { throw .badRequest("the query has \(name) more than once") }
     guard let value = parse(text) else { throw .badRequest("\(name) must be \(expected)") }
     return value
+  }
+
+  /// How long the request may wait for records, or for an open transaction.
+  func waitSeconds() throws(OperationError) -> Int64 {
+    try number("timeout", 1...300).map(Int64.init) ?? 20
   }
 
   /// The key of a record.

@@ -123,10 +123,27 @@ final class StreamRead: HTTPFollower {
       }
       guard isRead else { return }
     }
+    if count == 0, let doubt = source.doubt { throw doubt }
+    if count == 0, source.transactionWait != nil {
+      exchange.isLive = true
+      return session.wait()
+    }
     if count == 0, query.mode == .longPoll {
       return source.log.isClosed ? finishPoll() : session.wait()
     }
-    if count == 0, let doubt = source.doubt { throw doubt }
+    send(&body, count: count, format)
+  }
+
+  /// Responds without records when the time for a wait is over.
+  private func timeOut() {
+    // Open records do not end the wait, but the client is not up to date before them.
+    do throws(OperationError) { try session.refresh() } catch { return fail(error) }
+    guard query.mode == .catchUp, let format else { return finishPoll() }
+    var body: OutputBuffer = OutputBuffer(capacity: 16)
+    send(&body, count: 0, format)
+  }
+
+  private func send(_ body: inout OutputBuffer, count: Int, _ format: StreamFormat) {
     format.end(count, &body)
     let (headers, tag) = headers(count)
     session.close()
@@ -150,6 +167,7 @@ final class StreamRead: HTTPFollower {
     var headers = StreamOffset.headers(
       source.withHistory(source.next), isClosed: isUpToDate && source.log.isClosed)
     if isUpToDate { headers.append(("stream-up-to-date", "true")) }
+    if let open = source.transactionWait { headers.append(open.header) }
     if query.mode == .longPoll {
       headers.append(("stream-cursor", "\(max(cursor, Self.interval))"))
     }
@@ -159,9 +177,11 @@ final class StreamRead: HTTPFollower {
     // Removed records never return, so between two offsets their number says which are left.
     let left: String = first + UInt64(count) == source.next ? "" : ":n\(count)"
     let tag = "\"\(source.identity):\(first):\(source.next)\(left)\(state)\(view)\""
-    // Only records before the end stay as they are. A shared cache could not apply the access rules.
+    // Only records before the stable end stay as they are. A shared cache could not apply the access rules.
     let isFixed =
-      if case .issued = query.start { !isAtEnd && !source.log.mayHaveGaps } else { false }
+      if case .issued = query.start {
+        count > 0 && source.next < source.log.stableEnd && !source.log.mayHaveGaps
+      } else { false }
     headers += [
       ("etag", tag), ("vary", "accept, authorization, origin"),
       (
@@ -196,7 +216,11 @@ final class StreamRead: HTTPFollower {
     }
     if event.readableBytes > 0 { send(event) }
     if isFinal { return end() }
-    if isAtEnd { session.wait() } else if exchange.isWritable { stepSoon() }
+    if source.next >= source.log.stableEnd {
+      session.wait()
+    } else if exchange.isWritable {
+      stepSoon()
+    }
   }
 
   /// The next records as events, and their number; nil if a later step has them, as when they come from the disk. Followers
@@ -317,7 +341,7 @@ final class StreamRead: HTTPFollower {
     // The client, or its load balancer, may find a server that gets new records.
     if session.isWaiting, isStalled { return fail(.stalled) }
     guard let lastEvent else {
-      if session.isWaiting, now - began >= .seconds(query.timeout) { finishPoll() }
+      if session.isWaiting, now - began >= .seconds(query.timeout) { timeOut() }
       return
     }
     if query.view == nil, now - began >= Self.longestSSE { return end() }
@@ -342,4 +366,8 @@ final class StreamRead: HTTPFollower {
     session.close()
     exchange.end()
   }
+}
+
+extension TransactionWait {
+  var header: (String, String) { ("distlog-open-transaction", transaction) }
 }

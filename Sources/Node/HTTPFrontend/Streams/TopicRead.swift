@@ -120,20 +120,25 @@ final class TopicRead: HTTPFollower {
   private func respondIfDue(_ progress: ReadProgress) {
     steps += 1
     let isFull: Bool = count >= query.options.limit || body.count >= Self.responseBytes
+    let mayWait: Bool = query.options.mode == .longPoll || source.transactionWait != nil
     switch progress {
     case .more where !isFull && steps < Self.maxSteps: stepSoon()
-    case .atEnd where count == 0 && lost == 0 && query.options.mode == .longPoll: session.wait()
-    default: respond(at: source.token, isUpToDate: progress != .more)
+    case .atEnd where count == 0 && lost == 0 && mayWait:
+      exchange.isLive = true
+      session.wait()
+    default: respond(at: source.token, hasReadAll: progress != .more)
     }
   }
 
-  private func respond(at position: [UInt8], isUpToDate: Bool = false) {
+  private func respond(at position: [UInt8], hasReadAll: Bool = false) {
+    let isUpToDate: Bool = hasReadAll && source.transactionWait == nil
     var headers: Headers = [
       ("stream-next-offset", PositionText.text(of: position)),
       ("distlog-partitions", "\(source.partitions)"),
     ]
     if isUpToDate { headers.append(("stream-up-to-date", "true")) }
     if isUpToDate, source.isAtClosedEnd { headers.append(("stream-closed", "true")) }
+    if let open = source.transactionWait { headers.append(open.header) }
     if lost > 0 { headers.append(("distlog-lost-records", "\(lost)")) }
     session.close()
     guard count > 0 || query.options.mode == .catchUp else {
@@ -150,7 +155,7 @@ final class TopicRead: HTTPFollower {
     if lastEvent == nil {
       // The only response after which an EventSource stops without an error.
       if query.isResumed, body.count == 0, source.isAtClosedEnd {
-        return respond(at: source.token, isUpToDate: true)
+        return respond(at: source.token, hasReadAll: true)
       }
       addPosition()
     }
@@ -195,7 +200,7 @@ final class TopicRead: HTTPFollower {
       addPosition()
       flush()
     } else if session.isWaiting, .now() - began >= .seconds(query.options.timeout) {
-      respond(at: source.token, isUpToDate: true)
+      respond(at: source.token, hasReadAll: true)
     }
   }
 

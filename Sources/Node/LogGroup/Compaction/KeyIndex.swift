@@ -24,7 +24,7 @@ package final class KeyIndex: @unchecked Sendable {
   /// How many of the log's records were deleted or removed when the index last had none of them.
   private var goneAtPurge: UInt64?
   private var keyedRecords: UInt64 = 0
-  private(set) var bytes: Int = 0
+  package private(set) var bytes: Int = 0
   /// The sum of `StoredRecords.Element.work` over all that was read.
   private(set) var work: Int = 0
 

@@ -6,7 +6,7 @@ import Synchronization
 package final class KeyIndexBudget: Sendable {
   final class Share: Sendable {
     private let limit: Int
-    private let used: Atomic<Int> = Atomic(0)
+    fileprivate let used: Atomic<Int> = Atomic(0)
     /// By the id of the log.
     fileprivate let idle: Mutex<[UInt64: Idle]> = Mutex([:])
 
@@ -59,6 +59,9 @@ package final class KeyIndexBudget: Sendable {
 
   /// Breaks the reference cycle between the share and its idle indexes.
   deinit { ofLookups.idle.withLock { $0 = [:] } }
+
+  /// The size of the indexes for lookups, idle ones too.
+  package var lookupBytes: Int { ofLookups.used.load(ordering: .relaxed) }
 
   /// The idle index of a log, or else an empty one.
   package func take(of log: UInt64) -> KeyIndex {

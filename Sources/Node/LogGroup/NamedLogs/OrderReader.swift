@@ -1,7 +1,7 @@
 import ClusterProtocol
 package import CommitLog
 package import LogState
-import Raft
+package import Raft
 
 /// A place in the order of all logs: before the record that a consumer of several logs reads next.
 package struct OrderPosition: Sendable, Equatable {
@@ -106,6 +106,8 @@ package final class OrderReader<D: Disk> {
   }
 
   package let reader: LogReader<D>
+  /// A deliberate bug, set only by the simulator.
+  package var mutant: RaftMutant?
   /// For the id of a log: its start, and the run with the record before that.
   private var lastDeleted: [UInt64: (start: UInt64, place: RunPlace?)] = [:]
   /// The position and the entry of the logs for which `skipRemoved` has last made sure that partial entries hide no lost records.
@@ -259,6 +261,7 @@ package final class OrderReader<D: Disk> {
 
   /// Passes records from `position` on to `take`, and advances `position`. Ends after the entry `last`, after about 1 MiB
   /// of entries, or when `take` does not take all. It returns how many records it has taken; nil: not even the lost ones.
+  /// It never enters an entry with an open record of a wanted log.
   /// Throws `offsetTruncated` if `skipRemoved` is needed.
   /// - Parameter passDeleted: gets the runs of deleted logs in whole entries, with the numbers of their records in the entry.
   /// - Parameter only: covers the wanted logs. Then most other entries are not read, and `passDeleted` is not called.
@@ -268,7 +271,14 @@ package final class OrderReader<D: Disk> {
     passDeleted: (_ log: UInt64, _ index: UInt64, _ records: Range<Int>) -> Void = { _, _, _ in }
   ) throws(CommitLogError) {
     guard position.neededIndex <= logs.index else { return }
-    let (last, lastPartial): (UInt64, UInt64) = (min(last, logs.index), reader.firstWholeEntry - 1)
+    var last: UInt64 = min(last, logs.index)
+    if let open = logs.named.firstOpen(from: position.index, where: isWanted),
+      mutant != .orderPassesOpen
+    {
+      guard position.index < open.index else { return }
+      last = min(last, open.index - 1)
+    }
+    let lastPartial: UInt64 = reader.firstWholeEntry - 1
     let isChecked: Bool = checked.take().map { $0 == (position, logs.index) } ?? false
     let isPartial: Bool = isChecked && position.index <= min(last, lastPartial)
     var scan: EntryScan = EntryScan(

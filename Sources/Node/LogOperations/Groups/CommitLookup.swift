@@ -126,12 +126,13 @@ struct CommitLookup {
     }
     var known: ConsumerGroup = group
     var slot: GroupSlotState { known.slots[Int(step.slot)] }
-    var end: UInt64 {
-      if slot.isRedriving { return slot.redriveEnd }
-      return SourceLookup(source: group.source, runner: core.runner, state: core.runner.logs).end
+    var source: SourceLookup {
+      SourceLookup(source: group.source, runner: core.runner, state: core.runner.logs)
     }
+    var end: UInt64 { slot.isRedriving ? slot.redriveEnd : source.end }
+    let stableEnd: UInt64 = slot.isRedriving ? end : source.stableEnd(from: step.to)
     // A follower can serve a record or an epoch before it is on this server's disk.
-    if step.to >= end || step.epoch != slot.epoch { known = try await changes.existing() }
+    if step.to >= stableEnd || step.epoch != slot.epoch { known = try await changes.existing() }
     guard known.id == group.id else { throw .noSuchGroup(group.name) }
     // Only the epoch says whether the position is in the source.
     guard step.epoch == slot.epoch else { throw OperationError(.fenced(slot), of: group.name) }

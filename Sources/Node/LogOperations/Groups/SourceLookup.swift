@@ -34,6 +34,15 @@ struct SourceLookup {
     source.log == nil ? GroupPosition.of(index: state.index + 1) : onlyLog?.offsets.upperBound ?? 0
   }
 
+  /// Where a read from `position` on has to stop.
+  func stableEnd(from position: UInt64) -> UInt64 {
+    guard source.log == nil else { return onlyLog?.stableEnd ?? 0 }
+    let open: UInt64? = state.named.firstOpen(from: GroupPosition.index(position)) {
+      source.contains($0.name)
+    }?.index
+    return GroupPosition.of(index: open ?? state.index + 1)
+  }
+
   /// A position before the oldest record.
   func start() throws(CommitLogError) -> UInt64 {
     guard source.log == nil else { return onlyLog?.offsets.lowerBound ?? 0 }
@@ -49,17 +58,18 @@ struct SourceLookup {
     return try log.offset(at: time).offset
   }
 
-  /// Nil if no record of the source is there, or if it is deleted.
+  /// Nil if no record of the source is there, or if it is deleted or open.
   func record(at position: UInt64) throws(CommitLogError) -> Found? {
     guard position < end else { return nil }
     return try records(from: position, limit: 1).found.first { $0.position == position }
   }
 
-  /// The first record of a slot from a position on.
+  /// The first record of a slot from a position on that a member can get.
   func next(in slot: UInt32, from position: UInt64) throws(CommitLogError) -> Found? {
     var (position, scanned) = (max(position, try start()), 0)
     let skip = skipping()
-    while position < end, scanned < Self.maxScanned {
+    let limit: UInt64 = stableEnd(from: position)
+    while position < limit, scanned < Self.maxScanned {
       let (found, next) = try records(from: position, limit: .max)
       if let own = found.first(where: { $0.slot == slot }) { return own }
       (position, scanned) = (skip(next), scanned + max(1, found.count))
@@ -79,7 +89,8 @@ struct SourceLookup {
     }
   }
 
-  /// How many records the source has from a position on, and the timestamp of the first.
+  /// How many records the source has from a position on, and the timestamp of the first. Open ones count: without
+  /// lag, a group is taken to be done.
   func backlog(from position: UInt64) throws(CommitLogError) -> (records: UInt64, oldest: UInt64) {
     guard position < end else { return (0, 0) }
     var (count, first) = (UInt64(0), UInt64.max)
@@ -93,7 +104,10 @@ struct SourceLookup {
       }
     }
     guard first < end else { return (count, 0) }
-    return (count, try records(from: first, limit: 1).found.first.map(waitingSince) ?? 0)
+    return (
+      count,
+      try records(from: first, limit: 1, includesOpen: true).found.first.map(waitingSince) ?? 0
+    )
   }
 
   /// A record's timestamp, or the time of its append if that is earlier.
@@ -160,14 +174,15 @@ struct SourceLookup {
 
   /// Some records from a position before the end on: at most those of one entry. Without a limit, `next` follows them.
   func records(
-    from position: UInt64, limit: Int
+    from position: UInt64, limit: Int, includesOpen: Bool = false
   ) throws(CommitLogError) -> (found: [Found], next: UInt64) {
     var found: [Found] = []
     func add(_ log: LogHandle, _ run: RecordRun, _ start: UInt64) {
       guard found.count < limit else { return }
       let name = log.name
       let logSlot = source.slot(ofLog: name)
-      for record in run.prefix(maxRecords: limit, maxBytes: .max).decoded {
+      for record in run.prefix(maxRecords: limit, maxBytes: .max).decoded
+      where includesOpen || record.offset < log.stableEnd {
         let slot = record.key.withUnsafeBytes {
           source.slot(key: $0, offset: record.offset, logSlot: logSlot)
         }

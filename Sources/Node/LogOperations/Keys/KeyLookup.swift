@@ -2,17 +2,20 @@ import CommitLog
 import GroupAccess
 package import LogAPI
 import LogState
-import NIOCore
+package import NIOCore
 
 /// One linearizable request for a key's latest record. Confined to its event loop.
 ///
 /// With an index that is nearly up to date, it stays there. Otherwise its steps take turns with the scans of other clients.
-package final class KeyLookup {
+package final class KeyLookup: TailWaiter, OpenCall {
   package typealias Answer = (Result<GetLatestResponse, OperationError>) -> Void
   private typealias Step = Result<GetLatestResponse?, OperationError>
 
   private let loop: ServiceLoop
   private let subject: String
+  private let waitEnd: NIODeadline
+  /// Set while it waits for a transaction.
+  private var waiting: (log: UInt64, timer: Scheduled<Void>)?
   /// Nil once the caller has its answer, or has left.
   private var done: Answer?
   /// Nil unless it is under way.
@@ -20,13 +23,15 @@ package final class KeyLookup {
   private var job: ReaderThread.Job?
 
   /// Starts the look-up. The caller checks the access rules.
+  /// - Parameter maxWait: how long it may wait for open transactions.
   package init(
-    _ request: GetLatestRequest, for subject: String, on loop: ServiceLoop,
+    _ request: GetLatestRequest, for subject: String, on loop: ServiceLoop, maxWait: TimeAmount,
     then done: @escaping Answer
   ) {
     self.loop = loop
     self.subject = subject
     self.done = done
+    waitEnd = .now() + min(maxWait, TimeAmount(loop.core.limits.maxWait))
     guard !request.key.isEmpty else {
       finish(.failure(.invalid("key", "must not be empty")))
       return
@@ -34,13 +39,13 @@ package final class KeyLookup {
     loop.catchUp { refusal in
       guard self.done != nil else { return }
       if let refusal { return self.finish(.failure(refusal)) }
-      self.proceed(
-        after: Step { () throws(OperationError) -> GetLatestResponse? in try self.begin(request) })
+      self.begin(request)
     }
   }
 
   /// Call when the caller has left.
   package func cancel() {
+    if stopWaiting() { search = nil }
     guard done.take() != nil, let search, !loop.core.keyMaps.beginUnattended(search.logs[0]) else {
       return
     }
@@ -48,12 +53,25 @@ package final class KeyLookup {
     self.search = nil
   }
 
-  private func begin(_ request: GetLatestRequest) throws(OperationError) -> GetLatestResponse? {
-    let search: KeySearch = try KeySearch(request, loop.core)
-    self.search = search
-    var use: ReadReports.Use?
-    loop.readReports.keep(loop.core.runner.log(id: search.logs[0]), with: &use, by: subject)
-    return try search.step(loop.logReader, mayBlock: false)
+  private func begin(_ request: GetLatestRequest) {
+    do throws(OperationError) {
+      let search: KeySearch = try KeySearch(request, loop.core)
+      self.search = search
+      var use: ReadReports.Use?
+      loop.readReports.keep(loop.core.runner.log(id: search.logs[0]), with: &use, by: subject)
+      searchIfStable()
+    } catch {
+      finish(.failure(error))
+    }
+  }
+
+  private func searchIfStable() {
+    guard let search else { return }
+    if let open = search.transactionWait() { return wait(for: open) }
+    proceed(
+      after: Step { () throws(OperationError) -> GetLatestResponse? in
+        try search.step(loop.logReader, mayBlock: false)
+      })
   }
 
   private func proceed(after step: Step) {
@@ -61,21 +79,59 @@ package final class KeyLookup {
     case .failure(let error): finish(.failure(error))
     case .success(let response?): finish(.success(response))
     case .success(nil):
-      guard let search else { return }
-      guard !loop.isDraining else { return finish(.failure(.stopping)) }
-      let scans: FilteredScan = loop.core.scans
-      job = scans.thread.run(for: subject, on: loop.eventLoop) { _ in
-        Step { () throws(OperationError) -> GetLatestResponse? in
-          try search.step(scans.logReader, mayBlock: true)
-        }
-      } then: {
-        self.proceed(after: $0)
+      guard let pause = search?.pause else { return stepOffLoop() }
+      loop.eventLoop.assumeIsolated().scheduleTask(in: pause) { self.stepOffLoop() }
+    }
+  }
+
+  private func stepOffLoop() {
+    guard let search else { return }
+    guard !loop.isDraining else { return drain() }
+    let scans: FilteredScan = loop.core.scans
+    job = scans.thread.run(for: subject, on: loop.eventLoop) { _ in
+      Step { () throws(OperationError) -> GetLatestResponse? in
+        try search.step(scans.logReader, mayBlock: true)
       }
+    } then: {
+      self.proceed(after: $0)
     }
   }
 
   private func finish(_ result: Result<GetLatestResponse, OperationError>) {
+    stopWaiting()
     if let search = search.take(), done == nil { loop.core.keyMaps.endUnattended(search.logs[0]) }
     done.take()?(result)
+  }
+
+  // MARK: Waiting for transactions
+
+  private func wait(for open: TransactionWait) {
+    guard !loop.isDraining else { return drain() }
+    let timer: Scheduled<Void> = loop.eventLoop.assumeIsolated().scheduleTask(deadline: waitEnd) {
+      if self.waiting != nil { self.finish(.failure(open.error)) }
+    }
+    waiting = (open.log.id, timer)
+    loop.opened(self)
+    loop.blocked(self)
+    loop.logWaiters.wait(self, for: open.log.id, past: open.stableEnd)
+  }
+
+  /// Returns whether it was waiting.
+  @discardableResult
+  private func stopWaiting() -> Bool {
+    guard let (log, timer) = waiting.take() else { return false }
+    timer.cancel()
+    loop.logWaiters.stopWaiting(self, for: log)
+    loop.closed(self)
+    return true
+  }
+
+  package func recordsCommitted() { if stopWaiting() { searchIfStable() } }
+
+  package func drain() { finish(.failure(.stopping)) }
+
+  package func check(_ now: NIODeadline) {
+    if let refusal = loop.core.memberRefusal { return finish(.failure(refusal)) }
+    if loop.isStalled { finish(.failure(.stalled)) }
   }
 }

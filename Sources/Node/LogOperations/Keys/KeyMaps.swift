@@ -17,6 +17,9 @@ final class KeyMaps: Sendable {
     }
   }
 
+  /// What a search does whose indexes have no room for a key.
+  enum Overflow { case fail, wait, releaseAndWait }
+
   /// All by the ids of logs.
   private struct State {
     var held: [UInt64: (map: Map, holders: Int)] = [:]
@@ -26,6 +29,9 @@ final class KeyMaps: Sendable {
     var unattended: Set<UInt64> = []
     /// The searches that have not fit although they were alone: their records then, and until when they are refused.
     var refused: [[UInt64]: (records: UInt64, end: NIODeadline)] = [:]
+    /// The search that keeps its indexes while it waits for memory. If all did, none would get any; if none did, they would evict
+    /// each other for ever.
+    var favored: [UInt64]?
   }
 
   private let runner: any GroupAccess
@@ -48,19 +54,27 @@ final class KeyMaps: Sendable {
       state.held[map.log]?.holders -= 1
       guard state.held[map.log]?.holders == 0 else { return }
       state.held[map.log] = nil
+      if state.favored?.contains(map.log) == true { state.favored = nil }
       guard map.log == 0 || runner.log(id: map.log) != nil else { return }
       runner.keyIndexBudget.keep(map.index.withLock { $0 }, of: map.log)
       if map.log != 0 { state.idle.insert(map.log) }
     }
   }
 
-  /// Call when the held indexes of these logs have no room for a key.
-  func noteOverflow(of logs: [UInt64]) {
-    state.withLock { state in
-      state.refused = state.refused.filter { $0.value.end > .now() }
-      if state.held.count == logs.count {
-        state.refused[logs] = (records(of: logs), .now() + .minutes(10))
+  /// Call when these held indexes have no room for a key, and none of them is locked.
+  func noteOverflow(of maps: [Map]) -> Overflow {
+    let logs: [UInt64] = maps.map(\.log)
+    var bytes: Int = 0
+    for map in maps { bytes += map.index.withLock { $0.bytes } }
+    let isAlone: Bool = bytes >= runner.keyIndexBudget.lookupBytes
+    return state.withLock { state -> Overflow in
+      guard isAlone else {
+        state.favored = state.favored ?? logs
+        return state.favored == logs ? .wait : .releaseAndWait
       }
+      state.refused = state.refused.filter { $0.value.end > .now() }
+      state.refused[logs] = (records(of: logs), .now() + .minutes(10))
+      return .fail
     }
   }
 

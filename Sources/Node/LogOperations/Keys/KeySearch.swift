@@ -3,6 +3,7 @@ import GroupAccess
 import LogAPI
 import LogGroup
 import LogState
+import NIOCore
 import Protobuf
 import Synchronization
 
@@ -20,6 +21,10 @@ final class KeySearch: @unchecked Sendable {
 
   /// The ids of the log, or of a topic's partitions.
   let logs: [UInt64]
+  /// How long to wait before the next step, because other searches have the memory.
+  private(set) var pause: TimeAmount?
+  /// The logs that had open records at the start, and their ends then. Acknowledged records may lie behind the open ones.
+  private var unstable: [(id: UInt64, end: UInt64)] = []
   private let core: LogServiceCore
   private let name: String
   private let key: [UInt8]
@@ -30,8 +35,8 @@ final class KeySearch: @unchecked Sendable {
 
   init(_ request: GetLatestRequest, _ core: LogServiceCore) throws(OperationError) {
     let log: LogHandle = try core.log(named: request.log)
+    let table: LogTable = core.runner.logs.named
     if log.partitions > 1, LogName.isValid(request.log) {
-      let table: LogTable = core.runner.logs.named
       logs = table[id: log.id].map { table.partitions(of: $0).map(\.id) } ?? [log.id]
     } else {
       logs = [log.id]
@@ -39,15 +44,30 @@ final class KeySearch: @unchecked Sendable {
     self.core = core
     name = log.name
     key = request.key
+    guard table.hasOpenRecords else { return }
+    for id in logs {
+      guard let named = table[id: id], named.firstOpenIndex != nil else { continue }
+      unstable.append((id, named.offsets.upperBound))
+    }
   }
 
   deinit { for map in maps { core.keyMaps.release(map) } }
+
+  /// The first step has to wait until this returns nil.
+  func transactionWait() -> TransactionWait? {
+    while let (id, end) = unstable.last {
+      if let log = core.log(id: id), log.stableEnd < end { return log.transactionWait }
+      unstable.removeLast()
+    }
+    return nil
+  }
 
   /// Returns nil if the search needs another step, which may block.
   func step(_ reader: LogReader<LinuxDisk>, mayBlock: Bool) throws(OperationError)
     -> GetLatestResponse?
   {
     guard mayBlock || logs.count <= Self.maxLogsOnLoop else { return nil }
+    pause = nil
     if maps.isEmpty {
       guard !core.keyMaps.refuses(logs) else { throw tooManyKeys }
       maps = logs.map(core.keyMaps.hold)
@@ -56,52 +76,63 @@ final class KeySearch: @unchecked Sendable {
     while searched < maps.count {
       guard updates < Self.maxUpdates else { return nil }
       let map: KeyMaps.Map = maps[searched]
-      func attempt(_ index: KeyIndex) -> Result<Bool, OperationError> {
+      func attempt(_ index: KeyIndex) -> Result<KeyIndex.Progress, OperationError> {
         let end: UInt64 = index.end
         defer { if index.end != end { updates += 1 } }
-        return Result { () throws(OperationError) -> Bool in
+        return Result { () throws(OperationError) -> KeyIndex.Progress in
           try search(index, of: map.log, reader, mayBlock: mayBlock)
         }
       }
-      let result: Result<Bool, OperationError>?
+      let result: Result<KeyIndex.Progress, OperationError>?
       if mayBlock {
         result = map.index.withLock { attempt($0) }
       } else {
         result = map.index.withLockIfAvailable { attempt($0) }
       }
-      guard let result, try result.get() else { return nil }
+      guard let result else { return nil }
+      let progress: KeyIndex.Progress = try result.get()
+      if progress == .full { try awaitMemory() }
+      guard progress == .current else { return nil }
       searched += 1
     }
     return try answer(reader, mayBlock: mayBlock)
   }
 
-  /// Brings an index up to date, and notes its match. Returns false if that needs another step.
+  private func awaitMemory() throws(OperationError) {
+    switch core.keyMaps.noteOverflow(of: maps) {
+    case .fail: throw tooManyKeys
+    case .wait: pause = .milliseconds(20)
+    case .releaseAndWait:
+      for map in maps { core.keyMaps.release(map) }
+      (maps, searched, matches) = ([], 0, [])
+      pause = .milliseconds(200)
+    }
+  }
+
+  /// Brings an index up to the stable end, and notes its match if that is reached.
   private func search(
     _ index: KeyIndex, of id: UInt64, _ reader: LogReader<LinuxDisk>, mayBlock: Bool
-  ) throws(OperationError) -> Bool {
+  ) throws(OperationError) -> KeyIndex.Progress {
     let log: LogHandle = try current(id)
     let progress: KeyIndex.Progress
     do throws(CommitLogError) {
       progress = try index.update(
-        from: reader, of: log.parts, in: log.offsets,
+        from: reader, of: log.parts, in: log.offsets.lowerBound..<log.stableEnd,
         maxRecords: mayBlock ? Self.maxRecords.offLoop : Self.maxRecords.onLoop, mayBlock: mayBlock)
     } catch {
       guard isOutdated(log) else { throw core.failure(of: error) }
-      return false
+      return .behind
     }
-    if progress == .full {
-      core.keyMaps.noteOverflow(of: logs)
-      throw tooManyKeys
-    }
+    guard progress == .current else { return progress }
     // The reader may have skipped records that only a newer state removes.
-    guard progress == .current, !isOutdated(log) else { return false }
+    guard !isOutdated(log) else { return .behind }
     // The index may have missed a tombstone that came and went. The record that it knows is then gone, too.
     if let offset = index.lastOffset(of: key), log.offsets.contains(offset),
       !log.removed.contains(offset)
     {
       matches.append((log, offset))
     }
-    return true
+    return .current
   }
 
   private func answer(_ reader: LogReader<LinuxDisk>, mayBlock: Bool) throws(OperationError)

@@ -61,7 +61,7 @@ package final class LogSource: ReadSource {
   /// The result of a filtered scan, until it is delivered.
   private var scanned: (part: FilteredScan.Part, delivery: DeliveryTracer?)?
   private var coldReads = 0
-  /// An end of the log up to which the storage had no record to read. A wait lasts until the log grows past it.
+  /// A stable end up to which the storage had no record to read. A wait lasts until the log grows past it.
   private var emptyUpTo: UInt64 = 0
 
   package init(_ request: ReadRequest, _ limits: BatchLimits, _ context: ReadContext) {
@@ -79,6 +79,10 @@ package final class LogSource: ReadSource {
   package var next: UInt64 { cursor.nextOffset }
   package var isAtEnd: Bool { next >= end }
   package var isAtClosedEnd: Bool { isAtEnd && log.isClosed }
+  /// Set if the read has records left, but may not get the next one yet.
+  package var transactionWait: TransactionWait? {
+    next < min(end, stopOffset ?? end) && next >= log.stableEnd ? log.transactionWait : nil
+  }
   package var isFiltered: Bool { filter != nil }
   private var end: UInt64 { log.offsets.upperBound }
 
@@ -139,10 +143,10 @@ package final class LogSource: ReadSource {
     }
   }
 
-  /// The log's offsets on this server, up to its last remaining record.
+  /// The log's offsets on this server, up to its last remaining record before the stable end.
   private var knownOffsets: Range<UInt64> {
     guard let log = try? core.log(named: request.log) else { return 0..<0 }
-    return log.offsets.clamped(to: 0..<log.removed.endOfKept(before: log.offsets.upperBound))
+    return log.offsets.clamped(to: 0..<log.removed.endOfKept(before: log.stableEnd))
   }
 
   private var startsBeforeEnd: Bool { fixedStart ?? .max < knownOffsets.upperBound }
@@ -291,9 +295,10 @@ package final class LogSource: ReadSource {
       guard followsRetention else { throw .offsetTruncated(offset: next, start: first) }
       cursor = LogCursor(nextOffset: first)
     }
-    guard next < end else { return log.isClosed ? .finished : .atEnd }
+    let stableEnd: UInt64 = log.stableEnd
+    guard next < stableEnd else { return isAtClosedEnd ? .finished : .atEnd }
     let limits = RunBatcher.Limits(
-      log: log.parts, offset: min(end, stopOffset ?? end), records: limits.records,
+      log: log.parts, offset: min(stableEnd, stopOffset ?? end), records: limits.records,
       bytes: limits.bytes)
     let delivery = context.deliveryTracer(of: log.name)
     guard let filter else { return try readStored(limits, delivery, deliver) }
@@ -331,8 +336,8 @@ package final class LogSource: ReadSource {
       return .more
     case .atEnd:
       if let stopOffset, next >= stopOffset { return .finished }
-      emptyUpTo = end
-      return log.isClosed ? .finished : .atEnd
+      emptyUpTo = log.stableEnd
+      return log.isClosed && log.isStable ? .finished : .atEnd
     case .wouldBlock:
       coldReads += 1
       return context.prepare(

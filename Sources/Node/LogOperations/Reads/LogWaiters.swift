@@ -19,8 +19,10 @@ package final class LogWaiters: @unchecked Sendable {
 
   private final class Waiting {
     var queue = DueQueue<any TailWaiter>()
-    /// The log's end when it was last watched. `wake` runs for each commit after that.
-    var end: UInt64 = 0
+    /// The consumers that also read open records.
+    var uncommitted: DueQueue<any TailWaiter> = DueQueue()
+    /// The log's ends when it was last watched. `wake` runs for each commit after that.
+    var end: (stable: UInt64, real: UInt64) = (0, 0)
   }
 
   private let eventLoop: any EventLoop
@@ -36,17 +38,28 @@ package final class LogWaiters: @unchecked Sendable {
     self.runner = runner
   }
 
-  /// Calls `waiter.recordsCommitted()` once, when a log has the record at `offset`, is closed or deleted.
+  /// Calls `waiter.recordsCommitted()` once, when a log's stable end has passed `offset` or will never move again.
   /// - Parameter log: the log's id.
-  package func wait(_ waiter: any TailWaiter, for log: UInt64, past offset: UInt64) {
+  /// - Parameter includesOpen: whether the real end counts instead.
+  package func wait(
+    _ waiter: any TailWaiter, for log: UInt64, past offset: UInt64, includesOpen: Bool = false
+  ) {
     let waiting = waiters[log] ?? watch(log)
-    waiting.queue.set(waiter, due: offset, id: ObjectIdentifier(waiter))
+    if includesOpen {
+      waiting.uncommitted.set(waiter, due: offset, id: ObjectIdentifier(waiter))
+    } else {
+      waiting.queue.set(waiter, due: offset, id: ObjectIdentifier(waiter))
+    }
     // A commit just before that did not wake this event loop. Wakes later: a consumer must not continue inside this call.
-    if waiting.end > offset { eventLoop.execute { self.wake([log]) } }
+    if (includesOpen ? waiting.end.real : waiting.end.stable) > offset {
+      eventLoop.execute { self.wake([log]) }
+    }
   }
 
   package func stopWaiting(_ waiter: any TailWaiter, for log: UInt64) {
-    guard waiters[log]?.queue.remove(ObjectIdentifier(waiter)) != nil else { return }
+    guard let waiting = waiters[log] else { return }
+    waiting.queue.remove(ObjectIdentifier(waiter))
+    waiting.uncommitted.remove(ObjectIdentifier(waiter))
     forgetIfUnused(log)
   }
 
@@ -73,23 +86,39 @@ package final class LogWaiters: @unchecked Sendable {
   }
 
   private func forgetIfUnused(_ id: UInt64) {
-    guard waiters[id]?.queue.isEmpty == true else { return }
+    guard let waiting = waiters[id], waiting.queue.isEmpty, waiting.uncommitted.isEmpty else {
+      return
+    }
     waiters[id] = nil
     awaited.withLock { _ = $0.remove(id) }
   }
 
   /// Consumers that wait for something below the result have to go on; all of them if it is `.max`.
-  private func end(of id: UInt64) -> UInt64 {
-    id == Self.anyLog ? runner.logs.index + 1 : runner.nextOffset(of: id) ?? .max
+  private func end(of id: UInt64) -> (stable: UInt64, real: UInt64) {
+    guard id != 0, id != Self.anyLog else {
+      let end: UInt64 = id == 0 ? runner.committedEnd : runner.logs.index + 1
+      return (end, end)
+    }
+    guard let log = runner.log(id: id) else { return (.max, .max) }
+    let real: UInt64 = log.isClosed ? .max : log.offsets.upperBound
+    return (log.stableEnd < log.offsets.upperBound ? log.stableEnd : real, real)
   }
 
   private func wake(_ ids: [UInt64]) {
     for id in ids where waiters[id] != nil {
       let waiting = watch(id)
-      guard case let end = waiting.end, end > 0 else { continue }
-      let due = waiting.queue.pop(through: end == .max ? end : end - 1)
+      let due: [any TailWaiter] = waiting.queue.pop(before: waiting.end.stable)
+      let uncommitted: [any TailWaiter] = waiting.uncommitted.pop(before: waiting.end.real)
       forgetIfUnused(id)
       for waiter in due { waiter.recordsCommitted() }
+      for waiter in uncommitted { waiter.recordsCommitted() }
     }
+  }
+}
+
+extension DueQueue {
+  /// All elements if `end` is `.max`.
+  fileprivate mutating func pop(before end: UInt64) -> [Element] {
+    end == 0 || isEmpty ? [] : pop(through: end == .max ? end : end - 1)
   }
 }

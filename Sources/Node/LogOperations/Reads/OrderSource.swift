@@ -23,6 +23,8 @@ package final class OrderSource: ReadSource {
   private var hasLossAtStart = false
   /// Nil if the read stops at the end.
   private var subscription: SourceWatch.Subscription?
+  /// Set if the last `read` has stopped before an open record.
+  package private(set) var transactionWait: TransactionWait?
 
   package init(
     _ request: OrderRequest, _ limits: BatchLimits, _ context: ReadContext
@@ -150,7 +152,6 @@ package final class OrderSource: ReadSource {
   }
 
   /// Moves past entries that need not be read. Returns whether new rules have to be reported.
-  @discardableResult
   private func advance(in logs: CommittedLogs) throws(OperationError) -> Bool {
     try checkHistory(in: logs)
     // A step reports what new rules change. It needs an entry to read.
@@ -174,6 +175,7 @@ package final class OrderSource: ReadSource {
   }
 
   package func read(_ deliver: (OrderBatch) -> Void) throws(OperationError) -> ReadStep {
+    transactionWait = nil
     if let step = scanned.take() {
       let partitions = partitions
       let histories = partitions > 0 ? core.runner.histories : nil
@@ -188,10 +190,17 @@ package final class OrderSource: ReadSource {
     }
     guard position.index <= last, let former = permitted else { return .finished }
     let logs = core.runner.logs
-    try advance(in: logs)
+    let hasNewRules: Bool = try advance(in: logs)
     guard position.neededIndex <= logs.index else {
       let isOver = position.index > logs.index && scan.selection.areAllClosed(in: logs.named)
       return isOver ? .finished : .atEnd
+    }
+    if !hasNewRules,
+      let open = logs.named.firstOpen(from: position.index, where: { former.contains($0.name) }),
+      open.index <= position.index
+    {
+      transactionWait = TransactionWait(in: open.log, of: logs.named)
+      return .atEnd
     }
     return context.step(on: core.scans.thread) {
       [scan, position, last, rights = context.rights()] _ -> (OrderScan.Step, PermittedLogs) in
@@ -204,6 +213,9 @@ package final class OrderSource: ReadSource {
   }
 
   package func wait(_ waiter: any TailWaiter) {
+    if let open = transactionWait {
+      return context.loop.logWaiters.wait(waiter, for: open.log.id, past: open.stableEnd)
+    }
     if let subscription, uncheckedHistory == nil, position.neededIndex == position.index {
       return subscription.wait(waiter, from: position.neededIndex)
     }
@@ -212,6 +224,6 @@ package final class OrderSource: ReadSource {
 
   package func stopWaiting(_ waiter: any TailWaiter) {
     subscription?.stopWaiting()
-    context.loop.logWaiters.stopWaiting(waiter, for: LogWaiters.anyLog)
+    context.loop.logWaiters.stopWaiting(waiter, for: transactionWait?.log.id ?? LogWaiters.anyLog)
   }
 }

@@ -16,7 +16,7 @@ package enum ReadProgress {
   case more
   /// Nothing can be read before the next event.
   case pending
-  /// There are no more records now. The owner may call `wait`.
+  /// There are no more records now, or an open transaction holds them back. The owner may call `wait`.
   case atEnd
   /// The read has reached its stop, or the end of closed logs.
   case finished

@@ -14,16 +14,18 @@ package struct SharedRecords {
   ) {
     let next = source.next
     // Each delivery of a traced record has a span.
-    guard next == source.log.offsets.upperBound, bytes.readableBytes <= Self.maxBytes,
+    guard next == source.log.stableEnd, bytes.readableBytes <= Self.maxBytes,
       first + UInt64(count) == next, source.context.loop.core.tracer == nil
     else { return }
     if recent.count == Self.maxCount { recent.removeFirst() }
     recent.append((source.log.id, format, first..<next, bytes))
   }
 
-  /// Instead of a read: the records up to the log's end, if they are shared in this format. Moves `source` past them.
+  /// Instead of a read: the records up to the stable end, if they are shared in this format. Moves `source` past them.
   package func take(for source: LogSource, as format: Int, maxRecords: Int) -> ByteBuffer? {
-    let (id, first, offsets) = (source.log.id, source.next, source.log.offsets)
+    let (id, first, offsets) = (
+      source.log.id, source.next, source.log.offsets.lowerBound..<source.log.stableEnd
+    )
     guard offsets.contains(first), case let rest = first..<offsets.upperBound,
       rest.count <= maxRecords, !source.log.removed.overlaps(rest),
       let shared = recent.last(where: { $0.offsets == rest && $0.log == id && $0.format == format })

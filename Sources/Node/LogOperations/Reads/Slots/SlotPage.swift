@@ -21,7 +21,7 @@ package struct SlotPage {
   package internal(set) var losses: [GroupLoss] = []
   /// Whether `positions` pass records of any slot, losses, or so many other entries that they should not be scanned again.
   package internal(set) var shouldCommit = false
-  /// Where the source ends on this server.
+  /// Where the source ends on this server, or an open transaction holds it back.
   package internal(set) var end: UInt64 = 0
   /// Whether the slots are at the end of a source that takes no more records.
   package internal(set) var isClosed = false

@@ -49,7 +49,7 @@ struct SlotScan: Sendable {
     }
     var cursor = LogCursor(nextOffset: offset)
     let limits = RunBatcher.Limits(
-      log: log.parts, offset: log.offsets.upperBound, records: .max, bytes: Self.chunkBytes)
+      log: log.parts, offset: log.stableEnd, records: .max, bytes: Self.chunkBytes)
     do throws(CommitLogError) {
       _ = try reader.read(&cursor, limits, mayBlock: mayBlock) { run in
         chunk.add(run, at: run.firstOffset, of: (log.id, log.name), source)
@@ -63,7 +63,8 @@ struct SlotScan: Sendable {
     return share(chunk)
   }
 
-  /// Scans whole entries of a source of several logs. Nil if retention or packing was faster. May wait for the disk.
+  /// Scans whole entries of a source of several logs. Nil at an open record, or if retention or packing was faster.
+  /// May wait for the disk.
   func scan(from position: UInt64, _ reader: OrderReader<LinuxDisk>) throws(OperationError)
     -> SlotChunk?
   {

@@ -2,6 +2,7 @@ import CommitLog
 import GRPCWire
 import GroupAccess
 package import LogAPI
+import LogGroup
 import LogState
 import NIOCore
 import Protobuf
@@ -31,7 +32,12 @@ package final class SlotSource: ReadSource {
   private var log: LogHandle?
   /// Of a source of several logs.
   private var subscription: SourceWatch.Subscription?
+  /// Where the source ends, or an open transaction holds it back.
   private var end: UInt64 = 0
+  /// In a source of several logs, the one that has an open record at `end`.
+  private var openLog: NamedLog?
+  /// The id of the log for which the session has last waited.
+  private var awaited: UInt64?
   /// The end when the page first needed the scan thread. A page does not chase the end of a busy source.
   private var target: UInt64?
   private var isClosed = false
@@ -119,13 +125,16 @@ package final class SlotSource: ReadSource {
     groupID = group.id
     let source = group.source
     guard let id = source.log else {
-      end = SlotScan.position(logs.index + 1)
-      isClosed = source.isClosed(in: logs.named)
+      let open: (index: UInt64, log: NamedLog)? = logs.named.firstOpen(
+        from: GroupPosition.index(picker.lowest)
+      ) { source.contains($0.name) }
+      (end, openLog) = (SlotScan.position(open?.index ?? logs.index + 1), open?.log)
+      isClosed = open == nil && source.isClosed(in: logs.named)
       return group
     }
     guard let log = core.log(id: id) else { throw .noSuchGroup(request.group) }
     guard context.rights().permits(log.name) else { throw denial(of: log.name) }
-    (self.log, end, isClosed) = (log, log.offsets.upperBound, log.isClosed)
+    (self.log, end, isClosed) = (log, log.stableEnd, log.isClosed && log.isStable)
     return group
   }
 
@@ -156,7 +165,7 @@ package final class SlotSource: ReadSource {
 
   /// Fills the page up to `end`. Returns the step that has to come first, if there is one.
   private func fill(_ scan: SlotScan) throws(OperationError) -> ReadStep? {
-    while let position = picker.next(before: target ?? end) {
+    while let position = picker.next(before: min(target ?? end, end)) {
       var chunk = quiet(from: position).map(SlotChunk.init) ?? scan.shared(at: position)
       if chunk == nil, let log, scansOnLoop < Self.maxScansOnLoop {
         scansOnLoop += 1
@@ -232,12 +241,16 @@ package final class SlotSource: ReadSource {
   }
 
   package func wait(_ waiter: any TailWaiter) {
-    if let log { context.loop.logWaiters.wait(waiter, for: log.id, past: picker.lowest) }
+    awaited = log?.id ?? openLog?.id
+    if let awaited {
+      return context.loop.logWaiters.wait(
+        waiter, for: awaited, past: openLog?.stableEnd ?? picker.lowest)
+    }
     subscription?.wait(waiter, from: GroupPosition.index(picker.lowest))
   }
 
   package func stopWaiting(_ waiter: any TailWaiter) {
-    if let log { context.loop.logWaiters.stopWaiting(waiter, for: log.id) }
+    if let awaited { context.loop.logWaiters.stopWaiting(waiter, for: awaited) }
     subscription?.stopWaiting()
   }
 }
