@@ -1,3 +1,4 @@
+import ClusterProtocol
 import LogState
 import CommitLog
 import LogAPI
@@ -14,6 +15,11 @@ extension GroupAccess {
       var change = LogRequest(name, action, by: rights.subject)
       if case .truncate(let offset) = action, !logs.groups.isEmpty, let named = logs.named[name] {
         change.deletedEnd = (named.id, log.engine.deletedEnd(before: offset, of: named))
+      }
+      if case .delete = action, case let table = logs.named, let first = table[name] {
+        for named in table.partitions(of: first) {
+          change.lastKept[named.id] = log.engine.lastKept(of: named)
+        }
       }
       return await request(.changeLog(change), by: rights)
     }

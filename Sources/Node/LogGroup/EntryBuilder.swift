@@ -298,8 +298,11 @@ struct EntryBuilder {
     for run in runs where run.log == 0 { _ = append(run.records, to: 0) }
     let body = changes.serialized()
     if !body.isEmpty { batch.append(control: body) }
+    // An abort subtracts the bytes of whole parts.
+    let sharesParts: Bool = !changes.sequences.contains { $0.isTransactional }
     for (log, records) in runs where log != 0 {
       if let sent = records.batch { append(sent, to: log) } else { _ = append(records, to: log) }
+      if !sharesParts { endPart() }
     }
     // Only now, so that it counts for the size of no log.
     control = body
@@ -374,7 +377,7 @@ struct EntryBuilder {
   }
 
   /// Appends an entry without records.
-  private mutating func append(_ changes: LogChanges, as kind: FrameKind = .logs) {
+  mutating func append(_ changes: LogChanges, as kind: FrameKind = .logs) {
     end()
     let body = changes.serialized()
     tail.commitMark = committed

@@ -78,10 +78,11 @@ struct HoleSearch<D: Disk> {
     guard let log = state.logs[id: id] else {
       return MissedDeletion(log: 0, name: "default", start: last.upperBound)
     }
+    let mayBeAborted: Bool = state.logs.openRecords(in: id).keptCount(in: last) == 0
     // A truncation to the end of a hole at the log's start deletes nothing else, and tells readers of their loss.
     guard
       log.settings.compacts
-        || mayLackRemovals && last.lowerBound > track.offsets.lowerBound
+        || mayLackRemovals && (mayBeAborted || last.lowerBound > track.offsets.lowerBound)
     else {
       return MissedDeletion(log: id, name: log.name, start: last.upperBound)
     }

@@ -63,6 +63,10 @@ extension ReplicaDisk {
     guard !body.isEmpty, reader.number(UInt32.self) == CRC32C.checksum(body),
       let saved = try? LogChanges(serialized: body)
     else { throw .corrupt(file: deletionsFile, position: 0, offset: 0, what: "wrong checksum") }
+    guard saved.changes.allSatisfy(\.hasValidRemoval) else {
+      throw .corrupt(
+        file: deletionsFile, position: 0, offset: 0, what: "removed offsets cannot be decoded")
+    }
     return saved.changes
   }
 

@@ -110,6 +110,7 @@ extension LogEngine {
       var entry = PendingEntry(header: header)
       if header.kind == .parts { entry.parts = try parts(of: header) }
       if header.controlBytes > 0 { entry.body = try control(of: header, entry.parts) }
+      if let error = entry.invalidRemoval { throw error }
       try body(entry)
     }
   }

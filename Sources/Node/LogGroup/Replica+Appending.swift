@@ -111,7 +111,11 @@ extension Replica {
           let table =
             core.mutant == .sequencesJudgedByApplied ? applied.sequences : latest.sequences
           let idleTime = idleClock.time(at: now, after: latest, settings.sequenceLimits)
-          sequenced = SequenceWriter(table, latest.histories, settings.sequenceLimits, at: idleTime)
+          let transactions: TransactionCheck = TransactionCheck(
+            core.mutant == .transactionsJudgedByApplied ? applied.logs : latest.logs,
+            deletionVectorBytes: settings.compaction.deletionVectorBytes)
+          sequenced = SequenceWriter(
+            table, latest.histories, transactions, settings.sequenceLimits, at: idleTime)
         }
         sequenced?.place(batch, in: &builder)
       } else {

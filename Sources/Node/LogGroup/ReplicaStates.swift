@@ -18,12 +18,12 @@ package struct ReplicaStates {
     self.applied = applied
     self.pending = pending
     latest = applied
-    for entry in pending { latest.apply(entry) }
+    for place in pending.indices { self.pending[place].endedLogs = latest.apply(pending[place]) }
   }
 
   mutating func append(_ entry: PendingEntry, _ mutant: RaftMutant? = nil) {
-    latest.apply(entry, mutant)
     pending.append(entry)
+    if let ended = latest.apply(entry, mutant) { pending[pending.count - 1].endedLogs = ended }
     if mutant == .logStartBeforeCommit || mutant == .compactsByUncommitted {
       applied.damage(by: mutant, latest: latest)
     }
@@ -53,6 +53,7 @@ package struct ReplicaStates {
       && applied.histories.current == latest.histories.current
     while count < pending.count, pending[count].header.index <= index {
       for part in pending[count].parts where part.log != changed.last { changed.append(part.log) }
+      if let ended = pending[count].endedLogs { changed += ended }
       if pending[count].header.kind == .logs {
         noteChangedLogs(by: pending[count], in: &changed, oldStarts: &oldStarts, &effects)
       }

@@ -106,6 +106,9 @@ package struct Histories: Equatable, Sendable {
   /// - Parameter index: an entry of the current history.
   package func number(of index: UInt64) -> UInt64 { current &+ index &- (list.last?.index ?? 0) }
 
+  /// Whether a producer id was given out in an earlier history. It may have lost a transaction, so it can have no other.
+  package func fences(producer: UInt64) -> Bool { producer < current }
+
   /// The history of an entry.
   package func id(ofEntry index: UInt64) -> UInt64 { list.last { index >= $0.index }?.id ?? 0 }
 

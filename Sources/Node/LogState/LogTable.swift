@@ -39,6 +39,8 @@ package struct LogTable: Sendable, Equatable {
   /// The sum of `NamedLog.producerCount`.
   private var producerCount = 0
   package private(set) var creators = SubjectCounts()
+  /// One element at most. The array is a box that is copied on write, so a copy of the table counts only one more reference.
+  var transactional: [Transactional] = []
 
   package init() {}
 
@@ -142,7 +144,7 @@ package struct LogTable: Sendable, Equatable {
 
   // MARK: Applying entries
 
-  /// Applies a change in the entry `index`, which was appended at `time`.
+  /// Applies a change in the entry `index`, which was appended at `time`. The entry has no `invalidRemoval`.
   package mutating func apply(_ change: LogChange, in index: UInt64, at time: UInt64) {
     if !change.name.isEmpty {
       var log = NamedLog(
@@ -163,9 +165,7 @@ package struct LogTable: Sendable, Equatable {
       vectorBytes -= log.removed.encodedBytes
     } else {
       let room = StreamState.room(ifAllLogsHave: producerCount, logs: count)
-      var growth: Int = 0
-      update(change.log) { log in
-        let before: Int = log.removed.encodedBytes
+      updateWithVector(change.log) { log in
         if let settings = change.settings { log.settings = settings }
         if !change.removed.isEmpty, let records = DeletionVector(encoded: change.removed) {
           log.remove(records)
@@ -173,10 +173,20 @@ package struct LogTable: Sendable, Equatable {
         if let start = change.start { log.moveStart(to: start) }
         log.noteStream(change, in: index, at: time, room: room)
         if let state = change.compaction { log.compaction = state }
-        growth = log.removed.encodedBytes - before
       }
-      vectorBytes += growth
     }
+    if change.deletes || change.start != nil { trimOpenRecords(of: change.log) }
+  }
+
+  /// Like `update`, for a change that may affect the log's deletion vector.
+  mutating func updateWithVector(_ id: UInt64, _ body: (inout NamedLog) -> Void) {
+    var growth: Int = 0
+    update(id) { log in
+      growth -= log.removed.encodedBytes
+      body(&log)
+      growth += log.removed.encodedBytes
+    }
+    vectorBytes += growth
   }
 
   /// Has the leader look up where the last deleted record of each log was. Only links say that, and sorted packs have none.
@@ -201,7 +211,7 @@ package struct LogTable: Sendable, Equatable {
   }
 
   /// Changes a log, if it exists, and the sums over all logs.
-  private mutating func update(_ id: UInt64, _ body: (inout NamedLog) -> Void) {
+  mutating func update(_ id: UInt64, _ body: (inout NamedLog) -> Void) {
     var (sum, count, producers) = (bytes, limitedCount, producerCount)
     var awaiting: Int = awaitingCount
     func counting(_ log: inout NamedLog) {

@@ -28,15 +28,7 @@ struct LogTally: Sendable {
   private var deleted: SortedTree<Log> = SortedTree()
 
   /// The log whose items are removed next.
-  var firstHidden: UInt64? {
-    guard deleted.count > 0 else { return nil }
-    var first: UInt64?
-    deleted.forEach(from: 0) {
-      first = $0.key
-      return false
-    }
-    return first
-  }
+  var firstHidden: UInt64? { deleted.count > 0 ? deleted.first(from: 0)?.key : nil }
 
   func hides(_ log: UInt64) -> Bool { deleted.count > 0 && deleted[log] != nil }
 

@@ -63,6 +63,9 @@ package struct NamedLog: Keyed, Equatable {
   /// Log time of the last part, in nanoseconds since 1970; 0 if there was none.
   package private(set) var lastTime: UInt64 = 0
   private var maxTimestamp: UInt64 = 0
+  /// The first record of an open transaction, and its entry; `.max` and 0 if there is none.
+  private var openOffset: UInt64 = .max
+  private var openIndex: UInt64 = 0
   private var subtreeTimes: SubtreeTimes { extras?.times ?? SubtreeTimes() }
   /// As in `settings`. Each append reports it.
   package private(set) var partitions: UInt32 = 0
@@ -85,6 +88,10 @@ package struct NamedLog: Keyed, Equatable {
   /// The subject for whose limit the log counts; empty if unknown.
   var creator: String { facts.creator }
   @inlinable package var offsets: Range<UInt64> { start.offset..<parts.endOffset }
+  /// The first offset in an open transaction, or else the end. It never falls.
+  package var stableEnd: UInt64 { min(openOffset, parts.endOffset) }
+  /// The entry with the first open record; nil if there is none. It may be an earlier one if open records were truncated.
+  package var firstOpenIndex: UInt64? { openIndex == 0 ? nil : openIndex }
   package var isClosed: Bool { facts.settings.isClosed }
   /// As in `settings`, which are slow to copy.
   package var idleMs: Int64 { facts.settings.idleMs }
@@ -125,6 +132,11 @@ package struct NamedLog: Keyed, Equatable {
     (compacts, partitions) = (facts.settings.compacts, facts.settings.partitions)
     awaitsCompaction =
       compacts && (compactedEnd < parts.endOffset || !compaction.tombstones.isEmpty)
+  }
+
+  mutating func setFirstOpen(_ first: OpenRecords.First?) {
+    openOffset = first?.offset ?? .max
+    if let first { openIndex = max(openIndex, first.index) } else { openIndex = 0 }
   }
 
   /// Only for a deliberate bug.

@@ -19,4 +19,22 @@ package enum ProducerRefusal: Error, Hashable, Sendable {
   case fenced(epoch: UInt32)
   case gap(expected: UInt64)
   case tooOld
+  case transaction(TransactionalBatchRefusal)
+}
+
+/// Why a Kafka batch does not fit its producer's transaction. The numbers are sent to other servers, and must not change.
+package enum TransactionalBatchRefusal: UInt64, Sendable, CustomStringConvertible {
+  case unknownID = 1
+  case notInTransaction, notTransactional, defaultLog, tooManyRanges
+
+  package var description: String {
+    switch self {
+    case .unknownID: "the transactional id is unknown, or has another producer id"
+    case .notInTransaction: "the partition was not added to an open transaction of this producer"
+    case .notTransactional: "a producer with a transactional id may send only transactional batches"
+    case .defaultLog: "the log \"default\" takes no transactional records"
+    case .tooManyRanges:
+      "an abort would make the deletion vectors outgrow limits.deletionVectorBytes"
+    }
+  }
 }

@@ -21,7 +21,9 @@ extension ReplicatedState {
     cursors = CursorTable(checkpoint.cursors)
     logs = LogTable(checkpoint.logs, lastID: checkpoint.lastLog)
     // A log does not take an invalid deletion vector. Without one, it would serve removed records.
-    guard logs.vectorBytes == checkpoint.logs.reduce(0, { $0 + $1.removed.count }) else {
+    guard logs.vectorBytes == checkpoint.logs.reduce(0, { $0 + $1.removed.count }),
+      logs.restoreTransactions(from: checkpoint)
+    else {
       throw .malformedVarint
     }
     isPacked = checkpoint.isPacked
@@ -55,6 +57,8 @@ extension ReplicatedState {
     checkpoint.groups = groups.states
     checkpoint.kafkaGroups = kafkaGroups.states
     checkpoint.idleTime = idleTime
+    checkpoint.transactions = transactions.states
+    checkpoint.openRecords = logs.allOpen.states
     var writer = WireWriter(capacity: 1024 + 128 * logs.count)
     checkpoint.write(to: &writer)
     producers.forEachState { Checkpoint.write($0, to: &writer) }

@@ -51,18 +51,30 @@ package struct ReplicatedState: Sendable {
     LogPosition(term: tail.lastTerm, index: tail.nextIndex - 1)
   }
 
+  package var transactions: TransactionTable { logs.transactions }
+
+  /// Whether a producer or a transactional id has been idle for less than `window` by the stored time. Looks at all of them.
+  package func awaitsIdleTime(window: UInt64) -> Bool {
+    guard sequences.count > 0 || logs.hasTransactionalIDs else { return false }
+    return max(sequences.latestIdleFrom, transactions.latestUse) &+ window > idleTime
+  }
+
   /// Updates the state with the next entry. `mutant` is a deliberate bug, set only by the simulator.
-  /// - Parameter skipsParts: whether the caller brings `logs` and `deletions` up to date with `shareTables`.
+  /// - Parameter skipsParts: whether the caller brings `logs`, `deletions` and `cursors` up to date with `shareTables`.
+  /// - Returns: `PendingEntry.endedLogs`, unless it `skipsParts`.
+  @discardableResult
   package mutating func apply(
     _ entry: PendingEntry, _ mutant: RaftMutant? = nil, skipsParts: Bool = false
-  ) {
+  ) -> [UInt64]? {
     let header = entry.header
+    var ended: [UInt64]?
     if header.term != tail.lastTerm { histories.raiseLeaderEpoch(with: header, after: tail) }
     if Histories.isJump(from: tail.lastTerm, to: header.term), mutant != .historyContinues {
       histories.begin(with: header, after: tail, logs)
       logs.firstID = histories.current
       groups.beginHistory(histories.current)
       kafkaGroups.beginHistory()
+      if mutant != .historyKeepsTransactions { ended = logs.abandonTransactions() }
     }
     cursors.sweep(LogTally.sweptPerEntry)
     sequences.sweep(LogTally.sweptPerEntry)
@@ -72,23 +84,7 @@ package struct ReplicatedState: Sendable {
     tail.lastLogTime = header.logTime
     tail.maxTimestamp = header.maxTimestamp
     switch header.kind {
-    case .data, .parts:
-      if !entry.body.isEmpty { applyChanges(in: entry, skipsLogs: skipsParts) }
-      if !skipsParts {
-        var records = UInt32(header.recordCount)
-        for part in entry.parts {
-          records &+= UInt32(part.recordCount)
-          logs.add(
-            part, in: header.index, lastRecord: featureLevel >= FeatureLevel.groups ? records : 0,
-            mayBeAhead: featureLevel >= FeatureLevel.futureTimestamps)
-        }
-      }
-      guard header.producerID != 0 else { return }
-      let (log, baseOffset, count) = entry.producerRequests
-      producers.note(
-        ProducerStamp(
-          id: header.producerID, epoch: header.producerEpoch, sequence: header.baseSequence),
-        count: count, baseOffset: baseOffset, index: header.index, log: log)
+    case .data, .parts: applyRecords(in: entry, skipsParts: skipsParts)
     case .configuration:
       if let entry = try? MembersEntry(serialized: entry.body) { members = entry.members }
     case .producers:
@@ -98,7 +94,7 @@ package struct ReplicatedState: Sendable {
           index: header.index)
       }
     case .logStart:
-      guard let entry = try? LogStart(serialized: entry.body) else { return }
+      guard let entry = try? LogStart(serialized: entry.body) else { break }
       if featureLevel >= FeatureLevel.deletions, entry.offset > start.offset {
         deletions.noteTrim(of: 0, in: header.index, end: entry.deletedEnd)
       }
@@ -123,10 +119,16 @@ package struct ReplicatedState: Sendable {
         cursors.apply(entry, at: header.logTime)
         for change in entry.kafkaGroups { kafkaGroups.apply(change) }
         idleTime = max(idleTime, entry.idleTime)
+        for change in entry.transactions where !skipsParts {
+          if let ids = applyTransaction(change, in: header, mutant) {
+            ended = (ended.take() ?? []) + ids
+          }
+        }
       }
-    case .logs, .groups: applyChanges(in: entry, skipsLogs: false)
+    case .logs, .groups: _ = applyChanges(in: entry, skipsLogs: false)
     default: break
     }
+    return ended
   }
 
   /// Makes two states as of the same entry share the memory of their largest tables.
@@ -135,6 +137,7 @@ package struct ReplicatedState: Sendable {
     if hasSkippedParts {
       logs = other.logs
       deletions = other.deletions
+      if logs.hasTransactionalIDs { cursors = other.cursors }
     } else {
       other.logs = logs
     }
@@ -146,16 +149,63 @@ package struct ReplicatedState: Sendable {
   package mutating func damage(by mutant: RaftMutant?, latest: ReplicatedState) {
     if mutant == .snapshotWithoutProducers { producers = ProducerTable() }
     if mutant == .snapshotWithoutSequences { sequences = SequenceTable() }
+    if mutant == .snapshotWithoutTransactions { _ = logs.abandonTransactions(keepingRecords: true) }
     if mutant == .logStartBeforeCommit { start = latest.start }
     if mutant == .snapshotWithoutVectors { logs.takeRemovals(of: LogTable()) }
     if mutant == .compactsByUncommitted { logs.takeRemovals(of: latest.logs) }
   }
 
-  private mutating func applyChanges(in entry: PendingEntry, skipsLogs: Bool) {
-    guard let all = try? LogChanges(serialized: entry.body) else { return }
+  private mutating func applyRecords(in entry: PendingEntry, skipsParts: Bool) {
+    let header: FrameHeader = entry.header
+    let stamps: [ProducerBatches]? =
+      entry.body.isEmpty ? nil : applyChanges(in: entry, skipsLogs: skipsParts)
+    if !skipsParts {
+      var records: UInt32 = UInt32(header.recordCount)
+      for part in entry.parts {
+        records &+= UInt32(part.recordCount)
+        logs.add(
+          part, in: header.index, lastRecord: featureLevel >= FeatureLevel.groups ? records : 0,
+          mayBeAhead: featureLevel >= FeatureLevel.futureTimestamps)
+      }
+      if let stamps, logs.hasOpenTransactions { logs.addOpenRecords(stamps, of: entry) }
+    }
+    guard header.producerID != 0 else { return }
+    let (log, baseOffset, count): (UInt64, UInt64, UInt64) = entry.producerRequests
+    producers.note(
+      ProducerStamp(
+        id: header.producerID, epoch: header.producerEpoch, sequence: header.baseSequence),
+      count: count, baseOffset: baseOffset, index: header.index, log: log)
+  }
+
+  /// If the change ends a transaction, returns the logs in which that had records.
+  private mutating func applyTransaction(
+    _ change: TransactionChange, in header: FrameHeader, _ mutant: RaftMutant?
+  ) -> [UInt64]? {
+    let revision: UInt64 = histories.number(of: header.index)
+    func stamped(_ offset: CursorState) -> CursorState {
+      var cursor: CursorState = offset
+      (cursor.revision, cursor.updated) = (revision, header.logTime)
+      return cursor
+    }
+    var change: TransactionChange = change
+    change.started = header.logTime
+    // A pending offset takes as much space as its cursor, so that a commit needs none.
+    change.offsets = change.offsets.map(stamped)
+    guard let ended = logs.applyTransaction(change, mutant) else { return nil }
+    guard change.status == .committed || mutant == .abortMovesOffsets else { return ended.logs }
+    for offset in ended.transaction.offsets
+    where offset.log == 0 || logs.visit(offset.log, { _ in }) {
+      cursors.apply(stamped(offset))
+    }
+    return ended.logs
+  }
+
+  /// Returns the stamps of Kafka's producers.
+  private mutating func applyChanges(in entry: PendingEntry, skipsLogs: Bool) -> [ProducerBatches] {
+    guard let all = try? LogChanges(serialized: entry.body) else { return [] }
     for change in all.groups { groups.apply(change) }
     for change in all.sequences { sequences.apply(change) }
-    guard !skipsLogs else { return }
+    guard !skipsLogs else { return all.sequences }
     if !groups.isEmpty { groups.removeAll(of: Set(all.changes.filter(\.deletes).map(\.log))) }
     for change in all.changes {
       if featureLevel >= FeatureLevel.deletions {
@@ -166,6 +216,7 @@ package struct ReplicatedState: Sendable {
       cursors.removeAll(of: change.log)
       sequences.removeAll(of: change.log)
     }
+    return all.sequences
   }
 }
 
@@ -179,16 +230,32 @@ extension FrameHeader {
   }
 }
 
+extension LogChange {
+  package var hasValidRemoval: Bool { removed.isEmpty || DeletionVector(encoded: removed) != nil }
+}
+
 /// A log entry that is not applied yet: its header, and its body without records.
 package struct PendingEntry: Sendable {
   package var header: FrameHeader
   package var body: [UInt8]
   package var parts: [PartHeader]
+  /// If the entry ends transactions: the logs in which they had records. Known once it is applied at the log's end.
+  package var endedLogs: [UInt64]?
 
   package init(header: FrameHeader, body: [UInt8] = [], parts: [PartHeader] = []) {
     self.header = header
     self.body = body
     self.parts = parts
+  }
+
+  /// The error for a removal that cannot be decoded. A server that went on would serve the removed records.
+  package var invalidRemoval: CommitLogError? {
+    guard header.kind == .logs, let all = try? LogChanges(serialized: body),
+      let change = all.changes.first(where: { !$0.hasValidRemoval })
+    else { return nil }
+    return .corrupt(
+      file: "entry \(header.index)", position: 0, offset: header.baseOffset,
+      what: "the removed offsets of the log with id \(change.log) cannot be decoded")
   }
 
   /// The offsets of a log's first records in this entry; nil if there are none. The default log has the id 0.

@@ -181,6 +181,27 @@ struct SortedTree<Element: Keyed>: Sendable {
     return leaves.joined()
   }
 
+  /// The element with this key, or else the next one.
+  func first(from key: Element.Key) -> Element? {
+    var found: Element?
+    forEach(from: key) {
+      found = $0
+      return false
+    }
+    return found
+  }
+
+  /// The elements from `key` on, up to the first that does not match.
+  func elements(from key: Element.Key, while matches: (Element) -> Bool) -> [Element] {
+    var found: [Element] = []
+    forEach(from: key) { element in
+      guard matches(element) else { return false }
+      found.append(element)
+      return true
+    }
+    return found
+  }
+
   /// Passes the elements from `key` on to `body`, until it returns false.
   func forEach(from key: Element.Key, while body: (Element) -> Bool) {
     _ = root.leaves(from: key) {

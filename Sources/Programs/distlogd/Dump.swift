@@ -14,7 +14,8 @@ struct Dump: ParsableCommand {
         distlogd dump ./distlog-data --from 1000 -n 10
 
       Prints one JSON object per record, or one line of text with `-o table`. Changes nothing, and also works while the \
-      server runs. Damaged records are skipped and reported on standard error; the exit code is then 10.
+      server runs. Damaged records are skipped and reported on standard error; the exit code is then 10. Records of aborted \
+      transactions are left out, and those of open ones are marked.
       """)
 
   @Argument(help: "The data folder.")
@@ -35,8 +36,8 @@ struct Dump: ParsableCommand {
     var faults = 0
     guard left > 0 else { return }
     var buffer = Data()
-    func print(_ record: Record) -> Bool {
-      buffer.append(contentsOf: (line(record) + "\n").utf8)
+    func print(_ record: Record, isOpen: Bool) -> Bool {
+      buffer.append(contentsOf: (line(record, isOpen: isOpen) + "\n").utf8)
       if buffer.count > 1 << 16 { flush(&buffer) }
       left -= 1
       return left > 0
@@ -47,7 +48,8 @@ struct Dump: ParsableCommand {
     }
     do {
       if log == "default" {
-        try CommitLog.dump(folder: folder, from: from, .withCodecs, print, skipped: skipped)
+        try CommitLog.dump(
+          folder: folder, from: from, .withCodecs, { print($0, isOpen: false) }, skipped: skipped)
       } else if try !LogTable.dump(
         log, folder: folder, from: from, .withCodecs, print, skipped: skipped)
       {
@@ -69,10 +71,10 @@ struct Dump: ParsableCommand {
     buffer.removeAll(keepingCapacity: true)
   }
 
-  private func line(_ record: Record) -> String {
+  private func line(_ record: Record, isOpen: Bool) -> String {
     if output == .table {
       return "\(record.offset)  \(CalendarTime.format(record.timestamp))  "
-        + "\(Self.text(record.key))  \(Self.text(record.value))"
+        + "\(Self.text(record.key))  \(Self.text(record.value))\(isOpen ? "  (open transaction)" : "")"
     }
     var object = JSONObject()
     if RecordJSON.usesOldForm {
@@ -88,6 +90,7 @@ struct Dump: ParsableCommand {
     object.set("value", Data(record.value).base64EncodedString())
     if record.hasEmptyKey { object.set("hasEmptyKey", true) }
     if record.hasNullValue { object.set("hasNullValue", true) }
+    if isOpen { object.set("inOpenTransaction", true) }
     if !record.headers.isEmpty {
       object.set(
         "headers",

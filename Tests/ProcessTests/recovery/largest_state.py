@@ -69,6 +69,11 @@ def tables(divisor):
         "name": f"k{n}", "creator": subject(n), "phase": 3, "generation": 1,
         "protocol_type": name(0, 255), "protocol_name": name(0, 255),
         "leader": "m", "members": [{"id": "m", "subject": subject(n), "session_ms": HOUR_MS, "assignment": bytes(6300)}]})
+    # 16 MiB of ids, and 16 MiB of pending offsets in the 10,000 open ones.
+    pending = {"status": 1, "offsets": [{"name": "kafka:k1", "revision": 1, "metadata": name(0, 1600), "log": 1}]}
+    yield each("transactions", 100_000, lambda n: {
+        "id": name(n, 80), "subject": name(n % 100, 7), "producer": LARGE + n, "timeout_ms": HOUR_MS, "since": 1,
+        **({} if n % 10 else pending)})
     members = [raft.GroupMemberState(id=LARGE + n, name=name(n), subject=subject(n), session_ms=HOUR_MS) for n in range(10)]
     slots = [raft.GroupSlotState(slot=n, owner=LARGE + n % 10, epoch=LARGE, attempts=int(n == 0)) for n in range(100)]
     source = sorted(name(n, 163) for n in range(1, 101))

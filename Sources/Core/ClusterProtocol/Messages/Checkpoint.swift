@@ -25,6 +25,8 @@ package struct Checkpoint: ProtobufMessage {
   package var kafkaGroups: [KafkaGroupChange] = []
   package var idleTime: UInt64 = 0
   package var leaderEpoch: UInt32 = 0
+  package var transactions: [TransactionChange] = []
+  package var openRecords: [OpenRecordsState] = []
 
   package init() {}
 
@@ -54,6 +56,8 @@ package struct Checkpoint: ProtobufMessage {
     FieldDescription(25, "kafka_groups", .message, of: "raft.v1.KafkaGroupChange", repeated: true),
     FieldDescription(26, "idle_time", .fixed64),
     FieldDescription(27, "leader_epoch", .uint32),
+    FieldDescription(28, "transactions", .message, of: "raft.v1.TransactionChange", repeated: true),
+    FieldDescription(29, "open_records", .message, of: "raft.v1.OpenRecordsState", repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -80,6 +84,8 @@ package struct Checkpoint: ProtobufMessage {
       case .length(25): try reader.message(appendingTo: &kafkaGroups)
       case .fixed64(26): idleTime = try reader.fixed64()
       case .varint(27): leaderEpoch = try reader.uint32()
+      case .length(28): try reader.message(appendingTo: &transactions)
+      case .length(29): try reader.message(appendingTo: &openRecords)
       default: try reader.skip(tag)
       }
     }
@@ -107,6 +113,8 @@ package struct Checkpoint: ProtobufMessage {
     writer.messages(25, kafkaGroups)
     writer.fixed64(26, idleTime)
     writer.varint(27, leaderEpoch)
+    writer.messages(28, transactions)
+    writer.messages(29, openRecords)
   }
 
   /// Field number of `logs`.

@@ -72,6 +72,8 @@ package struct CursorsEntry: ProtobufMessage, Equatable {
   package var kafkaGroups: [KafkaGroupChange] = []
   /// In nanoseconds by the leaders' monotonic clocks; 0 = unchanged.
   package var idleTime: UInt64 = 0
+  /// Applied last. Needs feature level 7.
+  package var transactions: [TransactionChange] = []
 
   package init() {}
 
@@ -80,6 +82,7 @@ package struct CursorsEntry: ProtobufMessage, Equatable {
     FieldDescription(1, "cursors", .message, of: "raft.v1.CursorState", repeated: true),
     FieldDescription(2, "kafka_groups", .message, of: "raft.v1.KafkaGroupChange", repeated: true),
     FieldDescription(3, "idle_time", .fixed64),
+    FieldDescription(4, "transactions", .message, of: "raft.v1.TransactionChange", repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -88,6 +91,7 @@ package struct CursorsEntry: ProtobufMessage, Equatable {
       case .length(1): try reader.message(appendingTo: &cursors)
       case .length(2): try reader.message(appendingTo: &kafkaGroups)
       case .fixed64(3): idleTime = try reader.fixed64()
+      case .length(4): try reader.message(appendingTo: &transactions)
       default: try reader.skip(tag)
       }
     }
@@ -97,5 +101,6 @@ package struct CursorsEntry: ProtobufMessage, Equatable {
     writer.messages(1, cursors)
     writer.messages(2, kafkaGroups)
     writer.fixed64(3, idleTime)
+    writer.messages(4, transactions)
   }
 }

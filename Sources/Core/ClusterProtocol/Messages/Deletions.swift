@@ -57,8 +57,8 @@ package struct Deletions: ProtobufMessage {
   }
 }
 
-/// What is remembered of a named log after its deletion.
-package struct DeletedLog: ProtobufMessage {
+/// What is remembered of a named log after its deletion. Removed records at its end do not count.
+package struct DeletedLog: ProtobufMessage, Equatable {
   package var id: UInt64 = 0
   package var name = ""
   /// The entry that deleted the log.

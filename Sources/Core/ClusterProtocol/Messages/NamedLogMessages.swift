@@ -58,6 +58,8 @@ package struct LogChange: ProtobufMessage, Equatable {
   package var removed: [UInt8] = []
   /// Set at the end of a pass. Needs feature level 7.
   package var compaction: CompactionState?
+  /// With `deletes`: the log's end without the removed records there. Needs feature level 7.
+  package var lastKept: DeletedLog?
 
   package init() {}
 
@@ -77,6 +79,7 @@ package struct LogChange: ProtobufMessage, Equatable {
     FieldDescription(10, "deleted_end", .uint64),
     FieldDescription(11, "removed", .bytes),
     FieldDescription(12, "compaction", .message, of: "raft.v1.CompactionState"),
+    FieldDescription(13, "last_kept", .message, of: "raft.v1.DeletedLog"),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -94,6 +97,7 @@ package struct LogChange: ProtobufMessage, Equatable {
       case .varint(10): deletedEnd = try reader.varint()
       case .length(11): removed = try reader.byteArray()
       case .length(12): try reader.message(into: &compaction)
+      case .length(13): try reader.message(into: &lastKept)
       default: try reader.skip(tag)
       }
     }
@@ -112,6 +116,7 @@ package struct LogChange: ProtobufMessage, Equatable {
     writer.varint(10, deletedEnd)
     writer.bytes(11, removed)
     writer.message(12, compaction)
+    writer.message(13, lastKept)
   }
 }
 

@@ -12,6 +12,9 @@ package struct ProducerBatches: ProtobufMessage, Equatable {
   package var idleFrom: UInt64 = 0
   /// Sequence number (not wrapped), record count and first offset of each batch, oldest first.
   package var batches: [UInt64] = []
+  /// Only in an entry: the batch belongs to the producer's open transaction, and is a part of its own. Without a batch, the
+  /// producer is not forgotten, and only `idleFrom` changes. Needs feature level 7.
+  package var isTransactional: Bool = false
 
   package init() {}
 
@@ -23,6 +26,7 @@ package struct ProducerBatches: ProtobufMessage, Equatable {
     FieldDescription(4, "epoch", .uint32),
     FieldDescription(5, "idle_from", .fixed64),
     FieldDescription(6, "batches", .uint64, repeated: true),
+    FieldDescription(7, "is_transactional", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -36,6 +40,7 @@ package struct ProducerBatches: ProtobufMessage, Equatable {
       case .varint(6): batches.append(try reader.varint())
       case .length(6):
         try reader.packed { number throws(ProtobufError) in batches.append(try number.varint()) }
+      case .varint(7): isTransactional = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -48,5 +53,6 @@ package struct ProducerBatches: ProtobufMessage, Equatable {
     writer.varint(4, epoch)
     writer.fixed64(5, idleFrom)
     writer.packed(6, batches) { $0.rawVarint($1) }
+    writer.bool(7, isTransactional)
   }
 }

@@ -50,7 +50,7 @@ final class CompactionPass {
   }
 
   /// Goes on until `left` is used up, or a phase ends.
-  /// - Parameter vectorBytes: the size of the vectors of all logs.
+  /// - Parameter vectorBytes: the size of the vectors of all logs, with what open transactions may add.
   func step<D: Disk>(_ log: NamedLog, _ reader: LogReader<D>, left: inout Int, vectorBytes: Int)
     throws(CommitLogError) -> Outcome
   {

@@ -55,8 +55,11 @@ struct CompactionPlanner {
       expiredEnd = mark.end
     }
     let start: UInt64 = log.compactedEnd
+    // An open record supersedes nothing: it may be aborted.
+    let stable: UInt64 =
+      disk.mutant == .compactionPassesOpen ? log.offsets.upperBound : log.stableEnd
     // When full disks end the holds, a cursor still gets the latest record of each key, tombstones too.
-    var end: UInt64 = min(log.offsets.upperBound, run.bytesToRelease > 0 ? letter : held)
+    var end: UInt64 = min(stable, run.bytesToRelease > 0 ? letter : held)
     let lag: UInt64 = log.compactionLag
     let last: UInt64 = try lastIndex(olderThan: lag, disk)
     if start < end, log.parts.lastEntry ?? 0 > last || !isOld(log.lastTime, lag) {

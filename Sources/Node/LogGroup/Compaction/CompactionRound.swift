@@ -36,7 +36,7 @@ final class CompactionRound: @unchecked Sendable {
 
   fileprivate func step<D: Disk>(_ run: CompactionRun, _ disk: ReplicaDisk<D>) -> CompactionResult {
     var result: CompactionResult = CompactionResult()
-    var (left, vectorBytes): (Int, Int) = (run.maxRecords, run.logs.vectorBytes)
+    var (left, vectorBytes): (Int, Int) = (run.maxRecords, run.logs.reservedVectorBytes)
     let reader: LogReader<D> = LogReader(disk.engine)
     if let id = pass?.id, run.rejected.contains(id) || run.logs[id: id]?.settings != pass?.settings
     {
@@ -75,7 +75,7 @@ final class CompactionRound: @unchecked Sendable {
 
   private func mayBeDue(_ log: NamedLog) -> Bool {
     let waits: Bool = delays.holdsBack(
-      log, vectorBytes: retention.logs.vectorBytes, at: retention.began)
+      log, vectorBytes: retention.logs.reservedVectorBytes, at: retention.began)
     return (!waits || retention.bytesToRelease > 0) && planner.mayBeDue(log)
   }
 

@@ -7,20 +7,24 @@ extension LogTable {
   /// Like `CommitLog.dump`, for a named log. Returns false if the folder has no log of this name.
   package static func dump(
     _ name: String, folder path: String, from start: UInt64?, _ options: CommitLog.Options,
-    _ record: (Record) -> Bool,
+    _ record: (Record, _ isOpen: Bool) -> Bool,
     skipped: (String) -> Void
   ) throws -> Bool {
     // Damage is reported when the records are read.
-    guard let log = try read(folder: path, skipped: { _ in })[name] else { return false }
+    let logs: LogTable = try read(folder: path, skipped: { _ in })
+    guard let log = logs[name] else { return false }
+    let openRecords: DeletionVector = logs.openRecords(in: log.id)
     let first: UInt64 = max(start ?? 0, log.offsets.lowerBound)
     try CommitLog.dump(
-      log.parts, folder: path, from: (first, log.start.index), options, record, skipped: skipped)
+      log.parts, folder: path, from: (first, log.start.index), options,
+      { record($0, openRecords.contains($0.offset)) }, skipped: skipped)
     return true
   }
 
   /// The named logs in the data folder `path`, after its last entry, committed or not.
   private static func read(folder path: String, skipped: (String) -> Void) throws -> LogTable {
     var state = ReplicatedState(tail: LogTail(), members: [])
+    var failure: CommitLogError?
     try CommitLog.dumpEntries(folder: path) { folder in
       let disk = LinuxDisk(readOnly: true)
       if let saved = try Checkpoints(folder: folder, disk: disk).latest() {
@@ -33,11 +37,13 @@ extension LogTable {
       var entry = PendingEntry(header: header)
       if header.kind == .parts { entry.parts = header.parts(in: body) ?? [] }
       if header.controlBytes > 0 { entry.body = Array(body[header.controlRange]) }
+      failure = failure ?? entry.invalidRemoval
       state.apply(entry)
       return true
     } skipped: {
       skipped($0)
     }
+    if let failure { throw failure }
     return state.logs
   }
 }

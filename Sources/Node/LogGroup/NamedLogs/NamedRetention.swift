@@ -47,9 +47,12 @@ extension ReplicaDisk {
     for log in due {
       var change = LogChange(of: log.id)
       change.isRead = used.contains(log.id)
-      var isIdle = run.mayExpireIdleLogs && !change.isRead && log.isIdle(at: run.now)
+      var isIdle =
+        run.mayExpireIdleLogs && !change.isRead && log.isIdle(at: run.now)
+        && log.firstOpenIndex == nil
       if isIdle { isIdle = try log.lastUse.index <= lastIndex(log.idleTime, run, &lastOld) }
       change.deletes = isIdle || log.hasExpired(at: run.now)
+      if change.deletes { change.lastKept = engine.lastKept(of: log) }
       if !change.deletes, !log.offsets.isEmpty {
         let old = try lastIndex(retention(log.settings).age, run, &lastOld)
         do throws(CommitLogError) {
@@ -154,10 +157,11 @@ extension ReplicaDisk {
     let kept = try first { bytesAfter, time, index in
       (limits.bytes == 0 || bytesAfter < limits.bytes) && (time >= oldestTime || index > lastOld)
     }
-    let offset = max(
+    let byLimits: UInt64 = max(
       kept,
       log.settings.retentionRecords > 0
         ? log.removed.start(ofLast: UInt64(log.settings.retentionRecords), in: 0..<end) : 0)
+    let offset: UInt64 = mutant == .retentionPassesOpen ? byLimits : min(byLimits, log.stableEnd)
     guard let needed = run.firstNeeded(of: log), needed < offset else { return offset }
     // A consumer that never comes back keeps only so much.
     let part = try reader.first(of: log.parts, from: log.offsets.lowerBound) { part, _ in

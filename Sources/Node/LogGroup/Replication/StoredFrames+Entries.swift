@@ -30,10 +30,15 @@ extension StoredFrames {
     return described
   }
 
-  /// The error for entries that only a later version supports; nil if there are none.
+  /// The error for entries that only a later version supports, or that cannot be decoded; nil if there are none.
   func laterVersion(than featureLevel: UInt32) -> CommitLogError? {
     for (place, header) in headers.enumerated() where header.kind != .data {
       if let error = header.unknownKind { return error }
+      if header.kind == .logs,
+        let error = PendingEntry(header: header, body: control(place)).invalidRemoval
+      {
+        return error
+      }
       if header.kind == .level, let entry = try? LevelEntry(serialized: body(place)),
         entry.level > featureLevel
       {

@@ -53,13 +53,17 @@ package final class AppendBatch: @unchecked Sendable {
     package var route: Unmanaged<KeyRoute>?
     /// Whether a Kafka producer has no earlier batch without an answer: see `ResendWatch`.
     package var isOldest: Bool = false
+    /// For a transactional batch of a Kafka producer: the result of `place(ofTransactionalID:)`.
+    package var transaction: Int32?
 
     package init(producer: ProducerStamp? = nil, expectedOffset: UInt64? = nil) {
       self.producer = producer
       self.expectedOffset = expectedOffset
     }
 
-    package var isNone: Bool { producer == nil && expectedOffset == nil && route == nil }
+    package var isNone: Bool {
+      producer == nil && expectedOffset == nil && route == nil && transaction == nil
+    }
   }
 
   /// One of the requests of an atomic append.
@@ -107,6 +111,7 @@ package final class AppendBatch: @unchecked Sendable {
   // No check for overlapping accesses where each request would pay for one: no code runs while these arrays are changed.
   @exclusivity(unchecked) package private(set) var requests: [Request] = []
   var conditions: [Condition] = []
+  var transactionalIDs: [String] = []
   private var routes: [KeyRoute] = []
   /// The sum of their `parts`.
   @exclusivity(unchecked) private var routedParts = 0
@@ -303,6 +308,7 @@ package final class AppendBatch: @unchecked Sendable {
     conditions.removeAll(keepingCapacity: conditions.capacity <= 64 << 10)
     logs.removeAll(keepingCapacity: logs.capacity <= 64 << 10)
     streams.removeAll()
+    if isSequenced { transactionalIDs = [] }
     (routes, routedParts) = ([], 0)
     refusals.removeAll()
     lastCaller = nil

@@ -22,6 +22,7 @@ extension LogFailure {
     case .producer(.fenced(let epoch)): .init(12, [UInt64(epoch)])
     case .producer(.gap(let expected)): .init(13, [expected])
     case .producer(.tooOld): .init(14)
+    case .producer(.transaction(let why)): .init(31, [why.rawValue])
     case .caller(.denied(let subject, let action, let object)):
       .init(15, [], [subject, action, object])
     case .caller(.tooMany(let limit)): .init(16, [UInt64(limit)])
@@ -68,6 +69,8 @@ extension LogFailure {
     case 21: self = .log(.closed(text(0)))
     case 23: self = .log(.subjectLimit(text(0), limit: Int(clamping: number(0))))
     case 30: self = .log(.partitions(text(0), PartitionRefusal(rawValue: number(0)) ?? .alone))
+    case 31:
+      self = .producer(.transaction(TransactionalBatchRefusal(rawValue: number(0)) ?? .unknownID))
     default:
       if failure.kind == 22, let kind = StreamRefusal.Kind(rawValue: number(0)) {
         let why = StreamRefusal(

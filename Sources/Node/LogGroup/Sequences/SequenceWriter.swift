@@ -12,6 +12,7 @@ struct SequenceWriter {
   /// Includes the collected batches.
   private var table: SequenceTable
   private let histories: Histories
+  private var transactions: TransactionCheck
   private let limits: SequenceLimits
   /// From `IdleClock`.
   private let now: UInt64
@@ -22,7 +23,11 @@ struct SequenceWriter {
   private var bytes = 0
   private var hasRefused = false
 
-  init(_ table: SequenceTable, _ histories: Histories, _ limits: SequenceLimits, at now: UInt64) {
+  init(
+    _ table: SequenceTable, _ histories: Histories, _ transactions: TransactionCheck,
+    _ limits: SequenceLimits, at now: UInt64
+  ) {
+    self.transactions = transactions
     self.now = now
     self.table = table
     self.histories = histories
@@ -37,8 +42,9 @@ struct SequenceWriter {
         + Self.bytesOfBatch
       if bytes + size > EntryBuilder.maxBytes { flush(to: &builder) }
       bytes += size
+      let id: String? = condition?.transaction.map { requests.transactionalIDs[Int($0)] }
       let placement = place(
-        records, requests.log(of: request), condition, subject, &builder)
+        records, requests.log(of: request), condition, subject, transactionalID: id, &builder)
       if case .refused = placement { hasRefused = true }
       return placement
     }
@@ -46,7 +52,11 @@ struct SequenceWriter {
 
   /// Appends the collected batches. Must be called before `builder` gets other records.
   mutating func flush(to builder: inout EntryBuilder) {
-    if !batches.isEmpty { builder.append(batches, with: changes) }
+    if !batches.isEmpty {
+      builder.append(batches, with: changes)
+    } else if !changes.sequences.isEmpty {
+      builder.append(changes, as: .groups)
+    }
     // A client that is told of a wrong sequence numbers its batches anew. A deposed leader must not cause that.
     if hasRefused { builder.ensureEntry() }
     (changes, batches, counts, bytes) = (LogChanges(), [], [:], 0)
@@ -54,18 +64,20 @@ struct SequenceWriter {
 
   private mutating func place(
     _ records: BatchRecords, _ name: String?, _ condition: AppendBatch.Condition?,
-    _ subject: String,
-    _ builder: inout EntryBuilder
+    _ subject: String, transactionalID id: String?, _ builder: inout EntryBuilder
   ) -> AppendBatch.Placement {
     guard let log = builder.existingLog(name) else { return .refused(.log(.notFound(name ?? ""))) }
     let (offset, count) = (log.end + counts[log.id, default: 0], UInt64(records.count))
     if let stamp = condition?.producer {
       let producer = table[.init(log: log.id, producer: stamp.id, subject: subject)]
       var sequence: UInt64 = producer.next(in: stamp.epoch)
-      switch (producer.validate(stamp, count: count), log.refusal) {
+      let failure: LogFailure? =
+        transactions.refusal(of: stamp, in: log.id, id: id, histories).map(LogFailure.producer)
+        ?? log.refusal.map(LogFailure.log)
+      switch (producer.validate(stamp, count: count), failure) {
       case (.duplicate(let offset), _): return .duplicate(firstOffset: offset)
       case (.refuse(.tooOld), _): return .refused(.producer(.tooOld))
-      case (_, let refusal?): return .refused(.log(refusal))
+      case (_, let failure?): return .refused(failure)
       case (.refuse(let why), nil):
         guard let first = producer.sequence(afterForgotten: stamp, histories) else {
           return .refused(.producer(why))
@@ -83,7 +95,11 @@ struct SequenceWriter {
       change.epoch = stamp.epoch
       change.idleFrom = limits.idleFrom(after: now)
       change.batches = [sequence, count, offset]
+      change.isTransactional = id != nil
+      if change.isTransactional { transactions.reserveRun() }
       add(change)
+    } else if id != nil {
+      return .refused(.producer(.transaction(.unknownID)))
     } else if let refusal = log.refusal {
       return .refused(.log(refusal))
     }
@@ -92,31 +108,40 @@ struct SequenceWriter {
     return .placed(firstOffset: offset, timestamp: builder.logTime)
   }
 
-  /// Forgets idle producers for a new one. If it has to wait, changes nothing and returns the limit that is reached.
+  /// Forgets idle producers for a new one. If it has to wait, forgets none and returns the limit that is reached.
   private mutating func admit(_ subject: String, _ mutant: RaftMutant?) -> Int? {
     let window = mutant == .sequencesForgottenEarly ? 0 : limits.window
     if table.subjects[subject] >= limits.producersOfSubject {
-      guard forget(table.idlest(of: subject), idleFor: window) else {
+      guard forgetIdlest(of: subject, idleFor: window) else {
         return limits.producersOfSubject
       }
     } else if table.count >= limits.producers || table.checkpointBytes >= limits.bytes {
-      guard forget(table.idlest(), idleFor: window) else {
+      guard forgetIdlest(idleFor: window) else {
         return min(table.count, limits.producers)
       }
     }
-    // More than one, so that the table shrinks after a burst.
-    for _ in 0..<8 {
+    for _ in 0..<SequenceLimits.forgottenAtOnce {
       let time: UInt64 = table.count >= limits.idleProducers ? window : limits.lifetime
-      guard forget(table.idlest(), idleFor: time) else { break }
+      guard forgetIdlest(idleFor: time) else { break }
     }
     return nil
   }
 
-  private mutating func forget(_ producer: ProducerSequence?, idleFor time: UInt64) -> Bool {
-    guard let producer, now - min(now, producer.idleFrom) >= time else { return false }
-    add(ProducerBatches(producer.key))
-    bytes += producer.key.subject.utf8.count + Self.bytesOfBatch
-    return true
+  /// A producer with an open transaction is not forgotten. It counts as active again, so that it does not hide the next ones.
+  private mutating func forgetIdlest(of subject: String = "", idleFor time: UInt64) -> Bool {
+    for _ in 0..<SequenceLimits.forgottenAtOnce {
+      guard let producer = table.idlest(of: subject), now - min(now, producer.idleFrom) >= time
+      else { break }
+      var change: ProducerBatches = ProducerBatches(producer.key)
+      change.isTransactional = transactions.isOpen(producer.key.producer)
+      if change.isTransactional {
+        (change.epoch, change.idleFrom) = (producer.epoch, limits.idleFrom(after: now))
+      }
+      add(change)
+      bytes += producer.key.subject.utf8.count + Self.bytesOfBatch
+      if !change.isTransactional { return true }
+    }
+    return false
   }
 
   private mutating func add(_ change: ProducerBatches) {

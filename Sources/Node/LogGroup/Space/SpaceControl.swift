@@ -103,6 +103,7 @@ struct SpaceControl {
       isCommitSlow: waited > timeout
         && pending.contains {
           ![.data, .parts, .cursors, .groups, .producers].contains($0.header.kind)
+            || $0.endedLogs != nil
         })
   }
 

@@ -39,7 +39,7 @@ package struct ProducerSequence: Equatable, Sendable, Keyed {
   package let key: Key
   /// By the leaders' `IdleClock`; not before the last batch.
   package private(set) var idleFrom: UInt64 = 0
-  private var epoch: UInt32 = 0
+  package private(set) var epoch: UInt32 = 0
   /// Oldest first. Empty for a producer that is new or forgotten.
   private var batches: [Batch] = []
 

@@ -4,25 +4,8 @@ package import ClusterProtocol
 ///
 /// It has no limits of its own: the leader's entries say which producers are forgotten.
 package struct SequenceTable: Sendable {
-  /// Orders producers by how long they are idle.
-  private struct Age: Comparable, Keyed {
-    /// Empty in the order of all producers.
-    let subject: [UInt8]
-    let idleFrom: UInt64
-    let producer: ProducerSequence.Key
-
-    var key: Age { self }
-
-    static func < (left: Age, right: Age) -> Bool {
-      left.subject == right.subject
-        ? (left.idleFrom, left.producer) < (right.idleFrom, right.producer)
-        : left.subject.lexicographicallyPrecedes(right.subject)
-    }
-  }
-
   private var producers = SortedTree<ProducerSequence>()
-  /// Invariant: has each producer once without a subject, and once with its own.
-  private var ages = SortedTree<Age>()
+  private var ages: IdleOrder<ProducerSequence.Key> = IdleOrder()
   private var tally: LogTally = LogTally()
 
   package init(_ states: [ProducerBatches] = []) { for state in states { apply(state) } }
@@ -56,22 +39,29 @@ package struct SequenceTable: Sendable {
   /// The producer that is idle for longest: of a subject, or of all. Nil while one of a deleted log is older, until `sweep`
   /// has freed that.
   package func idlest(of subject: String = "") -> ProducerSequence? {
-    let start = Age(
-      subject: Array(subject.utf8), idleFrom: 0, producer: .init(log: 0, producer: 0, subject: ""))
-    var found: ProducerSequence?
-    ages.forEach(from: start) { age in
-      if age.subject == start.subject, !tally.hides(age.producer.log) {
-        found = producers[age.producer]
-      }
-      return false
+    ages.idlest(of: subject, from: .init(log: 0, producer: 0, subject: ""))
+      .flatMap { tally.hides($0.log) ? nil : producers[$0] }
+  }
+
+  /// The first `limit` producers of a log, by their ids.
+  package func producers(in log: UInt64, limit: Int) -> [ProducerSequence] {
+    tally.hides(log) ? [] : stored(in: log, limit: limit)
+  }
+
+  private func stored(in log: UInt64, limit: Int) -> [ProducerSequence] {
+    var count: Int = 0
+    return producers.elements(from: .init(log: log, producer: 0, subject: "")) { producer in
+      count += 1
+      return producer.key.log == log && count <= limit
     }
-    return found
   }
 
   package mutating func apply(_ change: ProducerBatches) {
     let key = ProducerSequence.Key(
       log: change.log, producer: change.producer, subject: change.subject)
-    guard !change.batches.isEmpty else { return remove(key) }
+    guard !change.batches.isEmpty || change.isTransactional && self[key].isKnown else {
+      return remove(key)
+    }
     // The result must not depend on how far this server has swept.
     if tally.hides(key.log) { sweep(.max) }
     let before = producers[key]?.idleFrom
@@ -82,8 +72,8 @@ package struct SequenceTable: Sendable {
     }
     producers.change(key) { $0.add(change) }
     guard before != change.idleFrom else { return }
-    if let before { for age in Self.ages(of: key, before) { ages.remove(age) } }
-    for age in Self.ages(of: key, change.idleFrom) { ages.insert(age) }
+    if let before { ages.remove(key, of: key.subject, idleFrom: before) }
+    ages.insert(key, of: key.subject, idleFrom: change.idleFrom)
   }
 
   /// Removes the producers of a named log. `sweep` frees their memory.
@@ -93,13 +83,10 @@ package struct SequenceTable: Sendable {
   package mutating func sweep(_ limit: Int) {
     var left: Int = limit
     while left > 0, let log = tally.firstHidden {
-      var keys: [ProducerSequence.Key] = []
-      producers.forEach(from: .init(log: log, producer: 0, subject: "")) { producer in
-        if producer.key.log == log { keys.append(producer.key) }
-        return producer.key.log == log && keys.count < left
+      for producer in stored(in: log, limit: left) {
+        remove(producer.key)
+        left -= 1
       }
-      for key in keys { remove(key) }
-      left -= keys.count
     }
   }
 
@@ -107,11 +94,7 @@ package struct SequenceTable: Sendable {
     guard let idleFrom = producers[key]?.idleFrom else { return }
     producers.remove(key)
     tally.add(-1, bytes: -Self.bytes(ofSubject: key.subject), of: key.subject, in: key.log)
-    for age in Self.ages(of: key, idleFrom) { ages.remove(age) }
-  }
-
-  private static func ages(of key: ProducerSequence.Key, _ idleFrom: UInt64) -> [Age] {
-    [[], Array(key.subject.utf8)].map { Age(subject: $0, idleFrom: idleFrom, producer: key) }
+    ages.remove(key, of: key.subject, idleFrom: idleFrom)
   }
 }
 

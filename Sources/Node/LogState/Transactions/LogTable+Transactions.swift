@@ -1,0 +1,126 @@
+import ClusterProtocol
+package import CommitLog
+import Raft
+
+/// Keeps transactions, stable ends and deletion vectors in one value, so that readers see all three change at once (rule 55).
+extension LogTable {
+  struct Transactional: Sendable {
+    var table: TransactionTable = TransactionTable()
+    var records: OpenRecords = OpenRecords()
+  }
+
+  package var hasTransactionalIDs: Bool { !transactional.isEmpty }
+  package var hasOpenTransactions: Bool {
+    hasTransactionalIDs && transactional[0].table.openCount > 0
+  }
+  package var hasOpenRecords: Bool { hasTransactionalIDs && !transactional[0].records.isEmpty }
+  package var transactions: TransactionTable {
+    hasTransactionalIDs ? transactional[0].table : TransactionTable()
+  }
+  var allOpen: OpenRecords { hasTransactionalIDs ? transactional[0].records : OpenRecords() }
+
+  /// Ascending.
+  package var idsWithOpenRecords: [UInt64] { hasOpenRecords ? allOpen.logs : [] }
+  /// The most that `vectorBytes` is if all open transactions abort.
+  package var reservedVectorBytes: Int { vectorBytes + allOpen.bytes }
+
+  /// The transaction with the record at a log's stable end.
+  package func transaction(holding log: UInt64) -> Transaction? {
+    allOpen.first(in: log).flatMap { transactions[producer: $0.producer] }
+  }
+
+  package func firstOpenOffset(of producer: UInt64, in log: UInt64) -> UInt64? {
+    allOpen.share(of: producer, in: log)?.firstOffset
+  }
+
+  package func openRecords(in log: UInt64) -> DeletionVector { allOpen.all(in: log) }
+
+  // MARK: Applying entries
+
+  /// Returns false unless all open records are in their logs, and belong to open transactions.
+  mutating func restoreTransactions(from checkpoint: Checkpoint) -> Bool {
+    let table: TransactionTable = TransactionTable(checkpoint.transactions)
+    if !table.isEmpty { transactional = [Transactional(table: table)] }
+    for state in checkpoint.openRecords {
+      guard table[producer: state.producer]?.isOpen == true, let log = self[id: state.log],
+        let runs = DeletionVector(encoded: state.runs), runs.count(in: log.offsets) == runs.count
+      else { return false }
+      addOpen(runs, of: state.producer, to: state.log, in: state.index)
+    }
+    return true
+  }
+
+  /// Call after the entry's parts were added. They are in the order of their stamps.
+  mutating func addOpenRecords(_ stamps: [ProducerBatches], of entry: PendingEntry) {
+    var parts: ArraySlice<PartHeader> = entry.parts[...]
+    for stamp in stamps where stamp.isTransactional {
+      guard let offset = stamp.batches.last else { continue }
+      parts = parts.drop { $0.log != stamp.log || $0.baseOffset != offset }
+      guard let part = parts.first else { return }
+      let run: DeletionVector.Run = DeletionVector.Run(part.offsets, bytes: part.bytes)
+      addOpen(
+        DeletionVector(CollectionOfOne(run)), of: stamp.producer, to: part.log,
+        in: entry.header.index)
+    }
+  }
+
+  /// Returns the transaction that the change ends, and the logs in which it had records.
+  mutating func applyTransaction(_ change: TransactionChange, _ mutant: RaftMutant?)
+    -> (transaction: Transaction, logs: [UInt64])?
+  {
+    if transactional.isEmpty { transactional = [Transactional()] }
+    guard let ended = transactional[0].table.apply(change) else { return nil }
+    let aborts: Bool = change.status != .committed && mutant != .abortKeepsRecords
+    return (ended, endRecords(of: ended.key, aborts: aborts, mutant))
+  }
+
+  /// Aborts all open transactions and forgets all ids. Returns the logs that had open records.
+  mutating func abandonTransactions(keepingRecords: Bool = false) -> [UInt64] {
+    let ids: [UInt64] = idsWithOpenRecords
+    for item in transactions.open { _ = endRecords(of: item.key, aborts: !keepingRecords, nil) }
+    transactional = []
+    return ids
+  }
+
+  /// Call after a log's start has moved, or it was deleted.
+  mutating func trimOpenRecords(of id: UInt64) {
+    guard hasOpenRecords, let first = allOpen.first(in: id) else { return }
+    let start: UInt64 = self[id: id]?.start.offset ?? .max
+    guard first.offset < start else { return }
+    transactional[0].records.trim(id, before: start)
+    updateStableEnd(of: id)
+  }
+
+  private mutating func addOpen(
+    _ runs: DeletionVector, of producer: UInt64, to log: UInt64, in index: UInt64
+  ) {
+    if transactional[0].records.add(runs, of: producer, to: log, in: index) {
+      updateStableEnd(of: log)
+    }
+  }
+
+  private mutating func endRecords(of producer: UInt64, aborts: Bool, _ mutant: RaftMutant?)
+    -> [UInt64]
+  {
+    let shares: [OpenRecords.Share] = transactional[0].records.removeAll(of: producer)
+    for share in shares {
+      if aborts { updateWithVector(share.log) { $0.remove(share.runs) } }
+      updateStableEnd(of: share.log)
+      if mutant == .stableEndIgnoresOthers { update(share.log) { $0.setFirstOpen(nil) } }
+    }
+    return shares.map(\.log)
+  }
+
+  private mutating func updateStableEnd(of id: UInt64) {
+    let first: OpenRecords.First? = transactional[0].records.first(in: id)
+    var index: UInt64?
+    update(id) { log in
+      log.setFirstOpen(first)
+      index = log.firstOpenIndex
+    }
+    // So a server that starts from a checkpoint has the same index.
+    if let first, let index, index > first.index {
+      transactional[0].records.setIndex(index, of: first)
+    }
+  }
+}

@@ -1,0 +1,134 @@
+"""What transactions leave in a log, and how they meet retention, deletions, restarts and restores.
+
+    transaction_state.py [CHECK ...]
+"""
+
+import json
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import checks
+import kafkas
+import servers
+from checks import equal, true, within
+from consumer_groups import Group
+from group_faults import losses, pack, restore, stopped_around
+from logclient import Client
+from packing import distlogd
+from rawkafka import Record
+from rawtransactions import Producer
+from reader_gaps import after
+from stubs import log_pb2 as pb
+
+check = checks.Checks()
+
+
+def begin(cluster, name, **config):
+    client = Client(cluster.leader())
+    client.create(name, **config)
+    return client, Producer(cluster.raw(), name)
+
+
+def ends(client, log):
+    info = client.describe(log)
+    return info.start_offset, info.stable_offset, info.end_offset
+
+
+@check
+def an_abort_gives_back_exactly_its_bytes(cluster):
+    for keeps in pb.TOGGLE_ON, pb.TOGGLE_OFF:
+        client, one = begin(cluster, f"bytes-{keeps}", keep_batches=keeps)
+        client.produce(one.topic, b"plain")
+        before = client.describe(one.topic).bytes
+        equal(one.write(bytes(1000), b"a").write(b"b").abort(), None)
+        info = client.describe(one.topic)
+        equal((info.bytes, info.removed_records), (before, 3))
+
+
+@check
+def the_rest_commits_after_a_truncation_and_a_deletion(cluster):
+    client, one = begin(cluster, "cut")
+    client.create("gone")
+    gone = one.write(b"0").but(topic="gone")
+    gone.sequences.clear()
+    equal([gone.write(b"x").add_group(), gone.move(1)], [None] * 2)
+    client.produce("cut", b"1", b"2")
+    one.write(b"3", b"4")
+    for start, stable in (2, 3), (4, 4):
+        client.truncate("cut", start)
+        equal(ends(client, "cut"), (start, stable, 5))
+    client.delete("gone")
+    client.create("gone")
+    equal((one.commit(), client.read("cut"), one.connection.committed("gone", "gone").committed_offset), (None, [b"4"], -1))
+
+
+@check
+def retention_and_compaction_stop_at_the_stable_end(cluster):
+    for name, config in ("short", {"retention_records": 1}), ("keyed", {"compact": pb.TOGGLE_ON, "compact_after_ms": -1}):
+        client, one = begin(cluster, name)
+        equal(one.write(Record(b"0", b"k"), Record(b"1", b"k")).commit(), None)
+        one.write(Record(b"2", b"k"), Record(b"3", b"k"))
+        client.update(name, **config)
+        within(60, lambda client=client, name=name: (info := client.describe(name)).start_offset + info.removed_records, name)
+        if name == "short":
+            equal((ends(client, name), one.commit()), ((2, 2, 4), None))
+        else:
+            equal((one.abort(), client.read(name)), (None, [b"1"]))
+
+
+@check
+def a_full_deletion_vector_refuses_records_but_no_abort(cluster):
+    client, one = begin(cluster, "gaps")
+    other = Producer(one.connection, "between", "gaps").write(b"kept")
+    one.write(b"aborted")
+    refusal = next(filter(None, (each.send(b"x") for each in [other, one] * 200)))
+    equal((refusal, one.abort(), other.commit()), ("KAFKA_STORAGE_ERROR", None, None))
+    true(one.sequences[0] > 100, f"only {one.sequences[0]} runs fit")
+    equal(len(client.read("gaps")), other.sequences[0])
+    equal(other.write(b"the commit has made room").commit(), None)
+    client.delete("gaps")
+
+
+@check
+def removed_records_at_the_end_of_a_deleted_log_are_no_loss(cluster):
+    client, one = begin(cluster, "tail")
+    client.produce("tail", b"0")
+    client.produce("tail", b"1")
+    answers = client.in_order("tail*", start=pb.START_EARLIEST, max_records=1)[1]
+    first, last = (answer.position for answer in answers if answer.records)
+    groups = stopped_around(client, "tail", 1)
+    equal(one.write(b"aborted").abort(), None)
+    client.delete("tail")
+    reports = [after(client, position, "tail*", heartbeat_ms=60_000) for position in (last, first)]
+    equal(reports, [[("tail", "LOG_DELETED", 0)], [("tail", "LOG_DELETED", 1)]])
+    equal([Group(client, name).show().lost_records for name in groups], [0, 1])
+    equal(losses(client, groups), [[], [("tail", "LOG_DELETED")]])
+
+
+@check
+def transactions_outlast_packing_and_a_crash_but_not_a_restore(cluster):
+    (node,), (client, one) = cluster.nodes, begin(cluster, "kept")
+    client.produce("kept", b"0")
+    equal([one.write(b"1").abort(), one.write(b"2").add_group(), one.move(1)], [None] * 3)
+    other = Producer(one.connection, "lost", "kept").write(b"3")
+    pack(client, node)
+    node.kill()
+    dumped = map(json.loads, distlogd("dump", node.data, "--log", "kept").splitlines())
+    equal([(int(line["offset"]), line.get("inOpenTransaction")) for line in dumped], [(0, None), (2, True), (3, True)])
+    equal(ends(Client(cluster.start().await_brokers().leader()), "kept"), (0, 2, 4))
+    one.connection = other.connection = cluster.raw()
+    equal([one.commit(), other.add_group(), other.move(3)], [None] * 3)
+    client = restore(cluster, node)
+    one.connection = other.connection = cluster.await_brokers().raw()
+    equal((client.read("kept"), one.connection.committed("kept", "kept").committed_offset), ([b"0", b"2"], 1))
+    equal([one.commit(), other.commit(), other.send(b"late")], ["PRODUCER_FENCED"] * 2 + ["INVALID_PRODUCER_EPOCH"])
+    equal([other.init(), other.write(b"4").commit()], [None] * 2)
+
+
+if __name__ == "__main__":
+    checks.give_up_after(120)
+    with servers.Workspace() as folder:
+        flags = ["--storage-segment-bytes", "1MiB", "--limits-deletion-vector-bytes", "1KiB"]
+        sys.exit(check.run(kafkas.cluster(folder, *flags, count=1), only=sys.argv[1:]))
