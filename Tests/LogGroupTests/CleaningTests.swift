@@ -54,14 +54,22 @@ import Testing
     #expect(!step(group).goesOn && group.disks[0].readCounter.statistics == before)
   }
 
-  @Test func `a segment that has become a pack is searched, verified and backed up like one`()
-    throws
-  {
-    let group = try filled(level: 6)
+  /// From level 7, later steps would make a sorted pack of it.
+  private func cleanUntilSegmentIsPack(_ group: Group, _ level: UInt32) throws {
+    if level > 6 { try group.applyRetention(1) }
+    group.changeLog("gone", .delete)
+    if level == 6 { try group.maintain() }
+    while !group[1].engine.packs.contains(where: \.isSegment), step(group).goesOn {}
+  }
+
+  @Test(arguments: [6, FeatureLevel.current])
+  func `a segment that has become a pack is searched, verified and backed up like one`(
+    _ level: UInt32
+  ) throws {
+    let group = try filled(level: level)
     let times = try LogReader(group[1].engine).read(from: 0, maxRecords: .max, maxBytes: .max)
       .map(\.timestamp)
-    group.changeLog("gone", .delete)
-    try group.maintain()
+    try cleanUntilSegmentIsPack(group, level)
     let engine = group[1].engine
     #expect(try times.map { try engine.offset(at: $0, below: .max)?.offset } == [0, 1, 2, 3, 4, 5])
     _ = try engine.backup(committedEnd: group[1].committedEnd) { _ in }
@@ -76,10 +84,10 @@ import Testing
     #expect(engine.packs.contains { !$0.isSound })
   }
 
-  @Test func `the lost index of a segment that has become a pack is rebuilt`() throws {
-    let group = try filled(level: 6)
-    group.changeLog("gone", .delete)
-    try group.maintain()
+  @Test(arguments: [6, FeatureLevel.current])
+  func `the lost index of a segment that has become a pack is rebuilt`(_ level: UInt32) throws {
+    let group = try filled(level: level)
+    try cleanUntilSegmentIsPack(group, level)
     let places = try #require(group.disks[0].paths.first { $0.hasSuffix(".places") })
     let before = group.disks[0].bytes(of: places)
     try group.disks[0].remove(places)

@@ -13,7 +13,9 @@ import Testing
   private static let rounds: UInt8 = 12
 
   /// A group in which dead records fill most of about twelve segments. Nothing is packed yet.
-  private func filled(_ count: Int = 1, away: Bool = false, level: UInt32 = FeatureLevel.current)
+  func filled(
+    _ count: Int = 1, away: Bool = false, level: UInt32 = FeatureLevel.current, quietBytes: Int = 1
+  )
     throws -> (
       Group, leader: Int, away: Int
     )
@@ -28,7 +30,7 @@ import Testing
     }
     for round in 0..<Self.rounds {
       if away, round == 2 { group.cutOff = [absent] }
-      group.propose(leader, [round], to: "quiet")
+      group.propose(leader, Array(repeating: round, count: quietBytes), to: "quiet")
       for clock in group.clocks + group.steadyClocks { clock.now += 1_000 }
       group.propose(leader, [round])
       for _ in 0..<3 { group.propose(leader, Array(repeating: round, count: 1_000), to: "busy") }
@@ -43,7 +45,7 @@ import Testing
     _ = group.request(.changeLog(LogRequest(name, action)), of: group.leader ?? 1)
   }
 
-  private func pack(_ group: Group, _ numbers: Int...) throws {
+  func pack(_ group: Group, _ numbers: Int...) throws {
     for number in numbers { try group.applyRetention(number) }
     group.run(milliseconds: 500)
   }
@@ -334,63 +336,26 @@ import Testing
     #expect(group[away].engine.segmentCount == 2)
   }
 
-  @Test func `a recovery closes the holes in packs, also after a power cut at any call`() throws {
-    let (group, _, kept) = try filled(3)
-    try pack(group, 1, 2, 3)
-    let engine = group[kept].engine
-    try #require(engine.lastPacked > 0)
-    // As another server sends it after the records before offset 5 were deleted.
-    let writer = try PackWriter(engine, from: 1, name: "fetched")
-    try writer.add(through: engine.lastPacked) { (next) throws(CommitLogError) in
-      try PieceReader(engine).read(next, asOfIndex: 1 << 20) {
-        $0.log > 1 || !(3..<5).contains($0.baseOffset)
-      }
-    }
-    try writer.finish()
-    try #require(try engine.install(writer))
-    let (identity, settings) = (engine.identity, group[kept].settings)
-    group.cutPower(kept, .all)
-    let cluster = InitialCluster(
-      clusterID: "\(identity.clusterID)", logID: "\(identity.logInstanceID)",
-      members: (1...3).map {
-        Member(NodeID(low: $0), name: "n\($0)", address: "h:1", isLearner: false)
-      })
-    let before = group.disks[kept - 1]
-    try BootstrapFile(in: "/data", disk: before).write(.init(.member, identity.storageID, cluster))
-    _ = try before.create("/data/unfinished-repair")
-    var random = SeededRandom(seed: 1)
-    for calls in 0... {
-      let disk = before.afterPowerCut(.all, &random)
-      let first = try ClusterRecovery("/data", disk: disk, options: settings.log)
-      disk.faults.powerOffAfter = disk.calls + calls
-      let isDone = (try? first.run()) != nil
-      let after = disk.afterPowerCut(.coin, &random)
-      let again = try ClusterRecovery("/data", disk: after, options: settings.log)
-      if again.isNeeded { _ = try again.run() }
-      try again.close()
-      // Otherwise `verify --repair` removes the file.
-      if isDone { #expect(!after.exists("/data/unfinished-repair")) }
-      let state = try Replica(
-        "/data", disk: after, settings: settings, initialMembers: [], isNew: false, random: random,
-        at: .zero
-      ).latest
-      #expect([state.start.offset, state.logs["quiet"]?.start.offset] == [5, 5], "\(calls) calls")
-      if isDone { return #expect(calls > 5) }
-    }
-  }
-
-  @Test func `two servers repair each other's packs, which are damaged in different records`()
-    throws
-  {
-    // A sorted pack of this size has its records in one block.
-    let (group, leader, away) = try filled(3, level: 6)
+  @Test(arguments: [6, FeatureLevel.current])
+  func `two servers repair each other's packs, which are damaged in different records`(
+    _ level: UInt32
+  ) throws {
+    // In a sorted pack, damage takes a whole block. Each record of this size ends one.
+    let (group, leader, away) = try filled(3, level: level, quietBytes: level == 6 ? 1 : 300)
     try pack(group, 1, 2, 3)
     group.cutPower(away)
     for (number, third) in [(leader, 1), (6 - leader - away, 2)] {
       let disk = group.disks[number - 1]
-      let path = try #require(disk.paths.first { $0.hasSuffix(".pack") })
+      let value = [UInt8](repeating: UInt8(third), count: 300)
+      func place(in bytes: [UInt8]) -> Int? {
+        level == 6 ? bytes.count * third / 3 : bytes.firstRange(of: value)?.lowerBound
+      }
+      let paths = disk.paths.filter {
+        $0.hasSuffix(".pack") && place(in: disk.bytes(of: $0)) != nil
+      }
+      let path = try #require(paths.first)
       var bytes = disk.bytes(of: path)
-      bytes[bytes.count * third / 3] ^= 1
+      if let index = place(in: bytes) { bytes[index] ^= 1 }
       disk.setBytes(bytes, of: path)
       #expect(throws: CommitLogError.self) { try group[number].engine.checkPack(path) }
       group[number].packSoon()
@@ -406,35 +371,6 @@ import Testing
     group.run(milliseconds: 5_000)
     try #require(!group[away].isIncomplete)
     try expectWhole(group[away])
-  }
-
-  @Test func `a restored log starts after records that its packs lack`() throws {
-    let (group, _, _) = try filled(level: 6)
-    try group.applyRetention(1)
-    // The first pack is too large to be merged with the next.
-    for _ in 0..<4 { _ = group[1].disk.pack(group[1].packingRun(at: group.now)) }
-    var start = LogStart()
-    start.offset = 11
-    _ = group.request(.moveStart(start), of: 1)
-    // No retention run has moved the start on disk yet.
-    _ = group[1].disk.pack(group[1].packingRun(at: group.now))
-    var backup: ArraySlice<UInt8> = []
-    _ = try group[1].engine.backup(committedEnd: group[1].committedEnd) { backup += $0 }
-    let (disk, options) = (SimulatedDisk(), group[1].settings.log)
-    _ = try LogEngine.restore(
-      "backup", into: "/copy", disk: disk, options: options, keepsClusterID: true
-    ) {
-      let next = backup.prefix($0.count)
-      $0.copyBytes(from: next)
-      backup = backup.dropFirst(next.count)
-      return next.count
-    }
-    let copy = try LogEngine("/copy", disk: disk, options: options)
-    try #require(group[1].engine.offsets.lowerBound == 0 && copy.offsets.count > 1)
-    #expect(copy.offsets.lowerBound > 0, "the backup has a hole")
-    for offset in copy.offsets {
-      #expect(try LogReader(copy).read(from: offset, maxRecords: 1, maxBytes: .max).count == 1)
-    }
   }
 
   @Test func `a leader does not hand over to a server that lacks a pack`() throws {

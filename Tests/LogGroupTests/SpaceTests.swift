@@ -92,9 +92,10 @@ import Testing
     #expect(group.leader != leader && group.changeLog("gone", .delete) == .done)
   }
 
-  @Test func `holds stay if no file would be smaller without their records`() throws {
-    // Packs of format 1 add more than this tenth to small records.
-    let (group, _) = try Group.withLogs(1, level: 6)
+  @Test(arguments: [6, FeatureLevel.current])
+  func `holds stay unless files would be much smaller without their records`(_ level: UInt32) throws
+  {
+    let (group, _) = try Group.withLogs(1, level: level)
     let names = (0..<10).map { "small\($0)" }
     var limits = LogSettings(retainForCursors: 1)
     limits.retentionRecords = 1
@@ -104,10 +105,13 @@ import Testing
     var cursor = CursorChange(name: "dead", nextOffset: 0)
     cursor.log = names[0]
     _ = group.request(.changeCursor(cursor), of: 1)
-    for _ in 0..<40 { group.append(to: names, bytes: 100) }
-    var run = group[1].retentionRun(at: group.now)
-    run.bytesToRelease = 4_096
-    #expect(try group[1].disk.releaseHolds(run) == nil)
+    // Twenty held records free 3 KB of sorted packs. Packs of format 1 add more than this tenth to small records.
+    for releases in [false, level > 6] {
+      for _ in 0..<20 { group.append(to: names, bytes: 100) }
+      var run = group[1].retentionRun(at: group.now)
+      run.bytesToRelease = 4_096
+      #expect(try (group[1].disk.releaseHolds(run) != nil) == releases)
+    }
   }
 
   /// A cursor holds all of "kept", which is small, and all of `log`, which fills the disks `full`.
