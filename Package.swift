@@ -76,6 +76,9 @@ let node: [Target] = [
     "Node", "LogGroup",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "LogState"),
   layer(
+    "Node", "Coordinators",
+    uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup"),
+  layer(
     "Node", "GroupAccess",
     uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState", "LogGroup",
     products: [nioCore]),
@@ -87,7 +90,7 @@ let node: [Target] = [
   layer(
     "Node", "LogOperations",
     uses: "Protobuf", "GRPCWire", "KafkaWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
-    "Serving", "LogState", "LogGroup", "GroupAccess", products: [nioCore]),
+    "Serving", "LogState", "LogGroup", "Coordinators", "GroupAccess", products: [nioCore]),
   layer(
     "Node", "GRPCFrontend",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving",
@@ -95,7 +98,7 @@ let node: [Target] = [
     products: nio),
   layer(
     "Node", "Settings",
-    uses: "AccessControl", "LogAPI", "CommitLog", "TLS", "LogGroup", "GroupRunner",
+    uses: "AccessControl", "LogAPI", "CommitLog", "TLS", "LogGroup", "Coordinators", "GroupRunner",
     products: logging + [yams]),
   layer(
     "Node", "AccessGate",
@@ -118,12 +121,12 @@ let node: [Target] = [
     "Node", "KafkaFrontend",
     uses: "Protobuf", "GRPCWire", "Metrics", "KafkaWire", "Raft", "ClusterProtocol", "LogAPI",
     "CommitLog", "TLS", "Compression", "KafkaRecords", "Serving", "RPC", "LogState", "LogGroup",
-    "GroupAccess", "LogOperations", "AccessGate",
+    "Coordinators", "GroupAccess", "LogOperations", "AccessGate",
     products: nio + logging),
   layer(
     "Node", "Ports",
-    uses: "CommitLog", "TLS", "Serving", "RPC", "HTTP1", "LogGroup", "GroupRunner", "LogOperations",
-    "Settings", "AccessGate", "KafkaFrontend",
+    uses: "CommitLog", "TLS", "Serving", "RPC", "HTTP1", "LogGroup", "Coordinators", "GroupRunner",
+    "LogOperations", "Settings", "AccessGate", "KafkaFrontend",
     products: nio + logging),
   layer(
     "Node", "Administration",
@@ -133,7 +136,7 @@ let node: [Target] = [
   layer(
     "Node", "Joining",
     uses: "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "KafkaRecords", "RPC", "LogGroup",
-    "GroupAccess", "GroupRunner", "Settings",
+    "Coordinators", "GroupAccess", "GroupRunner", "Settings",
     products: logging),
   layer(
     "Node", "Agent",
@@ -148,7 +151,7 @@ let simulation: [Target] = [
   layer(
     "Simulation", "Simulator",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup",
-    "SimulatedDisk"),
+    "Coordinators", "SimulatedDisk"),
 ]
 
 let programs: [Target] = [
@@ -198,7 +201,7 @@ let tests: [Target] = [
   test(
     "LogGroupTests",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "KafkaRecords",
-    "LogState", "LogGroup", "SimulatedDisk", "TestSupport"),
+    "LogState", "LogGroup", "Coordinators", "SimulatedDisk", "TestSupport"),
   test(
     "GroupRunnerTests",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
@@ -231,7 +234,8 @@ let tests: [Target] = [
   test(
     "LogOperationsTests",
     uses: "Protobuf", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState",
-    "LogGroup", "GroupAccess", "GroupRunner", "LogOperations", "Administration", "TestSupport",
+    "LogGroup", "Coordinators", "GroupAccess", "GroupRunner", "LogOperations", "Administration",
+    "TestSupport",
     products: nio),
   test(
     "GRPCFrontendTests",

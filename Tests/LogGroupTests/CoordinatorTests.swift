@@ -5,6 +5,7 @@ import Protobuf
 import Raft
 import Testing
 
+@testable import Coordinators
 @testable import LogGroup
 
 /// The consumer group "g" on the default log of three replicas. The log has ten records.
@@ -31,8 +32,8 @@ import Testing
   private func ask(_ action: GroupRequest.Action, as subject: String = "s") throws -> GroupOutcome {
     let outcome = cluster.request(
       .group(GroupRequest("g", subject: subject, action)), of: try #require(cluster.leader))
-    if case .refused(.group(let refusal))? = outcome { throw refusal }
-    let result: GroupOutcome? = if case .group(let result)? = outcome { result } else { nil }
+    if let refusal = outcome?.answer(as: GroupRefusal.self) { throw refusal }
+    let result: GroupOutcome? = outcome?.answer(as: GroupOutcome.self)
     return try #require(result)
   }
 

@@ -5,12 +5,13 @@ import Protobuf
 import Raft
 import Testing
 
+@testable import Coordinators
 @testable import LogGroup
 
 /// A leader's coordinator without Raft and disks, so that hours pass quickly. The group "g" has four slots.
 @Suite final class FailingRecordsTests {
   private var state: ReplicatedState
-  private var coordinator = GroupCoordinator()
+  private let coordinator = GroupCoordinator(GroupLimits())
   private var milliseconds: UInt64 = 0
 
   init() throws {
@@ -40,8 +41,8 @@ import Testing
     let outcome = coordinator.write(&writer, maxBytes: .max, admits: { _ in true }, at: now).first?
       .outcome
     for entry in writer.finish(provingLeadership: false) { state.apply(entry) }
-    if case .refused(.group(let refusal))? = outcome { throw refusal }
-    return if case .group(let result)? = outcome { result } else { nil }
+    if let refusal = outcome?.answer(as: GroupRefusal.self) { throw refusal }
+    return outcome?.answer(as: GroupOutcome.self)
   }
 
   private func join(name: String = "w", maxAttempts: UInt32 = 0, letters: String = "dead") throws {

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import Coordinators
 import KafkaRecords
 import LogState
 import Raft
@@ -112,6 +113,7 @@ final class Group {
 
   func start(_ number: Int, isNew: Bool = false) throws(CommitLogError) {
     var settings = Node.Settings()
+    settings.useCoordinators()
     settings.log.segmentBytes = 4096
     settings.log.indexBytes = 1200
     settings.log.reserveStep = 4096

@@ -5,6 +5,7 @@ import Protobuf
 import Raft
 import Testing
 
+@testable import Coordinators
 @testable import LogGroup
 
 /// The group "g" of Kafka clients on three replicas. The default log has ten records. Sessions last 1 s, rebalances 2 s.
@@ -42,7 +43,7 @@ import Testing
   }
 
   private func outcome(_ id: UInt64) -> KafkaGroupOutcome? {
-    if case .kafkaGroup(let outcome)? = cluster.outcomes[id] { outcome } else { nil }
+    cluster.outcomes[id]?.answer(as: KafkaGroupOutcome.self)
   }
 
   private func member(_ id: String, _ names: [String] = ["range"], bytes: Int = 0)
@@ -203,10 +204,10 @@ import Testing
   }
 
   @Test func `groups, members, bytes and offsets are limited for each subject`() throws {
-    var settings = ReplicaSettings()
-    (settings.groupLimits.groupsPerSubject, settings.groupLimits.membersPerSubject) = (6, 5)
+    var (settings, limits) = (ReplicaSettings(), GroupLimits())
+    (limits.groupsPerSubject, limits.membersPerSubject) = (6, 5)
     settings.subjectLimits.cursors = 1
-    var writer = KafkaGroupWriter(after: state, settings, clock: 1, mutant: nil)
+    var writer = KafkaGroupWriter(after: state, settings, limits: limits, clock: 1, mutant: nil)
     func admits(_ name: String, _ sizes: [Int] = [], by subject: String = "s") -> Bool {
       var group = KafkaGroup(name, creator: subject)
       for (place, size) in sizes.enumerated() { group.put(member("\(place)", bytes: size << 20)) }

@@ -4,6 +4,7 @@ import LogState
 import Raft
 import Testing
 
+@testable import Coordinators
 @testable import LogGroup
 
 /// What members of groups protect in the log "t" without reading it.

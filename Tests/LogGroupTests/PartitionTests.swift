@@ -56,7 +56,7 @@ import Testing
 
   @Test func `large topics get entries of their own and none is split`() {
     let state = ReplicatedState(tail: LogTail(), members: [])
-    var queue = LogQueue()
+    let queue = LogQueue()
     for id: UInt64 in 1...3 { queue.add(Self.creation("t\(id)", 600), id) }
     let (entry, outcomes) = queue.takeEntry(after: state, clock: 0)
     #expect(entry.changes.count == 1_200)

@@ -70,7 +70,7 @@ import Testing
 
   @Test func `changes that share an entry do not contradict each other`() throws {
     let state = try Group(1)[1].latest
-    var (logs, cursors) = (LogQueue(), CursorQueue())
+    let (logs, cursors) = (LogQueue(), CursorQueue())
     for (id, name) in zip(UInt64(1)..., ["a", "a", "b"]) {
       logs.add(LogRequest(name, .create(LogSettings(), ifNotExists: false)), id)
       cursors.add(CursorChange(name: name, nextOffset: 0), id)

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import Coordinators
 import LogState
 import Raft
 import CommitLog
@@ -41,6 +42,7 @@ struct Single {
     maxUncommittedBytes: Int = 256 << 20, at now: Instant = Instant(nanoseconds: 1_000_000_000)
   ) throws(CommitLogError) -> Replica<SimulatedDisk> {
     var settings = Replica<SimulatedDisk>.Settings()
+    settings.useCoordinators()
     settings.log.segmentBytes = 4096
     settings.log.indexBytes = 1200
     settings.log.reserveStep = 4096

@@ -32,9 +32,9 @@ import Testing
   @Test func `a topic's commit needs room, and shares no entry with one of its partitions`() throws
   {
     let state = try Group(1)[1].latest
-    let bytes = Command.changeCursor(commit([0, 0])).stateBytes(in: state.logs)
+    let bytes = commit([0, 0]).stateBytes
     #expect(bytes == 82)
-    var queue = CursorQueue()
+    let queue = CursorQueue()
     queue.add(commit([0]), 1)
     queue.add(CursorChange(name: "c", nextOffset: 0), 2)
     queue.add(commit([0]), 3)

@@ -66,8 +66,10 @@ final class LocalGroup: GroupAccess {
   func members(_ status: RaftStatus?) -> [GroupMember] { runner.members(status) }
   func log(id: UInt64) -> NamedLog? { runner.log(id: id) }
   func cursors() async -> [CursorState] { await runner.cursors() }
-  func kafkaGroups() async -> (groups: KafkaGroupTable, cursors: CursorTable)? {
-    await runner.kafkaGroups()
+  func readState<Value: Sendable>(_ read: @escaping @Sendable (ReplicatedState) -> Value) async
+    -> Value?
+  {
+    await runner.readState(read)
   }
   func available(_ named: NamedLog) -> Range<UInt64> { runner.available(named) }
   func noteDamage(_ error: CommitLogError) { runner.noteDamage(error) }

@@ -1,6 +1,7 @@
 import Administration
 import ClusterProtocol
 import CommitLog
+import Coordinators
 import GroupAccess
 import GroupRunner
 import LogAPI
@@ -31,6 +32,7 @@ final class TestServer: Sendable {
     let member = Member(
       NodeID(identity.storageID), name: "n1", address: "127.0.0.1:1", isLearner: false)
     var settings = Replica<LinuxDisk>.Settings()
+    settings.useCoordinators()
     settings.log.newIdentity = { identity }
     settings.log.segmentBytes = 1 << 20
     settings.slowDisk = 60_000_000_000

@@ -414,7 +414,7 @@ package struct ClusterAdministrator: ClusterOperations {
   /// - Parameter id: the server that was to be changed.
   private func refusal(_ outcome: CommandOutcome, _ id: String) -> OperationError? {
     switch outcome {
-    case .done, .producer, .cursor, .log, .group, .kafkaGroup: return nil
+    case .done, .producer, .cursor, .log, .coordinated: return nil
     case .unknown(let term, let index):
       return OperationError(
         .aborted,

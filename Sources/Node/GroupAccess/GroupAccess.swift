@@ -38,7 +38,8 @@ package protocol GroupAccess: AnyObject, Sendable {
   func cursors(_ prefix: String, after: String, of log: UInt64, limit: Int) async -> [CursorState]
   func cursors(of logs: [UInt64], limit: Int) async -> [[CursorState]]
   func cursors() async -> [CursorState]
-  func kafkaGroups() async -> (groups: KafkaGroupTable, cursors: CursorTable)?
+  func readState<Value: Sendable>(_ read: @escaping @Sendable (ReplicatedState) -> Value) async
+    -> Value?
 
   // MARK: Storage
 

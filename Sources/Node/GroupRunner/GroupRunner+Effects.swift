@@ -53,6 +53,7 @@ extension GroupRunner {
     case .logDeleted(let name, let records, let hasExpired):
       notice(.logDeleted(name, records: records, hasExpired: hasExpired))
     case .cursorLoss(let loss): notice(.cursorLoss(loss))
+    case .warning(let text, let fields): notice(.warning(text, fields: fields))
     case .read(let id, let end):
       let limit: Int = replica.settings.raft.pendingReads
       if end == nil, requests.shouldReportReads(over: limit) { notice(.tooManyReads(limit: limit)) }

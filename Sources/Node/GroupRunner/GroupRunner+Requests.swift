@@ -30,9 +30,8 @@ extension GroupRunner {
     }
     switch (command, outcome) {
     // These commands have not changed the status.
-    case (.initProducer, _), (.newProducerID, _), (.changeCursor, _), (.changeLog, _), (.group, _),
-      (.kafkaGroup, _),
-      (_, .refused(.caller)):
+    case (.initProducer, _), (.newProducerID, _), (.changeCursor, _), (.changeLog, _),
+      (.coordinated, _), (_, .refused(.caller)):
       break
     // `wait` publishes the status that includes the change.
     default: await wait { _ in true }
@@ -128,16 +127,18 @@ extension GroupRunner {
     return table?.sorted ?? []
   }
 
-  /// Kafka's groups and their offsets as of the last applied log entry; nil if the server has stopped. Any thread.
-  package func kafkaGroups() async -> (groups: KafkaGroupTable, cursors: CursorTable)? {
-    try? await eventLoop.submit { [self] in (replica.applied.kafkaGroups, replica.applied.cursors) }
-      .get()
+  /// Takes a part of the state as of the last applied log entry; nil if the server has stopped. Any thread.
+  /// - Parameter read: runs on the event loop, so it must be quick.
+  package func readState<Value: Sendable>(_ read: @escaping @Sendable (ReplicatedState) -> Value)
+    async -> Value?
+  {
+    try? await eventLoop.submit { [self] in read(replica.applied) }.get()
   }
 
   /// The failure to report to the caller of a command; nil if the command succeeded.
   package func failure(of outcome: CommandOutcome) -> LogFailure? {
     switch outcome {
-    case .done, .producer, .cursor, .log, .group, .kafkaGroup: return nil
+    case .done, .producer, .cursor, .log, .coordinated: return nil
     case .refused(.log(let refusal)): return .log(refusal)
     case .unknown(let term, let index): return .leadershipLost(term: term, index: index)
     case .refused(.disk(let error)): return LogFailure(of: error)
@@ -145,7 +146,7 @@ extension GroupRunner {
       return status.diskFullError.map { LogFailure(of: $0) } ?? .diskFull(file: "the log")
     case .refused(.caller(let refusal)): return .caller(refusal)
     case .refused(.raft), .refused(.featureLevel), .refused(.membership), .refused(.cursor),
-      .refused(.group):
+      .refused(.coordinated):
       return changeRefusal
     }
   }

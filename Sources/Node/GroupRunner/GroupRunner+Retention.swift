@@ -22,7 +22,7 @@ extension GroupRunner {
     switch await request(.removeBeforeStart, by: nil) {
     case .refused(.disk(let error)): error
     case .refused, .unknown: .closed
-    case .done, .producer, .cursor, .log, .group, .kafkaGroup: nil
+    case .done, .producer, .cursor, .log, .coordinated: nil
     }
   }
 }

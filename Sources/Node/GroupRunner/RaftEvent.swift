@@ -35,6 +35,7 @@ package enum RaftEvent: Sendable {
   case retentionFailed(CommitLogError)
   case compactionFailed(log: String, CommitLogError)
   case cursorLoss(CursorLoss)
+  case warning(String, fields: [String: String])
   /// A follower needs log entries that the leader has removed, so it gets a snapshot.
   case needsSnapshot(NodeID)
   /// A linearizable read has failed while this many others waited. At most once a minute.

@@ -1,11 +1,11 @@
 import LogState
 import Raft
-import CommitLog
-import Protobuf
+package import CommitLog
+package import Protobuf
 
 extension Replica {
   /// Appends a control entry (one without client records) to the leader's log.
-  func propose(_ kind: FrameKind, _ body: some ProtobufMessage) {
+  package func propose(_ kind: FrameKind, _ body: some ProtobufMessage) {
     submit(control(kind, body.serialized()))
   }
 

@@ -8,6 +8,7 @@ package import CommitLog
 ///
 /// Each Raft log entry is one frame, written once. All other state belongs to parts. A part knows neither the replica nor
 /// another part's state: the replica passes it an event with the facts that it needs, and carries out what it returns.
+/// A `Coordinator` asks for them through `CoordinatorHost` instead.
 package final class Replica<D: Disk> {
   package typealias Settings = ReplicaSettings
 
@@ -31,10 +32,8 @@ package final class Replica<D: Disk> {
   // Clients' requests that are not answered yet.
   var appends = AppendQueue()
   var forwarder: Forwarder
-  var cursorQueue = CursorQueue()
-  var logQueue = LogQueue()
-  var coordinator = GroupCoordinator()
-  var kafkaCoordinator: KafkaCoordinator
+  let coordinators: [any Coordinator]
+  var work: CoordinatorWork = CoordinatorWork()
   var waiters = CommandWaiters()
   var reads: ReadQueue
 
@@ -60,7 +59,7 @@ package final class Replica<D: Disk> {
   var leaderSearch: LeaderSearch
 
   /// Time of the latest event.
-  var now: Instant
+  package internal(set) var now: Instant
   /// The effects of the event that is being handled.
   var effects: [ReplicaEffect] = []
 
@@ -125,7 +124,9 @@ package final class Replica<D: Disk> {
     clock = ReplicaClock(of: id, voters: core.membership.voters, settings, mutant: mutant)
     forwarder = Forwarder(settings, mutant: mutant)
     reads = ReadQueue(limit: settings.raft.pendingReads)
-    kafkaCoordinator = KafkaCoordinator(settings.groupLimits)
+    let limits: SubjectLimits = settings.subjectLimits
+    let queues: [any Coordinator] = [LogQueue(limits), CursorQueue(limits)]
+    coordinators = queues + settings.coordinators(settings)
     sender = EntrySender(maxBytes: settings.appendBytes)
     snapshotSender = SnapshotSender(chunkBytes: settings.appendBytes)
     space = SpaceControl(settings, mutant: mutant)
@@ -150,10 +151,8 @@ package final class Replica<D: Disk> {
   /// `tick`, and then `endTurn`, must be called by this time.
   package var deadline: Instant {
     min(
-      min(core.deadline, appendsDue, min(diskQueue.deadline, reads.deadline, groupsDue)),
-      min(
-        leaderSearch.due, min(packing.due, compactionDue), kafkaGroupsDue,
-        cursorQueue.isEmpty && logQueue.isEmpty || diskQueue.isBusy ? retention.due : now))
+      min(core.deadline, appendsDue, min(diskQueue.deadline, reads.deadline, coordinatorsDue)),
+      min(leaderSearch.due, min(packing.due, compactionDue), retention.due))
   }
   /// The error of the last write that found the disk full; nil once a write has succeeded.
   package var diskFullError: CommitLogError? { diskQueue.diskFullError }
@@ -212,10 +211,7 @@ package final class Replica<D: Disk> {
     within(now) {
       checkSpace()
       handleQueued()
-      writeLogChanges()
-      writeCursors()
-      writeGroups()
-      writeKafkaGroups()
+      runCoordinators()
       perform(core.handle(.turnEnded, at: self.now))
       pump()
       startDisk()
@@ -237,7 +233,7 @@ package final class Replica<D: Disk> {
     return takeEffects()
   }
 
-  func emit(_ effect: ReplicaEffect?) { if let effect { effects.append(effect) } }
+  package func emit(_ effect: ReplicaEffect?) { if let effect { effects.append(effect) } }
 
   func takeEffects() -> [ReplicaEffect] { effects.isEmpty ? [] : exchange(&effects, with: []) }
 
@@ -278,8 +274,7 @@ package final class Replica<D: Disk> {
       space.roleChanged()
       promotion.roleChanged()
       compaction.stop()
-      coordinator.stop()
-      stopKafkaGroups()
+      stopCoordinators()
       if core.role != .leader {
         effects += waiters.lostLeadership(term: core.hard.term)
         failWrittenAppends()

@@ -34,7 +34,8 @@ package struct ReplicaSettings: Sendable {
   /// How long a majority must have been full before such records are deleted, in nanoseconds; nil: they never are.
   package var holdsEndAfter: UInt64? = 60_000_000_000
   package var freeSpace = FreeSpace()
-  package var groupLimits = GroupLimits()
+  /// Makes the coordinators that take `Command.coordinated`.
+  package var coordinators: @Sendable (ReplicaSettings) -> [any Coordinator] = { _ in [] }
   package var compaction: CompactionSettings = CompactionSettings()
   /// Whether old segments are packed when most of their records are dead.
   package var packs = true

@@ -109,12 +109,19 @@ package enum CommandOutcome: Equatable, Sendable {
   case cursor(CursorState)
   /// The named log has this state.
   case log(NamedLog)
-  indirect case group(GroupOutcome)
-  indirect case kafkaGroup(KafkaGroupOutcome)
+  case coordinated(CoordinatorAnswer)
   /// The command was not executed and never will be.
   case refused(CommandRefusal)
   /// The leader lost leadership before the command was committed. The next leader may or may not have its entry.
   case unknown(term: UInt64, index: UInt64)
+
+  /// A coordinator's outcome or refusal, if it has this type.
+  package func answer<Value>(as type: Value.Type) -> Value? {
+    switch self {
+    case .coordinated(let answer), .refused(.coordinated(let answer)): answer.value as? Value
+    default: nil
+    }
+  }
 }
 
 /// Why a command was certainly not executed.
@@ -128,7 +135,7 @@ package enum CommandRefusal: Error, Equatable, Sendable {
   case membership(MembershipRefusal)
   case cursor(CursorRefusal)
   case log(LogRefusal)
-  indirect case group(GroupRefusal)
+  indirect case coordinated(CoordinatorAnswer)
   case caller(CallerRefusal)
 }
 
@@ -187,6 +194,8 @@ package enum ReplicaEffect {
   case logsChanged([UInt64]?)
   case logDeleted(String, records: UInt64, hasExpired: Bool)
   case cursorLoss(CursorLoss)
+  /// A coordinator's line for the server's log.
+  case warning(String, fields: [String: String])
   /// Answer a linearizable read: it may return the records below the offset `end`. They include all that were
   /// acknowledged before the read was requested. nil: the read cannot be served now.
   case read(id: UInt64, end: UInt64?)

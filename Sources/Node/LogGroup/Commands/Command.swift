@@ -13,24 +13,11 @@ package enum Command: Sendable {
   case changeRetention(LogSettings)
   case changeCursor(CursorChange)
   case changeLog(LogRequest)
-  case group(GroupRequest)
-  case kafkaGroup(KafkaGroupRequest)
+  /// The `Request` of one of `ReplicaSettings.coordinators`.
+  case coordinated(any Sendable)
   case changeMembers(MembershipChange)
   /// Raise the feature level to the highest that all members support, without the usual delay.
   case finishUpgrade
   /// Remove the segments before the log's start from this server's disk. Answered when none of them is left.
   case removeBeforeStart
-
-  /// Whether a full disk refuses the command. The others can lead to free space.
-  var needsRoom: Bool {
-    switch self {
-    case .initProducer, .newProducerID: true
-    case .changeCursor(let change): change.nextOffset != nil
-    case .changeLog(let request):
-      if case .create = request.action { true } else { request.setsPartitions }
-    case .group(let request): if case .delete = request.action { false } else { true }
-    case .kafkaGroup(let request): request.needsRoom
-    default: false
-    }
-  }
 }

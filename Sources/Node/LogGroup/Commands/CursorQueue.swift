@@ -1,29 +1,54 @@
 import ClusterProtocol
 import CommitLog
 import LogState
+import Raft
 
-/// Changes of cursors that are not in the log yet. Those that arrive during a disk write share the entry after it.
-struct CursorQueue {
+/// Changes of cursors that are not in the log yet.
+final class CursorQueue: Coordinator {
   /// An entry takes no further whole topic once it has so many partitions of them.
   private static let partitionsPerEntry: Int = 1_000
 
   private var changes: [(id: UInt64, change: CursorChange)] = []
+  private let limits: SubjectLimits
 
-  var isEmpty: Bool { changes.isEmpty }
-  var hasTopics: Bool { changes.contains { $0.change.topic != nil } }
+  init(_ limits: SubjectLimits = SubjectLimits()) { self.limits = limits }
 
-  mutating func add(_ change: CursorChange, _ id: UInt64) { changes.append((id, change)) }
+  var hasRequests: Bool { !changes.isEmpty }
+  var addsState: Bool { changes.contains { $0.change.topic != nil } }
 
-  /// Removes all changes, and returns their ids.
-  mutating func takeAll() -> [UInt64] {
-    defer { changes = [] }
-    return changes.map(\.id)
+  func begin(_ change: CursorChange, id: UInt64, on host: any CoordinatorHost)
+    throws(CommandRefusal)
+  {
+    if change.stateBytes > 0, !change.onlyMovesOffsets(in: host.latest) {
+      guard host.admit(state: UInt64(change.stateBytes), expires: false) else { throw .diskFull }
+    }
+    try host.requireWritable()
+    if change.nextOffset != nil { try host.requireRoom() }
+    let level: UInt32 = host.latest.featureLevel
+    guard host.supports(.cursors), change.topic == nil || level >= FeatureLevel.topics
+    else { throw .featureLevel }
+    add(change, id)
+  }
+
+  func add(_ change: CursorChange, _ id: UInt64) { changes.append((id, change)) }
+
+  func takeAll() -> [UInt64] { exchange(&changes, with: []).map(\.id) }
+
+  func write(on host: any CoordinatorHost) {
+    let (entry, outcomes) = takeEntry(
+      after: host.latest,
+      table: host.mutant == .cursorsJudgedByApplied ? host.applied.cursors : host.latest.cursors)
+    if !entry.cursors.isEmpty { host.propose(.cursors, entry) }
+    // A refusal waits, too: the earlier change on which it rests may still be uncommitted.
+    host.answerWhenCommitted(
+      outcomes.map { id, outcome in
+        guard case .cursor(let cursor) = outcome else { return (id, outcome) }
+        return (id, .cursor(host.latest.cursors[cursor.name, of: cursor.log] ?? cursor))
+      })
   }
 
   /// Removes the changes that can share the next entry, validates them against `table`, and returns that entry.
-  mutating func takeEntry(
-    after latest: ReplicatedState, table: CursorTable, limits: SubjectLimits = SubjectLimits()
-  ) -> (
+  func takeEntry(after latest: ReplicatedState, table: CursorTable) -> (
     entry: CursorsEntry, outcomes: [(id: UInt64, outcome: CommandOutcome)]
   ) {
     let revision = latest.histories.number(of: latest.tail.nextIndex)
@@ -78,7 +103,7 @@ struct CursorQueue {
   }
 
   /// Removes and returns the first change of each cursor. A second one has to see the revision of the first.
-  private mutating func takeFirstOfEachName(in logs: LogTable) -> [(
+  private func takeFirstOfEachName(in logs: LogTable) -> [(
     id: UInt64, change: CursorChange
   )] {
     var names: Set<String> = []
@@ -103,5 +128,18 @@ struct CursorQueue {
     }
     changes = rest
     return taken
+  }
+}
+
+extension CursorChange {
+  /// About the most that the change of a whole topic adds to the replicated state; otherwise 0.
+  var stateBytes: Int {
+    let each: Int = 40 + name.utf8.count + subject.utf8.count + metadata.utf8.count
+    return each * (topic?.offsets.count ?? 0)
+  }
+
+  /// Whether it adds nothing after all. Such a change may let retention free space.
+  fileprivate func onlyMovesOffsets(in state: ReplicatedState) -> Bool {
+    partitions(in: state.logs).allSatisfy { state.cursors[name, of: $0] != nil }
   }
 }

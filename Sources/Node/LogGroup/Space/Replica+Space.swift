@@ -45,10 +45,26 @@ extension Replica {
 
   func updateClusterSpace() { space.update(core.membership, isExhausted: isExhausted, at: now) }
 
-  /// The larger of the next write of appends and the next commit of a group.
-  private var waitingBytes: UInt64 { max(appends.nextBytes, coordinator.nextBytes) }
+  /// The largest of the next writes of appends and coordinators.
+  private var waitingBytes: UInt64 {
+    guard work.hasRequests else { return appends.nextBytes }
+    return coordinators.reduce(appends.nextBytes) { max($0, $1.nextBytes) }
+  }
 
-  var admitsNextWrite: Bool { space.admits(records: appends.nextBytes, own: room) }
+  /// As in `SpaceControl`.
+  package var window: UInt64 { space.window }
+
+  package func admits(records bytes: UInt64) -> Bool { space.admits(records: bytes, own: room) }
+
+  /// Whether a coordinator's records have room, but must wait for earlier ones.
+  package func delays(records bytes: UInt64) -> Bool {
+    guard bytes > 0, admits(records: bytes) else { return false }
+    // Plain appends keep to the window by themselves. If they counted here, they could hold up a large commit for ever.
+    let pending: Int = states.pending.reduce(0) { $1.body.isEmpty ? $0 : $0 + $1.header.frameBytes }
+    return space.delays(records: bytes, uncommitted: UInt64(pending)) { core.hasCommitted($0) }
+  }
+
+  var admitsNextWrite: Bool { admits(records: appends.nextBytes) }
 
   var nextWriteWaits: Bool {
     space.delays(records: appends.nextBytes, uncommitted: appends.bytes(after: committedIndex)) {
@@ -57,29 +73,19 @@ extension Replica {
   }
 
   /// Throws unless there is room for a command that frees nothing.
-  func requireRoom() throws(CommandRefusal) {
+  package func requireRoom() throws(CommandRefusal) {
     guard space.admitsCommand(own: room, core) else { throw .diskFull }
   }
 
-  /// Throws unless there is room for what a command may add to the replicated state.
-  func requireRoom(forStateOf command: Command) throws(CommandRefusal) {
-    guard core.role == .leader else { return }
-    let added: UInt64 = command.stateBytes(in: latest.logs)
-    let rewritten: UInt64 = command.rewrittenBytes(in: latest.logs)
-    // Settings may use the reserve, but must leave it room for a deletion.
-    guard added > 0 || rewritten > space.window / 8 else { return }
-    let bytes: UInt64 = added + rewritten / 2
-    if case .changeCursor = command, command.onlyMovesOffsets(in: latest) { return }
-    if logQueue.isEmpty, !cursorQueue.hasTopics, !kafkaCoordinator.hasRequests {
-      space.queuesEmptied()
-    }
+  /// Whether neither `requireWritable` nor `requireRoom` throws.
+  package var takesCommands: Bool { core.canPropose && space.admitsCommand(own: room, core) }
+
+  /// As in `SpaceControl`. For requests whose share of the replicated state is multiplied by partitions or members.
+  package func admit(state bytes: UInt64, expires: Bool) -> Bool {
+    guard bytes > 0 else { return true }
+    if !coordinators.contains(where: { $0.addsState }) { space.queuesEmptied() }
     let own: Room = room
-    guard
-      space.admit(state: bytes, expires: command.addsKafkaMember, own: own)
-        || command.onlyMovesOffsets(in: latest)
-    else {
-      throw .diskFull
-    }
+    return space.admit(state: bytes, expires: expires, own: own)
   }
 
   func maySend(to node: NodeID) -> Bool {

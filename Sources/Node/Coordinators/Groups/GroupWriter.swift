@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import LogGroup
 import LogState
 import Protobuf
 import Raft
@@ -246,7 +247,7 @@ struct GroupWriter {
     change.letters = edit.letterChange
     // The size of a request bounds all but letters.
     if !edit.letters.isEmpty {
-      let bytes: Int = all.reduce(change.serialized().count) { $0 + $1.maxEntryBytes }
+      let bytes: Int = all.reduce(change.serialized().count) { $0 + $1.batch.maxEntryBytes }
       guard bytes <= FrameHeader.maxBodyBytes else { throw .entryTooLarge(bytes: bytes) }
     }
     if let failure = append(change, all, by: subject) { throw .log(failure) }

@@ -1,10 +1,12 @@
 import ClusterProtocol
+import CommitLog
+import LogGroup
 import LogState
 import Raft
 
 /// The leader's coordinator for groups of Kafka clients. It does no I/O and reads no clock. A new leader starts all
 /// timers anew, so a failover causes no rebalance.
-struct KafkaCoordinator {
+final class KafkaCoordinator: Coordinator {
   /// Least time between two checks of the timers, in nanoseconds.
   private static let checkInterval: UInt64 = 20_000_000
   /// The longest one while there are members. If a check is late by as much, they could not reach this server.
@@ -22,19 +24,30 @@ struct KafkaCoordinator {
   private var timersDue = Instant.never
   private var sweepDue = Instant.never
   private let sweepInterval: UInt64
+  private let limits: GroupLimits
+  private let settings: ReplicaSettings
 
-  init(_ limits: GroupLimits) {
+  init(_ limits: GroupLimits, _ settings: ReplicaSettings) {
+    (self.limits, self.settings) = (limits, settings)
     let retention = limits.offsetRetention == 0 ? .max : limits.offsetRetention
     sweepInterval = max(Self.checkInterval, min(Self.sweepInterval, retention))
   }
 
   var hasRequests: Bool { !queue.isEmpty }
-  var isStarted: Bool { sweepDue != .never }
-  /// When `write` must be called even without requests.
+  private var isStarted: Bool { sweepDue != .never }
   var due: Instant { min(timersDue, sweepDue) }
 
+  func updateTimers(on host: any CoordinatorHost) {
+    let hasProducers: Bool = host.latest.sequences.count > 0 || host.latest.logs.hasTransactionalIDs
+    let hasTimers: Bool = isStarted ? due <= host.now : hasProducers
+    guard hasRequests || hasTimers || !host.latest.kafkaGroups.isEmpty else { return }
+    // Without room no rebalance can end, so all members keep their partitions.
+    guard host.takesCommands else { return stop(on: host) }
+    start(host.latest.kafkaGroups, at: host.now, mutant: host.mutant)
+  }
+
   /// Starts the timers of all groups, unless they run.
-  mutating func start(_ groups: KafkaGroupTable, at now: Instant, mutant: RaftMutant?) {
+  private func start(_ groups: KafkaGroupTable, at now: Instant, mutant: RaftMutant?) {
     guard !isStarted || now.since(timersDue) > Self.maxInterval else { return }
     (timersDue, sweepDue) = (.never, min(sweepDue, now + sweepInterval))
     for var group in groups.all where group.phase != .empty {
@@ -48,17 +61,17 @@ struct KafkaCoordinator {
     }
   }
 
-  /// Stops all timers. Returns the ids of the requests that have waited for other members, or need room on the disk.
-  mutating func stop() -> [UInt64] {
-    guard isStarted || hasRequests else { return [] }
+  /// Stops all timers. Interrupts the requests that have waited for other members, or need room on the disk.
+  func stop(on host: any CoordinatorHost) {
+    guard isStarted || hasRequests else { return }
     let ids = rounds.values.flatMap(\.waiting.values) + queue.filter(\.request.needsRoom).map(\.id)
     queue.removeAll(where: \.request.needsRoom)
     (rounds, promised, timersDue, sweepDue) = ([:], [:], .never, .never)
-    return ids.sorted()
+    for id in ids.sorted() { host.emit(.resolved(id: id, .kafkaGroup(.failed(.interrupted)))) }
   }
 
   /// Renews the session of the member that makes a request. Returns the answer if it is a valid heartbeat.
-  mutating func hear(
+  private func hear(
     _ request: KafkaGroupRequest, _ groups: KafkaGroupTable, at now: Instant
   ) -> KafkaGroupOutcome? {
     guard let group = groups[request.name] else { return nil }
@@ -70,14 +83,44 @@ struct KafkaCoordinator {
     return group.phase == .joining ? .failed(.rebalancing) : .done
   }
 
-  mutating func add(_ request: KafkaGroupRequest, id: UInt64) { queue.append((id, request)) }
+  func begin(_ request: KafkaGroupRequest, id: UInt64, on host: any CoordinatorHost)
+    throws(CommandRefusal)
+  {
+    guard
+      host.admit(state: UInt64(request.stateBytes), expires: request.addsMember)
+        || request.onlyMovesOffsets(in: host.latest)
+    else { throw .diskFull }
+    if let outcome = hear(request, host.latest.kafkaGroups, at: host.now), host.hasCommittedInTerm {
+      return host.emit(.resolved(id: id, .kafkaGroup(outcome)))
+    }
+    try host.requireWritable()
+    guard host.supports(.groups) else { throw .featureLevel }
+    // Every answer costs an entry, so only a request that deletes something may use the reserve.
+    if request.needsRoom || !request.deletes(in: host.latest) { try host.requireRoom() }
+    queue.append((id, request))
+  }
 
-  /// Removes the requests that wait for the disk, and returns their ids.
-  mutating func takeAll() -> [UInt64] { exchange(&queue, with: []).map(\.id) }
+  func takeAll() -> [UInt64] { exchange(&queue, with: []).map(\.id) }
+
+  func write(on host: any CoordinatorHost) {
+    let mutant: RaftMutant? = host.mutant
+    let clock: UInt64 = mutant == .offsetsExpireByTimeOfDay ? settings.log.clock() : host.idleTime
+    var writer: KafkaGroupWriter = KafkaGroupWriter(
+      after: host.latest, settings, limits: limits, clock: clock, mutant: mutant)
+    let (answers, parked): ([KafkaRebalance.Answer], [UInt64]) = write(&writer, at: host.now)
+    for id in parked { host.emit(.parked(id: id)) }
+    // Even refusals get an entry. Its commit proves that they rest on the current state, and not on a deposed leader's.
+    if !answers.isEmpty || writer.entry != CursorsEntry() { host.propose(.cursors, writer.entry) }
+    if mutant == .generationBeforeCommit {
+      for (id, outcome) in answers { host.emit(.resolved(id: id, .kafkaGroup(outcome))) }
+    } else {
+      host.answerWhenCommitted(answers.map { ($0.id, .kafkaGroup($0.outcome)) })
+    }
+  }
 
   /// Handles expired timers and the next requests.
   /// - Returns: the answers, which hold once the writer's entry is committed, and the requests that now wait for others.
-  mutating func write(
+  private func write(
     _ writer: inout KafkaGroupWriter, at now: Instant
   ) -> (answers: [KafkaRebalance.Answer], parked: [UInt64]) {
     var answers = timersDue <= now ? checkTimers(&writer, at: now) : []
@@ -101,7 +144,7 @@ struct KafkaCoordinator {
     return (answers, taken.filter { !answered.contains($0) })
   }
 
-  private mutating func handle(
+  private func handle(
     _ request: KafkaGroupRequest, id: UInt64, _ writer: inout KafkaGroupWriter, at now: Instant
   ) throws(KafkaGroupRefusal) -> [KafkaRebalance.Answer] {
     var group: KafkaGroup = try writer.group(of: request)
@@ -141,7 +184,7 @@ struct KafkaCoordinator {
     return step.answers
   }
 
-  private mutating func checkTimers(
+  private func checkTimers(
     _ writer: inout KafkaGroupWriter, at now: Instant
   ) -> [KafkaRebalance.Answer] {
     var answers: [KafkaRebalance.Answer] = []
@@ -160,7 +203,7 @@ struct KafkaCoordinator {
     return answers
   }
 
-  private mutating func keep(_ round: KafkaRound, of group: KafkaGroup, at now: Instant) {
+  private func keep(_ round: KafkaRound, of group: KafkaGroup, at now: Instant) {
     rounds[group.name] = group.phase == .empty ? nil : round
     if group.phase != .empty { timersDue = min(timersDue, round.due, now + Self.maxInterval) }
   }

@@ -1,4 +1,6 @@
 package import ClusterProtocol
+package import LogGroup
+import LogState
 
 /// A request of Kafka's classic group protocol, or about a group's offsets.
 package struct KafkaGroupRequest: Sendable {
@@ -33,6 +35,51 @@ package struct KafkaGroupRequest: Sendable {
     case .delete, .deleteOffsets: false
     default: true
     }
+  }
+
+  /// About the most that it adds to the replicated state.
+  var stateBytes: Int {
+    switch action {
+    case .commit(let offsets):
+      let each: Int = 40 + name.utf8.count + subject.utf8.count
+      return offsets.reduce(0) { $0 + each + $1.metadata.utf8.count }
+    case .join(let join): return join.member.bytes
+    case .sync(let assignments): return assignments.values.reduce(0) { $0 + $1.count }
+    default: return 0
+    }
+  }
+
+  /// Whether it adds state that no operator can delete.
+  var addsMember: Bool { if case .join = action { claim.id.isEmpty } else { false } }
+
+  /// Whether it is a commit that adds nothing after all. Such a commit may let retention free space.
+  func onlyMovesOffsets(in state: ReplicatedState) -> Bool {
+    guard case .commit(let offsets) = action else { return false }
+    let cursor: String = KafkaGroupName.cursorPrefix + name
+    return offsets.allSatisfy { (offset: KafkaOffset) -> Bool in
+      let old: CursorState? = state.cursors[cursor, of: state.logs[offset.log]?.id ?? 0]
+      return offset.metadata.utf8.count <= old?.metadata.utf8.count ?? -1
+    }
+  }
+
+  func deletes(in state: ReplicatedState) -> Bool {
+    switch action {
+    case .delete: state.kafkaGroups[name]?.phase == .empty && !state.transactions.hasPendingOffsets(ofGroup: name)
+    case .deleteOffsets(let logs):
+      logs.compactMap { $0 == GroupSource.defaultLog ? 0 : state.logs[$0]?.id }
+        .contains { state.cursors[KafkaGroupName.cursorPrefix + name, of: $0] != nil }
+    default: false
+    }
+  }
+}
+
+extension Command {
+  package static func kafkaGroup(_ request: KafkaGroupRequest) -> Command { .coordinated(request) }
+}
+
+extension CommandOutcome {
+  package static func kafkaGroup(_ outcome: KafkaGroupOutcome) -> CommandOutcome {
+    .coordinated(CoordinatorAnswer(outcome))
   }
 }
 
@@ -114,6 +161,7 @@ package enum KafkaGroupRefusal: Error, Equatable, Sendable {
   /// A group of distlog's own clients has this name.
   case nativeGroup
   case notFound
+  /// The group has members, or offsets in an open transaction.
   case notEmpty
   /// A limit of groups, members, offsets or their bytes is reached. The text names it for operators.
   case tooMany(String)

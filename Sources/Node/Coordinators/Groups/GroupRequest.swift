@@ -1,5 +1,6 @@
 package import ClusterProtocol
 import CommitLog
+package import LogGroup
 package import LogState
 
 /// A request to the leader about one consumer group. Its form and the caller's rights have been checked.
@@ -69,6 +70,19 @@ package struct GroupRequest: Sendable {
     let letters = commit.steps.reduce(0) { $0 + ($1.record?.letter?.bytes ?? 0) }
     return UInt64(letters + (commit.outputs?.batch.cost ?? 0))
   }
+
+  /// Whether a full disk refuses it. A member may leave during an attempt: the end of its session would count against the record.
+  func needsRoom(in groups: GroupTable) -> Bool {
+    switch action {
+    case .delete: false
+    case .leave(let id): groups[name]?.slots.contains { $0.owner == id && $0.isAttempting } != true
+    default: true
+    }
+  }
+}
+
+extension Command {
+  package static func group(_ request: GroupRequest) -> Command { .coordinated(request) }
 }
 
 /// A group as a client describes it. Numbers that are 0 and an empty dead-letter log are left open.

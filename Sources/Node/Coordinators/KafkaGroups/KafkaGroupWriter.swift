@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import LogGroup
 import LogState
 import Raft
 
@@ -23,16 +24,20 @@ struct KafkaGroupWriter {
   private let producerWindow: UInt64
   /// From `IdleClock`.
   private let clock: UInt64
-  private var (bytes, work) = (0, 0)
+  private(set) var bytes: Int = 0
+  private var work: Int = 0
+  /// The cursors that open transactions will create; nil until a limit is near.
+  private var reserved: CursorTable?
   /// Deletions are applied last, so they would remove the offsets of a later request in the same entry.
   private var hasDeletion = false
   let mutant: RaftMutant?
 
   init(
-    after state: ReplicatedState, _ settings: ReplicaSettings, clock: UInt64, mutant: RaftMutant?
+    after state: ReplicatedState, _ settings: ReplicaSettings, limits: GroupLimits = GroupLimits(),
+    clock: UInt64, mutant: RaftMutant?
   ) {
     (self.state, groups, cursors) = (state, state.kafkaGroups, state.cursors)
-    (limits, cursorsPerSubject) = (settings.groupLimits, settings.subjectLimits.cursors)
+    (self.limits, cursorsPerSubject) = (limits, settings.subjectLimits.cursors)
     (self.clock, self.mutant, producerWindow) = (clock, mutant, settings.sequenceLimits.window)
     retainsForCursors = settings.retainsForCursors
   }
@@ -147,24 +152,60 @@ struct KafkaGroupWriter {
   mutating func commit(
     _ offsets: [KafkaOffset], _ request: KafkaGroupRequest
   ) throws(KafkaGroupRefusal) -> [KafkaGroupRefusal?] {
-    var group = try group(of: request)
+    try admitCommit(of: offsets, request, isPending: false)
+    return offsets.map { put($0, request) }
+  }
+
+  /// Checks the offsets of a transaction, and adds the valid ones to `pending`. They count towards the limits from now on.
+  /// The same writer must not be used for `commit`.
+  mutating func reserve(
+    _ offsets: [KafkaOffset], _ request: KafkaGroupRequest, in pending: inout [CursorState]
+  ) throws(KafkaGroupRefusal) -> [KafkaGroupRefusal?] {
+    try admitCommit(of: offsets, request, isPending: true)
+    var results: [KafkaGroupRefusal?] = []
+    for offset in offsets {
+      do throws(KafkaGroupRefusal) {
+        var cursor: CursorState = try validCursor(for: offset, request)
+        // The commit creates the cursor again if it was deleted in between.
+        cursor.creator = request.subject
+        let isNew: Bool = cursors[cursor.name, of: cursor.log] == nil
+        try requireRoom(for: cursor, isNew: isNew)
+        if isNew, !state.transactions.hasPendingOffset(ofGroup: request.name, in: cursor.log) {
+          cursors.apply(cursor)
+        }
+        pending.append(cursor)
+        results.append(nil)
+      } catch {
+        results.append(error)
+      }
+    }
+    return results
+  }
+
+  /// Throws unless the client may commit for its group.
+  private mutating func admitCommit(
+    of offsets: [KafkaOffset], _ request: KafkaGroupRequest, isPending: Bool
+  ) throws(KafkaGroupRefusal) {
+    var group: KafkaGroup = try group(of: request)
+    // Before KIP-447, producers did not name their consumer.
+    let isAnonymous: Bool =
+      request.claim.generation < 0 && request.claim.id.isEmpty && request.claim.instance.isEmpty
     if request.claim.generation < 0, group.phase == .empty {
       group.idleSince = clock
       try admit(group)
-    } else {
+    } else if !(isPending && isAnonymous) {
       guard groups[group.name] != nil else { throw .otherGeneration }
       var claim = request.claim
       if mutant == .offsetsIgnoreGeneration { claim.generation = group.generation }
       _ = try group.currentMember(claim, of: request.subject)
-      // While the group is joining, members commit what they are about to give up.
-      guard group.phase != .syncing else { throw .rebalancing }
+      // While the group is joining, members commit what they are about to give up. For producers, this refusal is fatal.
+      guard isPending || group.phase != .syncing else { throw .rebalancing }
       // Members that have joined below the feature level do not join again for it. No limit of this may refuse their offsets.
       let new: [String] = topics(of: offsets.map(\.log)).filter { group.subscriptions[$0] == nil }
       if !new.isEmpty, (try? subscribe(&group, to: new)) != nil {
         try? admit(group)
       }
     }
-    return offsets.map { put($0, request) }
   }
 
   mutating func deleteOffsets(
@@ -189,56 +230,99 @@ struct KafkaGroupWriter {
     -> KafkaGroupRefusal?
   {
     work += 1
-    let log = state.logs[offset.log]
-    guard log != nil || offset.log == GroupSource.defaultLog else { return .noSuchLog }
-    var cursor = CursorState()
-    (cursor.name, cursor.log) = (KafkaGroupName.cursorPrefix + request.name, log?.id ?? 0)
-    let old = cursors[cursor.name, of: cursor.log]
-    if let next = offset.next {
-      let epochs: LeaderEpochs = state.histories.leaderEpochs(of: log)
-      if next > log?.offsets.upperBound ?? state.tail.nextOffset {
-        // A client without a leader epoch may have read the deleted log of this name.
-        let mayBeOld: Bool =
-          offset.leaderEpoch < 0 && state.deletions.names.contains(offset.log)
-        guard state.featureLevel >= FeatureLevel.offsetsAhead, !mayBeOld,
-          !epochs.mayPrecedeLoss(offset.leaderEpoch)
-        else { return .beyondEnd }
-      }
-      guard !epochs.isAbandoned(next, of: offset.leaderEpoch) else { return .abandonedOffset }
-      // Idle consumers commit the same offsets every few seconds.
-      if let old, old.nextOffset == next, old.metadata.utf8.elementsEqual(offset.metadata.utf8) {
+    do throws(KafkaGroupRefusal) {
+      var cursor: CursorState = try validCursor(for: offset, request)
+      let old: CursorState? = cursors[cursor.name, of: cursor.log]
+      if let next = offset.next {
+        // Idle consumers commit the same offsets every few seconds.
+        if let old, old.nextOffset == next, old.metadata.utf8.elementsEqual(offset.metadata.utf8) {
+          return nil
+        }
+        if old == nil { cursor.creator = request.subject }
+        try requireRoom(for: cursor, isNew: old == nil)
+      } else if old == nil {
         return nil
       }
-      (cursor.nextOffset, cursor.metadata) = (next, offset.metadata)
-      cursor.revision = state.histories.number(of: state.tail.nextIndex)
-      if old == nil { cursor.creator = request.subject }
-      guard cursors.hasRoom(forOffset: cursor) else { return Self.tooManyOffsets }
-      guard
-        old != nil || cursorsPerSubject == 0
-          || cursors.creators[request.subject] < cursorsPerSubject
-      else { return .tooMany("\(cursorsPerSubject) cursors (limits.cursorsPerSubject)") }
-    } else if old == nil {
+      cursors.apply(cursor)
+      entry.cursors.append(cursor)
+      bytes += cursor.bytes
       return nil
+    } catch {
+      return error
     }
-    cursors.apply(cursor)
-    entry.cursors.append(cursor)
-    bytes += cursor.bytes
-    return nil
+  }
+
+  /// The cursor that stores or removes an offset, without its creator.
+  private func validCursor(for offset: KafkaOffset, _ request: KafkaGroupRequest)
+    throws(KafkaGroupRefusal) -> CursorState
+  {
+    let log: NamedLog? = state.logs[offset.log]
+    guard log != nil || offset.log == GroupSource.defaultLog else { throw .noSuchLog }
+    var cursor: CursorState = CursorState()
+    (cursor.name, cursor.log) = (KafkaGroupName.cursorPrefix + request.name, log?.id ?? 0)
+    guard let next = offset.next else { return cursor }
+    let epochs: LeaderEpochs = state.histories.leaderEpochs(of: log)
+    if next > log?.offsets.upperBound ?? state.tail.nextOffset {
+      // A client without a leader epoch may have read the deleted log of this name.
+      let mayBeOld: Bool = offset.leaderEpoch < 0 && state.deletions.names.contains(offset.log)
+      guard state.featureLevel >= FeatureLevel.offsetsAhead, !mayBeOld,
+        !epochs.mayPrecedeLoss(offset.leaderEpoch)
+      else { throw .beyondEnd }
+    }
+    guard !epochs.isAbandoned(next, of: offset.leaderEpoch) else { throw .abandonedOffset }
+    (cursor.nextOffset, cursor.metadata) = (next, offset.metadata)
+    cursor.revision = state.histories.number(of: state.tail.nextIndex)
+    return cursor
+  }
+
+  /// Leaves room for the cursors of open transactions, whose commits cannot be refused.
+  private mutating func requireRoom(for cursor: CursorState, isNew: Bool)
+    throws(KafkaGroupRefusal)
+  {
+    guard cursors.hasRoom(forOffset: cursor) else { throw Self.tooManyOffsets }
+    guard isNew else { return }
+    let transactions: TransactionTable = state.transactions
+    let left: Int = CursorTable.maxOffsets - cursors.offsetUse.count
+    let leftOfSubject: Int =
+      cursorsPerSubject == 0 ? Int.max : cursorsPerSubject - cursors.creators[cursor.creator]
+    if transactions.pendingOffsetCount < min(left, leftOfSubject) { return }
+    let taken: CursorTable = reserved ?? newCursors(of: transactions)
+    reserved = taken
+    if taken[cursor.name, of: cursor.log]?.creator == cursor.creator { return }
+    guard taken.offsetUse.count < left else { throw Self.tooManyOffsets }
+    guard taken.creators[cursor.creator] < leftOfSubject else {
+      throw .tooMany("\(cursorsPerSubject) cursors (limits.cursorsPerSubject)")
+    }
+  }
+
+  private func newCursors(of transactions: TransactionTable) -> CursorTable {
+    var new: CursorTable = CursorTable()
+    for transaction in transactions.open {
+      for offset in transaction.offsets where state.cursors[offset.name, of: offset.log] == nil {
+        new.apply(offset)
+      }
+    }
+    return new
   }
 
   // MARK: Deletion
 
   mutating func delete(_ name: String, withOffsetsIn logs: Set<UInt64>) throws(KafkaGroupRefusal) {
     guard let group = groups[name] else { throw .notFound }
-    guard group.phase == .empty else { throw .notEmpty }
+    guard group.phase == .empty, !state.transactions.hasPendingOffsets(ofGroup: name) else {
+      throw .notEmpty
+    }
     guard logs.isSuperset(of: cursors.logs(ofGroup: name)) else { throw .interrupted }
     delete(name)
   }
 
   /// Deletes the groups without members that have no offsets, or whose offsets have expired.
   mutating func deleteAbandoned() {
-    for group in groups.all where group.phase == .empty && !isLarge {
-      guard group.idleSince != 0 else {
+    let transactions: TransactionTable = state.transactions
+    for var group in groups.all where group.phase == .empty && !isLarge {
+      // The time of pending offsets begins with their commit.
+      guard group.idleSince != 0, !transactions.hasPendingOffsets(ofGroup: group.name) else {
+        group.idleSince = clock
         store(group)
         continue
       }
@@ -250,9 +334,8 @@ struct KafkaGroupWriter {
 
   /// Stores the time while a group or a producer waits to be forgotten. Otherwise each election would restart that wait.
   mutating func storeTimeIfNeeded() {
-    let producers: SequenceTable = state.sequences
     guard
-      producers.count > 0 && producers.latestIdleFrom &+ producerWindow > state.idleTime
+      state.awaitsIdleTime(window: producerWindow)
         || groups.all.contains(where: { $0.phase == .empty && lifetime(of: $0) != nil })
     else { return }
     entry.idleTime = clock

@@ -1,4 +1,5 @@
 package import CommitLog
+package import LogGroup
 
 /// The records that a group's commit appends. The batch only holds them: the commit is answered as a command.
 package struct GroupOutputs: Sendable {
@@ -24,17 +25,5 @@ package struct GroupOutputs: Sendable {
     batch.add(records, log: log, for: Holder())
   }
 
-  /// The most that they add to an entry. `cost` leaves out a record's longest varints, and a part's rare links.
-  var maxEntryBytes: Int {
-    batch.requests.reduce(batch.cost) { $0 + 16 * $1.count } + 1_024 * (batch.parts + 1)
-  }
-
-  /// Valid while `batch` lives.
-  var requests: [AppendBatch.AtomicRequest] {
-    batch.requests.map { request in
-      AppendBatch.AtomicRequest(
-        log: batch.log(of: request), condition: request.condition.map { batch.conditions[$0] },
-        records: BatchRecords(at: batch.memory + request.start, count: request.count))
-    }
-  }
+  var requests: [AppendBatch.AtomicRequest] { batch.atomicRequests }
 }

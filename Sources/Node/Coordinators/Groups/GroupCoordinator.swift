@@ -1,10 +1,11 @@
 import ClusterProtocol
+import LogGroup
 import LogState
 import Raft
 
 /// What the leader knows of consumer groups beyond the replicated state: timers, and requests that wait for the disk. It
 /// does no I/O and reads no clock. A new leader starts all timers anew, so a failover moves no slot.
-struct GroupCoordinator {
+final class GroupCoordinator: Coordinator {
   private struct Timers {
     var sessions = MemberSessions()
     var slots = SlotTimers()
@@ -28,15 +29,26 @@ struct GroupCoordinator {
   private(set) var due = Instant.never
   /// When `noticeRemovals` has last searched.
   private var lastSearch: Instant?
+  private let limits: GroupLimits
+
+  init(_ limits: GroupLimits) { self.limits = limits }
 
   var hasRequests: Bool { !queue.isEmpty }
-  /// `GroupRequest.recordBytes` of the next request.
+  var addsState: Bool { false }
   var nextBytes: UInt64 { queue.first?.request.recordBytes ?? 0 }
 
   // MARK: Timers
 
+  func updateTimers(on host: any CoordinatorHost) {
+    guard hasRequests || due != .never || !host.latest.groups.isEmpty else { return }
+    // Without room no member can commit, and the reserve is for deletions.
+    guard host.takesCommands else { return stop() }
+    start(host.latest.groups, at: host.now, time: host.logTime)
+    noticeRemovals(in: host.latest, at: host.now)
+  }
+
   /// Starts the timers of all groups, unless they run.
-  mutating func start(_ groups: GroupTable, at now: Instant, time: @autoclosure () -> UInt64) {
+  func start(_ groups: GroupTable, at now: Instant, time: @autoclosure () -> UInt64) {
     if now.since(due) > Self.maxInterval { stop() }
     guard !isStarted else { return }
     isStarted = true
@@ -44,7 +56,7 @@ struct GroupCoordinator {
   }
 
   /// Makes the groups due whose failing records compaction has removed. No timer may be running for those records.
-  mutating func noticeRemovals(in state: ReplicatedState, at now: Instant) {
+  private func noticeRemovals(in state: ReplicatedState, at now: Instant) {
     guard state.groups.totals.suspects > 0 else { return }
     if let lastSearch, now.since(lastSearch) < Self.maxInterval { return }
     lastSearch = now
@@ -54,12 +66,14 @@ struct GroupCoordinator {
     }
   }
 
-  mutating func stop() {
+  func stop(on host: any CoordinatorHost) { stop() }
+
+  func stop() {
     if isStarted { (timers, isStarted, due) = ([:], false, .never) }
   }
 
   /// Has the entries written that follow from expired timers.
-  mutating func checkTimers(_ writer: inout GroupWriter, at now: Instant) {
+  func checkTimers(_ writer: inout GroupWriter, at now: Instant) {
     guard due <= now else { return }
     for (name, own) in timers.filter({ $0.value.due <= now }).sorted(by: { $0.key < $1.key }) {
       if let group = writer.groups[name] {
@@ -74,7 +88,7 @@ struct GroupCoordinator {
     due = next.map { min(max($0, now + Self.checkInterval), now + Self.maxInterval) } ?? .never
   }
 
-  private mutating func follow(
+  private func follow(
     _ name: String, _ group: ConsumerGroup?, at now: Instant, time: UInt64
   ) {
     var own = timers.removeValue(forKey: name) ?? Timers()
@@ -89,9 +103,21 @@ struct GroupCoordinator {
 
   // MARK: Requests
 
+  func begin(_ request: GroupRequest, id: UInt64, on host: any CoordinatorHost)
+    throws(CommandRefusal)
+  {
+    if let outcome = hear(request, host.applied.groups, at: host.now), host.hasCommittedInTerm {
+      return host.emit(.resolved(id: id, .coordinated(CoordinatorAnswer(outcome))))
+    }
+    try host.requireWritable()
+    guard host.latest.featureLevel >= request.featureLevel else { throw .featureLevel }
+    if request.needsRoom(in: host.latest.groups) { try host.requireRoom() }
+    add(request, id: id)
+  }
+
   /// Renews the session of the member that makes a request. Returns the answer if it is a heartbeat that changes nothing.
   /// - Parameter committed: the groups as of the last applied entry.
-  mutating func hear(_ request: GroupRequest, _ committed: GroupTable, at now: Instant)
+  private func hear(_ request: GroupRequest, _ committed: GroupTable, at now: Instant)
     -> GroupOutcome?
   {
     guard let group = committed[request.name], let member = request.member.flatMap(group.member),
@@ -104,16 +130,29 @@ struct GroupCoordinator {
     return GroupOutcome(group: group, member: member.id)
   }
 
-  mutating func add(_ request: GroupRequest, id: UInt64) { queue.append((id, request)) }
+  func add(_ request: GroupRequest, id: UInt64) { queue.append((id, request)) }
 
-  /// Removes all requests, and returns their ids.
-  mutating func takeAll() -> [UInt64] { exchange(&queue, with: []).map(\.id) }
+  func takeAll() -> [UInt64] { exchange(&queue, with: []).map(\.id) }
+
+  func write(on host: any CoordinatorHost) {
+    var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
+    host.proposeEntries { (builder: EntryBuilder) -> [PendingEntry] in
+      var writer: GroupWriter = GroupWriter(builder, after: host.latest, limits: limits)
+      checkTimers(&writer, at: host.now)
+      if !host.delays(records: nextBytes) {
+        outcomes = write(
+          &writer, maxBytes: host.window, admits: { host.admits(records: $0) }, at: host.now)
+      }
+      return writer.finish(provingLeadership: !outcomes.isEmpty)
+    }
+    host.answerWhenCommitted(outcomes)
+  }
 
   /// Has the next requests written. Returns the outcomes, which hold once the writer's entries are committed.
   /// - Parameters:
   ///   - maxBytes: of records. Only a single request makes a larger write.
   ///   - admits: whether the disks have room for so many bytes of records.
-  mutating func write(
+  func write(
     _ writer: inout GroupWriter, maxBytes: UInt64, admits: (UInt64) -> Bool, at now: Instant
   ) -> [(id: UInt64, outcome: CommandOutcome)] {
     var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
@@ -132,9 +171,9 @@ struct GroupCoordinator {
       sum += bytes
       let generation = writer.groups[request.name]?.generation
       do throws(GroupRefusal) {
-        outcomes.append((id, .group(try writer.write(request))))
+        outcomes.append((id, .coordinated(CoordinatorAnswer(try writer.write(request)))))
       } catch {
-        outcomes.append((id, .refused(.group(error))))
+        outcomes.append((id, .refused(.coordinated(CoordinatorAnswer(error)))))
       }
       let group = writer.groups[request.name]
       if isStarted, group?.generation != generation {

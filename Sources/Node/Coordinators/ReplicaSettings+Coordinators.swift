@@ -1,0 +1,13 @@
+package import LogGroup
+
+extension ReplicaSettings {
+  /// Gives the replica all coordinators of this module. In each turn, they write in this order.
+  package mutating func useCoordinators(groups: GroupLimits = GroupLimits()) {
+    coordinators = { (settings: ReplicaSettings) -> [any Coordinator] in
+      [
+        GroupCoordinator(groups), KafkaCoordinator(groups, settings),
+        TransactionCoordinator(groups, settings),
+      ]
+    }
+  }
+}

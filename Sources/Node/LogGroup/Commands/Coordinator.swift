@@ -1,0 +1,87 @@
+package import CommitLog
+package import LogState
+package import Protobuf
+package import Raft
+
+/// Turns one kind of requests, and its own timers, into entries on the leader. It does no I/O and reads no clock.
+/// Requests that arrive during a disk write share the write after it.
+package protocol Coordinator: AnyObject {
+  associatedtype Request: Sendable
+
+  /// Whether requests wait for `write`.
+  var hasRequests: Bool { get }
+  /// Whether one of them may have passed `CoordinatorHost.admit`.
+  var addsState: Bool { get }
+  /// The most disk space that the records of the first one take.
+  var nextBytes: UInt64 { get }
+  /// When `write` must be called even without requests.
+  var due: Instant { get }
+
+  /// Queues a request, or answers it at once.
+  func begin(_ request: Request, id: UInt64, on host: any CoordinatorHost) throws(CommandRefusal)
+  /// Removes the queued requests, which the replica refuses, and returns their ids.
+  func takeAll() -> [UInt64]
+  /// Starts or stops timers. Called before `write`, in the turn of an election, and then regularly.
+  func updateTimers(on host: any CoordinatorHost)
+  /// Appends the entries for expired timers and the next requests. The log is writable, and the disk is free.
+  func write(on host: any CoordinatorHost)
+  /// Drops all that rests on the log's end: the role has changed, or entries were withdrawn.
+  func stop(on host: any CoordinatorHost)
+}
+
+extension Coordinator {
+  package var addsState: Bool { hasRequests }
+  package var nextBytes: UInt64 { 0 }
+  package var due: Instant { .never }
+  package func updateTimers(on host: any CoordinatorHost) {}
+  package func stop(on host: any CoordinatorHost) {}
+
+  /// Returns false if the request is of another kind.
+  func accept(_ request: any Sendable, id: UInt64, on host: any CoordinatorHost)
+    throws(CommandRefusal) -> Bool
+  {
+    // A cast that fails is slow.
+    let kind: Any.Type = type(of: request)
+    guard kind == Request.self, let own = request as? Request else { return false }
+    try begin(own, id: id, on: host)
+    return true
+  }
+}
+
+/// What a coordinator may ask of its `Replica`, which documents the members.
+package protocol CoordinatorHost: AnyObject {
+  // Without the attribute, each use would copy the whole state.
+  @_borrowed var latest: ReplicatedState { get }
+  @_borrowed var applied: ReplicatedState { get }
+  var hasCommittedInTerm: Bool { get }
+  var mutant: RaftMutant? { get }
+
+  var now: Instant { get }
+  var logTime: UInt64 { get }
+  var idleTime: UInt64 { get }
+
+  var takesCommands: Bool { get }
+  var window: UInt64 { get }
+  func requireWritable() throws(CommandRefusal)
+  func requireRoom() throws(CommandRefusal)
+  func admit(state bytes: UInt64, expires: Bool) -> Bool
+  func admits(records bytes: UInt64) -> Bool
+  func delays(records bytes: UInt64) -> Bool
+
+  func supports(_ kind: FrameKind) -> Bool
+  func propose(_ kind: FrameKind, _ body: some ProtobufMessage)
+  func proposeEntries(_ build: (EntryBuilder) -> [PendingEntry])
+  func answerWhenCommitted(_ outcomes: [(id: UInt64, outcome: CommandOutcome)])
+  func emit(_ effect: ReplicaEffect?)
+}
+
+/// An outcome or refusal whose type only a coordinator and its callers know.
+package struct CoordinatorAnswer: Equatable, Sendable {
+  package let value: any Equatable & Sendable
+
+  package init(_ value: any Equatable & Sendable) { self.value = value }
+
+  package static func == (left: Self, right: Self) -> Bool { right.has(left.value) }
+
+  private func has<Value: Equatable>(_ other: Value) -> Bool { (value as? Value) == other }
+}

@@ -1,0 +1,96 @@
+import CommitLog
+package import LogState
+package import Raft
+
+/// What the coordinators wait for, so that a turn without work asks none of them.
+struct CoordinatorWork {
+  /// How often a leader lets all of them update their timers, in nanoseconds. It does not wake up for that.
+  static let updateInterval: UInt64 = 20_000_000
+
+  var hasRequests: Bool = false
+  var due: Instant = .never
+  var nextUpdate: Instant = .never
+
+  mutating func add(_ coordinator: any Coordinator) {
+    (hasRequests, due) = (hasRequests || coordinator.hasRequests, min(due, coordinator.due))
+  }
+}
+
+extension Replica {
+  func coordinate(_ request: any Sendable, id: UInt64) throws(CommandRefusal) {
+    guard core.role == .leader else { throw .raft(.notLeader(core.leader)) }
+    do throws(CommandRefusal) {
+      for coordinator in coordinators {
+        if try coordinator.accept(request, id: id, on: self) { return work.add(coordinator) }
+      }
+    } catch {
+      // A timer must not run out for a client whose requests are refused.
+      work.nextUpdate = now
+      throw error
+    }
+    preconditionFailure("no coordinator takes \(request)")
+  }
+
+  /// Time at which `runCoordinators` has something to write.
+  var coordinatorsDue: Instant {
+    guard !diskQueue.isBusy else { return .never }
+    if work.hasRequests, coordinators.contains(where: { isReady($0) }) { return now }
+    return work.due == .never || !core.canPropose || diskQueue.isBlocked ? .never : work.due
+  }
+
+  private func isReady(_ coordinator: any Coordinator) -> Bool {
+    coordinator.hasRequests && !delays(records: coordinator.nextBytes)
+  }
+
+  func runCoordinators() {
+    let updatesAll: Bool = work.nextUpdate <= now
+    guard updatesAll || work.hasRequests || work.due <= now else { return }
+    if updatesAll { work.nextUpdate = now + CoordinatorWork.updateInterval }
+    (work.hasRequests, work.due) = (false, .never)
+    for coordinator in coordinators {
+      if updatesAll || coordinator.hasRequests || coordinator.due <= now { run(coordinator) }
+      work.add(coordinator)
+    }
+  }
+
+  private func run(_ coordinator: any Coordinator) {
+    coordinator.updateTimers(on: self)
+    do throws(CommandRefusal) {
+      try requireWritable()
+      guard !diskQueue.isBusy, coordinator.due <= now || isReady(coordinator) else { return }
+      coordinator.write(on: self)
+    } catch {
+      for id in coordinator.takeAll() { effects.append(.resolved(id: id, .refused(error))) }
+    }
+  }
+
+  func stopCoordinators() {
+    for coordinator in coordinators { coordinator.stop(on: self) }
+    work.due = .never
+    work.nextUpdate = core.role == .leader ? now : .never
+  }
+}
+
+extension Replica: CoordinatorHost {
+  package var hasCommittedInTerm: Bool { core.hasCommittedInTerm }
+  package var mutant: RaftMutant? { core.mutant }
+  /// The append time of the next entry, in nanoseconds since 1970.
+  package var logTime: UInt64 { max(time(at: now) ?? 0, latest.tail.lastLogTime) }
+  /// As in `IdleClock`.
+  package var idleTime: UInt64 { idleClock.time(at: now, after: latest, settings.sequenceLimits) }
+
+  /// Appends the entries of a builder, which may have records.
+  package func proposeEntries(_ build: (EntryBuilder) -> [PendingEntry]) {
+    let frames: FrameBatch = diskQueue.emptyBatch()
+    extend(buildEntries(in: frames, build))
+    submit(frames)
+  }
+
+  /// The builder ends here: with its references to the tables, `extend` would copy them.
+  @inline(never)
+  private func buildEntries(in frames: FrameBatch, _ build: (EntryBuilder) -> [PendingEntry])
+    -> [PendingEntry]
+  {
+    build(entryBuilder(frames))
+  }
+}
