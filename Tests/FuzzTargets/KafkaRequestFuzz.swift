@@ -14,6 +14,10 @@ package enum KafkaRequestFuzz {
     KafkaCreatePartitionsRequest.self, KafkaIncrementalAlterConfigsRequest.self,
     KafkaOffsetForLeaderEpochRequest.self, KafkaDescribeClusterRequest.self,
     KafkaDescribeLogDirsRequest.self, KafkaDescribeAclsRequest.self,
+    KafkaAddPartitionsToTxnRequest.self, KafkaAddOffsetsToTxnRequest.self, KafkaEndTxnRequest.self,
+    KafkaTxnOffsetCommitRequest.self, KafkaWriteTxnMarkersRequest.self,
+    KafkaListTransactionsRequest.self, KafkaDescribeTransactionsRequest.self,
+    KafkaDescribeProducersRequest.self,
   ]
 
   /// Zeros are a valid body: all strings and arrays are empty.

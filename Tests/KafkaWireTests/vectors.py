@@ -18,6 +18,10 @@ from kafka.protocol import admin, consumer, metadata, producer, sasl
 import rawkafka
 from rawkafka import Record
 
+# The server's names for fields of AddPartitionsToTxn.
+SHORTER = {"partition_error_code": "error_code",
+           **{f"v3_and_below_{name}": name for name in ("transactional_id", "producer_id", "producer_epoch")}}
+
 
 def kind_of(name):
     return next(getattr(module, name) for module in (admin, consumer, metadata, producer, sasl) if hasattr(module, name))
@@ -46,7 +50,7 @@ def sample(kind, version, leaves):
         else:
             values[name] = value = scalar(name, field.type_str)
             value = value[0] if isinstance(value, list | bytes) else 1 << min(value) if isinstance(value, set) else value
-            leaves.append(f"{name.replace('_', '')}={getattr(value, 'int', value)}".lower())
+            leaves.append(f"{SHORTER.get(name, name).replace('_', '')}={getattr(value, 'int', value)}".lower())
     return kind(version=version, **values)
 
 

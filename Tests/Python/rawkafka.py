@@ -20,7 +20,8 @@ NEWEST = {
     "DescribeLogDirs": 4, "Fetch": 17, "FindCoordinator": 6, "Heartbeat": 4, "IncrementalAlterConfigs": 1,
     "InitProducerId": 5, "JoinGroup": 9, "LeaveGroup": 5, "ListGroups": 5, "ListOffsets": 9, "Metadata": 12,
     "OffsetCommit": 9, "OffsetDelete": 0, "OffsetFetch": 9, "OffsetForLeaderEpoch": 4, "Produce": 11, "SaslAuthenticate": 2,
-    "SaslHandshake": 1, "SyncGroup": 5}
+    "SaslHandshake": 1, "SyncGroup": 5, "AddOffsetsToTxn": 4, "AddPartitionsToTxn": 3, "DescribeProducers": 0,
+    "DescribeTransactions": 0, "EndTxn": 4, "ListTransactions": 1, "TxnOffsetCommit": 4, "WriteTxnMarkers": 1}
 # The default: the last one that names topics by name, and asks about one group.
 VERSIONS = {**NEWEST, "Fetch": 12, "DeleteTopics": 5, "OffsetFetch": 7, "FindCoordinator": 3}
 TIMEOUT_MS = int(checks.HANG * 1000)
@@ -156,16 +157,16 @@ class Connection:
             "name": topic, "num_partitions": partitions, "replication_factor": -1,
             "configs": [{"name": name, "value": value} for name, value in (configs or {}).items()]}]).topics[0]
 
-    def produce(self, topic, data, partition=0, version=None):
-        return self.ask("Produce", version, acks=-1, timeout_ms=TIMEOUT_MS, topic_data=[
+    def produce(self, topic, data, partition=0, version=None, **more):
+        return self.ask("Produce", version, acks=-1, timeout_ms=TIMEOUT_MS, **more, topic_data=[
             {"name": topic, "partition_data": [{"index": partition, "records": data}]}]).responses[0].partition_responses[0]
 
-    def fetch(self, topic, offset=0, partition=0, version=None, max_bytes=1 << 20, wait_ms=0):
-        return self.ask("Fetch", version, max_wait_ms=wait_ms, min_bytes=1, topics=[{"topic": topic, "partitions": [
+    def fetch(self, topic, offset=0, partition=0, version=None, max_bytes=1 << 20, wait_ms=0, **more):
+        return self.ask("Fetch", version, max_wait_ms=wait_ms, min_bytes=1, **more, topics=[{"topic": topic, "partitions": [
             {"partition": partition, "fetch_offset": offset, "partition_max_bytes": max_bytes}]}]).responses[0].partitions[0]
 
-    def list_offset(self, topic, timestamp=-1, partition=0):
-        return self.ask("ListOffsets", replica_id=-1, topics=[
+    def list_offset(self, topic, timestamp=-1, partition=0, **more):
+        return self.ask("ListOffsets", replica_id=-1, **more, topics=[
             {"name": topic, "partitions": [{"partition_index": partition, "timestamp": timestamp}]}]).topics[0].partitions[0]
 
     def commit(self, group, topic, offset, partition=0, generation=-1, member="", metadata=""):
@@ -173,7 +174,7 @@ class Connection:
         return self.ask("OffsetCommit", group_id=group, generation_id_or_member_epoch=generation, member_id=member,
                         topics=[{"name": topic, "partitions": [entry]}]).topics[0].partitions[0]
 
-    def committed(self, group, topic, partition=0):
-        answer = self.ask("OffsetFetch", group_id=group, topics=[{"name": topic, "partition_indexes": [partition]}])
+    def committed(self, group, topic, partition=0, **more):
+        answer = self.ask("OffsetFetch", group_id=group, **more, topics=[{"name": topic, "partition_indexes": [partition]}])
         checks.equal(error(answer), None, "error of OffsetFetch")
         return answer.topics[0].partitions[0]

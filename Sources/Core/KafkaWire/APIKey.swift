@@ -73,8 +73,8 @@ package enum APIKey: Int16, CaseIterable, Sendable {
   /// Whether ApiVersions lists it. Clients that do not find one of the others use an older request, or do without.
   package var isAdvertised: Bool {
     switch self {
-    case .addPartitionsToTxn, .addOffsetsToTxn, .endTxn, .writeTxnMarkers, .txnOffsetCommit,
-      .describeQuorum, .consumerGroupHeartbeat, .consumerGroupDescribe, .getTelemetrySubscriptions,
+    case .describeQuorum, .consumerGroupHeartbeat, .consumerGroupDescribe,
+      .getTelemetrySubscriptions,
       .pushTelemetry, .describeTopicPartitions, .addRaftVoter, .removeRaftVoter:
       false
     default: true
@@ -106,7 +106,7 @@ package enum APIKey: Int16, CaseIterable, Sendable {
     case .deleteRecords: ("DeleteRecords", 2, 2)
     case .initProducerId: ("InitProducerId", 5, 2)
     case .offsetForLeaderEpoch: ("OffsetForLeaderEpoch", 4, 4)
-    case .addPartitionsToTxn: ("AddPartitionsToTxn", 5, 3)
+    case .addPartitionsToTxn: ("AddPartitionsToTxn", 3, 3)
     case .addOffsetsToTxn: ("AddOffsetsToTxn", 4, 3)
     case .endTxn: ("EndTxn", 4, 3)
     case .writeTxnMarkers: ("WriteTxnMarkers", 1, 1)

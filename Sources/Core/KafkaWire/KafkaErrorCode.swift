@@ -46,6 +46,9 @@ package enum KafkaErrorCode: Int16, Error, Sendable {
   case outOfOrderSequenceNumber = 45
   case duplicateSequenceNumber = 46
   case invalidProducerEpoch = 47
+  case invalidTxnState = 48
+  case invalidProducerIdMapping = 49
+  case invalidTransactionTimeout = 50
   case transactionalIdAuthorizationFailed = 53
   case securityDisabled = 54
   case operationNotAttempted = 55
@@ -68,6 +71,7 @@ package enum KafkaErrorCode: Int16, Error, Sendable {
   case electionNotNeeded = 84
   case groupSubscribedToTopic = 86
   case invalidRecord = 87
+  case unstableOffsetCommit = 88
   case throttlingQuotaExceeded = 89
   case producerFenced = 90
   case resourceNotFound = 91

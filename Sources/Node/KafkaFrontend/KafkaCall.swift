@@ -1,4 +1,5 @@
 import AccessGate
+import Coordinators
 import GRPCWire
 import KafkaWire
 import LogAPI
@@ -95,6 +96,7 @@ class AnyKafkaCall {
   var localPort: Int { connection.localPort }
 
   var roundTrip: TimeAmount { connection.roundTrip }
+  var connectionStamp: ConnectionStamp { connection.stamp }
 
   /// For what outlasts the call.
   var connectionMemory: ConnectionMemory { connection.memory }
@@ -128,6 +130,11 @@ class AnyKafkaCall {
 
   func authorize(_ method: LogMethod, on topic: String?) -> Bool {
     permits(method, on: topic) || method.actions.prefix(1).contains { authorize($0, on: topic) }
+  }
+
+  /// The message for a client that `authorize` has refused.
+  func denial(of action: String, on object: String) -> String {
+    "\"\(subject)\" lacks the action \"\(action)\" on \"\(PortLog.shortened(object))\""
   }
 
   /// `permits` for any thread.

@@ -40,6 +40,11 @@ extension KafkaErrorCode {
       case .producer(.unknown), .producer(.notYours): .unknownProducerId
       case .producer(.fenced): .invalidProducerEpoch
       case .producer(.gap), .producer(.tooOld): .outOfOrderSequenceNumber
+      case .producer(.transaction(.unknownID)): .invalidProducerIdMapping
+      case .producer(.transaction(.notInTransaction)), .producer(.transaction(.notTransactional)):
+        .invalidTxnState
+      case .producer(.transaction(.defaultLog)): .invalidTopicException
+      case .producer(.transaction(.tooManyRanges)): addressee.storage
       case .offsetMismatch: .invalidRequest
       case .log(.notFound): .unknownTopicOrPartition
       case .log(.exists): .topicAlreadyExists
@@ -101,6 +106,11 @@ extension KafkaErrorCode {
   }
 
   private init(denied action: String) {
-    self = action == "group" ? .groupAuthorizationFailed : .topicAuthorizationFailed
+    self =
+      switch action {
+      case "group": .groupAuthorizationFailed
+      case "transaction": .transactionalIdAuthorizationFailed
+      default: .topicAuthorizationFailed
+      }
   }
 }

@@ -35,11 +35,15 @@ final class KafkaLoop {
   var isLeading: Bool { !service.isDraining && core.runner.status.isReady }
 
   /// Why the cluster serves no Kafka clients yet; nil if it does.
-  var levelRefusal: String? {
-    let level = core.runner.logs.featureLevel
-    guard level < Member.brokerLevel else { return nil }
+  var levelRefusal: String? { refusal(of: "the Kafka port", below: Member.brokerLevel) }
+  /// The same for transactions.
+  var transactionRefusal: String? { refusal(of: "a transaction", below: FeatureLevel.transactions) }
+
+  private func refusal(of feature: String, below needed: UInt32) -> String? {
+    let level: UInt32 = core.runner.logs.featureLevel
+    guard level < needed else { return nil }
     return
-      "the Kafka port needs feature level \(Member.brokerLevel), and the cluster has \(level): "
+      "\(feature) needs feature level \(needed), and the cluster has \(level): "
       + "upgrade all servers, then run `distlog-client cluster upgrade`"
   }
 }

@@ -19,6 +19,7 @@ struct KafkaRoutes {
     FetchHandlers(loop).add(to: &self)
     TopicHandlers(loop).add(to: &self)
     GroupHandlers(loop).add(to: &self)
+    TransactionHandlers.add(to: &self)
   }
 
   subscript(api: APIKey) -> Route { routes[api] ?? decline }

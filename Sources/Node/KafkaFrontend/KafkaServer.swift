@@ -24,6 +24,8 @@ package final class KafkaServer: Sendable {
     package var createsTopics = false
     package var defaultPartitions: Int32 = 1
     package var readsFromFollowers: Bool = false
+    /// The longest timeout that a transactional producer may ask for.
+    package var maxTransactionTimeout: TimeAmount = .hours(1)
     /// For how long a client may leave a response unread.
     package var responseStall = TimeAmount.minutes(10)
     /// These two are only reported to clients.

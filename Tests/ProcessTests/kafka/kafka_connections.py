@@ -10,8 +10,6 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
-import confluent_kafka
-
 import authority
 import checks
 import kafkas
@@ -81,7 +79,7 @@ def closed_for(cluster, reason, connection):
 @check
 def a_client_without_credentials_learns_only_the_versions(cluster):
     with closed_for(cluster, "authentication", cluster.raw(who=None)) as connection:
-        count = len(rawkafka.VERSIONS) + 20  # with the declined requests that are advertised
+        count = len(rawkafka.VERSIONS) + 17  # with the declined requests that are advertised
         equal(len(connection.ask("ApiVersions").api_keys), count)
         connection.socket.sendall(framed(header(18, 99)))
         equal(struct.unpack_from(">ihi", connection.frame()), (7, 35, count), "answer to a future version")
@@ -179,16 +177,6 @@ def a_revoked_certificate_loses_its_connection(cluster):
             cluster.client("cert", "revoke", "nobody")
             cluster.nodes[0].signal(signal.SIGHUP)
         equal(topic_error(other), None)
-
-
-@check
-def transactions_fail_at_once_with_the_cause(cluster):
-    try:
-        confluent_kafka.Producer(cluster.librdkafka(transactional_id="ledger")).init_transactions(checks.HANG)
-    except confluent_kafka.KafkaException as failure:
-        true(failure.args[0].fatal() and "does not support transactions" in str(failure), str(failure))
-    else:
-        raise AssertionError("transactions were accepted")
 
 
 @check

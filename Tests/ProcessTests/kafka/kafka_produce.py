@@ -208,10 +208,9 @@ def an_invalid_batch_stores_nothing_and_leaves_the_others_alone(cluster):
         send(connection, "invalid", *[data for data, _ in cases], good)
         equal(outcomes(connection), [error for _, error in cases] + [0])
         send(connection, "invalid", good, acks=2)
-        send(connection, "invalid", good, transactional_id="t")
-        equal(outcomes(connection) + outcomes(connection), ["INVALID_REQUIRED_ACKS", "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"])
+        send(connection, "invalid", batch(b"v", producer_id=1, epoch=0, sequence=0, transactional=True), transactional_id="t")
+        equal(outcomes(connection) + outcomes(connection), ["INVALID_REQUIRED_ACKS", "INVALID_PRODUCER_ID_MAPPING"])
         equal(outcome(connection.produce("invalid", good, version=2)), "UNSUPPORTED_VERSION")
-        equal(rawkafka.error(connection.ask("InitProducerId", transactional_id="t")), "TRANSACTIONAL_ID_AUTHORIZATION_FAILED")
         send(connection, "invalid", *[good] * len(cases))
         equal(outcomes(connection), [0] * len(cases))
 

@@ -25,21 +25,20 @@ p, writers, orders-audit, produce, deny
 g, alice, writers
 p, alice, billing, group
 p, alice, orders-eu, consume
+p, payer, pay-*, transaction
 p, watcher, default, cluster.read
 p, watcher, orders-eu, describe"""
 READ, WRITE, DELETE, DESCRIBE, IDEMPOTENT_WRITE = 3, 4, 6, 8, 12
-TOPIC, GROUP, CLUSTER = 2, 3, 4
+TOPIC, GROUP, CLUSTER, TRANSACTIONAL_ID = 2, 3, 4, 5
 ANY, MATCH, LITERAL, PREFIXED = range(1, 5)
 DENY, ALLOW = 2, 3
 # The newest version in Kafka 3.9, and the error of the request or its first item.
 DECLINED = {
-    "AddPartitionsToTxn": (5, 53), "AddOffsetsToTxn": (4, 53), "EndTxn": (4, 53), "WriteTxnMarkers": (1, 0),
-    "TxnOffsetCommit": (4, 53), "CreateAcls": (3, 54), "DeleteAcls": (3, 54), "AlterReplicaLogDirs": (2, 57),
+    "CreateAcls": (3, 54), "DeleteAcls": (3, 54), "AlterReplicaLogDirs": (2, 57),
     "ElectLeaders": (2, 84), "AlterPartitionReassignments": (0, 42), "ListPartitionReassignments": (0, 0),
     "DescribeClientQuotas": (1, 0), "AlterClientQuotas": (1, 42), "DescribeUserScramCredentials": (0, 91),
-    "AlterUserScramCredentials": (0, 33), "DescribeQuorum": (2, 35), "UpdateFeatures": (1, 42), "DescribeProducers": (0, 35),
-    "DescribeTransactions": (0, 105), "ListTransactions": (1, 0), "ListConfigResources": (0, 0),
-    "DescribeTopicPartitions": (0, 35)}
+    "AlterUserScramCredentials": (0, 33), "DescribeQuorum": (2, 35), "UpdateFeatures": (1, 42),
+    "ListConfigResources": (0, 0), "DescribeTopicPartitions": (0, 35)}
 
 
 def rules(kafka, **fields):
@@ -96,6 +95,8 @@ def rules_are_listed_for_those_who_may_check_them(cluster):
         equal(rules(watcher, permission_type=DENY, pattern_type_filter=PREFIXED), set())
         equal(rules(watcher, principal_filter="User:watcher", resource_type_filter=CLUSTER, operation=DESCRIBE),
               {(CLUSTER, "kafka-cluster", LITERAL, DESCRIBE, ALLOW)})
+        equal(rules(watcher, principal_filter="User:payer"),
+              {(TRANSACTIONAL_ID, "pay-", PREFIXED, one, ALLOW) for one in (WRITE, DESCRIBE)})
 
 
 @check
@@ -110,7 +111,7 @@ def a_server_names_its_folder_and_settings(cluster):
         true(5000 < folder.topics[0].partitions[0].partition_size < 6000 < folder.usable_bytes <= folder.total_bytes, f"{folder}")
         number, node = str(root.ask("Metadata", topics=[]).controller_id), cluster.leader()
         expected = {"node.id": number, "auto.create.topics.enable": "false", "message.max.bytes": "2097152",
-                    "min.insync.replicas": "2", "offsets.retention.minutes": "120",
+                    "min.insync.replicas": "2", "offsets.retention.minutes": "120", "transaction.max.timeout.ms": "3600000",
                     "advertised.listeners": f"KAFKA://{node.host}:{node.kafka_port}"}
         equal(describe(root, number, BROKER, keys=list(expected)), expected)
 

@@ -12,18 +12,19 @@ import checks
 import released_formats
 import released_level_6
 import servers
-from checks import equal, within
+from checks import equal, true, within
 from kafka_compaction import AT_ONCE, read, settings, write
 from kafka_topics import SET, describe, edit, replace
 from logclient import Client
 from rawkafka import Record, batch, error
+from rawtransactions import Producer
 from stubs import expect, log_pb2, log_pb2_grpc
 
 check = checks.Checks()
 
 
 @check
-def new_names_settings_timestamps_and_offsets_wait_for_level_7(workspace):
+def new_names_settings_timestamps_offsets_and_transactions_wait_for_level_7(workspace):
     with tarfile.open(released_formats.FIXTURES / "level-6.tar.gz") as archive:
         archive.extractall(workspace.path)
     server, client = released_formats.start(workspace, workspace.path / "data", 6)
@@ -35,11 +36,16 @@ def new_names_settings_timestamps_and_offsets_wait_for_level_7(workspace):
         equal(error(kafka.create("small", 1, {"max.message.bytes": "100", "local.retention.ms": "-2"})), None)
         equal(dict(client.describe("small").config.labels), {"kafka.max.message.bytes": "100"})
         equal(outcomes(), ["INVALID_TOPIC", "INVALID_TOPIC", "INVALID_TIMESTAMP", "INVALID_CONFIG", "OFFSET_OUT_OF_RANGE"])
+        one = Producer(kafka, "small")
+        equal({one.init(), one.add(), one.send(b"v"), one.commit()}, {"TRANSACTIONAL_ID_AUTHORIZATION_FAILED"})
+        reason = kafka.ask("FindCoordinator", key_type=1, key="small").error_message
+        true("needs feature level 7" in reason, reason)
         expect(lambda: client.create("__own"), Code.FAILED_PRECONDITION, "FEATURE_LEVEL")
         expect(lambda: client.update("small", labels={"kafka:segment.ms": "5"}), Code.FAILED_PRECONDITION, "FEATURE_LEVEL")
         log_pb2_grpc.ClusterStub(client.channel).FinishUpgrade(log_pb2.FinishUpgradeRequest(), timeout=checks.HANG)
         # This folder has been restored.
         equal(outcomes(), [None, None, None, None, "OFFSET_OUT_OF_RANGE"])
+        equal(one.write(b"v").commit(), None)
         equal((describe(kafka, "small")["max.message.bytes"], error(kafka.produce("small", batch(bytes(500))))), ("100", None))
 
 

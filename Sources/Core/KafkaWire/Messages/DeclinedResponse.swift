@@ -15,7 +15,6 @@ package struct DeclinedResponse: KafkaResponse {
   private static let noError: KafkaErrorCode = .none
   private static let invalid: KafkaErrorCode = .invalidRequest
   private static let unsupported: KafkaErrorCode = .unsupportedVersion
-  private static let noTransactions: KafkaErrorCode = .transactionalIdAuthorizationFailed
 
   private var values: [any KafkaValue] = []
 
@@ -39,7 +38,9 @@ package struct DeclinedResponse: KafkaResponse {
       .deleteRecords, .initProducerId, .offsetForLeaderEpoch,
       .describeAcls, .describeConfigs, .alterConfigs, .describeLogDirs, .saslAuthenticate,
       .createPartitions, .deleteGroups, .incrementalAlterConfigs,
-      .offsetDelete, .describeCluster:
+      .offsetDelete, .describeCluster, .addPartitionsToTxn, .addOffsetsToTxn, .endTxn,
+      .writeTxnMarkers, .txnOffsetCommit, .describeProducers, .describeTransactions,
+      .listTransactions:
       return nil
     case .createDelegationToken, .renewDelegationToken, .expireDelegationToken,
       .describeDelegationToken:
@@ -47,17 +48,10 @@ package struct DeclinedResponse: KafkaResponse {
     case .createAcls, .deleteAcls, .alterClientQuotas, .describeUserScramCredentials,
       .alterUserScramCredentials:
       return try aboutSecurity(api, &reader)
-    case .alterReplicaLogDirs, .electLeaders, .describeProducers, .describeTopicPartitions,
-      .consumerGroupDescribe:
+    case .alterReplicaLogDirs, .electLeaders, .describeTopicPartitions, .consumerGroupDescribe:
       return try aboutPartitions(api, version, &reader)
-    case .addPartitionsToTxn where version >= 4: return Row(throttle, noTransactions, empty)
-    case .describeTransactions, .addPartitionsToTxn, .txnOffsetCommit:
-      return try aboutTransactions(api, version, &reader)
-    case .addOffsetsToTxn, .endTxn: return Row(throttle, noTransactions)
-    case .writeTxnMarkers: return Row(empty)
     case .listPartitionReassignments, .describeClientQuotas:
       return Row(throttle, noError, "", empty)
-    case .listTransactions: return Row(throttle, noError, empty, empty)
     case .listClientMetricsResources: return Row(throttle, noError, empty)
     case .alterPartitionReassignments: return Row(throttle, invalid, aboutReplicas, empty)
     case .updateFeatures: return Row(throttle, invalid, aboutCluster, empty)
@@ -139,11 +133,6 @@ package struct DeclinedResponse: KafkaResponse {
       return Row(
         throttle, version >= 1 ? noError : KafkaErrorCode?.none,
         topics.map { topic in topic.map { Row($0, code, reason) } })
-    case .describeProducers:
-      let topics: Topics = try reader.read()
-      let reason: String = "distlog does not list producers"
-      return Row(
-        throttle, topics.map { topic in topic.map { Row($0, unsupported, reason, empty) } })
     case .describeTopicPartitions:
       let topics: [Name] = try reader.read()
       // Id, whether internal, partitions, operations. A null cursor follows the topics.
@@ -157,27 +146,6 @@ package struct DeclinedResponse: KafkaResponse {
       return Row(
         throttle,
         groups.map { Row(unsupported, aboutGroups, $0, "", epoch, epoch, "", empty, Int32.min) })
-    default: return nil
-    }
-  }
-
-  private static func aboutTransactions(
-    _ api: APIKey, _ version: Int16, _ reader: inout KafkaReader
-  ) throws(KafkaWireError) -> Row? {
-    switch api {
-    case .describeTransactions:
-      let (ids, code): ([String], KafkaErrorCode) = (try reader.read(), .transactionalIdNotFound)
-      // State, timeout, start, producer, its epoch, topics.
-      return Row(
-        throttle, ids.map { Row(code, $0, "", Int32(0), Int64(-1), Int64(-1), Int16(-1), empty) })
-    case .addPartitionsToTxn:
-      _ = try (reader.nullableString(), reader.int64(), reader.int16())
-      return Row(throttle, results(try reader.read(), noTransactions))
-    case .txnOffsetCommit:
-      _ = try (reader.nullableString(), reader.nullableString(), reader.int64(), reader.int16())
-      if version >= 3 { _ = try (reader.int32(), reader.nullableString(), reader.nullableString()) }
-      let topics: [KafkaTopic<Offset>] = try reader.read(version: version)
-      return Row(throttle, results(topics.map { $0.map(\.partition) }, noTransactions))
     default: return nil
     }
   }
@@ -234,17 +202,5 @@ private struct ScramAddition: KafkaStruct {
     // The salt, then the password.
     field(&secret)
     field(&secret)
-  }
-}
-
-private struct Offset: KafkaStruct {
-  var partition: Int32 = 0
-
-  mutating func fields(_ field: inout KafkaCoder) {
-    var (offset, leaderEpoch, metadata): (Int64, Int32, String?) = (0, 0, nil)
-    field(&partition)
-    field(&offset)
-    field(&leaderEpoch, 2...)
-    field(&metadata)
   }
 }

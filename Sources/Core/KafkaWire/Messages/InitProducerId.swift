@@ -1,4 +1,4 @@
-/// Asks for the id of a new idempotent producer.
+/// Asks for the id of a new idempotent producer, or for the next epoch of a transactional id.
 package struct KafkaInitProducerIdRequest: KafkaRequest {
   package typealias Response = KafkaInitProducerIdResponse
 

@@ -17,7 +17,7 @@ package struct KafkaBatch: Sendable {
   package let codec: Codec
   package let isTransactional: Bool
   package let isControl: Bool
-  /// Whether an attribute besides the codec is set.
+  /// Whether an attribute besides the codec and `isTransactional` is set.
   package let hasFlags: Bool
   package let baseTimestamp: Int64
   package let maxTimestamp: Int64
@@ -55,7 +55,7 @@ package struct KafkaBatch: Sendable {
     self.codec = codec
     isTransactional = attributes & 0x10 != 0
     isControl = attributes & 0x20 != 0
-    hasFlags = attributes & ~0x07 != 0
+    hasFlags = attributes & ~0x17 != 0
     let offsetCount = Int(try reader.int32()) + 1
     baseTimestamp = try reader.int64()
     maxTimestamp = try reader.int64()

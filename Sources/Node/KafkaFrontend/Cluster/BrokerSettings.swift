@@ -22,6 +22,7 @@ enum BrokerSettings {
     let number: UInt32 =
       loop.core.runner.status.members.first { $0.id == loop.ownID }?.brokerNumber ?? 0
     let minutes: Int64 = port.offsetRetention.nanoseconds / TimeAmount.minutes(1).nanoseconds
+    let maxTimeoutMs: Int32 = Int32(clamping: port.maxTransactionTimeout.nanoseconds / 1_000_000)
     func listener(_ host: String, _ number: Int) -> String {
       "KAFKA://\(host.contains(":") ? "[\(host)]" : host):\(number == 0 ? call.localPort : number)"
     }
@@ -43,6 +44,7 @@ enum BrokerSettings {
         port.offsetRetention == .zero ? .max : Int32(clamping: max(1, minutes))
       ),
       ("socket.request.max.bytes", .int(), PortLimits.requestBytes),
+      ("transaction.max.timeout.ms", .int(), maxTimeoutMs),
     ]
     return rows.map { TopicSetting($0, $1, $2.description, broker: $0) }
   }

@@ -121,18 +121,13 @@ final class ClusterHandlers {
   private func findCoordinator(
     _ request: KafkaFindCoordinatorRequest, _ call: KafkaCall<KafkaFindCoordinatorResponse>
   ) {
-    if request.keyType == 1 {
-      loop.logger.info(
-        "a Kafka client asks for transactions, which are not supported",
-        metadata: ["subject": "\(call.subject)", "peer": "\(call.clientHost)"])
-    }
     let keys: [String] = call.version >= 4 ? request.coordinatorKeys : [request.key]
     guard call.reserve(keys.count * Self.coordinatorBytes) else {
       return call.closeConnection("no memory for the coordinators of \(keys.count) groups")
     }
-    confirmLeader(for: call) { brokers, _ in
+    confirmLeader(for: call) { brokers, isCurrent in
       call.map(keys) {
-        Self.coordinator(of: $0, type: request.keyType, brokers.leader, call)
+        Self.coordinator(of: $0, type: request.keyType, brokers.leader, isCurrent: isCurrent, call)
       } then: { all in
         var response: KafkaFindCoordinatorResponse = .init { $0.coordinators = all }
         if let only = all.first {
@@ -145,26 +140,23 @@ final class ClusterHandlers {
   }
 
   private static func coordinator(
-    of key: String, type: Int8, _ leader: KafkaMetadataResponse.Broker?, _ call: AnyKafkaCall
+    of key: String, type: Int8, _ leader: KafkaMetadataResponse.Broker?, isCurrent: Bool,
+    _ call: AnyKafkaCall
   ) -> KafkaFindCoordinatorResponse.Coordinator {
     func refusal(_ code: KafkaErrorCode, _ message: String)
       -> KafkaFindCoordinatorResponse.Coordinator
     {
       .init { ($0.key, $0.errorCode, $0.errorMessage) = (key, code, message) }
     }
-    guard type != 1 else {
-      // Clients take this code as fatal. They retry most others until their timeout.
-      return refusal(
-        .transactionalIdAuthorizationFailed,
-        "distlog does not support transactions: unset transactional.id")
-    }
-    guard type == 0 else {
-      return refusal(.invalidRequest, "the key type \(type) is not supported")
-    }
-    guard call.authorize("group", on: KafkaGroupName.escaping(key) ?? key) else {
-      return refusal(
-        .groupAuthorizationFailed,
-        "\"\(call.subject)\" lacks the action \"group\" on \"\(PortLog.shortened(key))\"")
+    switch type {
+    case 0:
+      if call.authorize("group", on: KafkaGroupName.escaping(key) ?? key) { break }
+      return refusal(.groupAuthorizationFailed, call.denial(of: "group", on: key))
+    case 1:
+      if let (code, message) = call.refusal(ofTransaction: key, isCurrent: isCurrent) {
+        return refusal(code, message)
+      }
+    default: return refusal(.invalidRequest, "the key type \(type) is not supported")
     }
     guard let leader else {
       return refusal(.coordinatorNotAvailable, "the cluster has no leader with a Kafka address")

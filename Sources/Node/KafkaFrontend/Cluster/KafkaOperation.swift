@@ -8,7 +8,7 @@ enum KafkaOperation: Int8 {
 
   enum Resource: Int8 {
     case topic = 2
-    case group, cluster
+    case group, cluster, transactionalID
   }
 
   typealias Permits = (_ action: String, _ object: String?) -> Bool
@@ -20,6 +20,7 @@ enum KafkaOperation: Int8 {
     ("create", .topic, [.create]), ("delete", .topic, [.delete]),
     ("configure", .topic, [.alter, .alterConfigs]),
     ("group", .group, [.read, .delete, .describe]),
+    ("transaction", .transactionalID, [.write, .describe]),
     ("cluster.read", .cluster, [.describe, .describeConfigs]),
     ("cluster.admin", .cluster, [.alter, .alterConfigs, .clusterAction]),
   ]

@@ -1,6 +1,8 @@
 import AccessGate
+import Coordinators
 import Glibc
 import KafkaWire
+import LogOperations
 import NIOCore
 import RPC
 import Synchronization
@@ -29,6 +31,8 @@ final class KafkaConnection: ChannelDuplexHandler {
   let localPort: Int
   let session: ClientSession
   let memory: ConnectionMemory
+  /// Lets the coordinator of transactions recognize a request that was delayed on an abandoned connection.
+  private(set) var stamp: ConnectionStamp = ConnectionStamp()
   /// The client's name for limits: that of its credentials or, without any, its host.
   private(set) var callerName: String
   private(set) var lastActive = NIODeadline.now()
@@ -75,6 +79,7 @@ final class KafkaConnection: ChannelDuplexHandler {
   func channelActive(context: ChannelHandlerContext) {
     openAccount()
     port.add(self)
+    if let loop = port.routes?.loop { stamp = loop.core.transactions.stampConnection() }
     (context.channel as? any SocketOptionProvider)?.getTCPInfo().assumeIsolated().whenSuccess {
       self.roundTrip = .microseconds(Int64($0.tcpi_rtt))
     }

@@ -124,8 +124,10 @@ final class FetchCall {
       minBytes = 0
       return false
     }
-    if let log, offset == log.offsets.upperBound, !mayExpire, !log.isClosed {
-      session.watch(partition, atEndOf: log)
+    if let log, offset >= session.isolation.end(of: log), offset <= log.offsets.upperBound,
+      !mayExpire, !log.isClosed
+    {
+      session.watch(partition, of: log, at: offset)
       return false
     }
     held.append(partition)
@@ -149,7 +151,9 @@ final class FetchCall {
       (cursor, bytes) = (loaded.cursor, loaded.batches.byteCount)
     }
     reading.source.add(
-      .init(name, log, from: cursor, maxBytes: Int(partition.asked.partitionMaxBytes)),
+      .init(
+        name, log, from: cursor, maxBytes: Int(partition.asked.partitionMaxBytes), session.isolation
+      ),
       after: output.batch.byteCount)
     partition.seen.place = outputs.count
     outputs.append(output)
@@ -162,7 +166,8 @@ final class FetchCall {
       log: log.id, start: log.offsets.lowerBound, removedCount: log.removed.count, offset: offset,
       maxBytes: min(
         ReadAhead.maxBytes, reading.source.maxBytes, Int(partition.asked.partitionMaxBytes)),
-      maxCodec: reading.source.maxCodec, hasAppendTimes: TopicRules(of: log).hasAppendTimes)
+      maxCodec: reading.source.maxCodec, hasAppendTimes: TopicRules(of: log).hasAppendTimes,
+      isolation: session.isolation)
   }
 
   // MARK: Reading

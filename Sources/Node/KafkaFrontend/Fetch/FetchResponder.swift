@@ -38,8 +38,9 @@ final class FetchResponder {
         let isSentAway: Bool = selector.amend(&answer, for: partition)
         let isUnserved: Bool = isSentAway || answer.errorCode != .none
         if isUnserved { session.makeDue(partition) }
-        let before: (Int64, Int64) = exchange(
-          &partition.reported, with: (answer.logStartOffset, answer.highWatermark))
+        let before: (Int64, Int64, Int64) = exchange(
+          &partition.reported,
+          with: (answer.logStartOffset, answer.lastStableOffset, answer.highWatermark))
         guard
           isFull || isUnserved || !answer.records.isEmpty
             || before != partition.reported
@@ -66,7 +67,8 @@ final class FetchResponder {
     (answer.logStartOffset, answer.highWatermark) = (
       Int64(log.offsets.lowerBound), Int64(log.offsets.upperBound)
     )
-    answer.lastStableOffset = answer.highWatermark
+    // `abortedTransactions` stays empty, because an abort removes its records.
+    answer.lastStableOffset = Int64(log.stableEnd)
     guard let place else { return answer }
     // Kafka names the epoch in which a batch was written. The current one says as well which records the consumer has read.
     answer.records = batches[place].finish(leaderEpoch: log.leaderEpochs.current) {

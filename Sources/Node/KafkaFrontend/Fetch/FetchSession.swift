@@ -15,6 +15,7 @@ final class FetchSession: KafkaConnectionState {
     let mayServe: Bool
     let rules: UInt64
     let expiry: Int
+    let isolation: IsolationLevel
   }
 
   /// Partitions that a closed connection gives up in one turn.
@@ -24,6 +25,8 @@ final class FetchSession: KafkaConnectionState {
   private(set) var id: Int32 = 0
   /// Counts the requests.
   private(set) var request: Int = 0
+  /// That of the current request.
+  private(set) var isolation: IsolationLevel = .readUncommitted
   /// Called when a partition becomes due.
   var onDue: (() -> Void)?
   private let loop: KafkaLoop
@@ -48,7 +51,9 @@ final class FetchSession: KafkaConnectionState {
   // MARK: A request's changes
 
   /// Begins or continues the session. Returns why the client has to begin a new one; nil if it need not.
-  func admit(_ new: KafkaFetchRequest, hasTopicIDs: Bool) -> KafkaErrorCode? {
+  func admit(_ new: KafkaFetchRequest, _ isolation: IsolationLevel, hasTopicIDs: Bool)
+    -> KafkaErrorCode?
+  {
     precondition(takenCount == 0, "the last Fetch has kept \(takenCount) partitions")
     if new.sessionEpoch > 0 {
       guard id != 0, new.sessionId == id, count <= KafkaReader.maxElements else {
@@ -60,7 +65,7 @@ final class FetchSession: KafkaConnectionState {
       id = new.sessionEpoch == 0 && !new.topics.isEmpty ? Int32.random(in: 1 ... .max) : 0
     }
     nextEpoch = new.sessionEpoch == .max ? 1 : new.sessionEpoch + 1
-    self.hasTopicIDs = hasTopicIDs
+    (self.hasTopicIDs, self.isolation) = (hasTopicIDs, isolation)
     request += 1
     return nil
   }
@@ -138,7 +143,8 @@ final class FetchSession: KafkaConnectionState {
   private func checkConditions(mayServe: Bool) {
     let now: Conditions = Conditions(
       term: loop.core.runner.status.term, mayServe: mayServe,
-      rules: loop.configuration.gate.rulesHash, expiry: loop.core.runner.expiryVersion)
+      rules: loop.configuration.gate.rulesHash, expiry: loop.core.runner.expiryVersion,
+      isolation: isolation)
     guard exchange(&conditions, with: now) != now else { return }
     for partition in all { makeDue(partition) }
   }
@@ -158,11 +164,12 @@ final class FetchSession: KafkaConnectionState {
     return nil
   }
 
-  /// Leaves a partition alone until its log gets a record, is closed or deleted.
-  func watch(_ partition: SessionPartition, atEndOf log: LogHandle) {
+  /// Leaves a partition alone until the client may read at `offset`, or the log is closed or deleted.
+  func watch(_ partition: SessionPartition, of log: LogHandle, at offset: UInt64) {
     if partition.watchedLog != log.id { unwatch(partition) }
     (partition.state, partition.watchedLog, takenCount) = (.watched, log.id, takenCount - 1)
-    loop.service.logWaiters.wait(partition, for: log.id, past: log.offsets.upperBound)
+    loop.service.logWaiters.wait(
+      partition, for: log.id, past: offset, includesOpen: isolation == .readUncommitted)
   }
 
   /// - Parameter isNext: whether it keeps its turn, because the response had no room for its records.

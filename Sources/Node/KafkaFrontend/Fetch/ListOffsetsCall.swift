@@ -15,13 +15,17 @@ final class ListOffsetsCall {
   private static let latestRemote: Int64 = -5
 
   private let request: KafkaListOffsetsRequest
+  private let isolation: IsolationLevel
   private let call: KafkaCall<KafkaListOffsetsResponse>
   private var response = KafkaListOffsetsResponse()
   /// The searches by time that have not begun, with their places in `response`.
-  private var searches: [(topic: Int, partition: Int, log: String, time: Int64)] = []
+  private var searches: [(topic: Int, partition: Int, log: String, time: Int64, end: UInt64)] = []
 
-  init(_ request: KafkaListOffsetsRequest, _ call: KafkaCall<KafkaListOffsetsResponse>) {
-    (self.request, self.call) = (request, call)
+  init(
+    _ request: KafkaListOffsetsRequest, _ isolation: IsolationLevel,
+    _ call: KafkaCall<KafkaListOffsetsResponse>
+  ) {
+    (self.request, self.isolation, self.call) = (request, isolation, call)
   }
 
   func begin() {
@@ -50,11 +54,12 @@ final class ListOffsetsCall {
           continue
         }
         switch partition.timestamp {
-        case Self.latest: answer.set(log.offsets.upperBound)
+        case Self.latest: answer.set(isolation.end(of: log))
         case Self.earliest, Self.earliestLocal: answer.set(log.offsets.lowerBound)
         case Self.latestRemote: break
         case Self.highestTimestamp, 0...:
-          searches.append((place, answers.count, log.name, partition.timestamp))
+          searches.append(
+            (place, answers.count, log.name, partition.timestamp, isolation.end(of: log)))
         default: answer.errorCode = .unsupportedVersion
         }
       }
@@ -80,7 +85,7 @@ final class ListOffsetsCall {
   /// One at a time, so that other reads get their turns at the disk.
   private func searchNext() {
     guard !call.isOver else { return }
-    guard let (topic, partition, log, time) = searches.popLast() else {
+    guard let (topic, partition, log, time, end) = searches.popLast() else {
       return call.respond(response, elements: response.topics.count)
     }
     _ = call.loop.service.query(nil, for: call.subject) {
@@ -98,6 +103,7 @@ final class ListOffsetsCall {
         answer.errorCode = .topicAuthorizationFailed
       case .failure(let error): answer.errorCode = KafkaErrorCode(error)
       case .success(let found) where found.atEnd: answer.oldStyleOffsets = [Int64(found.offset)]
+      case .success(let found) where isolation == .readCommitted && found.offset >= end: break
       case .success(let found):
         answer.set(found.offset)
         answer.timestamp = Int64(found.timestampUnixNano / 1_000_000)

@@ -17,6 +17,7 @@ final class ReadAhead: KafkaConnectionState {
     let maxBytes: Int
     let maxCodec: UInt8
     let hasAppendTimes: Bool
+    let isolation: IsolationLevel
   }
 
   struct Loaded {
@@ -75,7 +76,7 @@ final class ReadAhead: KafkaConnectionState {
     var cursor: LogCursor = loaded.cursor
     let before: Int = loaded.batches.byteCount
     _ = try? service.logReader.read(
-      &cursor, of: log.parts, limit: log.offsets.upperBound, maxBytes: 1,
+      &cursor, of: log.parts, limit: request.isolation.end(of: log), maxBytes: 1,
       taking: BatchFilter(start: request.start, maxCodec: request.maxCodec), mayBlock: false
     ) { run in
       guard case .batch(let batch) = run, !batch.isTraced,

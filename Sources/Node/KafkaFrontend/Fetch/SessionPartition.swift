@@ -35,15 +35,15 @@ final class SessionPartition: TailWaiter {
     case due
     /// A request has taken it from there, and must have it watched or put it back.
     case taken
-    /// At the end of its `watchedLog`, and without an error.
+    /// Has no error, and nothing to read in its `watchedLog`.
     case watched
   }
 
   let topic: SessionTopic
   /// What the client has last asked for.
   var asked: KafkaFetchRequest.Partition
-  /// The start and end that the client has last got.
-  var reported: (start: Int64, end: Int64) = (-1, -1)
+  /// The offsets that the client has last got.
+  var reported: (start: Int64, stableEnd: Int64, end: Int64) = (-1, -1, -1)
   /// The last request that has looked at it, and its place among the partitions that this request reads.
   var seen: (request: Int, place: Int?) = (0, nil)
 

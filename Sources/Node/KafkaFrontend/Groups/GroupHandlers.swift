@@ -10,6 +10,7 @@ final class GroupHandlers {
     routes.add(MemberRequests.heartbeat)
     routes.add(MemberRequests.leave)
     routes.add(OffsetRequests.commit)
+    routes.add(OffsetRequests.commitInTransaction)
     routes.add(OffsetFetch.answer)
     routes.add(OffsetRequests.delete)
     routes.add(GroupAdministration.describe)

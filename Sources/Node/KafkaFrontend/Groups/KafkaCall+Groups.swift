@@ -1,5 +1,5 @@
+import Coordinators
 import KafkaWire
-import LogGroup
 import LogOperations
 import LogState
 
@@ -54,15 +54,24 @@ extension KafkaCall {
     }
   }
 
-  /// Responds from a linearizable read, if the memory budget has room for the response's bytes.
+  /// Responds from a linearizable read of the groups.
   func readGroups(
     or failure: @escaping (KafkaErrorCode) -> Response,
     _ read: @escaping @Sendable (KafkaGroupView) async -> (response: Response, bytes: Int)
   ) {
-    run { [groups = loop.core.kafkaGroups] () -> (response: Response, bytes: Int)? in
+    respondFromRead(or: failure) { [groups = loop.core.kafkaGroups] in
       guard let view = try? await groups.current() else { return nil }
       return await read(view)
-    } then: { [self] result in
+    }
+  }
+
+  /// Responds if the memory budget has room for the response's bytes.
+  /// - Parameter read: returns nil if it has reached no leader.
+  func respondFromRead(
+    or failure: @escaping (KafkaErrorCode) -> Response,
+    _ read: @escaping @Sendable () async -> (response: Response, bytes: Int)?
+  ) {
+    run(read) { [self] result in
       guard let result else { return respond(failure(.notCoordinator)) }
       guard reserve(result.bytes) else { return respond(failure(.coordinatorLoadInProgress)) }
       if result.bytes > Self.maxInlineBytes { return respond(inBackground: { result.response }) }

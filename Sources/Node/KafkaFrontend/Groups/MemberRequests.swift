@@ -1,7 +1,7 @@
 import ClusterProtocol
+import Coordinators
 import KafkaWire
 import LogAPI
-import LogGroup
 import LogOperations
 import LogState
 

@@ -52,8 +52,8 @@ enum OffsetFetch {
       call.map(admitted.flatMap { $0.topics ?? [] }) {
         call.authorize(LogMethod.getCursor, on: $0.name)
       } then: { _ in
-        call.readGroups(or: failure) { [permits = call.callerPermits] in
-          read(questions, in: $0, permits)
+        call.readGroups(or: failure) { [core = call.loop.core, permits = call.callerPermits] in
+          read(questions, in: $0, core, requiresStable: request.requireStable, permits)
         }
       }
     }
@@ -67,26 +67,38 @@ enum OffsetFetch {
   }
 
   private static func read(
-    _ questions: [Question], in view: KafkaGroupView, _ permits: KafkaOperation.Permits
+    _ questions: [Question], in view: KafkaGroupView, _ core: LogServiceCore, requiresStable: Bool,
+    _ permits: KafkaOperation.Permits
   ) -> (KafkaOffsetFetchResponse, Int) {
     func mayRead(_ topic: String) -> Bool {
       LogMethod.getCursor.actions.contains { permits($0, topic) }
     }
     var (answers, bytes): ([Answer], Int) = ([], 0)
+    // By group: the logs in which an open transaction has an offset.
+    var unstable: [String: Set<String>] = [:]
     for question in questions {
       guard question.refusal == nil, let name = KafkaGroupName.escaping(question.id) else {
         answers.append(question.failure(.invalidGroupId))
         continue
       }
+      if requiresStable, unstable[name] == nil {
+        unstable[name] = Set(view.pendingLogs(of: name).compactMap { core.log(id: $0)?.name })
+      }
+      let pending: Set<String> = unstable[name] ?? []
       let topics: [KafkaTopic<Partition>] =
         question.topics?.map { topic in
           guard mayRead(topic.name) else {
             return topic.map { Partition($0, .topicAuthorizationFailed) }
           }
-          return topic.map {
-            Partition($0, view.offset(of: name, topic: topic.name, partition: $0))
+          return topic.map { index -> Partition in
+            if !pending.isEmpty, let log = LogName.partition(index, of: topic.name),
+              pending.contains(log)
+            {
+              return Partition(index, KafkaErrorCode.unstableOffsetCommit)
+            }
+            return Partition(index, view.offset(of: name, topic: topic.name, partition: index))
           }
-        } ?? allOffsets(of: name, in: view)
+        } ?? allOffsets(of: name, in: view, pending: pending)
       bytes += topics.lazy.flatMap(\.partitions).reduce(0) {
         $0 + 20 + ($1.metadata?.utf8.count ?? 0)
       }
@@ -102,13 +114,16 @@ enum OffsetFetch {
     return (response(answers), bytes)
   }
 
-  private static func allOffsets(of group: String, in view: KafkaGroupView) -> [KafkaTopic<
-    Partition
-  >] {
+  private static func allOffsets(of group: String, in view: KafkaGroupView, pending: Set<String>)
+    -> [KafkaTopic<Partition>]
+  {
     var byTopic: [String: [Partition]] = [:]
     for (log, cursor) in view.offsets(of: group) {
       let (topic, partition) = LogName.split(log.name)
-      byTopic[topic, default: []].append(Partition(partition, (log, cursor)))
+      byTopic[topic, default: []].append(
+        pending.contains(log.name)
+          ? Partition(partition, KafkaErrorCode.unstableOffsetCommit)
+          : Partition(partition, (log, cursor)))
     }
     return byTopic.sorted { $0.key < $1.key }.map { name, partitions in
       .init(name: name, partitions: partitions.sorted { $0.partitionIndex < $1.partitionIndex })

@@ -1,46 +1,90 @@
 import ClusterProtocol
+import Coordinators
 import KafkaWire
 import LogAPI
-import LogGroup
 import LogOperations
 import LogState
 
-/// OffsetCommit and OffsetDelete.
+/// OffsetCommit, TxnOffsetCommit and OffsetDelete.
 enum OffsetRequests {
   static func commit(
     _ request: KafkaOffsetCommitRequest, _ call: KafkaCall<KafkaOffsetCommitResponse>
   ) {
-    func response(_ codes: [KafkaErrorCode], _ results: PartitionResults)
-      -> KafkaOffsetCommitResponse
-    {
-      // Clients know only this error for a commit beyond a limit.
-      var merged = results.merged(
-        with: codes.map { $0 == .groupMaxSizeReached ? .invalidCommitOffsetSize : $0 })
-      var response: KafkaOffsetCommitResponse = KafkaOffsetCommitResponse()
-      response.topics = request.topics.map { topic in
-        topic.map { KafkaPartitionResult($0.partitionIndex, merged.next()) }
-      }
-      return response
-    }
-    let count: Int = request.topics.reduce(0) { $0 + $1.partitions.count }
-    func failure(_ code: KafkaErrorCode, _ results: PartitionResults) -> KafkaOffsetCommitResponse {
-      response(Array(repeating: code, count: count), results)
-    }
-    guard call.admit(partitionCounts: request.topics.map(\.partitions.count)),
-      let name = call.admit(group: request.groupId, or: { failure($0, PartitionResults()) })
-    else { return }
-    let claim = MemberText.claim(
+    let claim: KafkaMemberClaim = MemberText.claim(
       request.memberId, instance: request.groupInstanceId,
       generation: request.generationIdOrMemberEpoch)
-    var results = PartitionResults()
-    call.map(request.topics) {
-      offsets(of: $0, &results, call)
-    } then: { topics in
-      let (all, known): ([KafkaOffset], PartitionResults) = (Array(topics.joined()), results)
-      guard !all.isEmpty else { return call.respond(response([], known)) }
+    check(request.topics, of: request.groupId, call) { topics in
+      KafkaOffsetCommitResponse { $0.topics = topics }
+    } then: { offsets, group, response in
       call.coordinate(
-        .commit(all), in: name, as: claim, unknown: .requestTimedOut, or: { failure($0, known) },
-        then: { response($0.codes, known) })
+        .commit(offsets), in: group, as: claim, unknown: .requestTimedOut,
+        or: { response(Array(repeating: $0, count: offsets.count)) }, then: { response($0.codes) })
+    }
+  }
+
+  static func commitInTransaction(
+    _ request: KafkaTxnOffsetCommitRequest, _ call: KafkaCall<KafkaTxnOffsetCommitResponse>
+  ) {
+    let claim: KafkaMemberClaim = MemberText.claim(
+      request.memberId, instance: request.groupInstanceId, generation: request.generationId)
+    let asked: [KafkaTopic<KafkaOffsetCommitRequest.Partition>] = request.topics.map { topic in
+      topic.map { $0.offset }
+    }
+    func failure(_ code: KafkaErrorCode) -> KafkaTxnOffsetCommitResponse {
+      KafkaTxnOffsetCommitResponse { $0.topics = results(of: asked, all: code) }
+    }
+    guard let name = call.admit(transaction: request.transactionalId, or: failure) else { return }
+    check(asked, of: request.groupId, call) { topics in
+      KafkaTxnOffsetCommitResponse { $0.topics = topics }
+    } then: { offsets, group, response in
+      call.transact(
+        .commitOffsets(offsets, group: group, claim), for: name,
+        as: ProducerClaim(request.producerId, request.producerEpoch)
+      ) { code, outcome in
+        guard case .each(let refusals)? = outcome else {
+          return response(Array(repeating: code, count: offsets.count))
+        }
+        return response(refusals.map { KafkaErrorCode(ofGroup: $0) })
+      }
+    }
+  }
+
+  /// Checks the group and each offset of a commit.
+  /// - Parameter store: gets the valid offsets, if any, and a function that makes the response from their errors.
+  private static func check<Response>(
+    _ asked: [KafkaTopic<KafkaOffsetCommitRequest.Partition>], of id: String,
+    _ call: KafkaCall<Response>,
+    _ response: @escaping ([KafkaTopic<KafkaPartitionResult>]) -> Response,
+    then store:
+      @escaping ([KafkaOffset], _ group: String, @escaping ([KafkaErrorCode]) -> Response) -> Void
+  ) {
+    guard call.admit(partitionCounts: asked.map(\.partitions.count)),
+      let group = call.admit(group: id, or: { response(results(of: asked, all: $0)) })
+    else { return }
+    var checked: PartitionResults = PartitionResults()
+    call.map(asked) {
+      offsets(of: $0, &checked, call)
+    } then: { topics in
+      let (all, known): ([KafkaOffset], PartitionResults) = (Array(topics.joined()), checked)
+      guard !all.isEmpty else { return call.respond(response(results(of: asked, known, []))) }
+      store(all, group) { response(results(of: asked, known, $0)) }
+    }
+  }
+
+  private static func results(
+    of asked: [KafkaTopic<KafkaOffsetCommitRequest.Partition>], all code: KafkaErrorCode
+  ) -> [KafkaTopic<KafkaPartitionResult>] {
+    asked.map { topic in topic.map { KafkaPartitionResult($0.partitionIndex, code) } }
+  }
+
+  private static func results(
+    of asked: [KafkaTopic<KafkaOffsetCommitRequest.Partition>], _ known: PartitionResults,
+    _ codes: [KafkaErrorCode]
+  ) -> [KafkaTopic<KafkaPartitionResult>] {
+    // Clients know only this error for a commit beyond a limit.
+    var merged: PartitionResults.Merged = known.merged(
+      with: codes.map { $0 == .groupMaxSizeReached ? .invalidCommitOffsetSize : $0 })
+    return asked.map { topic in topic.map { KafkaPartitionResult($0.partitionIndex, merged.next()) }
     }
   }
 

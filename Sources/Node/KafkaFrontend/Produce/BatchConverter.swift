@@ -37,7 +37,7 @@ struct BatchConverter: ~Copyable {
   /// Adds the records to the open request of `target`. Returns the most bytes that they take in an entry.
   mutating func add(_ bytes: ArraySlice<UInt8>, _ rules: BatchRules, to target: AppendBatch)
     throws(BatchRefusal) -> (
-      bytes: Int, stamp: ProducerStamp?
+      bytes: Int, stamp: ProducerStamp?, isTransactional: Bool
     )
   {
     (expandedBytes, traces) = (0, [])
@@ -55,7 +55,7 @@ struct BatchConverter: ~Copyable {
       }
       return try check(batch.records(in: payload), rules, copyingTo: target).bytes
     }
-    return (size, stamp)
+    return (size, stamp, batch.isTransactional)
   }
 
   /// Adds the batch itself, unless it would mislead a consumer or take more space than its records.
@@ -89,8 +89,12 @@ struct BatchConverter: ~Copyable {
 
   private static func stamp(of batch: KafkaBatch) throws(BatchRefusal) -> ProducerStamp? {
     if batch.isControl { throw .init(.invalidRecord, "clients cannot write control batches") }
-    if batch.isTransactional { throw .transactional }
-    guard batch.producerId >= 0 else { return nil }
+    guard batch.producerId >= 0 else {
+      if batch.isTransactional {
+        throw .init(.invalidRecord, "a transactional batch needs a producer id")
+      }
+      return nil
+    }
     guard batch.producerEpoch >= 0, batch.baseSequence >= 0 else {
       throw .init(.invalidRecord, "a batch with a producer id needs an epoch and a sequence number")
     }

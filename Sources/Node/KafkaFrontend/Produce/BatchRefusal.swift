@@ -11,10 +11,6 @@ struct BatchRefusal: Error {
   /// The limit that holds the client back, for operators.
   var limit: String?
 
-  /// Kafka has no code for "not supported" here. This one is fatal in all clients.
-  static let transactional = BatchRefusal(
-    .transactionalIdAuthorizationFailed, "transactions are not supported: unset transactional.id")
-
   /// Clients retry this code, and know that nothing was stored.
   static func later(_ reason: String) -> BatchRefusal { BatchRefusal(.notLeaderOrFollower, reason) }
 
@@ -39,7 +35,11 @@ struct BatchRefusal: Error {
       self = .later(
         "earlier batches of this producer are not known: send again from the oldest")
     case .producer(.fenced(let epoch)):
-      self.init(.invalidProducerEpoch, "the producer has written with the later epoch \(epoch)")
+      let current: String = epoch > 0 ? ": it is now \(epoch)" : ""
+      self.init(.invalidProducerEpoch, "the producer's epoch is not the current one\(current)")
+    case .producer(.transaction(let why)):
+      self.init(KafkaErrorCode(failure), why.description)
+      if why == .tooManyRanges { limit = "limits.deletionVectorBytes" }
     case .producer(.gap(let expected)):
       self.init(.outOfOrderSequenceNumber, "the next sequence number is \(expected)")
     case .overloaded(let limit):

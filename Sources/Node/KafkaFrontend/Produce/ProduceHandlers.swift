@@ -23,12 +23,13 @@ final class ProduceHandlers {
     ProduceRun(request, call, window).start()
   }
 
-  /// Clients ask any server, so this request is forwarded. If its outcome is unknown, only an id is lost.
+  /// Without a transactional id, clients ask any server, so this request is forwarded.
+  /// If its outcome is unknown, only an id is lost.
   private func initProducerId(
     _ request: KafkaInitProducerIdRequest, _ call: KafkaCall<KafkaInitProducerIdResponse>
   ) {
-    guard request.transactionalId?.isEmpty ?? true else {
-      return call.respond(.init { $0.errorCode = BatchRefusal.transactional.code })
+    if let id = request.transactionalId, !id.isEmpty {
+      return TransactionHandlers.initialize(id, request, call)
     }
     guard call.authorize(.initProducer, on: nil) else {
       return call.respond(.init { $0.errorCode = .clusterAuthorizationFailed })

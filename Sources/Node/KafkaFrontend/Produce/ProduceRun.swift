@@ -90,6 +90,7 @@ final class ProduceRun {
     let (loop, end) = (call.loop, min(partitions.count, next + ProduceLimits.stepPartitions))
     let step = ProduceStep(
       admitted(next..<end), before: end, by: call.subject,
+      in: request.transactionalId.flatMap(KafkaGroupName.escaping),
       maxBatchBytes: batchBytes, isTracing: loop.core.tracer != nil)
     guard !step.isEmpty else {
       return end == partitions.count ? converted(step) : call.runFairly { self.converted(step) }
@@ -156,7 +157,11 @@ final class ProduceRun {
 
   private var refusalOfAll: BatchRefusal? {
     if call.version < 3 { return .init(.unsupportedVersion, "Produce needs version 3 or later") }
-    if request.transactionalId?.isEmpty == false { return .transactional }
+    if let id = request.transactionalId, !id.isEmpty,
+      let (code, message) = call.refusal(ofTransaction: id, isCurrent: call.loop.isLeading)
+    {
+      return BatchRefusal(code, message)
+    }
     guard (-1...1).contains(request.acks) else {
       return .init(.invalidRequiredAcks, "acks must be -1, 0 or 1, not \(request.acks)")
     }

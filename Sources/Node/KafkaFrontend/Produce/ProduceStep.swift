@@ -1,4 +1,5 @@
 import GRPCWire
+import KafkaWire
 import LogGroup
 
 /// Consecutive batches of a Produce request that are converted and submitted together.
@@ -38,15 +39,19 @@ final class ProduceStep: AppendCaller, @unchecked Sendable {
   private(set) var needsMoreMemory = false
   /// The submitted batches by their places in the `AppendBatch`, with the traces of their records. Only while tracing is on.
   private(set) var traces: [(request: Int, contexts: [TraceContext])] = []
+  /// The request's transactional id, escaped.
+  private let transaction: String?
   private let maxBatchBytes: Int
   private let isTracing: Bool
   private var inputs: [Input]
   private var unanswered: ArraySlice<Int> = []
 
-  init(_ inputs: [Input], before end: Int, by subject: String, maxBatchBytes: Int, isTracing: Bool)
-  {
+  init(
+    _ inputs: [Input], before end: Int, by subject: String, in transaction: String?,
+    maxBatchBytes: Int, isTracing: Bool
+  ) {
     (self.inputs, self.end, self.subject) = (inputs, end, subject)
-    (self.maxBatchBytes, self.isTracing) = (maxBatchBytes, isTracing)
+    (self.maxBatchBytes, self.isTracing, self.transaction) = (maxBatchBytes, isTracing, transaction)
   }
 
   var isEmpty: Bool { inputs.isEmpty }
@@ -61,10 +66,19 @@ final class ProduceStep: AppendCaller, @unchecked Sendable {
     for input in exchange(&inputs, with: []) {
       guard expandedBytes < Self.enoughBytes else { return end = input.place }
       target.begin()
-      do {
-        let (bytes, stamp) = try converter.add(input.batch, input.rules, to: target)
+      do throws(BatchRefusal) {
+        let (bytes, stamp, isTransactional) = try converter.add(
+          input.batch, input.rules, to: target)
         var condition: AppendBatch.Condition = .init(producer: stamp)
         condition.isOldest = input.isOldest
+        if isTransactional {
+          guard let transaction else {
+            throw BatchRefusal(
+              .transactionalIdAuthorizationFailed,
+              "a transactional batch needs a request with a transactional id")
+          }
+          condition.transaction = target.place(ofTransactionalID: transaction)
+        }
         target.keep(
           bytes: bytes, log: input.log, wantsInlineFailure: true, condition: condition, for: self)
         if isTracing { traces.append((target.count - 1, converter.traces)) }

@@ -11,18 +11,24 @@ package final class PartitionSource: ReadSource {
     package fileprivate(set) var cursor: LogCursor
     /// How many more bytes the response may have of this log.
     fileprivate var room: Int
+    fileprivate let isolation: IsolationLevel
 
-    package init(_ name: String, _ log: LogHandle?, from cursor: LogCursor, maxBytes: Int) {
+    package init(
+      _ name: String, _ log: LogHandle?, from cursor: LogCursor, maxBytes: Int,
+      _ isolation: IsolationLevel
+    ) {
+      self.isolation = isolation
       (self.name, self.log, self.cursor, room) = (name, log, cursor, maxBytes)
     }
 
-    package var hasUnread: Bool { failure == nil && next < log?.offsets.upperBound ?? 0 }
+    package var hasUnread: Bool { failure == nil && next < end }
     fileprivate var next: UInt64 { cursor.nextOffset }
+    fileprivate var end: UInt64 { log.map { isolation.end(of: $0) } ?? 0 }
   }
 
   package enum Content {
     case run(StoredRun)
-    /// The log has only removed offsets from here to its end.
+    /// The log has only removed offsets from here to the end that the reader sees.
     case gap(end: UInt64)
   }
 
@@ -113,8 +119,11 @@ package final class PartitionSource: ReadSource {
   package func wait(_ waiter: any TailWaiter) {
     (hasWaited, isStale) = (true, true)
     for partition in partitions {
-      guard let log = partition.log, !log.isClosed else { continue }
-      context.loop.logWaiters.wait(waiter, for: log.id, past: log.offsets.upperBound)
+      guard let log = partition.log, !(log.isClosed && partition.end == log.offsets.upperBound)
+      else { continue }
+      context.loop.logWaiters.wait(
+        waiter, for: log.id, past: max(partition.next, partition.end),
+        includesOpen: partition.isolation == .readUncommitted)
     }
   }
 
@@ -154,7 +163,7 @@ package final class PartitionSource: ReadSource {
     guard (offsets.lowerBound...offsets.upperBound).contains(partition.next) else {
       throw .offsetOutOfRange(offset: partition.next, available: offsets)
     }
-    return partition.next < offsets.upperBound
+    return partition.next < partition.end
   }
 
   /// A consumer that is told of a wrong offset jumps to an end of the log. So a stale server must not say that.
@@ -197,7 +206,7 @@ package final class PartitionSource: ReadSource {
     throws(OperationError) -> ReadStep?
   {
     var cursor: LogCursor = partitions[place].cursor
-    let end: UInt64 = log.offsets.upperBound
+    let end: UInt64 = partitions[place].end
     let waiting: Int = min(
       (cursor.nextOffset..<end).count, log.offsets.count - Int(log.removed.count))
     let room: Int = max(0, min(maxBytes - deliveredBytes, partitions[place].room))
