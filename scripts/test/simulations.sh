@@ -14,6 +14,7 @@ if [ "${2:-}" != long ]; then
   simulate --seconds 20 --seed 101 --seeds 22
   for profile in history groups producers topics space; do simulate --seconds 20 --seeds 2 --profile $profile; done
   simulate --seconds 10 --seeds 8 --profile compaction
+  simulate --seconds 10 --seeds 6 --profile transactions
   exit
 fi
 
@@ -23,6 +24,7 @@ simulate --seconds 20 --seeds 60 --profile groups
 simulate --seconds 20 --seeds 20 --profile producers
 simulate --seconds 20 --seeds 40 --profile topics
 simulate --seconds 20 --seeds 100 --profile compaction
+simulate --seconds 20 --seeds 100 --profile transactions
 
 # Seeds that once found a bug. Those of shorter runs are in SimulationTests.
 each_seed <<<'411165 415994 500063 600058 606374 700983 701356 800046 800092 816318 1100197 1100653 1300660 2000949 2201295

@@ -23,6 +23,7 @@ struct EventQueue {
     case kafkaConsumers
     case topics
     case keyedLogs
+    case transactions
     /// A node's compactor takes a step on its thread.
     indirect case compact(node: Int, incarnation: Int, CompactionRun)
     indirect case compacted(node: Int, incarnation: Int, CompactionResult)

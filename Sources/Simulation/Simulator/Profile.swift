@@ -37,18 +37,20 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case topics
   /// Compacted logs and all their readers, under the faults of another profile: `KeyedClients`.
   case compaction
+  /// The same with transactional producers: `TransactionClients`. One run in seven has the faults of `history`.
+  case transactions
+
+  var hasKeyedLogs: Bool { self == .compaction || self == .transactions }
 
   /// Whether it adds clients, which need the latest feature level, to the faults of another profile.
   var addsClients: Bool {
-    self == .groups || self == .producers || self == .topics || self == .compaction
+    self == .groups || self == .producers || self == .topics || hasKeyedLogs
   }
 
   /// Picks the faults of the servers for a profile that adds clients.
   static func underGroups(_ random: inout SeededRandom) -> Profile {
-    let choices =
-      allCases.filter {
-        ![.calm, .history, .groups, .producers, .topics, .compaction].contains($0)
-      } + [
+    let choices: [Profile] =
+      allCases.filter { $0 != .calm && $0 != .history && !$0.addsClients } + [
         .all, .all, .trims, .space,
       ]
     return choices[random.below(choices.count)]
@@ -61,6 +63,7 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
     if seed % 17 == 16, !(100_000..<4_000_000).contains(seed) { return .producers }
     if seed % 19 == 18, seed >= 8_000_000 { return .topics }
     if seed % 13 == 9, !(100_000..<10_000_000).contains(seed) { return .compaction }
+    if seed % 11 == 7, seed > 1_000, !(100_000..<10_000_000).contains(seed) { return .transactions }
     let choices: [Profile] = [
       .net, .crash, .disk, .leader, .all, .all, .elections, .elections, .figure8, .reads, .torn,
       .gone, .late, .rot, .clocks,
@@ -76,14 +79,14 @@ extension Plan {
   /// Plans faults for `nodes` voters over `duration` nanoseconds. The last 4 s have no faults.
   init(_ profile: Profile, nodes: Int, duration: UInt64, random: inout SeededRandom) {
     var profile: Profile = profile
-    if profile == .compaction, random.oneIn(2) {
+    if profile.hasKeyedLogs, random.oneIn(2) {
       profile = [.trims, .trims, .space, .space, .rot][random.below(5)]
     }
     if profile.addsClients { profile = Profile.underGroups(&random) }
     var writer = PlanWriter(nodes: nodes, end: duration - 4 * Plan.second, random: random.fork())
     if writer.random.oneIn(5) { writer.plan.conditions.largestRecord = 256 << 10 }
     switch profile {
-    case .calm, .history, .groups, .producers, .topics, .compaction: break
+    case .calm, .history, .groups, .producers, .topics, .compaction, .transactions: break
     case .net, .crash, .disk, .leader, .all: writer.independentFaults(profile)
     case .elections: writer.elections()
     case .figure8: writer.figure8()

@@ -11,12 +11,13 @@ extension MutantName {
     [
       .packsByUncommitted, .packsBeyondApplied, .fetchedCountsAsCurrent, .snapshotBeforeFetch,
       .incompleteCountsAsUp,
-    ].contains(self) || profile == .space || profile == .compaction
+    ].contains(self) || profile == .space || profile.hasKeyedLogs
   }
 
   /// For a mutant that few runs detect: a seed whose run of 20 s does. It only saves time, and may become outdated.
   package var likelySeed: UInt64? {
     switch self {
+    case .historyKeepsTransactions: 4
     case .cursorsJudgedByApplied, .removesWhatOtherLogsNeed, .atomicAppendInPieces,
       .fetchedCountsAsCurrent, .snapshotBeforeFetch:
       12
@@ -71,6 +72,11 @@ extension MutantName {
     case .compactsByUncommitted, .snapshotWithoutVectors, .readerIgnoresVector,
       .packsByUncommittedRemovals, .cutCountsAsCurrent, .tombstoneFirst, .compactionStopsWhenFull:
       .compaction
+    case .stableEndIgnoresOthers, .orderPassesOpen, .abortKeepsRecords, .abortMovesOffsets,
+      .snapshotWithoutTransactions, .retentionPassesOpen, .compactionPassesOpen,
+      .transactionsJudgedByApplied, .transactionIgnoresEpoch, .transactionAnsweredEarly,
+      .endNeedsSpace, .delayedEndAccepted, .historyKeepsTransactions:
+      .transactions
     case .onlyOffsetsHold: .topics
     case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,
       .failoverEndsSessions:

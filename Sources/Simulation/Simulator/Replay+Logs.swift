@@ -21,6 +21,18 @@ struct ReplayedLogs {
   private(set) var logs: [UInt64: Log] = [:]
   /// The first committed entry that should not have been written; nil if there is none.
   private(set) var fault: String?
+  private(set) var transactions: ReplayedTransactions = ReplayedTransactions()
+
+  /// Takes every entry, before its other changes.
+  mutating func applyTransactions(in entry: DecodedEntry) {
+    for ending in transactions.apply(entry) where !ending.commits {
+      for batch in ending.state.batches {
+        guard let offsets = logs[batch.log]?.offsets else { continue }
+        logs[batch.log]?.removed.formUnion(batch.offsets.clamped(to: offsets))
+      }
+    }
+    fault = fault ?? transactions.fault
+  }
 
   mutating func apply(_ change: LogChange) {
     if !change.name.isEmpty {
@@ -115,7 +127,9 @@ extension Oracle {
     let index = entry.header.index
     if !entry.parts.isEmpty { parts[index] = entry.parts }
     for part in entry.parts { partsOfLog[part.log, default: []].append((index, part)) }
-    let changes = LogChanges(of: entry.header.kind, entry.body).changes
+    let decoded: DecodedEntry = self.entry(index)
+    let changes: [LogChange] = decoded.logs.changes
+    newest.applyTransactions(in: decoded)
     if !entry.parts.isEmpty { newest.apply(changes, entry.parts) }
     for change in changes {
       if let start = change.start {

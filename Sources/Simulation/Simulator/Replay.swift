@@ -37,7 +37,9 @@ struct Replay {
   mutating func apply(_ entry: Oracle.Fingerprint, _ body: [UInt8], _ parts: [PartHeader] = []) {
     index += 1
     nextOffset = entry.baseOffset + UInt64(entry.count)
-    let changes = LogChanges(of: FrameKind(rawValue: entry.kind), body)
+    let decoded: DecodedEntry = DecodedEntry(entry, body)
+    let changes: LogChanges = decoded.logs
+    logs.applyTransactions(in: decoded)
     for change in changes.groups where change.name == GroupJob.name { group.apply(change) }
     for change in changes.sequences { sequences.apply(change) }
     for change in changes.changes where change.deletes { sequences.removeAll(of: change.log) }
@@ -62,9 +64,8 @@ struct Replay {
       guard let body = try? LevelEntry(serialized: body) else { return }
       featureLevel = body.level
     case .cursors:
-      guard let body = try? CursorsEntry(serialized: body) else { return }
-      cursor = body.cursors.last { $0.name == CursorClients.name } ?? cursor
-      kafkaGroup.apply(body)
+      cursor = decoded.cursors.cursors.last { $0.name == CursorClients.name } ?? cursor
+      kafkaGroup.apply(decoded.cursors)
     case .configuration:
       guard let body = try? MembersEntry(serialized: body) else { return }
       members = body.members
@@ -123,6 +124,6 @@ struct Replay {
         other.appended == producer.appended
       else { return "the last requests of producer \(producer.id) differ" }
     }
-    return logs.difference(from: state.logs)
+    return logs.transactions.difference(from: state) ?? logs.difference(from: state.logs)
   }
 }

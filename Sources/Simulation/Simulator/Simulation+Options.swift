@@ -47,6 +47,8 @@ extension Simulation {
     package var partitionTrims: Int = 0
     /// Number of records that compaction has removed.
     package var removedRecords: Int = 0
+    /// Number of committed transactions.
+    package var transactions: Int = 0
     package var backups = 0
     /// Number of times that damaged entries were replaced by copies from other nodes.
     package var repairs = 0
@@ -76,7 +78,7 @@ extension Simulation {
       let counts = [
         (groupOutputs, "group outputs"), (kafkaOffsets, "Kafka offsets"),
         (sequencedBatches, "Kafka batches"), (partitionTrims, "partition trims"),
-        (removedRecords, "removed records"),
+        (removedRecords, "removed records"), (transactions, "transactions"),
       ]
       let clients: String = counts.filter { $0.0 > 0 }.map { "\($0) \($1), " }.joined()
       return "seed \(seed), \(nodes) nodes, \(profile.rawValue): \(outcome); \(events) events, "

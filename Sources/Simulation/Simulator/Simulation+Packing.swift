@@ -20,14 +20,14 @@ extension Simulation.Options {
   /// So do the runs of mutants that have nothing to do with packs.
   var packs: Bool {
     guard mutant?.concernsPacks ?? true else { return false }
-    if profile == .compaction { return true }
+    if profile?.hasKeyedLogs == true { return true }
     if profile == .groups { return seed / 4 % 4 != 3 }
     return seed / 4 % 2 == 1 && seed / 64 % 4 != 3 && (seed < 100_000 || seed >= 1_000_000)
   }
 
   /// In a third of the runs that pack, nodes do so only to free space.
   var packAfter: UInt64? {
-    guard seed % 3 != 0, mutant == nil || profile == .compaction else { return nil }
+    guard seed % 3 != 0, mutant == nil || profile?.hasKeyedLogs == true else { return nil }
     return seed % 3 == 1 ? Plan.second / 4 : 2 * Plan.second
   }
 

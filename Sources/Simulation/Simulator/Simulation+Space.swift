@@ -57,6 +57,8 @@ extension Simulation {
   }
 
   var hasFiniteDisks: Bool { plan.conditions.diskBytes != nil }
+  /// Whether the other program has taken space.
+  var hasLostSpace: Bool { nodes.contains { $0.disk.volume?.foreign ?? 0 > 0 } }
 
   /// Bytes for a record's value. Where disks have to fill, `RunLengthCodec` cannot compress them.
   func padding(_ count: Int) -> [UInt8] {

@@ -27,8 +27,10 @@ package struct Simulation {
   var kafkaConsumers: KafkaConsumers?
   /// Nil outside the profile `topics`.
   var topics: TopicClients?
-  /// Nil outside the profile `compaction`.
+  /// Nil outside the profiles `compaction` and `transactions`.
   var keyed: KeyedClients?
+  /// Nil outside the profile `transactions`.
+  var transactions: TransactionClients?
   /// Whether a node has sent a later snapshot than it should, because its earlier checkpoints were damaged.
   var hasLateSnapshots = false
   var now: UInt64 = 0
@@ -72,7 +74,7 @@ package struct Simulation {
     random = root.fork()
     named = NamedClients(random: root.fork())
     let profile = options.profile ?? Profile.chosen(for: options.seed, &planRandom)
-    if profile == .compaction { options.profile = profile }
+    if profile.hasKeyedLogs { options.profile = profile }
     self.options = options
     sequences =
       profile == .producers ? SequenceClients(seed: options.seed, mutant: options.mutant) : nil
@@ -97,7 +99,9 @@ package struct Simulation {
 
   /// Runs until the end or the first breach.
   package mutating func run() -> Verdict {
-    if verdict.profile == .history { return HistorySimulation(options).run() }
+    if verdict.profile == .history || verdict.profile == .transactions && options.seed % 7 == 4 {
+      return HistorySimulation(options).run()
+    }
     limitDisks()
     for node in nodes.indices { start(node) }
     for (place, step) in plan.steps.enumerated() { queue.add(.nemesis(place), at: step.time) }
@@ -117,6 +121,7 @@ package struct Simulation {
     startKafkaConsumers()
     startTopics()
     startKeyedLogs()
+    startTransactions()
     if sequences != nil { queue.add(.sequences, at: 500_000_000) }
     queue.add(.progressCheck, at: Simulation.progressInterval)
     // A member that accepts its leader only in the last second has no time left to catch up.
@@ -136,6 +141,7 @@ package struct Simulation {
     waitForKafkaConsumers()
     waitForSequences()
     waitForTopics()
+    waitForTransactions()
     waitForCompaction()
     waitForSpace()
     waitForSlowReplication()
@@ -185,6 +191,7 @@ package struct Simulation {
     case .group: useGroup()
     case .topics: useTopics()
     case .keyedLogs: useKeyedLogs()
+    case .transactions: useTransactions()
     case .compact(let node, let incarnation, let run): compact(node, incarnation, run)
     case .compacted(let node, let incarnation, let result): compacted(node, incarnation, result)
     case .kafkaConsumers: useKafkaConsumers()
@@ -243,7 +250,7 @@ package struct Simulation {
     settings.upgradeDelay = startsUpgraded ? 0 : 2_000_000_000
     settings.promotionDelay = 500_000_000
     settings.forwardBytes = 64
-    if verdict.profile != .topics, verdict.profile != .compaction {
+    if verdict.profile != .topics, !verdict.profile.hasKeyedLogs {
       settings.sequenceLimits = SequenceClients.limits
     }
     settings.groupLimits.offsetRetention = KafkaBatchJob.retention

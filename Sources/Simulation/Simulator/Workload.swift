@@ -52,6 +52,7 @@ struct Workload {
     indirect case kafkaGroup(KafkaConsumers.Call)
     /// A command of `TopicClients`, with its number.
     case topics(UInt64)
+    case transaction(TransactionCall)
   }
 
   var producers: [Producer]
@@ -242,6 +243,7 @@ extension Simulation {
     case .cursor(let change)?: committedCursor(change, outcome)
     case .group(let message)?: group?.answered(message, outcome, at: now)
     case .kafkaGroup(let call)?: answered(call, outcome)
+    case .transaction(let call)?: answered(call, outcome)
     case .topics(let number)?: topics?.answered(number, outcome, at: now)
     case .change?: if outcome == .done { verdict.changes += 1 }
     case .moveStart?, nil: break
@@ -350,7 +352,7 @@ extension Simulation {
       changeTarget(producer)
       answered(producer)
     case .read, .change, .moveStart, .cursor, .initNamedProducer, .sequences, .group, .kafkaGroup,
-      .topics:
+      .topics, .transaction:
       break
     }
   }

@@ -203,4 +203,30 @@ package enum MutantName: String, CaseIterable, Sendable {
   case tombstoneFirst
   /// Breaks rule 39: compaction waits while the disks are full.
   case compactionStopsWhenFull
+  /// Breaks rule 55: when one transaction ends, its logs are stable although others are open in them.
+  case stableEndIgnoresOthers
+  /// Breaks rule 55: a reader of several logs passes entries with open records.
+  case orderPassesOpen
+  /// Breaks rule 55: an abort moves the stable end without removing the records.
+  case abortKeepsRecords
+  /// Breaks rule 55: an abort moves the groups' offsets, as a commit does.
+  case abortMovesOffsets
+  /// Breaks rule 55: snapshots lack the transactions.
+  case snapshotWithoutTransactions
+  /// Breaks rule 55: retention deletes records beyond the stable end.
+  case retentionPassesOpen
+  /// Breaks rule 55: an open record supersedes the earlier records of its key.
+  case compactionPassesOpen
+  /// Breaks rule 56: a transactional batch is validated against the committed transactions only.
+  case transactionsJudgedByApplied
+  /// Breaks rule 56: the coordinator accepts the requests of a fenced producer.
+  case transactionIgnoresEpoch
+  /// Breaks rule 56: an answer that needs no entry of its own does not wait for a commit.
+  case transactionAnsweredEarly
+  /// Breaks rule 56: no transaction ends while the disks are full.
+  case endNeedsSpace
+  /// Breaks rule 56: a delayed EndTxn of an older connection ends the next transaction.
+  case delayedEndAccepted
+  /// Breaks rule 56: transactions and their producer ids outlive a restore or a recovery.
+  case historyKeepsTransactions
 }

@@ -8,7 +8,7 @@ import Raft
 struct KeyedClients {
   enum Log: String, CaseIterable {
     case plain = "keyed.plain"
-    /// Retention limits its records.
+    /// Retention limits its records. In runs with transactions it is not compacted, so only aborts leave gaps.
     case limited = "keyed.limited"
     /// Retention limits its bytes. The operator truncates and deletes it, and turns compaction off and on.
     case changing = "keyed.changing"
@@ -25,8 +25,10 @@ struct KeyedClients {
   var consumer: KeyedConsumer = KeyedConsumer()
   /// Each batch has an epoch of its own, by which the model recognizes it.
   private var epoch: UInt32 = 0
+  private let hasTransactions: Bool
 
-  init(seed: UInt64) {
+  init(seed: UInt64, hasTransactions: Bool) {
+    self.hasTransactions = hasTransactions
     random = SeededRandom(seed: seed ^ 0x6B_6579_6564)
     model = KeyedModel(seed: random.next())
   }
@@ -85,15 +87,16 @@ struct KeyedClients {
   {
     var settings: LogSettings = LogSettings(
       retentionBytes: kind == .changing ? 6_000 : -1, retentionMs: -1)
-    if kind == .limited { settings.retentionRecords = 40 }
+    if kind == .limited { settings.retentionRecords = hasTransactions ? 15 : 40 }
     if kind == .held { (settings.retainForCursors, settings.partitions) = (1, 1) }
-    if isUpgraded {
+    let compacts: Bool = isUpgraded && !(hasTransactions && kind == .limited)
+    if compacts {
       settings.compact = 1
       settings.compactAfterMs = random.oneIn(2) ? -1 : 700
       settings.tombstoneRetentionMs = random.oneIn(2) ? -1 : 900
     }
     guard let log else { return random.oneIn(4) ? .create(settings, ifNotExists: true) : nil }
-    if isUpgraded, !log.settings.compacts, random.oneIn(20) { return .update(settings) }
+    if compacts, !log.settings.compacts, random.oneIn(20) { return .update(settings) }
     guard kind == .changing, random.oneIn(40) else { return nil }
     if random.oneIn(8) { return .delete }
     settings.compact = -1

@@ -6,7 +6,7 @@ import Raft
 import SimulatedDisk
 
 /// Reads several compacted logs in the order of their commits, each time from any server. It must get all remaining records,
-/// and be told of a loss exactly if a record before it was deleted.
+/// and be told of a loss exactly if a record before it was deleted. It must stop before the first entry with an open record.
 struct KeyedConsumer {
   private typealias Logs = OrderReader<SimulatedDisk>.Logs
 
@@ -85,8 +85,17 @@ struct KeyedConsumer {
       return run.count
     }
     (position, warned) = (to, isWarned ? index : warned)
+    let lastEntry: UInt64? = wanted.compactMap { (log: NamedLog) -> UInt64? in
+      records[log.id]?.last.map { model[log].written[Int($0.offset)].entry }
+    }.max()
     for log in wanted {
       let all: KeyedLog = model[log]
+      if let lastEntry, let open = all.written.dropFirst(Int(all.stableEnd(asOf: index))).first,
+        open.entry <= lastEntry
+      {
+        throw Breach(
+          "not stable: a reader of several logs passes offset \(open.record.offset) of \(log.name)")
+      }
       let passed: Range<UInt64> =
         all.offset(at: from.index, from.record)..<all.offset(at: to.index, to.record)
       try all.check(records[log.id] ?? [], in: passed.clamped(to: log.offsets), known: reader.known)

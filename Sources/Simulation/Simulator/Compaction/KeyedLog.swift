@@ -13,6 +13,8 @@ struct KeyedLog {
     var removedBy: UInt64 = .max
     /// The entry that has moved the start past it, or deleted the log.
     var deletedBy: UInt64 = .max
+    /// The entry that has ended its transaction; `.max` while that is open, and 0 without one.
+    var endedBy: UInt64 = 0
 
     var key: [UInt8]? { record.key.isEmpty && !record.hasEmptyKey ? nil : record.key }
     var isKept: Bool { min(removedBy, deletedBy) == .max }
@@ -25,6 +27,7 @@ struct KeyedLog {
   /// By offset.
   var written: [Written] = []
   var parts: [PartHeader] = []
+  /// Without aborted records.
   var offsetsOfKey: [[UInt8]: [Int]] = [:]
 
   /// A record that compaction has yet to remove.
@@ -41,6 +44,25 @@ struct KeyedLog {
   }
 
   func kept(asOf index: UInt64) -> [Written] { written.filter { $0.isKept(asOf: index) } }
+
+  func stableEnd(asOf index: UInt64) -> UInt64 {
+    let first: Int? = written.firstIndex {
+      $0.entry > index || index < min($0.endedBy, $0.deletedBy)
+    }
+    return UInt64(first ?? written.count)
+  }
+
+  /// Ends the transaction of these records.
+  mutating func end(_ offsets: Range<UInt64>, commits: Bool, by index: UInt64) {
+    for offset in self[offsets].indices {
+      written[offset].endedBy = index
+      guard !commits else { continue }
+      if written[offset].isKept { written[offset].removedBy = index }
+      guard let key = written[offset].key else { continue }
+      let others: [Int] = offsetsOfKey[key, default: []].filter { $0 != offset }
+      offsetsOfKey[key] = others.isEmpty ? nil : others
+    }
+  }
 
   /// The offset of the first record from this place in the order of all logs on.
   func offset(at entry: UInt64, _ number: UInt32) -> UInt64 {
@@ -73,6 +95,12 @@ struct KeyedLog {
     let count: Int = written.count { $0.isKept(asOf: index) }
     guard log.records == count else {
       throw Breach("state: \(name) has \(log.records) records as of entry \(index), not \(count)")
+    }
+    let stable: UInt64 = stableEnd(asOf: index)
+    guard log.stableEnd == stable, (log.firstOpenIndex == nil) == (stable == log.offsets.upperBound)
+    else {
+      throw Breach(
+        "state: \(name) is stable up to \(log.stableEnd) as of entry \(index), not \(stable)")
     }
     var (least, most): (UInt64, UInt64) = (0, 0)
     for part in parts where part.offsets.overlaps(log.offsets) {

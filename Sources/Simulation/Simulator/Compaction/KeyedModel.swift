@@ -4,7 +4,7 @@ import LogGroup
 import LogState
 import Raft
 
-/// The logs of `KeyedClients` without compaction. It follows the committed entries, and checks each removal (rules 53 and 54).
+/// The logs of `KeyedClients` without compaction. It follows the committed entries, and checks each removal (rules 53 to 55).
 struct KeyedModel {
   private let seed: UInt64
   /// The last entry that it has followed.
@@ -12,6 +12,7 @@ struct KeyedModel {
   private(set) var removedRecords: Int = 0
   /// By id, with the deleted ones.
   private var logs: [UInt64: KeyedLog] = [:]
+  private var transactions: ReplayedTransactions = ReplayedTransactions()
   /// The first entry that the group has not passed.
   private var heldFrom: UInt64 = .max
   /// Full disks may end a hold, or keep the group from committing.
@@ -40,6 +41,12 @@ struct KeyedModel {
     return model
   }
 
+  /// What `record` takes in place of the epoch for a transactional batch, which shares its epoch with others.
+  static func label(of stamp: ProducerStamp) -> UInt32 {
+    let mixed: UInt32 = UInt32(truncatingIfNeeded: stamp.id &* 1_000_003 &+ stamp.sequence)
+    return (mixed ^ (stamp.epoch << 16)) | 0x8000_0000
+  }
+
   /// - Parameter number: the record's place in the batch with this epoch, or without one, its offset.
   func record(_ number: UInt64, of log: String, batch epoch: UInt32) -> Record {
     let place: UInt64 = UInt64(epoch) << 32 | number << 8 | UInt64(log.utf8.count)
@@ -65,8 +72,13 @@ struct KeyedModel {
     while index < oracle.lastCommitted {
       let entry: Oracle.Fingerprint = oracle.committed[Int(index)]
       index += 1
-      let changes: LogChanges = LogChanges(
-        of: FrameKind(rawValue: entry.kind), oracle.bodies[index] ?? [])
+      let decoded: DecodedEntry = oracle.entry(index)
+      let changes: LogChanges = decoded.logs
+      for ending in transactions.apply(decoded) {
+        for batch in ending.state.batches {
+          logs[batch.log]?.end(batch.offsets, commits: ending.commits, by: index)
+        }
+      }
       for change in changes.groups where change.name == KeyedClients.Log.held.rawValue {
         if let position = change.positions.last ?? change.slots.last?.position {
           heldFrom = GroupPosition.index(position)
@@ -78,21 +90,24 @@ struct KeyedModel {
         let batch: ProducerBatches? = changes.sequences.first {
           $0.log == part.log && $0.batches.last == part.baseOffset
         }
-        add(part, after: before, batch: batch?.epoch ?? 0)
+        add(part, after: before, batch)
         before += part.recordCount
       }
     }
   }
 
-  private mutating func add(_ part: PartHeader, after before: UInt32, batch epoch: UInt32) {
+  private mutating func add(_ part: PartHeader, after before: UInt32, _ batch: ProducerBatches?) {
     guard var log = logs.removeValue(forKey: part.log) else { return }
     log.parts.append(part)
+    let epoch: UInt32 = batch.map { $0.isTransactional ? Self.label(of: $0.stamp) : $0.epoch } ?? 0
+    let endedBy: UInt64 = batch?.isTransactional == true ? .max : 0
     for (number, offset) in zip(before..., part.offsets) {
       var record: Record = self.record(
         epoch == 0 ? offset : offset - part.baseOffset, of: log.name, batch: epoch)
       record.offset = offset
       if record.timestamp == 0 { record.timestamp = part.logTime }
-      log.written.append(KeyedLog.Written(record: record, entry: index, number: number))
+      log.written.append(
+        KeyedLog.Written(record: record, entry: index, number: number, endedBy: endedBy))
       if let key = log.written.last?.key { log.offsetsOfKey[key, default: []].append(Int(offset)) }
     }
     logs[part.log] = log
@@ -103,12 +118,18 @@ struct KeyedModel {
     guard var log = logs.removeValue(forKey: change.log) else { return }
     defer { logs[change.log] = log }
     log.settings = change.settings ?? log.settings
+    let stableEnd: UInt64 = log.stableEnd(asOf: index)
     for offset in change.removedOffsets where log.written[Int(offset)].isKept {
-      if let why = objection(toRemoving: log.written[Int(offset)], from: log, oracle) {
+      if let why = objection(toRemoving: log.written[Int(offset)], from: log, stableEnd, oracle) {
         throw Breach("\(why): entry \(index) removes offset \(offset) of \(log.name)")
       }
       log.written[Int(offset)].removedBy = index
       removedRecords += 1
+    }
+    if let start = change.start?.offset, start > stableEnd,
+      !oracle.truncations.contains(where: { $0.name == log.name && $0.offset >= start })
+    {
+      throw Breach("not stable: entry \(index) deletes offset \(stableEnd) of \(log.name)")
     }
     let lost: Int? = log[0..<(change.start?.offset ?? 0)].lastIndex { $0.isKept }
     if let lost, log.settings.retentionRecords > 0 { try checkLimit(of: log, after: lost) }
@@ -117,7 +138,9 @@ struct KeyedModel {
     }
   }
 
-  private func objection(toRemoving record: KeyedLog.Written, from log: KeyedLog, _ oracle: Oracle)
+  private func objection(
+    toRemoving record: KeyedLog.Written, from log: KeyedLog, _ stableEnd: UInt64, _ oracle: Oracle
+  )
     -> String?
   {
     func isYounger(_ entry: UInt64, than milliseconds: Int64) -> Bool {
@@ -126,7 +149,10 @@ struct KeyedModel {
       } ?? false
     }
     guard log.settings.compacts else { return "compaction is off" }
-    guard let key = record.key, let offsets = log.offsetsOfKey[key] else { return "no key" }
+    guard record.record.offset < stableEnd else { return "not stable" }
+    guard let key = record.key,
+      let offsets = log.offsetsOfKey[key]?.filter({ UInt64($0) < stableEnd })
+    else { return "no key" }
     if isYounger(record.entry, than: log.settings.effectiveCompactAfterMs) { return "too young" }
     if checksHolds, log.settings.retainForCursors > 0, record.entry >= heldFrom {
       return "not held"

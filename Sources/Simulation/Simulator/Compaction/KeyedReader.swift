@@ -21,6 +21,7 @@ final class KeyedReader {
     mutant: RaftMutant? = nil
   ) {
     (order, self.table, self.known, self.mutant) = (OrderReader(engine), table, known, mutant)
+    order.mutant = mutant
   }
 
   var logs: [NamedLog] { KeyedClients.logs.compactMap { table[$0] } }
@@ -170,7 +171,8 @@ final class KeyedReader {
     defer { if !random.oneIn(8) { budget.keep(index, of: log.id) } }
     guard
       try index.update(
-        from: reader, of: log.parts, in: log.offsets, maxRecords: 1 + random.below(300),
+        from: reader, of: log.parts, in: log.offsets.lowerBound..<log.stableEnd,
+        maxRecords: 1 + random.below(300),
         mayBlock: !random.oneIn(4)) == .current
     else { return }
     for (key, offsets) in model.offsetsOfKey.sorted(by: { $0.value[0] < $1.value[0] }) {
@@ -183,7 +185,7 @@ final class KeyedReader {
       let found: Int? = index.lastOffset(of: key).flatMap {
         log.removed.contains($0) ? nil : Int($0)
       }
-      guard value(at: found) == value(at: offsets.last { $0 < log.offsets.upperBound }) else {
+      guard value(at: found) == value(at: offsets.last { $0 < log.stableEnd }) else {
         throw Breach(
           "get: the key at \(offsets) of \(log.name) is found at \(found ?? -1), as of entry \(known.lowerBound)"
         )

@@ -8,8 +8,9 @@ import SimulatedDisk
 /// Connects `KeyedClients` to the simulated cluster, and runs the leaders' compaction steps.
 extension Simulation {
   mutating func startKeyedLogs() {
-    guard verdict.profile == .compaction else { return }
-    var clients: KeyedClients = KeyedClients(seed: options.seed)
+    guard verdict.profile.hasKeyedLogs else { return }
+    var clients: KeyedClients = KeyedClients(
+      seed: options.seed, hasTransactions: verdict.profile == .transactions)
     clients.model.checksHolds = !hasFiniteDisks
     keyed = clients
     queue.add(.keyedLogs, at: Plan.second / 2)
@@ -183,9 +184,7 @@ extension Simulation {
       guard now < end else {
         return oracle.fail("compaction: no progress without faults: \(obsolete) stays")
       }
-      if nodes.contains(where: { $0.disk.volume?.foreign ?? 0 > 0 }) {
-        makeSpace(percent: 100, keepsOne: false)
-      }
+      if hasLostSpace { makeSpace(percent: 100, keepsOne: false) }
       run(until: now + Plan.second / 4)
     }
   }

@@ -35,6 +35,7 @@ final class HistoryCluster {
     var options = CommitLog.Options()
     (options.segmentBytes, options.indexBytes, options.reserveStep) = (32 << 10, 12 * 256, 8 << 10)
     options.clock = { [wallClock] in wallClock.now }
+    options.decoder = LineBatch()
     let identity = LogIdentity(clusterID: newID(), storageID: newID(), logInstanceID: newID())
     options.newIdentity = { identity }
     return options
@@ -128,13 +129,17 @@ final class HistoryCluster {
     batch.add(
       [Record(value: value)], log: log, condition: .init(producer: stamp, expectedOffset: nil),
       for: call)
-    carryOut(node, node.append(batch, at: instant))
-    try wait(for: "an answer") { !inbox.answers.isEmpty }
+    try submit(batch, to: node) { !inbox.answers.isEmpty }
     return inbox.answers[0].1
   }
 
   func submit(_ batch: AppendBatch, to node: Node) {
     carryOut(node, node.append(batch, at: instant))
+  }
+
+  func submit(_ batch: AppendBatch, to node: Node, until isAnswered: () -> Bool) throws {
+    submit(batch, to: node)
+    try wait(for: "an answer", isAnswered)
   }
 
   /// Carries out effects, and all that follow from them.

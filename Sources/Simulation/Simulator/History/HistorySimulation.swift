@@ -15,6 +15,7 @@ final class HistorySimulation {
     let disks: [SimulatedDisk]
     let contents: HistoryClients.Contents
     let group: GroupChecker
+    let transactions: HistoryTransactions?
   }
 
   private static let requestsPerRound = 50
@@ -23,6 +24,8 @@ final class HistorySimulation {
   private let cluster: HistoryCluster
   private var clients: HistoryClients
   private var group: GroupClients
+  /// Takes the group's place in the profile `transactions`.
+  private var transactions: HistoryTransactions?
   private var random: SeededRandom
   private var remains: [Remains] = []
   private var hadWrongClock: Bool = false
@@ -33,12 +36,14 @@ final class HistorySimulation {
     cluster = HistoryCluster(mutant: options.mutant, random: random.fork())
     clients = HistoryClients(cluster, random: random.fork())
     group = GroupClients(seed: options.seed)
+    transactions = options.profile == .transactions ? HistoryTransactions(seed: options.seed) : nil
     self.random = random
   }
 
   /// Sends 100 requests for each second of the run's length. Elections take extra time.
   func run() -> Simulation.Verdict {
-    var verdict = Simulation.Verdict(seed: options.seed, nodes: options.nodes, profile: .history)
+    var verdict = Simulation.Verdict(
+      seed: options.seed, nodes: options.nodes, profile: options.profile ?? .history)
     do {
       try cluster.addServer()
       // The backups have no state, like those of the oldest versions: they begin with the first record.
@@ -56,18 +61,20 @@ final class HistorySimulation {
         }
         for _ in 0..<Self.requestsPerRound {
           try clients.act(&verdict)
-          try useGroup()
+          if transactions == nil { try useGroup() } else { try transactions?.act(on: cluster) }
           cluster.tick()
         }
+        try transactions?.checkRecords(cluster)
         if round % 2 == 0 { try save() }
       }
       let last = try cluster.leader().applied.position.index
-      while !group.finish(through: last, at: cluster.now) {
+      while transactions == nil, !group.finish(through: last, at: cluster.now) {
         try useGroup()
         cluster.tick()
       }
       try checkGroup()
       verdict.groupOutputs = group.checker.outputs
+      verdict.transactions = transactions?.commits ?? 0
     } catch {
       verdict.breach = "\(error)"
     }
@@ -92,6 +99,7 @@ final class HistorySimulation {
   }
 
   private func checkGroup() throws {
+    guard transactions == nil else { return }
     let leader = try cluster.leader()
     let (first, last) = (group.checker.index + 1, leader.applied.position.index)
     var entries: [GroupChecker.Entry] = []
@@ -117,7 +125,7 @@ final class HistorySimulation {
     remains.append(
       Remains(
         backup: backup, disks: nodes.map { copy($0.engine.disk) }, contents: clients.contents,
-        group: group.checker)
+        group: group.checker, transactions: transactions)
     )
   }
 
@@ -130,6 +138,7 @@ final class HistorySimulation {
     hadWrongClock = hadWrongClock || isBehind
     let old: HistoryClients.Contents = exchange(&clients.contents, with: remains.contents)
     group.goBack(to: remains.group)
+    if let saved = remains.transactions { transactions?.goBack(to: saved) }
     try cluster.replaceServers(
       by: random.oneIn(2) ? [restore(remains.backup)] : recover(remains.disks.map(copy)))
     try clients.kafka.restored(

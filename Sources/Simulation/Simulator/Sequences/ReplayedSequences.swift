@@ -8,6 +8,7 @@ struct ReplayedSequences {
 
   mutating func apply(_ change: ProducerBatches) {
     var new = change
+    new.isTransactional = false
     if let old = producers[[change.log, change.producer]], old.epoch == change.epoch {
       new.batches = (old.batches + change.batches).suffix(15)
     }
