@@ -101,6 +101,11 @@ import Testing
     #expect(authorizer.subjects.sorted() == names)
   }
 
+  @Test func `a transactional id needs its own action, and has no partitions`() throws {
+    let rules = Authorizer(try Policy(parsing: "p, a, t, transaction\np, a, *, produce", file: "f"))
+    #expect(["t", "t@1", "u"].filter { rules.permits("a", "transaction", $0) } == ["t"])
+  }
+
   @Test func `an object name of 64 KiB is matched against patterns`() throws {
     let authorizer = Authorizer(try Policy(parsing: "p, a, aa*, produce", file: "f"))
     let long = String(repeating: "a", count: 65_536)

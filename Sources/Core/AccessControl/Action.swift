@@ -14,6 +14,7 @@ package enum Action: String, CaseIterable, Sendable {
   case metrics
   case peer
   case group
+  case transaction
 
   /// The action with this name, compared by bytes: comparing a crafted text by Unicode's rules can take seconds.
   package init?(exactly name: String) {

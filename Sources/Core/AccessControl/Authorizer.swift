@@ -86,8 +86,9 @@ package struct Authorizer: Sendable {
       return Decision(allowed: false, rule: nil)
     }
     let names = subjectAndGroups(of: number)
-    // The object of `group` is no log, and may have any character.
-    let object = action == .group ? object : Self.topic(ofPartition: object) ?? object
+    // The objects of these two are no logs, and may have any character.
+    let isLog: Bool = action != .group && action != .transaction
+    let object: String = isLog ? Self.topic(ofPartition: object) ?? object : object
     if let rule = firstRule(in: denials, names: names, action: action, object: object) {
       return Decision(allowed: false, rule: rule)
     }

@@ -45,6 +45,10 @@ package struct Requester: Sendable {
   @discardableResult
   func require(_ needed: [Right], in group: String) throws(OperationError) -> CallRights {
     let all: [Right] = [("group", group)] + needed
+    return try require(all)
+  }
+
+  func require(_ all: [Right]) throws(OperationError) -> CallRights {
     let rights = CallRights(subject: subject) {
       all.first { !permits($0.action, $0.object) }
         .map { .denied(subject: subject, action: $0.action, object: $0.object) }

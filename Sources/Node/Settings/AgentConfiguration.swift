@@ -243,6 +243,7 @@ package struct AgentConfiguration: Sendable {
     let readFrom: KafkaSettings.ReadFrom = try read.choice(
       "kafka.readFrom", KafkaSettings.ReadFrom.self)
     let partitions = try read.integer("kafka.partitions", 1...Int(LogName.maxPartitions))
+    let timeout: Duration = try read.duration("kafka.maxTransactionTimeout", .seconds(1))
     let given =
       read.values["advertise.kafka"].text.isEmpty ? nil : try read.address("advertise.kafka")
     guard let address = try read.optionalAddress("listen.kafka") else { return nil }
@@ -257,7 +258,7 @@ package struct AgentConfiguration: Sendable {
       "must name this server: clients cannot connect to \(announced)")
     return KafkaSettings(
       listen: address, advertised: announced, usesTLS: usesTLS, connections: connections,
-      partitions: partitions, readFrom: readFrom)
+      partitions: partitions, readFrom: readFrom, maxTransactionTimeout: timeout)
   }
 
   private mutating func setDeprecated(_ key: String, _ read: Reader) throws(ConfigurationError) {

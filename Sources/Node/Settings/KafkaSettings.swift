@@ -16,4 +16,5 @@ package struct KafkaSettings: Sendable {
   /// For topics that are created without a partition count.
   package var partitions: Int
   package var readFrom: ReadFrom
+  package var maxTransactionTimeout: Duration
 }

@@ -68,6 +68,8 @@ struct ServerOptions: ParsableCommand {
   var kafkaReadFrom: String?
   @Option(name: .long, help: help("kafka.offsetRetention"))
   var kafkaOffsetRetention: String?
+  @Option(name: .long, help: help("kafka.maxTransactionTimeout"))
+  var kafkaMaxTransactionTimeout: String?
   @Option(name: .long, help: help("limits.kafkaConnections"))
   var limitsKafkaConnections: String?
   @Option(name: .long, help: help("limits.logsPerSubject"))
@@ -199,6 +201,7 @@ struct ServerOptions: ParsableCommand {
       "trace.otlp": traceOtlp, "trace.ratio": traceRatio, "trace.ca": traceCa,
       "listen.kafka": listenKafka, "advertise.kafka": advertiseKafka, "kafka.tls": kafkaTls,
       "kafka.partitions": kafkaPartitions, "kafka.offsetRetention": kafkaOffsetRetention,
+      "kafka.maxTransactionTimeout": kafkaMaxTransactionTimeout,
       "kafka.readFrom": kafkaReadFrom, "limits.kafkaConnections": limitsKafkaConnections,
     ]
   }

@@ -78,8 +78,8 @@ def upgrade(cluster, old, progress):
 
 @check
 def no_record_is_lost_repeated_or_skipped(workspace, old):
-    with mock.patch.dict(os.environ, DISTLOG_BIN_DIR=old):
-        cluster = kafkas.cluster(workspace, elections=True)
+    with mock.patch.dict(os.environ, DISTLOG_BIN_DIR=old), mock.patch.object(servers, "POLICY", servers.OLD_POLICY):
+        cluster = kafkas.cluster(workspace, elections=True, rules="p, root, *, group\np, token:root, *, group")
     with cluster.raw() as kafka:
         # In 1.1.0 this setting has no effect, and the upgrade must not give it one.
         equal(error(kafka.create(TOPIC, PARTITIONS, {"compression.type": "zstd"})), None)

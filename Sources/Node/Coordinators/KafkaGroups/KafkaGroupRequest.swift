@@ -64,7 +64,9 @@ package struct KafkaGroupRequest: Sendable {
 
   func deletes(in state: ReplicatedState) -> Bool {
     switch action {
-    case .delete: state.kafkaGroups[name]?.phase == .empty && !state.transactions.hasPendingOffsets(ofGroup: name)
+    case .delete:
+      state.kafkaGroups[name]?.phase == .empty
+        && !state.transactions.hasPendingOffsets(ofGroup: name)
     case .deleteOffsets(let logs):
       logs.compactMap { $0 == GroupSource.defaultLog ? 0 : state.logs[$0]?.id }
         .contains { state.cursors[KafkaGroupName.cursorPrefix + name, of: $0] != nil }

@@ -95,8 +95,12 @@ package struct KafkaGroupOperations: Sendable {
 
   /// As far as this server knows them.
   func known() async throws(OperationError) -> KafkaGroupView {
-    guard let (groups, cursors) = await core.runner.kafkaGroups() else { throw .stopping }
-    return KafkaGroupView(groups: groups, cursors: cursors, core: core)
+    let view: KafkaGroupView? = await core.runner.readState { [core] in
+      KafkaGroupView(
+        groups: $0.kafkaGroups, cursors: $0.cursors, transactions: $0.transactions, core: core)
+    }
+    guard let view else { throw .stopping }
+    return view
   }
 
   /// Deletes an empty group with its offsets. Returns why it has not.
@@ -127,7 +131,7 @@ package struct KafkaGroupOperations: Sendable {
     case .notEmpty:
       throw OperationError(
         .failedPrecondition,
-        "the group \"\(name)\" has Kafka clients as members, which would create it again: stop them first",
+        "the group \"\(name)\" has Kafka clients as members or in a transaction, which would create it again: stop them first",
         reason: "GROUP_NOT_EMPTY")
     default: throw .notReady
     }
@@ -175,7 +179,7 @@ package struct KafkaGroupOperations: Sendable {
     }
   }
 
-  private func limit(_ bytes: Int, of caller: Requester) async throws(OperationError) {
+  func limit(_ bytes: Int, of caller: Requester) async throws(OperationError) {
     await core.groupRate.wait(caller.subject)
     guard !Task.isCancelled else { throw .deadlineExceeded }
     core.groupRate.count(caller.subject, textBytes: bytes, entry: nil)

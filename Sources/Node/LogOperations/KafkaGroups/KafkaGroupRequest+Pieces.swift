@@ -15,7 +15,7 @@ extension KafkaGroupRequest.Action {
     }
   }
 
-  private static func split<Item>(_ items: [Item], bytes: (Item) -> Int) -> [[Item]] {
+  static func split<Item>(_ items: [Item], bytes: (Item) -> Int) -> [[Item]] {
     var pieces: [[Item]] = [[]]
     var sum: Int = 0
     for item in items {

@@ -15,7 +15,13 @@ package struct KafkaGroupView: Sendable {
 
   package let groups: KafkaGroupTable
   let cursors: CursorTable
+  let transactions: TransactionTable
   let core: LogServiceCore
+
+  /// The ids of the logs in which an open transaction has an offset for the group.
+  package func pendingLogs(of group: String) -> [UInt64] {
+    transactions.pendingLogs(ofGroup: group)
+  }
 
   package func offset(of group: String, topic: String, partition: Int32) -> (
     log: LogHandle, cursor: CursorState

@@ -224,6 +224,7 @@ final class DevFolder {
     p, root, *, delete
     p, root, *, cursor
     p, root, *, group
+    p, root, *, transaction
     p, root, *, cluster.read
     p, root, *, cluster.admin
     p, root, *, backup

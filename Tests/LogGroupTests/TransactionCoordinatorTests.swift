@@ -1,0 +1,88 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+import Protobuf
+import Raft
+import Testing
+
+@testable import Coordinators
+@testable import LogGroup
+
+/// The transactional id "t" on three replicas, with an open transaction that has an offset of the group "g" and lasts 10 s.
+@Suite final class TransactionCoordinatorTests {
+  private let cluster: Group
+  private var lastID: UInt64 = 1_000_000
+  private var producer: ProducerClaim?
+  private var connection = ConnectionStamp()
+
+  init() throws {
+    let cluster = try Group(3, upgradeDelay: 0)
+    cluster.run(milliseconds: 2_000) {
+      cluster.leader.map { cluster[$0].applied.featureLevel == FeatureLevel.current } ?? false
+    }
+    self.cluster = cluster
+    ask(.initialize(timeoutMs: 10_000))
+    producer = state.transactions["t"]?.head.claim
+    ask(.addGroup("g"))
+    ask(.commitOffsets([KafkaOffset("default", next: 0)], group: "g", KafkaMemberClaim()))
+  }
+
+  private var state: ReplicatedState { cluster[cluster.leader ?? 1].applied }
+
+  @discardableResult
+  private func ask(_ action: TransactionRequest.Action) -> TransactionOutcome? {
+    let node = cluster.leader ?? 1
+    let request = TransactionRequest("t", subject: "s", as: producer, on: connection, action)
+    lastID += 1
+    cluster.carryOut(
+      node, cluster[node].request(.coordinated(request), id: lastID, at: cluster.now))
+    cluster.carryOut(node, cluster[node].endTurn(at: cluster.now))
+    cluster.deliver()
+    return cluster.outcomes[lastID]?.answer(as: TransactionOutcome.self)
+  }
+
+  @Test func `an election ends older connections, and does not restart a timeout`() throws {
+    cluster.run(milliseconds: 6_500)
+    for node in 1...3 { cluster.cutPower(node) }
+    for node in 1...3 { try cluster.start(node) }
+    cluster.run(milliseconds: 2_000)
+    let old = ask(.end(commits: true))
+    connection = ConnectionStamp(term: state.tail.lastTerm)
+    let new = ask(.addGroup("g"))
+    cluster.run(milliseconds: 4_000)
+    let found = [old, new, ask(.end(commits: true))]
+    #expect(found == [.failed(.staleConnection), .done, .failed(.fenced)])
+  }
+
+  @Test func `a pending offset keeps its group, and counts towards the limit of cursors`() throws {
+    var settings = ReplicaSettings()
+    settings.subjectLimits.cursors = 1
+    var writer = KafkaGroupWriter(after: state, settings, clock: .max, mutant: nil)
+    writer.deleteAbandoned()
+    try? writer.delete("g", withOffsetsIn: [])
+    let results = try writer.commit(
+      [KafkaOffset("default", next: 0)], KafkaGroupRequest("other", subject: "s", .heartbeat))
+    #expect(writer.groups["g"] != nil)
+    #expect(results == [.tooMany("1 cursors (limits.cursorsPerSubject)")])
+  }
+
+  @Test func `a timeout in the last epoch leads to a new producer id, once`() throws {
+    var head = try #require(state.transactions["t"]).head
+    head.epoch = 32_766
+    var entry = CursorsEntry()
+    entry.transactions = [head]
+    var last = state
+    let batch = FrameBatch(capacity: 1_024)
+    batch.append(
+      .cursors, entry.serialized(), behind: last.tail, term: last.tail.lastTerm, clock: 0)
+    last.apply(PendingEntry(header: batch.last, body: entry.serialized()))
+    var writer = TransactionWriter(
+      after: last, ReplicaSettings(), limits: GroupLimits(), clock: .max, mutant: nil)
+    let expired = writer.abortNextExpired()?.claim
+    let request = TransactionRequest("t", subject: "s", as: head.claim, .initialize(timeoutMs: 1))
+    let found = [writer.handle(request), writer.handle(request)]
+    let new = TransactionOutcome.initialized(ProducerClaim(id: last.tail.nextIndex, epoch: 0))
+    #expect(expired == head.claim)
+    #expect(found == [new, new])
+  }
+}
