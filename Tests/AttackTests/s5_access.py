@@ -48,6 +48,8 @@ RULES = {PRODUCE: b"produce", PRODUCE_STREAM: b"produce", CONSUME: b"consume", C
          **dict.fromkeys((*CHANGES, FINISH), b"cluster.admin")}
 # These need the action `group` for the name in their first field. ProcessTests/groups/consumer_groups.py has their rights on logs.
 GROUPS = {f"/log.v1.Groups/{method.name}" for method in log_pb2.DESCRIPTOR.services_by_name["Groups"].methods}
+# ProcessTests/clients/client_transactions.py has the rights of these.
+TRANSACTIONS = {"/log.v1.Transactions/ListTransactions", "/log.v1.Transactions/AbortTransaction"}
 ACTIONS = sorted({one for action in RULES.values() if action for one in (action if isinstance(action, tuple) else (action,))})
 ODD_NAMES = ["other", "Default", "DEFAULT", "default ", " default", "default.", ".default", "default\0", "default/", "/default",
              "../default", "..", ".", "*", "def*", "d\u0435fault", "\uff44efault", "default\u200b", "defaul\u0074\u0301", "log:default",
@@ -125,7 +127,7 @@ def random_policy(rng):
 def the_tested_access_rules_cover_every_method(target):
     found = {f"/{service.full_name}/{method.name}" for service in log_pb2.DESCRIPTOR.services_by_name.values()
              for method in service.methods}
-    equal(found, set(RULES) | GROUPS, "methods")
+    equal(found, set(RULES) | GROUPS | TRANSACTIONS, "methods")
     health = {method.name for service in health_pb2.DESCRIPTOR.services_by_name.values() for method in service.methods}
     equal(health <= {"Check", "Watch", "List"}, True, f"methods of health, {health},")
 

@@ -2326,6 +2326,231 @@ void   log__v1__find_offset_response__free_unpacked
   assert(message->base.descriptor == &log__v1__find_offset_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   log__v1__transaction_info__init
+                     (Log__V1__TransactionInfo         *message)
+{
+  static const Log__V1__TransactionInfo init_value = LOG__V1__TRANSACTION_INFO__INIT;
+  *message = init_value;
+}
+size_t log__v1__transaction_info__get_packed_size
+                     (const Log__V1__TransactionInfo *message)
+{
+  assert(message->base.descriptor == &log__v1__transaction_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__transaction_info__pack
+                     (const Log__V1__TransactionInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__transaction_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__transaction_info__pack_to_buffer
+                     (const Log__V1__TransactionInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__transaction_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__TransactionInfo *
+       log__v1__transaction_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__TransactionInfo *)
+     protobuf_c_message_unpack (&log__v1__transaction_info__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__transaction_info__free_unpacked
+                     (Log__V1__TransactionInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__transaction_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__list_transactions_request__init
+                     (Log__V1__ListTransactionsRequest         *message)
+{
+  static const Log__V1__ListTransactionsRequest init_value = LOG__V1__LIST_TRANSACTIONS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__list_transactions_request__get_packed_size
+                     (const Log__V1__ListTransactionsRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__list_transactions_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__list_transactions_request__pack
+                     (const Log__V1__ListTransactionsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__list_transactions_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__list_transactions_request__pack_to_buffer
+                     (const Log__V1__ListTransactionsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__list_transactions_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ListTransactionsRequest *
+       log__v1__list_transactions_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ListTransactionsRequest *)
+     protobuf_c_message_unpack (&log__v1__list_transactions_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__list_transactions_request__free_unpacked
+                     (Log__V1__ListTransactionsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__list_transactions_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__list_transactions_response__init
+                     (Log__V1__ListTransactionsResponse         *message)
+{
+  static const Log__V1__ListTransactionsResponse init_value = LOG__V1__LIST_TRANSACTIONS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__list_transactions_response__get_packed_size
+                     (const Log__V1__ListTransactionsResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__list_transactions_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__list_transactions_response__pack
+                     (const Log__V1__ListTransactionsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__list_transactions_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__list_transactions_response__pack_to_buffer
+                     (const Log__V1__ListTransactionsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__list_transactions_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ListTransactionsResponse *
+       log__v1__list_transactions_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ListTransactionsResponse *)
+     protobuf_c_message_unpack (&log__v1__list_transactions_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__list_transactions_response__free_unpacked
+                     (Log__V1__ListTransactionsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__list_transactions_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__abort_transaction_request__init
+                     (Log__V1__AbortTransactionRequest         *message)
+{
+  static const Log__V1__AbortTransactionRequest init_value = LOG__V1__ABORT_TRANSACTION_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__abort_transaction_request__get_packed_size
+                     (const Log__V1__AbortTransactionRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__abort_transaction_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__abort_transaction_request__pack
+                     (const Log__V1__AbortTransactionRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__abort_transaction_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__abort_transaction_request__pack_to_buffer
+                     (const Log__V1__AbortTransactionRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__abort_transaction_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__AbortTransactionRequest *
+       log__v1__abort_transaction_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__AbortTransactionRequest *)
+     protobuf_c_message_unpack (&log__v1__abort_transaction_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__abort_transaction_request__free_unpacked
+                     (Log__V1__AbortTransactionRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__abort_transaction_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__abort_transaction_response__init
+                     (Log__V1__AbortTransactionResponse         *message)
+{
+  static const Log__V1__AbortTransactionResponse init_value = LOG__V1__ABORT_TRANSACTION_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__abort_transaction_response__get_packed_size
+                     (const Log__V1__AbortTransactionResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__abort_transaction_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__abort_transaction_response__pack
+                     (const Log__V1__AbortTransactionResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__abort_transaction_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__abort_transaction_response__pack_to_buffer
+                     (const Log__V1__AbortTransactionResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__abort_transaction_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__AbortTransactionResponse *
+       log__v1__abort_transaction_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__AbortTransactionResponse *)
+     protobuf_c_message_unpack (&log__v1__abort_transaction_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__abort_transaction_response__free_unpacked
+                     (Log__V1__AbortTransactionResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__abort_transaction_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   log__v1__who_am_irequest__init
                      (Log__V1__WhoAmIRequest         *message)
 {
@@ -4881,7 +5106,7 @@ const ProtobufCMessageDescriptor log__v1__consume_request__descriptor =
   (ProtobufCMessageInit) log__v1__consume_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__consume_response__field_descriptors[14] =
+static const ProtobufCFieldDescriptor log__v1__consume_response__field_descriptors[16] =
 {
   {
     "record",
@@ -5040,6 +5265,30 @@ static const ProtobufCFieldDescriptor log__v1__consume_response__field_descripto
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
   {
+    "open_transaction",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ConsumeResponse, open_transaction),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stable_offset",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ConsumeResponse, stable_offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
     "history",
     30,
     PROTOBUF_C_LABEL_NONE,
@@ -5056,15 +5305,17 @@ static const unsigned log__v1__consume_response__field_indices_by_name[] = {
   3,   /* field[3] = end_offset */
   11,   /* field[11] = gap */
   5,   /* field[5] = heartbeat */
-  13,   /* field[13] = history */
+  15,   /* field[15] = history */
   7,   /* field[7] = log */
   10,   /* field[10] = log_id */
   6,   /* field[6] = lost_records */
   2,   /* field[2] = next_offset */
+  13,   /* field[13] = open_transaction */
   12,   /* field[12] = partitions */
   8,   /* field[8] = position */
   0,   /* field[0] = record */
   1,   /* field[1] = records */
+  14,   /* field[14] = stable_offset */
   9,   /* field[9] = stalled */
   4,   /* field[4] = start_offset */
 };
@@ -5072,8 +5323,8 @@ static const ProtobufCIntRange log__v1__consume_response__number_ranges[3 + 1] =
 {
   { 2, 0 },
   { 8, 1 },
-  { 30, 13 },
-  { 0, 14 }
+  { 30, 15 },
+  { 0, 16 }
 };
 const ProtobufCMessageDescriptor log__v1__consume_response__descriptor =
 {
@@ -5083,14 +5334,14 @@ const ProtobufCMessageDescriptor log__v1__consume_response__descriptor =
   "Log__V1__ConsumeResponse",
   "log.v1",
   sizeof(Log__V1__ConsumeResponse),
-  14,
+  16,
   log__v1__consume_response__field_descriptors,
   log__v1__consume_response__field_indices_by_name,
   3,  log__v1__consume_response__number_ranges,
   (ProtobufCMessageInit) log__v1__consume_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__get_latest_request__field_descriptors[2] =
+static const ProtobufCFieldDescriptor log__v1__get_latest_request__field_descriptors[3] =
 {
   {
     "log",
@@ -5116,15 +5367,28 @@ static const ProtobufCFieldDescriptor log__v1__get_latest_request__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "wait_ms",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GetLatestRequest, wait_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__get_latest_request__field_indices_by_name[] = {
   1,   /* field[1] = key */
   0,   /* field[0] = log */
+  2,   /* field[2] = wait_ms */
 };
 static const ProtobufCIntRange log__v1__get_latest_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor log__v1__get_latest_request__descriptor =
 {
@@ -5134,7 +5398,7 @@ const ProtobufCMessageDescriptor log__v1__get_latest_request__descriptor =
   "Log__V1__GetLatestRequest",
   "log.v1",
   sizeof(Log__V1__GetLatestRequest),
-  2,
+  3,
   log__v1__get_latest_request__field_descriptors,
   log__v1__get_latest_request__field_indices_by_name,
   1,  log__v1__get_latest_request__number_ranges,
@@ -7768,7 +8032,7 @@ const ProtobufCMessageDescriptor log__v1__log_config__descriptor =
   (ProtobufCMessageInit) log__v1__log_config__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__log_info__field_descriptors[17] =
+static const ProtobufCFieldDescriptor log__v1__log_info__field_descriptors[19] =
 {
   {
     "name",
@@ -7974,6 +8238,30 @@ static const ProtobufCFieldDescriptor log__v1__log_info__field_descriptors[17] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "stable_offset",
+    26,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogInfo, stable_offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "open_transaction",
+    27,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogInfo, open_transaction),
+    &log__v1__transaction_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__log_info__field_indices_by_name[] = {
   4,   /* field[4] = bytes */
@@ -7985,6 +8273,7 @@ static const unsigned log__v1__log_info__field_indices_by_name[] = {
   9,   /* field[9] = instance_id */
   8,   /* field[8] = last_timestamp_unix_nano */
   0,   /* field[0] = name */
+  18,   /* field[18] = open_transaction */
   15,   /* field[15] = preview_is_partial */
   14,   /* field[14] = preview_removed_records */
   12,   /* field[12] = preview_start_offset */
@@ -7992,6 +8281,7 @@ static const unsigned log__v1__log_info__field_indices_by_name[] = {
   16,   /* field[16] = removed_before_preview */
   13,   /* field[13] = removed_records */
   5,   /* field[5] = segments */
+  17,   /* field[17] = stable_offset */
   2,   /* field[2] = start_offset */
 };
 static const ProtobufCIntRange log__v1__log_info__number_ranges[3 + 1] =
@@ -7999,7 +8289,7 @@ static const ProtobufCIntRange log__v1__log_info__number_ranges[3 + 1] =
   { 1, 0 },
   { 11, 9 },
   { 20, 11 },
-  { 0, 17 }
+  { 0, 19 }
 };
 const ProtobufCMessageDescriptor log__v1__log_info__descriptor =
 {
@@ -8009,7 +8299,7 @@ const ProtobufCMessageDescriptor log__v1__log_info__descriptor =
   "Log__V1__LogInfo",
   "log.v1",
   sizeof(Log__V1__LogInfo),
-  17,
+  19,
   log__v1__log_info__field_descriptors,
   log__v1__log_info__field_indices_by_name,
   3,  log__v1__log_info__number_ranges,
@@ -8568,6 +8858,293 @@ const ProtobufCMessageDescriptor log__v1__find_offset_response__descriptor =
   log__v1__find_offset_response__field_indices_by_name,
   1,  log__v1__find_offset_response__number_ranges,
   (ProtobufCMessageInit) log__v1__find_offset_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__transaction_info__field_descriptors[8] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__TransactionInfo, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "started_unix_nano",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__TransactionInfo, started_unix_nano),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "open_ms",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__TransactionInfo, open_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "timeout_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__TransactionInfo, timeout_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "subject",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__TransactionInfo, subject),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "partitions",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__TransactionInfo, partitions),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "topics",
+    7,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Log__V1__TransactionInfo, n_topics),
+    offsetof(Log__V1__TransactionInfo, topics),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "groups",
+    8,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Log__V1__TransactionInfo, n_groups),
+    offsetof(Log__V1__TransactionInfo, groups),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__transaction_info__field_indices_by_name[] = {
+  7,   /* field[7] = groups */
+  0,   /* field[0] = id */
+  2,   /* field[2] = open_ms */
+  5,   /* field[5] = partitions */
+  1,   /* field[1] = started_unix_nano */
+  4,   /* field[4] = subject */
+  3,   /* field[3] = timeout_ms */
+  6,   /* field[6] = topics */
+};
+static const ProtobufCIntRange log__v1__transaction_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 8 }
+};
+const ProtobufCMessageDescriptor log__v1__transaction_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.TransactionInfo",
+  "TransactionInfo",
+  "Log__V1__TransactionInfo",
+  "log.v1",
+  sizeof(Log__V1__TransactionInfo),
+  8,
+  log__v1__transaction_info__field_descriptors,
+  log__v1__transaction_info__field_indices_by_name,
+  1,  log__v1__transaction_info__number_ranges,
+  (ProtobufCMessageInit) log__v1__transaction_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__list_transactions_request__field_descriptors[2] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListTransactionsRequest, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "after",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListTransactionsRequest, after),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__list_transactions_request__field_indices_by_name[] = {
+  1,   /* field[1] = after */
+  0,   /* field[0] = id */
+};
+static const ProtobufCIntRange log__v1__list_transactions_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__list_transactions_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ListTransactionsRequest",
+  "ListTransactionsRequest",
+  "Log__V1__ListTransactionsRequest",
+  "log.v1",
+  sizeof(Log__V1__ListTransactionsRequest),
+  2,
+  log__v1__list_transactions_request__field_descriptors,
+  log__v1__list_transactions_request__field_indices_by_name,
+  1,  log__v1__list_transactions_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__list_transactions_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__list_transactions_response__field_descriptors[2] =
+{
+  {
+    "transactions",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__ListTransactionsResponse, n_transactions),
+    offsetof(Log__V1__ListTransactionsResponse, transactions),
+    &log__v1__transaction_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "more",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListTransactionsResponse, more),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__list_transactions_response__field_indices_by_name[] = {
+  1,   /* field[1] = more */
+  0,   /* field[0] = transactions */
+};
+static const ProtobufCIntRange log__v1__list_transactions_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__list_transactions_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ListTransactionsResponse",
+  "ListTransactionsResponse",
+  "Log__V1__ListTransactionsResponse",
+  "log.v1",
+  sizeof(Log__V1__ListTransactionsResponse),
+  2,
+  log__v1__list_transactions_response__field_descriptors,
+  log__v1__list_transactions_response__field_indices_by_name,
+  1,  log__v1__list_transactions_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__list_transactions_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__abort_transaction_request__field_descriptors[1] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__AbortTransactionRequest, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__abort_transaction_request__field_indices_by_name[] = {
+  0,   /* field[0] = id */
+};
+static const ProtobufCIntRange log__v1__abort_transaction_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor log__v1__abort_transaction_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.AbortTransactionRequest",
+  "AbortTransactionRequest",
+  "Log__V1__AbortTransactionRequest",
+  "log.v1",
+  sizeof(Log__V1__AbortTransactionRequest),
+  1,
+  log__v1__abort_transaction_request__field_descriptors,
+  log__v1__abort_transaction_request__field_indices_by_name,
+  1,  log__v1__abort_transaction_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__abort_transaction_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define log__v1__abort_transaction_response__field_descriptors NULL
+#define log__v1__abort_transaction_response__field_indices_by_name NULL
+#define log__v1__abort_transaction_response__number_ranges NULL
+const ProtobufCMessageDescriptor log__v1__abort_transaction_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.AbortTransactionResponse",
+  "AbortTransactionResponse",
+  "Log__V1__AbortTransactionResponse",
+  "log.v1",
+  sizeof(Log__V1__AbortTransactionResponse),
+  0,
+  log__v1__abort_transaction_response__field_descriptors,
+  log__v1__abort_transaction_response__field_indices_by_name,
+  0,  log__v1__abort_transaction_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__abort_transaction_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 #define log__v1__who_am_irequest__field_descriptors NULL
@@ -10796,7 +11373,7 @@ const ProtobufCMessageDescriptor log__v1__redrive_group_response__descriptor =
   (ProtobufCMessageInit) log__v1__redrive_group_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__group_info__field_descriptors[21] =
+static const ProtobufCFieldDescriptor log__v1__group_info__field_descriptors[22] =
 {
   {
     "name",
@@ -11050,6 +11627,18 @@ static const ProtobufCFieldDescriptor log__v1__group_info__field_descriptors[21]
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "open_transaction",
+    22,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, open_transaction),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__group_info__field_indices_by_name[] = {
   6,   /* field[6] = blocked_slots */
@@ -11068,6 +11657,7 @@ static const unsigned log__v1__group_info__field_indices_by_name[] = {
   0,   /* field[0] = name */
   20,   /* field[20] = notes */
   5,   /* field[5] = oldest_waiting_unix_nano */
+  21,   /* field[21] = open_transaction */
   15,   /* field[15] = paused */
   17,   /* field[17] = redriving */
   8,   /* field[8] = skipped */
@@ -11077,7 +11667,7 @@ static const unsigned log__v1__group_info__field_indices_by_name[] = {
 static const ProtobufCIntRange log__v1__group_info__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 21 }
+  { 0, 22 }
 };
 const ProtobufCMessageDescriptor log__v1__group_info__descriptor =
 {
@@ -11087,7 +11677,7 @@ const ProtobufCMessageDescriptor log__v1__group_info__descriptor =
   "Log__V1__GroupInfo",
   "log.v1",
   sizeof(Log__V1__GroupInfo),
-  21,
+  22,
   log__v1__group_info__field_descriptors,
   log__v1__group_info__field_indices_by_name,
   1,  log__v1__group_info__number_ranges,
@@ -12166,6 +12756,49 @@ void log__v1__cluster__init (Log__V1__Cluster_Service *service,
 {
   protobuf_c_service_generated_init (&service->base,
                                      &log__v1__cluster__descriptor,
+                                     (ProtobufCServiceDestroy) destroy);
+}
+static const ProtobufCMethodDescriptor log__v1__transactions__method_descriptors[2] =
+{
+  { "ListTransactions", &log__v1__list_transactions_request__descriptor, &log__v1__list_transactions_response__descriptor },
+  { "AbortTransaction", &log__v1__abort_transaction_request__descriptor, &log__v1__abort_transaction_response__descriptor },
+};
+const unsigned log__v1__transactions__method_indices_by_name[] = {
+  1,        /* AbortTransaction */
+  0         /* ListTransactions */
+};
+const ProtobufCServiceDescriptor log__v1__transactions__descriptor =
+{
+  PROTOBUF_C__SERVICE_DESCRIPTOR_MAGIC,
+  "log.v1.Transactions",
+  "Transactions",
+  "Log__V1__Transactions",
+  "log.v1",
+  2,
+  log__v1__transactions__method_descriptors,
+  log__v1__transactions__method_indices_by_name
+};
+void log__v1__transactions__list_transactions(ProtobufCService *service,
+                                              const Log__V1__ListTransactionsRequest *input,
+                                              Log__V1__ListTransactionsResponse_Closure closure,
+                                              void *closure_data)
+{
+  assert(service->descriptor == &log__v1__transactions__descriptor);
+  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__transactions__abort_transaction(ProtobufCService *service,
+                                              const Log__V1__AbortTransactionRequest *input,
+                                              Log__V1__AbortTransactionResponse_Closure closure,
+                                              void *closure_data)
+{
+  assert(service->descriptor == &log__v1__transactions__descriptor);
+  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__transactions__init (Log__V1__Transactions_Service *service,
+                                  Log__V1__Transactions_ServiceDestroy destroy)
+{
+  protobuf_c_service_generated_init (&service->base,
+                                     &log__v1__transactions__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
 static const ProtobufCMethodDescriptor log__v1__access__method_descriptors[2] =

@@ -1774,6 +1774,96 @@ void   raft__v1__cursors__free_unpacked
   assert(message->base.descriptor == &raft__v1__cursors__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raft__v1__transaction_change__init
+                     (Raft__V1__TransactionChange         *message)
+{
+  static const Raft__V1__TransactionChange init_value = RAFT__V1__TRANSACTION_CHANGE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__transaction_change__get_packed_size
+                     (const Raft__V1__TransactionChange *message)
+{
+  assert(message->base.descriptor == &raft__v1__transaction_change__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__transaction_change__pack
+                     (const Raft__V1__TransactionChange *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__transaction_change__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__transaction_change__pack_to_buffer
+                     (const Raft__V1__TransactionChange *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__transaction_change__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__TransactionChange *
+       raft__v1__transaction_change__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__TransactionChange *)
+     protobuf_c_message_unpack (&raft__v1__transaction_change__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__transaction_change__free_unpacked
+                     (Raft__V1__TransactionChange *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__transaction_change__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__open_records_state__init
+                     (Raft__V1__OpenRecordsState         *message)
+{
+  static const Raft__V1__OpenRecordsState init_value = RAFT__V1__OPEN_RECORDS_STATE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__open_records_state__get_packed_size
+                     (const Raft__V1__OpenRecordsState *message)
+{
+  assert(message->base.descriptor == &raft__v1__open_records_state__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__open_records_state__pack
+                     (const Raft__V1__OpenRecordsState *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__open_records_state__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__open_records_state__pack_to_buffer
+                     (const Raft__V1__OpenRecordsState *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__open_records_state__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__OpenRecordsState *
+       raft__v1__open_records_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__OpenRecordsState *)
+     protobuf_c_message_unpack (&raft__v1__open_records_state__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__open_records_state__free_unpacked
+                     (Raft__V1__OpenRecordsState *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__open_records_state__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raft__v1__kafka_group_change__init
                      (Raft__V1__KafkaGroupChange         *message)
 {
@@ -4970,7 +5060,7 @@ const ProtobufCMessageDescriptor raft__v1__members__descriptor =
   (ProtobufCMessageInit) raft__v1__members__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[21] =
+static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[23] =
 {
   {
     "index",
@@ -5224,6 +5314,30 @@ static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[21
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "transactions",
+    28,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__Checkpoint, n_transactions),
+    offsetof(Raft__V1__Checkpoint, transactions),
+    &raft__v1__transaction_change__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "open_records",
+    29,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__Checkpoint, n_open_records),
+    offsetof(Raft__V1__Checkpoint, open_records),
+    &raft__v1__open_records_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   10,   /* field[10] = cursors */
@@ -5242,11 +5356,13 @@ static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   4,   /* field[4] = max_timestamp */
   5,   /* field[5] = members */
   2,   /* field[2] = next_offset */
+  22,   /* field[22] = open_records */
   6,   /* field[6] = producers */
   17,   /* field[17] = sequences */
   8,   /* field[8] = settings */
   7,   /* field[7] = start */
   1,   /* field[1] = term */
+  21,   /* field[21] = transactions */
 };
 static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[5 + 1] =
 {
@@ -5255,7 +5371,7 @@ static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[5 + 1] =
   { 20, 15 },
   { 23, 17 },
   { 25, 18 },
-  { 0, 21 }
+  { 0, 23 }
 };
 const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
 {
@@ -5265,7 +5381,7 @@ const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
   "Raft__V1__Checkpoint",
   "raft.v1",
   sizeof(Raft__V1__Checkpoint),
-  21,
+  23,
   raft__v1__checkpoint__field_descriptors,
   raft__v1__checkpoint__field_indices_by_name,
   5,  raft__v1__checkpoint__number_ranges,
@@ -5799,7 +5915,7 @@ const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor =
   (ProtobufCMessageInit) raft__v1__log_changes__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[12] =
+static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[13] =
 {
   {
     "log",
@@ -5945,6 +6061,18 @@ static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[12
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "last_kept",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogChange, last_kept),
+    &raft__v1__deleted_log__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_change__field_indices_by_name[] = {
   11,   /* field[11] = compaction */
@@ -5952,6 +6080,7 @@ static const unsigned raft__v1__log_change__field_indices_by_name[] = {
   9,   /* field[9] = deleted_end */
   4,   /* field[4] = deletes */
   7,   /* field[7] = is_read */
+  12,   /* field[12] = last_kept */
   0,   /* field[0] = log */
   1,   /* field[1] = name */
   6,   /* field[6] = order */
@@ -5963,7 +6092,7 @@ static const unsigned raft__v1__log_change__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__log_change__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 12 }
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_change__descriptor =
 {
@@ -5973,7 +6102,7 @@ const ProtobufCMessageDescriptor raft__v1__log_change__descriptor =
   "Raft__V1__LogChange",
   "raft.v1",
   sizeof(Raft__V1__LogChange),
-  12,
+  13,
   raft__v1__log_change__field_descriptors,
   raft__v1__log_change__field_indices_by_name,
   1,  raft__v1__log_change__number_ranges,
@@ -6702,7 +6831,7 @@ const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor =
   (ProtobufCMessageInit) raft__v1__named_log_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__cursors__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raft__v1__cursors__field_descriptors[4] =
 {
   {
     "cursors",
@@ -6740,16 +6869,29 @@ static const ProtobufCFieldDescriptor raft__v1__cursors__field_descriptors[3] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "transactions",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__Cursors, n_transactions),
+    offsetof(Raft__V1__Cursors, transactions),
+    &raft__v1__transaction_change__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__cursors__field_indices_by_name[] = {
   0,   /* field[0] = cursors */
   2,   /* field[2] = idle_time */
   1,   /* field[1] = kafka_groups */
+  3,   /* field[3] = transactions */
 };
 static const ProtobufCIntRange raft__v1__cursors__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raft__v1__cursors__descriptor =
 {
@@ -6759,11 +6901,308 @@ const ProtobufCMessageDescriptor raft__v1__cursors__descriptor =
   "Raft__V1__Cursors",
   "raft.v1",
   sizeof(Raft__V1__Cursors),
-  3,
+  4,
   raft__v1__cursors__field_descriptors,
   raft__v1__cursors__field_indices_by_name,
   1,  raft__v1__cursors__number_ranges,
   (ProtobufCMessageInit) raft__v1__cursors__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__transaction_change__field_descriptors[15] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__TransactionChange, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "forgets",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__TransactionChange, forgets),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "subject",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__TransactionChange, subject),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "producer",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__TransactionChange, producer),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "epoch",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__TransactionChange, epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "previous_producer",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__TransactionChange, previous_producer),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "previous_epoch",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__TransactionChange, previous_epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "timeout_ms",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__TransactionChange, timeout_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "status",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__TransactionChange, status),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "has_timed_out",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__TransactionChange, has_timed_out),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "since",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__TransactionChange, since),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "started",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__TransactionChange, started),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "logs",
+    13,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__TransactionChange, n_logs),
+    offsetof(Raft__V1__TransactionChange, logs),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "groups",
+    14,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raft__V1__TransactionChange, n_groups),
+    offsetof(Raft__V1__TransactionChange, groups),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "offsets",
+    15,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__TransactionChange, n_offsets),
+    offsetof(Raft__V1__TransactionChange, offsets),
+    &raft__v1__cursor_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__transaction_change__field_indices_by_name[] = {
+  4,   /* field[4] = epoch */
+  1,   /* field[1] = forgets */
+  13,   /* field[13] = groups */
+  9,   /* field[9] = has_timed_out */
+  0,   /* field[0] = id */
+  12,   /* field[12] = logs */
+  14,   /* field[14] = offsets */
+  6,   /* field[6] = previous_epoch */
+  5,   /* field[5] = previous_producer */
+  3,   /* field[3] = producer */
+  10,   /* field[10] = since */
+  11,   /* field[11] = started */
+  8,   /* field[8] = status */
+  2,   /* field[2] = subject */
+  7,   /* field[7] = timeout_ms */
+};
+static const ProtobufCIntRange raft__v1__transaction_change__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 15 }
+};
+const ProtobufCMessageDescriptor raft__v1__transaction_change__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.TransactionChange",
+  "TransactionChange",
+  "Raft__V1__TransactionChange",
+  "raft.v1",
+  sizeof(Raft__V1__TransactionChange),
+  15,
+  raft__v1__transaction_change__field_descriptors,
+  raft__v1__transaction_change__field_indices_by_name,
+  1,  raft__v1__transaction_change__number_ranges,
+  (ProtobufCMessageInit) raft__v1__transaction_change__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__open_records_state__field_descriptors[4] =
+{
+  {
+    "producer",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__OpenRecordsState, producer),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "log",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__OpenRecordsState, log),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "index",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__OpenRecordsState, index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "runs",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__OpenRecordsState, runs),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__open_records_state__field_indices_by_name[] = {
+  2,   /* field[2] = index */
+  1,   /* field[1] = log */
+  0,   /* field[0] = producer */
+  3,   /* field[3] = runs */
+};
+static const ProtobufCIntRange raft__v1__open_records_state__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor raft__v1__open_records_state__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.OpenRecordsState",
+  "OpenRecordsState",
+  "Raft__V1__OpenRecordsState",
+  "raft.v1",
+  sizeof(Raft__V1__OpenRecordsState),
+  4,
+  raft__v1__open_records_state__field_descriptors,
+  raft__v1__open_records_state__field_indices_by_name,
+  1,  raft__v1__open_records_state__number_ranges,
+  (ProtobufCMessageInit) raft__v1__open_records_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raft__v1__kafka_group_change__field_descriptors[13] =
@@ -7462,7 +7901,7 @@ const ProtobufCMessageDescriptor raft__v1__producer_state__descriptor =
   (ProtobufCMessageInit) raft__v1__producer_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__producer_batches__field_descriptors[6] =
+static const ProtobufCFieldDescriptor raft__v1__producer_batches__field_descriptors[7] =
 {
   {
     "producer",
@@ -7536,11 +7975,24 @@ static const ProtobufCFieldDescriptor raft__v1__producer_batches__field_descript
     0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_transactional",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ProducerBatches, is_transactional),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__producer_batches__field_indices_by_name[] = {
   5,   /* field[5] = batches */
   3,   /* field[3] = epoch */
   4,   /* field[4] = idle_from */
+  6,   /* field[6] = is_transactional */
   1,   /* field[1] = log */
   0,   /* field[0] = producer */
   2,   /* field[2] = subject */
@@ -7548,7 +8000,7 @@ static const unsigned raft__v1__producer_batches__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__producer_batches__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 6 }
+  { 0, 7 }
 };
 const ProtobufCMessageDescriptor raft__v1__producer_batches__descriptor =
 {
@@ -7558,7 +8010,7 @@ const ProtobufCMessageDescriptor raft__v1__producer_batches__descriptor =
   "Raft__V1__ProducerBatches",
   "raft.v1",
   sizeof(Raft__V1__ProducerBatches),
-  6,
+  7,
   raft__v1__producer_batches__field_descriptors,
   raft__v1__producer_batches__field_indices_by_name,
   1,  raft__v1__producer_batches__number_ranges,

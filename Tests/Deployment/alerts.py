@@ -18,11 +18,14 @@ import checks
 import clusters
 import datafolder
 import faults
+import kafkas
 import servers
+import testclock
 import web
 from checks import equal, within
 from loneworker import Worker
 from manifests import RULES
+from rawtransactions import Producer
 from stubs import log_pb2 as pb
 
 check = checks.Checks()
@@ -37,7 +40,7 @@ class Prometheus:
         folder = cluster.workspace.path
         rules, interval = RULES.read_text(), "500ms" if shortened else "5s"
         if shortened:
-            rules = re.sub(r"(\[|offset )\d+[mh]", r"\g<1>8s", re.sub(r"for: \w+", "for: 1s", rules))
+            rules = re.sub(r"(\[|offset )\d+[mh]", r"\g<1>8s", re.sub(r"for: \w+", "for: 1s", rules)).replace("> 300", "> 60")
         (folder / "rules.yaml").write_text(rules)
         (folder / "prometheus.yaml").write_text(json.dumps({
             "global": {"scrape_interval": interval, "evaluation_interval": interval}, "rule_files": ["rules.yaml"],
@@ -191,6 +194,20 @@ def a_group_whose_workers_are_gone(cluster, prometheus):
 
 
 @check
+def a_transaction_that_stays_open(cluster, prometheus):
+    def hang():
+        cluster.create("payments")
+        with cluster.raw() as connection:
+            Producer(connection, 'sink "1"', "payments").write(b"open")
+        testclock.sleep(60)
+
+    def abort():
+        (alert,) = prometheus.query('ALERTS{alertname="DistlogTransactionOpen"}')
+        cluster.client("transaction", "abort", alert["metric"]["transaction"], "--yes")
+    prometheus.prove("TransactionOpen", hang, abort)
+
+
+@check
 def no_alert_is_left_out(_, prometheus):
     equal(set(re.findall(r"alert: (.*)", RULES.read_text())) - prometheus.proved, set(), "alerts that have not fired")
 
@@ -198,7 +215,7 @@ def no_alert_is_left_out(_, prometheus):
 def main():
     checks.give_up_after(900)
     with servers.Workspace() as workspace:
-        cluster = clusters.Cluster(workspace, flags=[*clusters.CALM, "--raft-slow-disk-timeout", "2s", "--storage-segment-bytes", "1MiB"])
+        cluster = kafkas.Cluster(workspace, flags=[*clusters.CALM, "--raft-slow-disk-timeout", "2s", "--storage-segment-bytes", "1MiB"])
         prometheus = Prometheus(cluster)
         try:
             return check.run(cluster.start(), prometheus, only=sys.argv[1:])

@@ -221,3 +221,20 @@ tests:
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 60m,
          exp_samples: [{labels: '{alertname="DistlogGroupPaused"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_transaction_open_seconds{job="distlog", instance="a", transaction="t%201"}', values: _ 60+60x5 stale}
+      - {series: 'distlog_transaction_open_seconds{job="distlog", instance="b", transaction="t%201"}', values: _x7 420 stale}
+    alert_rule_test:
+      - {alertname: DistlogTransactionOpen, eval_time: 5m, exp_alerts: []}
+      - alertname: DistlogTransactionOpen
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: distlog, transaction: t%201, severity: warning}
+            exp_annotations:
+              summary: "The transaction t%201 has been open for 7m 0s, and readers of its logs wait."
+              runbook: docs/operations.md#a-transaction-stays-open
+      - {alertname: DistlogTransactionOpen, eval_time: 8m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 6m,
+         exp_samples: [{labels: '{alertname="DistlogTransactionOpen"}', value: 1}]}

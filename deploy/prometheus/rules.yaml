@@ -156,6 +156,14 @@ groups:
           summary: "The group {{ $labels.group }} is still paused."
           runbook: docs/operations.md#a-group-is-blocked
 
+      - alert: DistlogTransactionOpen
+        # Flink keeps a transaction open from one checkpoint to the next: stay above that interval.
+        expr: max by (namespace, job, transaction) (distlog_transaction_open_seconds) > 300
+        labels: {severity: warning}
+        annotations:
+          summary: "The transaction {{ $labels.transaction }} has been open for {{ $value | humanizeDuration }}, and readers of its logs wait."
+          runbook: docs/operations.md#a-transaction-stays-open
+
       - alert: DistlogAlarm
         expr: distlog_alarm{kind!~"DISK_LOW|DISK_FULL|STORAGE_FAILED|CERTIFICATE_EXPIRES|GROUP_BLOCKED|GROUP_FAILING"} == 1
         for: 2m

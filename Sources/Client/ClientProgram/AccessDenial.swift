@@ -19,6 +19,8 @@ struct AccessDenial {
       case "truncate": ("delete records of log \"\(object)\"", object)
       case "cursor": ("use cursors of log \"\(object)\"", object)
       case "group": (object == "*" ? "use consumer groups" : "use the group \"\(object)\"", object)
+      case "transaction":
+        (object == "*" ? "use transactions" : "use the transactional id \"\(object)\"", object)
       case "backup": ("back up log \"\(object)\"", object)
       default: ("\(action) log \"\(object)\"", object)
       }

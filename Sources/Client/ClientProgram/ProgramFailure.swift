@@ -61,7 +61,8 @@ package struct ProgramFailure: Error, Equatable, Sendable {
   /// The keys of `metadata` whose values are numbers in JSON output. Other values stay text, even if all digits.
   private static let numbers: Set<String> = [
     "acknowledged", "alive", "computed", "end", "epoch", "expected", "given", "index", "lastOffset",
-    "limit", "next", "next_offset", "number", "offset", "size", "start", "term", "voters",
+    "limit", "next", "next_offset", "number", "offset", "size", "stable_offset", "start", "term",
+    "voters",
   ]
 
   /// The text for standard error: message and hint on separate lines, or one JSON object.

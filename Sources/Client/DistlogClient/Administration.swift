@@ -136,7 +136,7 @@ public struct LogChecksum: Sendable, Equatable {
   public var offsets: Range<UInt64>
   /// Number of records at these offsets.
   public var records: UInt64 = 0
-  /// Number of records that compaction had removed from the whole log. While servers differ in this, their checksums may differ.
+  /// Number of records that compaction and aborts had removed from the whole log. While servers differ in this, their checksums may differ.
   public var removedRecords: UInt64 = 0
 }
 

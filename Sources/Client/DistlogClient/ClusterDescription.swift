@@ -92,8 +92,12 @@ public struct LogDescription: Sendable, Equatable {
   public var compactAfter: Duration
   /// How long a tombstone stays after compaction has removed its key's records.
   public var tombstoneRetention: Duration
-  /// Number of `offsets` whose records compaction has removed.
+  /// Number of `offsets` whose records compaction or an abort has removed.
   public var removedRecords: UInt64
+  /// Readers get the records before this offset: the first one in an open transaction, or else the end.
+  public var stableOffset: UInt64
+  /// The transaction that readers wait for at `stableOffset`.
+  public var openTransaction: OpenTransaction?
 
   /// Number of records that the log has.
   public var records: UInt64 {
@@ -127,6 +131,8 @@ public struct LogDescription: Sendable, Equatable {
     compactAfter = .milliseconds(max(0, info.config?.compactAfterMs ?? 0))
     tombstoneRetention = .milliseconds(max(0, info.config?.tombstoneRetentionMs ?? 0))
     removedRecords = info.removedRecords
+    stableOffset = info.openTransaction == nil ? info.endOffset : info.stableOffset
+    openTransaction = info.openTransaction.map { OpenTransaction($0) }
     contentType = info.config?.contentType ?? ""
     labels = Dictionary(info.config?.labels.pairs.map { ($0, $1) } ?? []) { $1 }
   }

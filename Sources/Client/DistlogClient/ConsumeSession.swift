@@ -188,7 +188,7 @@ package final class ConsumeSession {
       self.channel = channel
     }
     let request = options.request(heartbeat: maxSilence / Self.heartbeatsPerSilence)
-    let stream = ConsumeStream(request, on: channel, maxSilence: maxSilence)
+    let stream = ConsumeStream(request, on: channel, maxSilence: maxSilence, warnings: warnings)
     self.stream = stream
     return stream
   }

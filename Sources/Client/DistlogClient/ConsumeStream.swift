@@ -40,8 +40,11 @@ final class ConsumeStream: @unchecked Sendable {
   private var checkedBytes = 0
   /// The position in the newest message, if the request is for several logs.
   private var orderPosition: [UInt8]?
+  private var transactionWait: TransactionWait
 
-  init(_ request: ConsumeRequest, on channel: RPCChannel, maxSilence: Duration) {
+  init(_ request: ConsumeRequest, on channel: RPCChannel, maxSilence: Duration, warnings: Warnings)
+  {
+    transactionWait = TransactionWait(warnings, follows: request.stop == .never)
     self.channel = channel
     self.maxSilence = maxSilence
     orderPosition = request.logs.isEmpty && !request.wholeTopic ? nil : []
@@ -152,6 +155,7 @@ extension ConsumeStream: ClientCallHandler {
       checkedBytes = call.receivedBytes
       let batch = try RecordBatch(copying: message)
       guard !isForTopic || batch.partitions > 0 else { return giveUp(.withoutTopics) }
+      transactionWait.note(batch.openTransaction)
       var isForReader = batch.count > 0 || batch.lostRecords > 0 || batch.isStalled
       if let before = orderPosition {
         // An earlier version ignores `logs`, and sends the records of the default log.

@@ -6,6 +6,7 @@ extension DistlogClient {
   ///
   /// It reflects all writes that were acknowledged before the call. A topic's name means all its partitions. At the first call
   /// for a log, the leader reads all of it, and goes on with that after a timeout.
+  /// Waits for open transactions, and throws TRANSACTION_OPEN if one outlasts the timeout.
   public func latest(key: [UInt8], in log: String = "") async throws(DistlogError) -> Record? {
     do throws(DistlogError) {
       let batch: RecordBatch = try await latestBatch(key: key, in: log)
@@ -27,8 +28,7 @@ extension DistlogClient {
   package func latestBatch(key: [UInt8], in log: String) async throws(DistlogError) -> RecordBatch {
     var response: ConsumeResponse = ConsumeResponse()
     do throws(DistlogError) {
-      let found: GetLatestResponse = try await callLeader(
-        .getLatest, GetLatestRequest(log: log, key: key).serialized(), isRepeatable: true)
+      let found: GetLatestResponse = try await lookUp(GetLatestRequest(log: log, key: key))
       (response.record, response.log) = (found.record, found.log)
     } catch {
       guard error.code == "UNIMPLEMENTED" else { throw error }
@@ -39,5 +39,24 @@ extension DistlogClient {
     }
     guard let batch, batch.count == 1 else { throw .unexpectedResponse("no record for the key") }
     return batch
+  }
+
+  /// Asks with a short wait, to say what it waits for, and then with a long one. Many short ones could each find a newer transaction.
+  private func lookUp(_ request: GetLatestRequest) async throws(DistlogError) -> GetLatestResponse {
+    let limit: ContinuousClock.Instant = .now + configuration.timeout
+    var brief: GetLatestRequest = request
+    brief.waitMs = 1_000
+    do throws(DistlogError) {
+      return try await callLeader(.getLatest, brief.serialized(), isRepeatable: true, before: limit)
+    } catch {
+      let rest: Duration = ContinuousClock.now.duration(to: limit)
+      guard error.isTransactionOpen, rest > configuration.timeout / 4 else { throw error }
+      if let id = error.metadata["transaction"], !id.isEmpty {
+        warnings.once(TransactionWait.text(id))
+      }
+      return try await callLeader(
+        path: LogMethod.getLatest.path, request.serialized(), isRepeatable: true, longPoll: rest,
+        before: limit)
+    }
   }
 }

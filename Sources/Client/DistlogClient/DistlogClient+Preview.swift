@@ -33,7 +33,7 @@ extension DistlogClient {
       compacted: info.previewRemovedRecords, isPartial: info.previewIsPartial)
   }
 
-  /// The number of these offsets, without those that compaction has removed, if the caller may describe the log.
+  /// The number of these offsets, without those that compaction or an abort has removed, if the caller may describe the log.
   package func recordCount(_ offsets: Range<UInt64>, in log: String) async -> UInt64 {
     let all: UInt64 = offsets.upperBound - offsets.lowerBound
     guard let end = try? await preview(log, before: offsets.upperBound), end.gaps > 0,

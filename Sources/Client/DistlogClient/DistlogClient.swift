@@ -230,6 +230,7 @@ public final class DistlogClient: Sendable {
     do {
       let _: ConsumeResponse = try await call(.consume, request.serialized())
     } catch {
+      if error.isTransactionOpen { return }
       let isAtEnd = error.metadata["end"] == String(offset)
       guard error.reason == "OFFSET_OUT_OF_RANGE", isAtEnd else { throw error }
     }

@@ -50,6 +50,9 @@ extension DistlogError {
 
   /// Whether the connection failed or the server reported itself as unavailable.
   var isConnectionFailure: Bool {
-    origin == .unreachable || (code == "UNAVAILABLE" && origin == .server)
+    origin == .unreachable || (code == "UNAVAILABLE" && origin == .server && !isTransactionOpen)
   }
+
+  /// Whether a read would have had to wait for a transaction. Another server would say the same.
+  var isTransactionOpen: Bool { reason == "TRANSACTION_OPEN" }
 }

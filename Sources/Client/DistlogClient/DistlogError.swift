@@ -116,6 +116,9 @@ extension DistlogError {
     case "GROUP_MISMATCH":
       "`distlog-client group show` shows the group's source; another source needs another group"
     case "LOG_NOT_FOUND": "`distlog-client log list` shows the logs"
+    case "TRANSACTION_OPEN":
+      "try again when it has ended; `distlog-client transaction list` shows its age and timeout"
+    case "TRANSACTION_NOT_OPEN": "`distlog-client transaction list` shows the open ones"
     case "TOKEN_EXPIRED": "get a new access token"
     default:
       switch error.code {

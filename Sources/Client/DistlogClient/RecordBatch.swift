@@ -28,6 +28,8 @@ public struct RecordBatch: Sendable {
   private(set) var partitions: UInt32 = 0
   /// Whether the server gets no new records at the moment.
   private(set) var isStalled = false
+  /// The id of the transaction that the read waits for, if any.
+  private(set) var openTransaction: String = ""
   /// Belongs to `nextOffset`: a restore or a recovery may use that offset again.
   package private(set) var history: UInt64 = 0
 
@@ -53,6 +55,7 @@ public struct RecordBatch: Sendable {
       case .varint(17): logID = try reader.varint()
       case .length(18): gap = Gap(rawValue: try reader.string(field: 18))
       case .varint(19): partitions = UInt32(truncatingIfNeeded: try reader.varint())
+      case .length(20): openTransaction = try reader.string(field: 20)
       case .varint(30): history = try reader.varint()
       default: try reader.skip(tag)
       }

@@ -146,6 +146,10 @@ package struct ConsumeResponse: ProtobufMessage {
   package var gap = ""
   /// Of the topic, if it has several or the request has `wholeTopic`.
   package var partitions: UInt32 = 0
+  /// In a response without records: the escaped id of the transaction that the read waits for.
+  package var openTransaction: String = ""
+  /// With `openTransaction`, in a read of one log: its first offset.
+  package var stableOffset: UInt64 = 0
 
   package init() {}
 
@@ -164,6 +168,8 @@ package struct ConsumeResponse: ProtobufMessage {
     FieldDescription(17, "log_id", .uint64),
     FieldDescription(18, "gap", .string),
     FieldDescription(19, "partitions", .uint32),
+    FieldDescription(20, "open_transaction", .string),
+    FieldDescription(21, "stable_offset", .uint64),
     FieldDescription(30, "history", .uint64),
   ]
 
@@ -184,6 +190,8 @@ package struct ConsumeResponse: ProtobufMessage {
       case .varint(30): history = try reader.varint()
       case .length(18): gap = try reader.string(field: 18)
       case .varint(19): partitions = try reader.uint32()
+      case .length(20): openTransaction = try reader.string(field: 20)
+      case .varint(21): stableOffset = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -203,6 +211,8 @@ package struct ConsumeResponse: ProtobufMessage {
     writer.varint(17, logID)
     writer.string(18, gap)
     writer.varint(19, partitions)
+    writer.string(20, openTransaction)
+    writer.varint(21, stableOffset)
     writer.varint(30, history)
   }
 }

@@ -5,6 +5,8 @@ package struct GetLatestRequest: TableDrivenMessage {
   /// A topic's name means all its partitions.
   package var log: String = ""
   package var key: [UInt8] = []
+  /// How long to wait for open transactions; 0 for most of the call's deadline.
+  package var waitMs: UInt32 = 0
 
   package init() {}
 
@@ -12,7 +14,7 @@ package struct GetLatestRequest: TableDrivenMessage {
 
   package static let descriptorName: String = "log.v1.GetLatestRequest"
   package static let table: [TableField<Self>] = [
-    .string(1, "log", \.log), .bytes(2, "key", \.key),
+    .string(1, "log", \.log), .bytes(2, "key", \.key), .uint32(3, "wait_ms", \.waitMs),
   ]
 }
 

@@ -39,7 +39,7 @@ package struct LogInfo: TableDrivenMessage {
   package var previewed = false
   /// The records before this offset would be past the limits of the preview, and held by no cursor.
   package var previewStartOffset: UInt64 = 0
-  /// Number of offsets between start and end whose records compaction has removed.
+  /// Number of offsets between start and end whose records compaction or an abort has removed.
   package var removedRecords: UInt64 = 0
   /// How many more it would remove with the settings of the preview.
   package var previewRemovedRecords: UInt64 = 0
@@ -47,6 +47,10 @@ package struct LogInfo: TableDrivenMessage {
   package var previewIsPartial: Bool = false
   /// How many of `removedRecords` are before `previewStartOffset`.
   package var removedBeforePreview: UInt64 = 0
+  /// The first offset in an open transaction, or else `endOffset`; 0 from versions before 1.2.
+  package var stableOffset: UInt64 = 0
+  /// The transaction at `stableOffset`.
+  package var openTransaction: TransactionInfo?
 
   /// Number of records that the log has.
   package var records: UInt64 {
@@ -75,6 +79,8 @@ package struct LogInfo: TableDrivenMessage {
     .uint64(23, "preview_removed_records", \.previewRemovedRecords),
     .bool(24, "preview_is_partial", \.previewIsPartial),
     .uint64(25, "removed_before_preview", \.removedBeforePreview),
+    .uint64(26, "stable_offset", \.stableOffset),
+    .message(27, "open_transaction", \.openTransaction),
   ]
 }
 

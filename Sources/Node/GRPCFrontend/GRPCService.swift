@@ -32,7 +32,7 @@ package final class GRPCService: Sendable {
 
   /// The methods to register with the RPC server.
   /// - Parameters:
-  ///   - groups: without it, consumer groups are not served.
+  ///   - groups: without it, consumer groups and transactions are not served.
   ///   - refusal: returns the access check for calls to a method; see `RPCMethod.refusal`.
   package static func methods(
     of operations: LogServiceSlot, groups: GroupService? = nil,
@@ -53,7 +53,19 @@ package final class GRPCService: Sendable {
       }
     }
     guard let groups else { return ofLogs }
-    return ofLogs
+    // The port checks only who calls. The operations check the right on each id.
+    let ofTransactions: [RPCMethod] = TransactionMethod.allCases.map {
+      (method: TransactionMethod) -> RPCMethod in
+      RPCMethod(
+        path: method.path, shape: .unary, maxMessageBytes: 64 << 10, refusal: refusal(.whoAmI)
+      ) { call in
+        guard let service = slot.service else {
+          return RejectedCall(Status(OperationError.notReady), call)
+        }
+        return service.startAsMember(call) { groups.start(method, $0, call) }
+      }
+    }
+    return ofLogs + ofTransactions
       + GroupMethod.allCases.map { method in
         RPCMethod(
           path: method.path, shape: .unary, maxMessageBytes: method == .commit ? nil : 64 << 10,
@@ -71,12 +83,18 @@ package final class GRPCService: Sendable {
     if let tracer = core.tracer, method != .heartbeat {
       call.beginSpan(tracer, server: core.about.advertisedAddress)
     }
+    return startAsMember(call) { groups.start(method, $0, call) }
+  }
+
+  private func startAsMember(_ call: ServerCall, _ handler: (GRPCLoop) -> any ServerCallHandler)
+    -> any ServerCallHandler
+  {
     if let refusal = clusterRefusal(call) ?? core.memberRefusal.map({ Status($0) }) {
       return RejectedCall(refusal, call)
     }
     let loop = loop(of: call)
     return loop.operations.isDraining
-      ? RejectedCall(.stopping, call) : groups.start(method, loop, call)
+      ? RejectedCall(.stopping, call) : handler(loop)
   }
 
   /// The methods that describe the API to clients such as grpcurl.
@@ -158,7 +176,12 @@ package final class GRPCService: Sendable {
         done(.failure(refusal))
         return nil
       }
-      let lookup: KeyLookup = KeyLookup(request, for: call.subject, on: loop.operations) {
+      // Ends before the deadline, so that the caller learns which transaction is open.
+      let left: TimeAmount = (call.deadline ?? NIODeadline.distantFuture) - NIODeadline.now()
+      let lookup: KeyLookup = KeyLookup(
+        request, for: call.subject, on: loop.operations,
+        maxWait: .nanoseconds(left.nanoseconds / 8 * 7)
+      ) {
         done($0.mapError { Status($0) })
       }
       return lookup.cancel

@@ -5,7 +5,7 @@ package import LogOperations
 import Protobuf
 package import RPC
 
-/// The handlers of the gRPC service `log.v1.Groups`.
+/// The handlers of the gRPC services `log.v1.Groups` and `log.v1.Transactions`, whose access rules do not name logs.
 package struct GroupService: Sendable {
   /// See `RPCMethod.refusal`.
   let refusal: @Sendable (ServerCall) -> Status?
@@ -19,6 +19,12 @@ package struct GroupService: Sendable {
   /// Runs a call that another server has forwarded for its client. Returns nil if it is for another service.
   package func run(_ call: ForwardedCall, on core: LogServiceCore) async -> Result<[UInt8], Status>?
   {
+    if let method = TransactionMethod(rawValue: call.method) {
+      let caller: Requester = requester(call.subject, mayForward: false)
+      return await result { () throws(OperationError) in
+        try await TransactionAdministration(on: core, by: caller).run(method, call.request)
+      }
+    }
     guard let method = GroupMethod(rawValue: call.method) else { return nil }
     return await result { () throws(OperationError) in
       try await core.groups.run(
@@ -46,8 +52,6 @@ package struct GroupService: Sendable {
     if method == .heartbeat {
       return AsyncCall(nil, ending: { await Self.heartbeat($0, groups, caller) })
     }
-    let doubt = UnknownOutcomeStatuses(
-      atDeadline: .outcomeUnknownAtDeadline, whenStopping: .outcomeUnknownWhenStopping)
     return AsyncCall(
       changes ? doubt : nil,
       serialized: { request in
@@ -55,6 +59,30 @@ package struct GroupService: Sendable {
           try await groups.run(method, request, by: caller)
         }
       })
+  }
+
+  func start(_ method: TransactionMethod, _ loop: GRPCLoop, _ call: ServerCall)
+    -> any ServerCallHandler
+  {
+    let caller: Requester = requester(
+      call.subject, mayForward: call.mayForward,
+      isValid: call.authorization?.laterCheck(of: LogMethod.whoAmI.path))
+    let transactions: TransactionAdministration = TransactionAdministration(
+      on: loop.core, by: caller)
+    // A client without the right must not use up the limit of traces.
+    if let tracer = loop.core.tracer, transactions.isPermitted {
+      call.beginSpan(tracer, server: loop.core.about.advertisedAddress)
+    }
+    return AsyncCall(
+      method == .abort ? doubt : nil,
+      serialized: { request in
+        await result { () throws(OperationError) in try await transactions.run(method, request) }
+      })
+  }
+
+  private var doubt: UnknownOutcomeStatuses {
+    UnknownOutcomeStatuses(
+      atDeadline: .outcomeUnknownAtDeadline, whenStopping: .outcomeUnknownWhenStopping)
   }
 
   private static func heartbeat(_ bytes: [UInt8], _ groups: GroupOperations, _ caller: Requester)

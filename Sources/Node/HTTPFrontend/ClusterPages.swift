@@ -157,6 +157,15 @@ extension JSONObject {
     set("startOffset", log.startOffset)
     set("endOffset", log.endOffset)
     set("records", log.records)
+    if let transaction = log.openTransaction {
+      var entry: JSONObject = JSONObject()
+      entry.set("id", transaction.id)
+      entry.set("started", time: transaction.startedUnixNano)
+      entry.set("openMs", transaction.openMs)
+      entry.set("timeoutMs", transaction.timeoutMs)
+      set("stableOffset", log.stableOffset)
+      set("openTransaction", entry)
+    }
     if let config = log.config, config.compact == .on {
       set("compact", true)
       set("compactAfterMs", max(0, config.compactAfterMs))

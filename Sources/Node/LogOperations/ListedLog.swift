@@ -83,7 +83,12 @@ struct ListedLog {
     for log in others {
       info.startOffset &+= log.offsets.lowerBound
       info.endOffset &+= log.offsets.upperBound
+      info.stableOffset &+= log.stableEnd
       info.removedRecords &+= log.removed.count(in: log.offsets)
+    }
+    if others.contains(where: { !$0.isStable }) {
+      info.openTransaction = core.oldestTransaction(
+        holding: logs.map(\.id), in: core.runner.logs.named)
     }
     let cursors: [CursorInfo] = cursors("", limit: limit, in: consumers) { _ in true }.map(\.sum)
     return LogSummary(info: info, cursors: cursors, partitions: partitions)

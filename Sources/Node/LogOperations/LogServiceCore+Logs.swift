@@ -127,6 +127,16 @@ extension LogServiceCore {
     info.closed = log.isClosed
     info.startOffset = log.offsets.lowerBound
     info.endOffset = log.offsets.upperBound
+    info.stableOffset = info.endOffset
+    if !log.isStable {
+      // The transaction may have ended since `log` was looked up, so both fields come from the newer state.
+      let table: LogTable = runner.logs.named
+      info.stableOffset = min(
+        info.endOffset, max(log.stableEnd, table[id: log.id]?.stableEnd ?? info.endOffset))
+      if info.stableOffset < info.endOffset {
+        info.openTransaction = oldestTransaction(holding: [log.id], in: table)
+      }
+    }
     log.describeStorage(in: &info, folderCreated: about.logCreated)
     var id = runner.log.identity.logInstanceID
     id.low ^= log.id

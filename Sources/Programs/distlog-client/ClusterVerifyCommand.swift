@@ -205,7 +205,7 @@ struct ClusterVerifyCommand: Verb {
         if earlier == sums.mapValues(\.crc32c) { return sums }
         throw ProgramFailure(
           .unhealthy, code: "NOTHING_IN_COMMON",
-          "compaction kept removing records while they were compared",
+          "compaction or aborts kept removing records while they were compared",
           hint: "try again, or raise --timeout")
       }
       earlier = sums.mapValues(\.crc32c)

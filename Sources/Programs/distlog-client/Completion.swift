@@ -7,6 +7,7 @@ import Synchronization
 enum Completion {
   static let cursors = live { try await $0.cursors().map(\.name) }
   static let groups = live { try await $0.groups().map(\.name) }
+  static let transactions: CompletionKind = live { try await $0.transactions().map(\.id) }
   static let servers = live { try await $0.servers().servers.map(\.id) }
   static let contexts = CompletionKind.custom { _, _, _ in (try? Contexts().names()) ?? [] }
 

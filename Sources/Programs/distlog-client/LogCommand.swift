@@ -82,11 +82,11 @@ struct LogShowCommand: Verb {
   @MainActor
   func run(_ context: VerbContext) async throws {
     let description = try await context.client().describeLog(target.name(context))
-    var total: UInt64?
+    var others: [LogDescription] = []
     if description.partitions > 1, LogName.isValid(try target.name(context)) {
-      total = try? await description.topicRecords(context.client())
+      others = (try? await context.client().logs(prefix: description.name + "@")) ?? []
     }
-    try context.show(json: description.json.text, table: description.text(topicRecords: total))
+    try context.show(json: description.json.text, table: description.text(with: others))
   }
 }
 
@@ -129,6 +129,8 @@ extension LogDescription {
     object.set("name", name)
     object.set("startOffset", offsets.lowerBound)
     object.set("endOffset", offsets.upperBound)
+    object.set("stableOffset", stableOffset)
+    if let openTransaction { object.set("openTransaction", openTransaction.json) }
     object.set("bytes", bytes)
     object.set("segments", segments)
     object.set("created", timeAndUnixNano: created)
@@ -159,7 +161,7 @@ extension LogDescription {
     return object
   }
 
-  var table: String { text(topicRecords: nil) }
+  var table: String { text(with: []) }
 
   private var compactionRows: [[String]] {
     func time(_ duration: Duration) -> String {
@@ -184,7 +186,22 @@ extension LogDescription {
     return rows
   }
 
-  func text(topicRecords: UInt64?) -> String {
+  /// Names each transaction once, with the first partition that it holds.
+  private func transactionRows(with others: [LogDescription]) -> [[String]] {
+    var rows: [[String]] = openTransaction == nil ? [] : [["stable offset", String(stableOffset)]]
+    var named: Set<String> = []
+    for log in [self] + others {
+      guard let transaction = log.openTransaction, named.insert(transaction.id).inserted else {
+        continue
+      }
+      let place: String = log.name == name ? "" : " at offset \(log.stableOffset) of \(log.name)"
+      rows.append(["readers wait for", "transaction \(transaction.summary)\(place)"])
+    }
+    return rows
+  }
+
+  /// - Parameter others: the other partitions, if the whole topic is meant.
+  func text(with others: [LogDescription]) -> String {
     func time(_ nanoseconds: UInt64) -> String {
       nanoseconds == 0 ? "-" : CalendarTime.format(nanoseconds)
     }
@@ -193,6 +210,7 @@ extension LogDescription {
     table.add(["instance", instanceID])
     table.add(["start offset", String(offsets.lowerBound)])
     table.add(["end offset", String(offsets.upperBound)])
+    for row in transactionRows(with: others) { table.add(row) }
     table.add(["records", DecimalText.grouped(records)])
     table.add(["size", ByteCountText.format(bytes)])
     if segments > 0 { table.add(["segments", String(segments)]) }
@@ -234,8 +252,8 @@ extension LogDescription {
     if partitions > 0 {
       table.add(["partitions", "\(partitions); this is partition \(LogName.split(name).partition)"])
     }
-    if let topicRecords {
-      table.add(["records in all partitions", DecimalText.grouped(topicRecords)])
+    if !others.isEmpty, let total = topicRecords(with: others) {
+      table.add(["records in all partitions", DecimalText.grouped(total)])
     }
     if !contentType.isEmpty { table.add(["content type", contentType]) }
     for (name, value) in labels.sorted(by: <) {

@@ -20,8 +20,7 @@ extension LogDescription {
   }
 
   /// The number of records in the topic whose first partition this is; nil unless the caller may see all partitions.
-  func topicRecords(_ client: DistlogClient) async throws(DistlogError) -> UInt64? {
-    let others: [LogDescription] = try await client.logs(prefix: name + "@")
+  func topicRecords(with others: [LogDescription]) -> UInt64? {
     guard others.count + 1 >= Int(partitions) else { return nil }
     return others.reduce(records) { $0 + $1.records }
   }

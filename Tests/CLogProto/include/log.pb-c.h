@@ -70,6 +70,11 @@ typedef struct Log__V1__ListLogsResponse Log__V1__ListLogsResponse;
 typedef struct Log__V1__TruncateLogRequest Log__V1__TruncateLogRequest;
 typedef struct Log__V1__FindOffsetRequest Log__V1__FindOffsetRequest;
 typedef struct Log__V1__FindOffsetResponse Log__V1__FindOffsetResponse;
+typedef struct Log__V1__TransactionInfo Log__V1__TransactionInfo;
+typedef struct Log__V1__ListTransactionsRequest Log__V1__ListTransactionsRequest;
+typedef struct Log__V1__ListTransactionsResponse Log__V1__ListTransactionsResponse;
+typedef struct Log__V1__AbortTransactionRequest Log__V1__AbortTransactionRequest;
+typedef struct Log__V1__AbortTransactionResponse Log__V1__AbortTransactionResponse;
 typedef struct Log__V1__WhoAmIRequest Log__V1__WhoAmIRequest;
 typedef struct Log__V1__WhoAmIResponse Log__V1__WhoAmIResponse;
 typedef struct Log__V1__CheckAccessRequest Log__V1__CheckAccessRequest;
@@ -574,10 +579,18 @@ struct  Log__V1__ConsumeResponse
    * of the log's topic, if it has several or the request has whole_topic
    */
   uint32_t partitions;
+  /*
+   * in a response without records: the id of the transaction that the read waits for
+   */
+  char *open_transaction;
+  /*
+   * with open_transaction, in a read of one log: as in LogInfo
+   */
+  uint64_t stable_offset;
 };
 #define LOG__V1__CONSUME_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__consume_response__descriptor) \
-    , NULL, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, {0,NULL}, 0, 0, 0, (char *)protobuf_c_empty_string, 0 }
+    , NULL, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, {0,NULL}, 0, 0, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Log__V1__GetLatestRequest
@@ -591,10 +604,14 @@ struct  Log__V1__GetLatestRequest
    * not empty
    */
   ProtobufCBinaryData key;
+  /*
+   * How long to wait for the log's open transactions before TRANSACTION_OPEN; 0 = most of the deadline, up to 5 minutes.
+   */
+  uint32_t wait_ms;
 };
 #define LOG__V1__GET_LATEST_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__get_latest_request__descriptor) \
-    , (char *)protobuf_c_empty_string, {0,NULL} }
+    , (char *)protobuf_c_empty_string, {0,NULL}, 0 }
 
 
 struct  Log__V1__GetLatestResponse
@@ -1270,7 +1287,7 @@ struct  Log__V1__LogInfo
    */
   uint64_t preview_start_offset;
   /*
-   * offsets from start_offset to end_offset whose records compaction has removed
+   * offsets from start_offset to end_offset whose records compaction or an abort has removed
    */
   uint64_t removed_records;
   /*
@@ -1285,10 +1302,18 @@ struct  Log__V1__LogInfo
    * how many of removed_records are before preview_start_offset
    */
   uint64_t removed_before_preview;
+  /*
+   * readers get the records before it: the first offset in an open transaction, or end_offset; 0 before 1.2
+   */
+  uint64_t stable_offset;
+  /*
+   * the one at stable_offset, with its fields 1 to 4
+   */
+  Log__V1__TransactionInfo *open_transaction;
 };
 #define LOG__V1__LOG_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__log_info__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, NULL }
 
 
 struct  Log__V1__CreateLogRequest
@@ -1419,6 +1444,86 @@ struct  Log__V1__FindOffsetResponse
 #define LOG__V1__FIND_OFFSET_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__find_offset_response__descriptor) \
     , 0, 0, 0 }
+
+
+struct  Log__V1__TransactionInfo
+{
+  ProtobufCMessage base;
+  char *id;
+  uint64_t started_unix_nano;
+  /*
+   * its age, by the answering server's clock
+   */
+  uint64_t open_ms;
+  uint32_t timeout_ms;
+  /*
+   * of its producer
+   */
+  char *subject;
+  /*
+   * number of logs that the producer has added
+   */
+  uint32_t partitions;
+  /*
+   * of those logs: the first 10 that the caller may describe
+   */
+  size_t n_topics;
+  char **topics;
+  /*
+   * whose offsets it commits: the first 10 that the caller may use
+   */
+  size_t n_groups;
+  char **groups;
+};
+#define LOG__V1__TRANSACTION_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__transaction_info__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL }
+
+
+/*
+ * Those that the caller may abort, by id, in pages: if the response has `more`, call again with the last id in `after`.
+ * With `id`, only that one, or the error that AbortTransaction would return.
+ */
+struct  Log__V1__ListTransactionsRequest
+{
+  ProtobufCMessage base;
+  char *id;
+  char *after;
+};
+#define LOG__V1__LIST_TRANSACTIONS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_transactions_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Log__V1__ListTransactionsResponse
+{
+  ProtobufCMessage base;
+  size_t n_transactions;
+  Log__V1__TransactionInfo **transactions;
+  protobuf_c_boolean more;
+};
+#define LOG__V1__LIST_TRANSACTIONS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_transactions_response__descriptor) \
+    , 0,NULL, 0 }
+
+
+struct  Log__V1__AbortTransactionRequest
+{
+  ProtobufCMessage base;
+  char *id;
+};
+#define LOG__V1__ABORT_TRANSACTION_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__abort_transaction_request__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+struct  Log__V1__AbortTransactionResponse
+{
+  ProtobufCMessage base;
+};
+#define LOG__V1__ABORT_TRANSACTION_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__abort_transaction_response__descriptor) \
+     }
 
 
 struct  Log__V1__WhoAmIRequest
@@ -1759,7 +1864,7 @@ struct  Log__V1__ReadGroupResponse
    */
   protobuf_c_boolean should_commit;
   /*
-   * where the source ends on this server
+   * where the source ends on this server, or an open transaction begins
    */
   uint64_t end_position;
   /*
@@ -2122,10 +2227,14 @@ struct  Log__V1__GroupInfo
    */
   size_t n_notes;
   char **notes;
+  /*
+   * not in lists: the id of one that has held records of the source back for a second or more
+   */
+  char *open_transaction;
 };
 #define LOG__V1__GROUP_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_info__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0, NULL, 0, 0, 0, 0, 0, 0,NULL }
+    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0, NULL, 0, 0, 0, 0, 0, 0,NULL, (char *)protobuf_c_empty_string }
 
 
 struct  Log__V1__KafkaGroupInfo
@@ -3213,6 +3322,101 @@ Log__V1__FindOffsetResponse *
 void   log__v1__find_offset_response__free_unpacked
                      (Log__V1__FindOffsetResponse *message,
                       ProtobufCAllocator *allocator);
+/* Log__V1__TransactionInfo methods */
+void   log__v1__transaction_info__init
+                     (Log__V1__TransactionInfo         *message);
+size_t log__v1__transaction_info__get_packed_size
+                     (const Log__V1__TransactionInfo   *message);
+size_t log__v1__transaction_info__pack
+                     (const Log__V1__TransactionInfo   *message,
+                      uint8_t             *out);
+size_t log__v1__transaction_info__pack_to_buffer
+                     (const Log__V1__TransactionInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__TransactionInfo *
+       log__v1__transaction_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__transaction_info__free_unpacked
+                     (Log__V1__TransactionInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ListTransactionsRequest methods */
+void   log__v1__list_transactions_request__init
+                     (Log__V1__ListTransactionsRequest         *message);
+size_t log__v1__list_transactions_request__get_packed_size
+                     (const Log__V1__ListTransactionsRequest   *message);
+size_t log__v1__list_transactions_request__pack
+                     (const Log__V1__ListTransactionsRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__list_transactions_request__pack_to_buffer
+                     (const Log__V1__ListTransactionsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ListTransactionsRequest *
+       log__v1__list_transactions_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__list_transactions_request__free_unpacked
+                     (Log__V1__ListTransactionsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ListTransactionsResponse methods */
+void   log__v1__list_transactions_response__init
+                     (Log__V1__ListTransactionsResponse         *message);
+size_t log__v1__list_transactions_response__get_packed_size
+                     (const Log__V1__ListTransactionsResponse   *message);
+size_t log__v1__list_transactions_response__pack
+                     (const Log__V1__ListTransactionsResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__list_transactions_response__pack_to_buffer
+                     (const Log__V1__ListTransactionsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ListTransactionsResponse *
+       log__v1__list_transactions_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__list_transactions_response__free_unpacked
+                     (Log__V1__ListTransactionsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__AbortTransactionRequest methods */
+void   log__v1__abort_transaction_request__init
+                     (Log__V1__AbortTransactionRequest         *message);
+size_t log__v1__abort_transaction_request__get_packed_size
+                     (const Log__V1__AbortTransactionRequest   *message);
+size_t log__v1__abort_transaction_request__pack
+                     (const Log__V1__AbortTransactionRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__abort_transaction_request__pack_to_buffer
+                     (const Log__V1__AbortTransactionRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__AbortTransactionRequest *
+       log__v1__abort_transaction_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__abort_transaction_request__free_unpacked
+                     (Log__V1__AbortTransactionRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__AbortTransactionResponse methods */
+void   log__v1__abort_transaction_response__init
+                     (Log__V1__AbortTransactionResponse         *message);
+size_t log__v1__abort_transaction_response__get_packed_size
+                     (const Log__V1__AbortTransactionResponse   *message);
+size_t log__v1__abort_transaction_response__pack
+                     (const Log__V1__AbortTransactionResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__abort_transaction_response__pack_to_buffer
+                     (const Log__V1__AbortTransactionResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__AbortTransactionResponse *
+       log__v1__abort_transaction_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__abort_transaction_response__free_unpacked
+                     (Log__V1__AbortTransactionResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Log__V1__WhoAmIRequest methods */
 void   log__v1__who_am_irequest__init
                      (Log__V1__WhoAmIRequest         *message);
@@ -4026,6 +4230,21 @@ typedef void (*Log__V1__FindOffsetRequest_Closure)
 typedef void (*Log__V1__FindOffsetResponse_Closure)
                  (const Log__V1__FindOffsetResponse *message,
                   void *closure_data);
+typedef void (*Log__V1__TransactionInfo_Closure)
+                 (const Log__V1__TransactionInfo *message,
+                  void *closure_data);
+typedef void (*Log__V1__ListTransactionsRequest_Closure)
+                 (const Log__V1__ListTransactionsRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__ListTransactionsResponse_Closure)
+                 (const Log__V1__ListTransactionsResponse *message,
+                  void *closure_data);
+typedef void (*Log__V1__AbortTransactionRequest_Closure)
+                 (const Log__V1__AbortTransactionRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__AbortTransactionResponse_Closure)
+                 (const Log__V1__AbortTransactionResponse *message,
+                  void *closure_data);
 typedef void (*Log__V1__WhoAmIRequest_Closure)
                  (const Log__V1__WhoAmIRequest *message,
                   void *closure_data);
@@ -4452,6 +4671,36 @@ void log__v1__cluster__backup(ProtobufCService *service,
                               const Log__V1__BackupRequest *input,
                               Log__V1__BackupChunk_Closure closure,
                               void *closure_data);
+typedef struct Log__V1__Transactions_Service Log__V1__Transactions_Service;
+struct Log__V1__Transactions_Service
+{
+  ProtobufCService base;
+  void (*list_transactions)(Log__V1__Transactions_Service *service,
+                            const Log__V1__ListTransactionsRequest *input,
+                            Log__V1__ListTransactionsResponse_Closure closure,
+                            void *closure_data);
+  void (*abort_transaction)(Log__V1__Transactions_Service *service,
+                            const Log__V1__AbortTransactionRequest *input,
+                            Log__V1__AbortTransactionResponse_Closure closure,
+                            void *closure_data);
+};
+typedef void (*Log__V1__Transactions_ServiceDestroy)(Log__V1__Transactions_Service *);
+void log__v1__transactions__init (Log__V1__Transactions_Service *service,
+                                  Log__V1__Transactions_ServiceDestroy destroy);
+#define LOG__V1__TRANSACTIONS__BASE_INIT \
+    { &log__v1__transactions__descriptor, protobuf_c_service_invoke_internal, NULL }
+#define LOG__V1__TRANSACTIONS__INIT(function_prefix__) \
+    { LOG__V1__TRANSACTIONS__BASE_INIT,\
+      function_prefix__ ## list_transactions,\
+      function_prefix__ ## abort_transaction  }
+void log__v1__transactions__list_transactions(ProtobufCService *service,
+                                              const Log__V1__ListTransactionsRequest *input,
+                                              Log__V1__ListTransactionsResponse_Closure closure,
+                                              void *closure_data);
+void log__v1__transactions__abort_transaction(ProtobufCService *service,
+                                              const Log__V1__AbortTransactionRequest *input,
+                                              Log__V1__AbortTransactionResponse_Closure closure,
+                                              void *closure_data);
 typedef struct Log__V1__Access_Service Log__V1__Access_Service;
 struct Log__V1__Access_Service
 {
@@ -4686,6 +4935,11 @@ extern const ProtobufCMessageDescriptor log__v1__list_logs_response__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__truncate_log_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__find_offset_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__find_offset_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__transaction_info__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__list_transactions_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__list_transactions_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__abort_transaction_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__abort_transaction_response__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__who_am_irequest__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__who_am_iresponse__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__check_access_request__descriptor;
@@ -4725,6 +4979,7 @@ extern const ProtobufCServiceDescriptor log__v1__producers__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__logs__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__cursors__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__cluster__descriptor;
+extern const ProtobufCServiceDescriptor log__v1__transactions__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__access__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__groups__descriptor;
 

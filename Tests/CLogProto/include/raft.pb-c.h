@@ -56,6 +56,8 @@ typedef struct Raft__V1__Deletions Raft__V1__Deletions;
 typedef struct Raft__V1__DeletedLog Raft__V1__DeletedLog;
 typedef struct Raft__V1__NamedLogState Raft__V1__NamedLogState;
 typedef struct Raft__V1__Cursors Raft__V1__Cursors;
+typedef struct Raft__V1__TransactionChange Raft__V1__TransactionChange;
+typedef struct Raft__V1__OpenRecordsState Raft__V1__OpenRecordsState;
 typedef struct Raft__V1__KafkaGroupChange Raft__V1__KafkaGroupChange;
 typedef struct Raft__V1__KafkaSubscription Raft__V1__KafkaSubscription;
 typedef struct Raft__V1__KafkaMemberState Raft__V1__KafkaMemberState;
@@ -880,10 +882,17 @@ struct  Raft__V1__Checkpoint
    * for Kafka's clients; from feature level 6 on
    */
   uint32_t leader_epoch;
+  /*
+   * from feature level 7 on, like the next field
+   */
+  size_t n_transactions;
+  Raft__V1__TransactionChange **transactions;
+  size_t n_open_records;
+  Raft__V1__OpenRecordsState **open_records;
 };
 #define RAFT__V1__CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__checkpoint__descriptor) \
-    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0 }
+    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL }
 
 
 /*
@@ -1091,10 +1100,14 @@ struct  Raft__V1__LogChange
    * at the end of a pass; needs feature level 7
    */
   Raft__V1__CompactionState *compaction;
+  /*
+   * with deletes: the log's end without the removed records there; needs feature level 7
+   */
+  Raft__V1__DeletedLog *last_kept;
 };
 #define RAFT__V1__LOG_CHANGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_change__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, NULL, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, {0,NULL}, NULL }
+    , 0, (char *)protobuf_c_empty_string, NULL, NULL, 0, NULL, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, {0,NULL}, NULL, NULL }
 
 
 /*
@@ -1331,10 +1344,95 @@ struct  Raft__V1__Cursors
    * from feature level 6 on; ns by the leaders' monotonic clocks; 0 = unchanged
    */
   uint64_t idle_time;
+  /*
+   * from feature level 7 on; applied last
+   */
+  size_t n_transactions;
+  Raft__V1__TransactionChange **transactions;
 };
 #define RAFT__V1__CURSORS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__cursors__descriptor) \
-    , 0,NULL, 0,NULL, 0 }
+    , 0,NULL, 0,NULL, 0, 0,NULL }
+
+
+/*
+ * A change of one transactional id. In a checkpoint: the change that creates the id as it is.
+ * An open transaction ends when status, producer or epoch change. It commits if the new status is 2, and else aborts.
+ */
+struct  Raft__V1__TransactionChange
+{
+  ProtobufCMessage base;
+  /*
+   * escaped
+   */
+  char *id;
+  protobuf_c_boolean forgets;
+  /*
+   * this and the next eight fields replace the stored ones
+   */
+  char *subject;
+  uint64_t producer;
+  uint32_t epoch;
+  /*
+   * 0 = none
+   */
+  uint64_t previous_producer;
+  uint32_t previous_epoch;
+  uint32_t timeout_ms;
+  /*
+   * 0 empty, 1 open, 2 committed, 3 aborted
+   */
+  uint32_t status;
+  protobuf_c_boolean has_timed_out;
+  /*
+   * idle_time of the start while it is open, else of the last use
+   */
+  uint64_t since;
+  /*
+   * log time of the entry that has opened it; has a meaning only in a checkpoint
+   */
+  uint64_t started;
+  /*
+   * this and the next two fields are added to the open transaction
+   */
+  size_t n_logs;
+  uint64_t *logs;
+  /*
+   * escaped
+   */
+  size_t n_groups;
+  char **groups;
+  /*
+   * each replaces that of the same name and log
+   */
+  size_t n_offsets;
+  Raft__V1__CursorState **offsets;
+};
+#define RAFT__V1__TRANSACTION_CHANGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__transaction_change__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0,NULL }
+
+
+/*
+ * In a checkpoint: the records of one open transaction in one log.
+ */
+struct  Raft__V1__OpenRecordsState
+{
+  ProtobufCMessage base;
+  uint64_t producer;
+  uint64_t log;
+  /*
+   * no earlier entry has one of them
+   */
+  uint64_t index;
+  /*
+   * encoded as a deletion vector
+   */
+  ProtobufCBinaryData runs;
+};
+#define RAFT__V1__OPEN_RECORDS_STATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__open_records_state__descriptor) \
+    , 0, 0, 0, {0,NULL} }
 
 
 /*
@@ -1559,10 +1657,15 @@ struct  Raft__V1__ProducerBatches
    */
   size_t n_batches;
   uint64_t *batches;
+  /*
+   * Only in an entry, from feature level 7 on: the batch belongs to the producer's open transaction, and is a part of its own.
+   * Without a batch, the producer is not forgotten, and only idle_from changes.
+   */
+  protobuf_c_boolean is_transactional;
 };
 #define RAFT__V1__PRODUCER_BATCHES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__producer_batches__descriptor) \
-    , 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0,NULL }
+    , 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0 }
 
 
 struct  Raft__V1__AppendedRequest
@@ -2617,6 +2720,44 @@ Raft__V1__Cursors *
 void   raft__v1__cursors__free_unpacked
                      (Raft__V1__Cursors *message,
                       ProtobufCAllocator *allocator);
+/* Raft__V1__TransactionChange methods */
+void   raft__v1__transaction_change__init
+                     (Raft__V1__TransactionChange         *message);
+size_t raft__v1__transaction_change__get_packed_size
+                     (const Raft__V1__TransactionChange   *message);
+size_t raft__v1__transaction_change__pack
+                     (const Raft__V1__TransactionChange   *message,
+                      uint8_t             *out);
+size_t raft__v1__transaction_change__pack_to_buffer
+                     (const Raft__V1__TransactionChange   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__TransactionChange *
+       raft__v1__transaction_change__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__transaction_change__free_unpacked
+                     (Raft__V1__TransactionChange *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__OpenRecordsState methods */
+void   raft__v1__open_records_state__init
+                     (Raft__V1__OpenRecordsState         *message);
+size_t raft__v1__open_records_state__get_packed_size
+                     (const Raft__V1__OpenRecordsState   *message);
+size_t raft__v1__open_records_state__pack
+                     (const Raft__V1__OpenRecordsState   *message,
+                      uint8_t             *out);
+size_t raft__v1__open_records_state__pack_to_buffer
+                     (const Raft__V1__OpenRecordsState   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__OpenRecordsState *
+       raft__v1__open_records_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__open_records_state__free_unpacked
+                     (Raft__V1__OpenRecordsState *message,
+                      ProtobufCAllocator *allocator);
 /* Raft__V1__KafkaGroupChange methods */
 void   raft__v1__kafka_group_change__init
                      (Raft__V1__KafkaGroupChange         *message);
@@ -3046,6 +3187,12 @@ typedef void (*Raft__V1__NamedLogState_Closure)
 typedef void (*Raft__V1__Cursors_Closure)
                  (const Raft__V1__Cursors *message,
                   void *closure_data);
+typedef void (*Raft__V1__TransactionChange_Closure)
+                 (const Raft__V1__TransactionChange *message,
+                  void *closure_data);
+typedef void (*Raft__V1__OpenRecordsState_Closure)
+                 (const Raft__V1__OpenRecordsState *message,
+                  void *closure_data);
 typedef void (*Raft__V1__KafkaGroupChange_Closure)
                  (const Raft__V1__KafkaGroupChange *message,
                   void *closure_data);
@@ -3227,6 +3374,8 @@ extern const ProtobufCMessageDescriptor raft__v1__deletions__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__deleted_log__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__cursors__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__transaction_change__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__open_records_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__kafka_group_change__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__kafka_subscription__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__kafka_member_state__descriptor;

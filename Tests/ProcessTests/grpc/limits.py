@@ -15,7 +15,9 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import checks
 import clusters
+import kafkas
 import rawgrpc
+import rawtransactions
 import servers
 import shapes
 import testclock
@@ -217,6 +219,10 @@ def no_field_at_its_limits_crashes_a_server(cluster):
                     log_pb2.CreateLogRequest(name=name, if_not_exists=True), timeout=clusters.LONG))
             if path.endswith("/GetLatest"):
                 cluster.client("produce", "--record-key", "limits", "value")
+            if path.endswith("/AbortTransaction"):
+                with cluster.raw() as connection:
+                    producer = rawtransactions.Producer(connection, "a")
+                    equal([producer.init(), producer.add_group()], [None, None], "errors of opening a transaction")
             member = join(leader) if "Group" in path else None
             cases = list(requests(path, end_of(leader), member, rng))
             try:
@@ -281,7 +287,7 @@ def all_servers_restart_with_the_largest_retention_settings(cluster):
 def main():
     checks.give_up_after(280)
     with servers.Workspace() as workspace:
-        cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+        cluster = kafkas.Cluster(workspace, flags=clusters.CALM).start()
         code = check.run(cluster, only=sys.argv[1:])
         if code:
             cluster.print_logs()

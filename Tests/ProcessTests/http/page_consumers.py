@@ -14,11 +14,14 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import browser
 import checks
+import rawkafka
 import servers
+import web
 from checks import equal, true, within
 from logclient import Client, request
 from loneworker import Worker
 from page import Dev, check_contrast, screenshot, until, visit
+from rawtransactions import Producer
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 check = checks.Checks()
@@ -426,6 +429,24 @@ def a_compacted_log_shows_its_tombstones_and_the_latest_record_of_a_key(dev, con
         until(page, "#following", said)
     until(page, "#record-value", "^149$")
     page.close()
+
+
+@check
+def the_page_names_the_transaction_that_readers_wait_for(dev, context):
+    host, port = re.findall(r"([\w.]+):(\d+)\b", (dev.folder / "kcat.conf").read_text())[2]
+    with rawkafka.Connection(host, int(port), web.context(dev.certificate("root"), dev.certificate("root").ca)) as connection:
+        connection.create("payments", 2)
+        Producer(connection, "-" + MARKUP, "payments").write(b"open", partition=1)
+    page = visit(dev, context)
+    page.fill("#logs-prefix", "payments")
+    page.click("#logs button:has-text('held by -%3Cimg%20src')")
+    until(page, "#transaction", r"(?s)Readers of payments.*Timeout\s+600 s.*1 in all partitions")
+    screenshot(page, "transaction")
+    _, noun, verb, *rest = page.inner_text("#transaction dd:last-child").split()
+    dev.client(noun, verb, "--yes", *rest)
+    page.keyboard.press("Escape")
+    within(10, lambda: "held by" not in page.inner_text("#logs"), "the transaction is gone")
+    finish(page)
 
 
 if __name__ == "__main__":

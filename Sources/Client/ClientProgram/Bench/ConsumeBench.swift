@@ -32,7 +32,8 @@ package final class ConsumeBench: Sendable {
     let cpuBefore = BenchResult.processTime
     result.withLock { $0.verification = Verification() }
     let log: LogDescription? = try? await clients.first?.describeLog(options.log)
-    let allowsGaps: Bool = log.map { $0.compacts || $0.removedRecords > 0 } ?? false
+    let allowsGaps: Bool =
+      log.map { $0.compacts || $0.removedRecords > 0 || $0.openTransaction != nil } ?? false
     await withDiscardingTaskGroup { group in
       for client in clients { group.addTask { await self.run(client, allowsGaps: allowsGaps) } }
     }

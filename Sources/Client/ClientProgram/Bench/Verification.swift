@@ -139,7 +139,7 @@ package struct ReadVerifier {
   private var nextOffset: UInt64?
   /// The number of the next record, by run and client.
   private var nextNumbers: [UInt64: UInt64] = [:]
-  /// Whether compaction may have removed the offsets that a read passes.
+  /// Whether compaction or an abort may have removed the offsets that a read passes.
   var allowsGaps: Bool = false
 
   package init() {}

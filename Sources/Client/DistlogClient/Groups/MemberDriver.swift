@@ -268,6 +268,9 @@ final class MemberDriver: Sendable {
   /// Servers count `lost` only for a source of one log. For others, a read shows whether a group without lag has losses to report.
   private func describe(_ request: DescribeGroupRequest) async throws(DistlogError) -> GroupInfo {
     var info: GroupInfo = try await client.callGroups(.describe, request, isRepeatable: true)
+    if !options.follows, !info.openTransaction.isEmpty {
+      client.warnings.once("group \(group): \(TransactionWait.text(info.openTransaction))")
+    }
     guard !options.follows, info.seemsIdle else { return info }
     let slots: [GroupSlot] = info.slots.compactMap(\.state)
     var probe: ReadGroupRequest = .init()

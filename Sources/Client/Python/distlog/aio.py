@@ -31,6 +31,7 @@ from .messages import method
 from .producing import Producer as Producer, Writer
 from .reading import Batch, Read, ReadOptions, follow, locate, locate_in_topic
 from .settings import Settings
+from .transactions import TransactionCalls
 from .types import Acknowledgement, Append, Cursor, DistlogError, Gap, OnLost, Record, Server as Server, Start, Stop, message_of
 
 if TYPE_CHECKING:
@@ -40,7 +41,7 @@ _MAX_PRODUCE_CALLS = 64  # at the same time; each needs a producer id
 _log = logging.getLogger("distlog")
 
 
-class Client(LogCalls, GroupCalls, AdministrationCalls):
+class Client(LogCalls, GroupCalls, TransactionCalls, AdministrationCalls):
     """A client of one cluster. Goes on at another server when one fails. Can be shared by any number of tasks.
 
     `servers` is a list of host:port, separated by commas, or its parts; others are learned from them. What is not given

@@ -178,6 +178,8 @@ class Client:
     delete_log = blocking.call(aio.Client.delete_log)
     describe_log = blocking.call(aio.Client.describe_log)
     logs = blocking.call(aio.Client.logs)
+    transactions = blocking.call(aio.Client.transactions)
+    abort_transaction = blocking.call(aio.Client.abort_transaction)
 
     create_group = blocking.call(aio.Client.create_group)
     describe_group = blocking.call(aio.Client.describe_group)

@@ -25,7 +25,7 @@ trace_metadata: contextvars.ContextVar[Sequence[tuple[str, str]]] = contextvars.
 # After these, the same request may succeed later, or at another server.
 _TEMPORARY = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.ABORTED,
               grpc.StatusCode.CANCELLED, grpc.StatusCode.UNKNOWN, grpc.StatusCode.INTERNAL)
-_TEMPORARY_REASONS = ("RATE_LIMITED", "DISK_FULL", "TOO_MANY_FILES", "TOKEN_EXPIRED", "CONSUMER_STALLED")
+_TEMPORARY_REASONS = ("RATE_LIMITED", "DISK_FULL", "TOO_MANY_FILES", "TOKEN_EXPIRED", "CONSUMER_STALLED", "TRANSACTION_OPEN")
 _NOTHING_CHANGED = ("NOT_LEADER", "NO_LEADER", "NOT_READY", "NOT_MEMBER", "DRAINING", "UNREACHABLE", "CLUSTER_MISMATCH",
                     *_TEMPORARY_REASONS)
 # Timeout in seconds of the first attempt of a request that may be repeated: its server may hang. Doubled each time.
@@ -137,6 +137,7 @@ class Cluster:
         `may_repeat` is asked before each attempt that follows one with an unknown outcome."""
         request = request or method(path)[0](**fields)
         began, attempt, is_in_doubt, server = time.monotonic(), self.call_pace.limit, False, ""
+        pace: Pace | None = None if wait else self.call_pace
         while True:
             try:
                 # A call that gets only one attempt must not go to a leader that has stopped answering.
@@ -151,8 +152,7 @@ class Cluster:
             rest = max(limit - sent, 0.1)
             brief = min(rest, attempt)
             try:
-                return await self._attempt(server, path, request, brief, wait + (brief if repeats else rest),
-                                           None if wait else self.call_pace)
+                return await self._attempt(server, path, request, brief, wait + (brief if repeats else rest), pace)
             except DistlogError as error:
                 failure = error
             except Exception as error:
@@ -160,7 +160,11 @@ class Cluster:
                     raise in_doubt(error) from error
                 raise
             attempt = max(attempt, 2 * (time.monotonic() - sent - wait))
-            if is_temporary(failure):
+            if failure.reason == "TRANSACTION_OPEN":
+                if brief == rest:
+                    raise failure
+                attempt, pace = rest, None  # one long wait: many short ones could each find a newer transaction
+            elif is_temporary(failure):
                 self._leader = ""
             is_certain = failure.reason in _NOTHING_CHANGED
             # What this attempt says is not true of an earlier one without a response.

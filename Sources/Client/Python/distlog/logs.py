@@ -12,6 +12,7 @@ import grpc
 
 from .cluster import Cluster, is_temporary
 from .topics import warn_of_plain_name
+from .transactions import OpenTransaction, transaction_of
 from .types import DistlogError, Record, bytes_of, nanoseconds, record_of
 
 if TYPE_CHECKING:
@@ -79,7 +80,10 @@ class LogInfo:
     compact_after_seconds: float = 0
     tombstone_retention_seconds: float = 0
     removed_records: int = 0
-    """Number of `offsets` whose records compaction has removed."""
+    """Number of `offsets` whose records compaction or an abort has removed."""
+    stable_offset: int = 0
+    """Readers get the records before it: the first offset in `open_transaction`, or else the end."""
+    open_transaction: OpenTransaction | None = None
 
     @property
     def records(self) -> int:
@@ -134,6 +138,7 @@ class LogCalls:
 
         It reflects all writes that were acknowledged before the call. A topic's name means all its partitions. At the first
         call for a log, the leader reads all of it, and goes on with that after a timeout.
+        Waits for open transactions, and fails with TRANSACTION_OPEN if one outlasts the timeout.
         """
         try:
             answer: Any = await self._cluster.call("/log.v1.Log/GetLatest", log=self._cluster.log(log), key=bytes_of(key))
@@ -218,6 +223,7 @@ def _config(options: Mapping[str, Any]) -> dict[str, Any]:
 
 def _info(info: Any) -> LogInfo:
     config = info.config
+    is_held: bool = info.HasField("open_transaction")
     return LogInfo(
         name=info.name, offsets=range(info.start_offset, info.end_offset), bytes=info.bytes, segments=info.segments,
         created=info.created_unix_nano, first_timestamp=info.first_timestamp_unix_nano,
@@ -229,4 +235,6 @@ def _info(info: Any) -> LogInfo:
         segment_bytes=config.segment_bytes, content_type=config.content_type, labels=dict(config.labels),
         partitions=config.partitions, keeps_batches=config.keep_batches == _ON, compacts=config.compact == _ON,
         compact_after_seconds=max(config.compact_after_ms, 0) / 1000,
-        tombstone_retention_seconds=max(config.tombstone_retention_ms, 0) / 1000, removed_records=info.removed_records)
+        tombstone_retention_seconds=max(config.tombstone_retention_ms, 0) / 1000, removed_records=info.removed_records,
+        stable_offset=info.stable_offset if is_held else info.end_offset,
+        open_transaction=transaction_of(info.open_transaction) if is_held else None)

@@ -16,6 +16,7 @@ from . import topics
 from .cluster import SILENCE, Cluster, is_temporary
 from .losses import report_losses
 from .messages import message
+from .transactions import TransactionWait
 from .types import DistlogError, Gap, OnLost, Record, Start, Stop, Tail, bytes_of, names_of, nanoseconds, record_of
 
 _ConsumeRequest = message("log.v1.ConsumeRequest")
@@ -184,6 +185,7 @@ async def follow(cluster: Cluster, request: Any) -> AsyncGenerator[Any, None]:
     """The responses of one read, heartbeats included, from as many servers as it takes."""
     heard, server, silence = time.monotonic(), "", cluster.read_pace.limit
     is_of_several: bool = bool(request.logs or request.whole_topic)
+    wait: TransactionWait = TransactionWait(follows=not request.stop)
     while True:
         server = await cluster.reader(failed=server)
         call = cluster.start(server, "/log.v1.Log/ConsumeStream", request)
@@ -196,6 +198,7 @@ async def follow(cluster: Cluster, request: Any) -> AsyncGenerator[Any, None]:
                     cluster.read_pace.took(min(time.monotonic() - asked, silence))
                 if response.records or response.next_offset >= response.end_offset and not is_of_several:
                     silence = cluster.read_pace.limit
+                wait.note(response.open_transaction)
                 yield response
                 _resume(request, response)
                 # Later there may be no leader to ask. But a server that lags has another end, and other cursors.

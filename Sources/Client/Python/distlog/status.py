@@ -83,7 +83,7 @@ class Checksum:
     crc32c: int
     offsets: range
     removed_records: int = 0
-    """How many records compaction has removed from the whole log. Compare only checksums for which this is equal."""
+    """How many records compaction and aborts have removed from the log. Compare only checksums for which this is equal."""
 
 
 @dataclass(frozen=True)

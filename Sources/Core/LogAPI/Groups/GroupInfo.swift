@@ -23,6 +23,8 @@ package struct GroupInfo: TableDrivenMessage {
   package var isolatedSlots: UInt32 = 0
   package var failing: Bool = false
   package var notes: [String] = []
+  /// The escaped id of a transaction that has held records of the source back for a second or more.
+  package var openTransaction: String = ""
 
   package init() {}
 
@@ -49,6 +51,7 @@ package struct GroupInfo: TableDrivenMessage {
     .uint32(19, "isolated_slots", \.isolatedSlots),
     .bool(20, "failing", \.failing),
     .strings(21, "notes", \.notes),
+    .string(22, "open_transaction", \.openTransaction),
   ]
 }
 

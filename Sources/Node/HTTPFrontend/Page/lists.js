@@ -1,11 +1,13 @@
 // Tables that the server sorts and cuts into pages, and that of the logs.
 import { openLog } from "./records.js";
 import { poll } from "./server.js";
-import { $, ago, bytes, fill, number, plural, put, range } from "./view.js";
+import { $, ago, bytes, describe, fill, number, plural, put, range } from "./view.js";
 
 const ROWS = 50;
 const POLL_MS = 1000;
 const PATIENCE_MS = 60000;
+/** Younger transactions are not shown: a healthy producer nearly always has one open. */
+const HELD_MS = 2000;
 
 /** Keeps the table `name` filled from /v1/`name`, with the parameters in `query`. Returns a function that turns to a page. */
 export function pagedTable(name, query, rowsOf, remark = () => "") {
@@ -51,17 +53,34 @@ function extent(log) {
   return { text: plural(log.partitionCount, "partition") + state, action };
 }
 
+function showTransaction({ name, partitionCount, stableOffset, endOffset, openTransaction: { id, openMs, timeoutMs } }) {
+  const seconds = (time) => `${number(Math.floor(time / 1000))} s`;
+  put($("transaction-title"), `Readers of ${name} wait for a transaction`);
+  describe($("transaction-facts"), [
+    ["Transactional id", id], ["Open for", seconds(openMs)], ["Timeout", seconds(timeoutMs)],
+    ["Offsets held back", partitionCount ? `${number(endOffset - stableOffset)} in all partitions` : range(stableOffset, endOffset)],
+    ["To give up its records", `distlog-client transaction abort ${id.replace(/^-/, "-- -")}`],
+  ]);
+  $("transaction").showModal();
+}
+
+/** The lag of a log's cursors, after the transaction that its readers wait for. */
+function readers(log) {
+  const isHeld = log.openTransaction?.openMs >= HELD_MS;
+  const cursors = log.cursors.map((cursor) => `${cursor.name} ${number(cursor.lag)}${cursor.lost ? ` (${number(cursor.lost)} lost)` : ""}`);
+  const text = [...(isHeld ? [`held by ${log.openTransaction.id}`] : []), ...cursors].join(", ");
+  return { text, title: text, kind: log.cursors.some((cursor) => cursor.lost) ? "bad" : "", action: isHeld && (() => showTransaction(log)) };
+}
+
 function logRows(logs) {
   const time = Date.now();
   ends = new Map(logs.map((log) => [log.name, [...(ends.get(log.name) ?? []).slice(-4), { time, end: log.endOffset }]]));
   return logs.map((log) => {
     const [first] = ends.get(log.name);
     const rate = first.time === time ? "" : number(Math.round((Math.max(0, log.endOffset - first.end) * 1000) / (time - first.time)));
-    const cursors = log.cursors.map((cursor) => `${cursor.name} ${number(cursor.lag)}${cursor.lost ? ` (${number(cursor.lost)} lost)` : ""}`).join(", ");
     return [
       { text: log.name, title: log.name, action: () => openLog(log.name) }, extent(log),
-      number(log.records), bytes(log.bytes), ago(log.lastTimestamp), rate,
-      { text: cursors, title: cursors, kind: log.cursors.some((cursor) => cursor.lost) ? "bad" : "" },
+      number(log.records), bytes(log.bytes), ago(log.lastTimestamp), rate, readers(log),
     ];
   });
 }

@@ -15,6 +15,10 @@ enum GroupNotes {
           + "after ten minutes of failing, or after five failures with others succeeding between them."
       )
     }
+    if !info.openTransaction.isEmpty {
+      notes.append(
+        "The open transaction \"\(info.openTransaction)\" holds records back until it ends.")
+    }
     if info.isolatedSlots > 0 { notes.append(isolation(info)) }
     if let note = withheldLetters(group) { notes.append(note) }
     if info.redriving > 0 {

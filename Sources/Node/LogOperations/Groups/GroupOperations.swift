@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Coordinators
 import GroupAccess
 package import LogAPI
 import LogGroup
@@ -199,6 +200,14 @@ package struct GroupOperations: Sendable {
       let number: Int = Int(found.slot)
       (info.slots[number].log, info.slots[number].offset) = (found.log, found.record.offset)
       info.slots[number].suspect = true
+    }
+    let table: LogTable = core.runner.logs.named
+    let held: [UInt64] = table.idsWithOpenRecords.filter { id in
+      table[id: id].map { group.source.contains($0.name) && caller.permits("consume", $0.name) }
+        ?? false
+    }
+    if let oldest = core.oldestTransaction(holding: held, in: table), oldest.openMs >= 1_000 {
+      info.openTransaction = oldest.id
     }
     info.notes = GroupNotes.notes(on: group, info)
     return info

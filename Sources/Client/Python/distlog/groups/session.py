@@ -20,6 +20,7 @@ from .. import forks
 from ..cluster import is_temporary
 from ..losses import check_has_run
 from ..topics import warn_of_plain_name
+from ..transactions import TransactionWait
 from ..types import DistlogError, Gap, record_of
 from .ledger import MAX_UNCOMMITTED, Commit, Ledger, Slot
 from .tracebacks import Tracebacks
@@ -443,8 +444,10 @@ class Session:
     async def _await_end(self) -> None:
         """Returns when the whole group is at the end. Slots of another member come here if that one dies."""
         await self._until(lambda: self._group_id and self._stops_at_end or self._end is not None)
+        wait: TransactionWait = TransactionWait(follows=False)
         while True:
             group = await self._call("DescribeGroup")
+            wait.note(group.open_transaction)
             end = self._end = group.end_position if self._end is None else self._end
             is_past = all(slot.state.position >= end for slot in group.slots)
             if not group.redriving and (is_past or not (group.lag or group.lost or await self._has_losses(group, end))):

@@ -1,0 +1,76 @@
+import Protobuf
+
+/// The methods of the service log.v1.Transactions, by gRPC path. All are unary.
+package enum TransactionMethod: String, CaseIterable, Sendable {
+  case list = "/log.v1.Transactions/ListTransactions"
+  case abort = "/log.v1.Transactions/AbortTransaction"
+
+  package var path: String { rawValue }
+}
+
+/// An open transaction of a Kafka producer.
+package struct TransactionInfo: TableDrivenMessage {
+  /// Escaped, as in access rules.
+  package var id: String = ""
+  package var startedUnixNano: UInt64 = 0
+  package var openMs: UInt64 = 0
+  package var timeoutMs: UInt32 = 0
+  /// This and the following are empty in a `LogInfo`.
+  package var subject: String = ""
+  package var partitions: UInt32 = 0
+  package var topics: [String] = []
+  package var groups: [String] = []
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.TransactionInfo"
+  package static let table: [TableField<Self>] = [
+    .string(1, "id", \.id), .fixed64(2, "started_unix_nano", \.startedUnixNano),
+    .uint64(3, "open_ms", \.openMs), .uint32(4, "timeout_ms", \.timeoutMs),
+    .string(5, "subject", \.subject), .uint32(6, "partitions", \.partitions),
+    .strings(7, "topics", \.topics), .strings(8, "groups", \.groups),
+  ]
+}
+
+package struct ListTransactionsRequest: TableDrivenMessage {
+  /// Empty for all.
+  package var id: String = ""
+  /// The last id of the previous page.
+  package var after: String = ""
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.ListTransactionsRequest"
+  package static let table: [TableField<Self>] = [
+    .string(1, "id", \.id), .string(2, "after", \.after),
+  ]
+}
+
+package struct ListTransactionsResponse: TableDrivenMessage {
+  package var transactions: [TransactionInfo] = []
+  /// Whether there is another page.
+  package var more: Bool = false
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.ListTransactionsResponse"
+  package static let table: [TableField<Self>] = [
+    .messages(1, "transactions", \.transactions), .bool(2, "more", \.more),
+  ]
+}
+
+package struct AbortTransactionRequest: TableDrivenMessage {
+  package var id: String = ""
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.AbortTransactionRequest"
+  package static let table: [TableField<Self>] = [.string(1, "id", \.id)]
+}
+
+package struct AbortTransactionResponse: TableDrivenMessage {
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.AbortTransactionResponse"
+  package static let table: [TableField<Self>] = []
+}

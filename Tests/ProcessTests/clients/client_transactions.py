@@ -1,0 +1,159 @@
+"""What the command line, the Python library and the metrics say about open transactions, and how they abort them."""
+
+import json
+import logging
+import os
+import pathlib
+import pty
+import re
+import subprocess
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
+
+import checks
+import distlog
+import kafkas
+import servers
+import testclock
+import web
+from checks import equal, true, within
+from rawtransactions import Producer
+from stubs import log_pb2 as pb
+from stubs import log_pb2_grpc as rpc
+
+check = checks.Checks()
+ODD, ESCAPED = 'té "1"\x1b[2J%', "t%C3%A9%20%221%22%1B%5B2J%25"
+
+
+def start(cluster, *words, who="root", stdin=subprocess.DEVNULL):
+    files = cluster.credentials(who)
+    return subprocess.Popen(
+        [servers.program("distlog-client"), "--servers", cluster.leader().address, "--ca", files.ca, "--cert", files.certificate,
+         "--key", files.key, *words], env={**os.environ, "DISTLOG_TIMEOUT": servers.CLIENT_TIMEOUT},
+        stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+
+
+def run(cluster, *words, code=0, **options):
+    process = start(cluster, *words, **options)
+    text = "".join(process.communicate(timeout=checks.HANG))
+    equal(process.returncode, code, f"exit code of {words}: {text}")
+    return text
+
+
+def has(text, pattern):
+    true(re.search(pattern, text), f"{pattern!r} is not in {text!r}")
+
+
+def connect(cluster, **options):
+    return distlog.Client(cluster.addresses(), ca=cluster.root.ca, cert=cluster.root.certificate, key=cluster.root.key, **options)
+
+
+def metric(cluster, name):
+    body = web.ask(cluster.leader().http_port, path="/metrics", tls=cluster.tls()).body.decode()
+    return int(re.search(rf"(?m)^distlog_{name} (\d+)$", body)[1])
+
+
+@check
+def a_transaction_is_named_and_aborted(cluster, raw):
+    cluster.create("orders", 2)
+    producer = Producer(raw, ODD, "orders").write(b"open", partition=1)
+    equal([producer.add_group(group="a b"), producer.move(0, group="a b")], [None, None], "errors")
+    has(run(cluster, "transaction", "list"), rf"{ESCAPED} .* 10 min +root +1 +orders +a%20b\n")
+    has(run(cluster, "log", "show", "orders"), rf"readers wait for +transaction {ESCAPED} \(open for .* offset 0 of orders@1")
+    log = json.loads(run(cluster, "log", "show", "orders@1", "-o", "json"))
+    equal((log["stableOffset"], log["endOffset"], log["openTransaction"]["id"]), (0, 1, ESCAPED))
+    for words, code, said in [
+        ([ODD, "--yes"], 1, f"write {ESCAPED}"), (["x" * 256, "--yes"], 1, "1 to 255 bytes"), ([""], 64, "must not be empty"),
+        (["other", "--yes"], 12, 'no transaction "other" is open'), ([ESCAPED], 64, "without confirmation"),
+        ([ESCAPED, "--dry-run"], 0, "would abort"), ([ESCAPED, "--yes"], 0, "is aborted"), ([ESCAPED, "--yes"], 12, "no trans"),
+    ]:
+        has(run(cluster, "transaction", "abort", *words, code=code), said)
+    equal(producer.commit(), "PRODUCER_FENCED")
+    log = json.loads(run(cluster, "log", "show", "orders@1", "-o", "json"))
+    equal((log["stableOffset"], log["records"], log.get("openTransaction")), (1, 0, None))
+
+
+@check
+def the_rules_decide_for_each_id_also_at_a_follower(cluster, raw):
+    cluster.create("secret")
+    own, other = (Producer(raw, name, "secret").write(b"open") for name in ("own", "other"))
+    has(run(cluster, "transaction", "list", who="nobody", code=77), r"p, nobody, \*, transaction")
+    listed = json.loads(run(cluster, "transaction", "list", "-o", "json", who="alice"))["transactions"]
+    equal([(one["id"], one["topics"]) for one in listed], [("own", [])])
+    has(run(cluster, "transaction", "abort", "other", "--dry-run", who="alice", code=77), "may not use the transactional id")
+    follower = next(node for node in cluster.nodes if node is not cluster.leader())
+
+    def abort_both(channel):
+        abort = rpc.TransactionsStub(channel).AbortTransaction.future
+        return [abort(pb.AbortTransactionRequest(id=name), timeout=checks.HANG).code().name for name in ("own", "other")]
+    equal(follower.call(abort_both, cluster.credentials("alice")), ["OK", "PERMISSION_DENIED"])
+    equal([own.commit(), other.commit()], ["PRODUCER_FENCED", None])
+
+
+@check
+def a_late_confirmation_spares_the_next_transaction(cluster, raw):
+    cluster.create("late")
+    producer, (keyboard, terminal) = Producer(raw, "late").write(b"first"), pty.openpty()
+    process = start(cluster, "transaction", "abort", "late", stdin=terminal)
+    equal(process.stderr.read(15), "this will abort")
+    equal(producer.commit(), None)
+    producer.write(b"second")
+    os.write(keyboard, b"y\n")
+    equal((process.wait(checks.HANG), producer.commit()), (12, None))
+
+
+@check
+def reads_say_what_they_wait_for_and_go_on_after_the_abort(cluster, raw):
+    cluster.create("held")
+    Producer(raw, "held").write(b"open")
+    with connect(cluster, log="held") as client, testclock.idle_time():
+        client.produce(distlog.Record(b"plain", key=b"k"))
+        readers = [start(cluster, *words.split()) for words in (
+            "consume held --timeout 5s", "consume held* --timeout 5s", "consume held --group g", "get held k")]
+        has(run(cluster, "get", "held", "k", "--timeout", "2s", code=75), 'transaction "held" is open')
+        for reader in readers:
+            has(reader.stderr.readline(), 'waiting for the open transaction "held"')
+        has(run(cluster, "group", "show", "g"), 'transaction "held" holds records back')
+        within(5, lambda: metric(cluster, "transaction_oldest_open_seconds") >= 1, "the age is reported")
+        equal(metric(cluster, "transactions_open"), 1)
+        client.abort_transaction("held")
+        equal([(reader.communicate(timeout=checks.HANG)[0], reader.returncode) for reader in readers], [("plain\n", 0)] * 4)
+        equal(metric(cluster, "transaction_oldest_open_seconds"), 0)
+
+
+@check
+def python_names_the_transaction_and_waits_for_it(cluster, raw):
+    cluster.create("py")
+    producer, said = Producer(raw, "py").write(b"open"), []
+
+    def commit_at_warning(record):
+        said.append((record.getMessage(), producer.commit()))
+    logging.getLogger("distlog").addFilter(commit_at_warning)
+    with connect(cluster, log="py") as client:
+        log = client.describe_log()
+        equal((log.stable_offset, log.open_transaction.id, log.open_transaction.timeout_seconds), (0, "py", 600))
+        equal([record.value for record in client.consume(stop="end")], [b"open"])
+        producer.write(b"next")
+        equal([work.record.value for work in client.group("py", "py", stop="end")], [b"open", b"next"])
+        equal(said, [('waiting for the open transaction "py" to end', None)] * 2)
+        equal((client.describe_log().stable_offset, client.transactions()), (2, []))
+
+
+@check
+def lists_go_on_after_the_first_page(cluster, raw):
+    names = [f"many-{number:03}" for number in range(201)]
+    for producer in (Producer(raw, name) for name in names):
+        equal([producer.init(), producer.add_group()], [None, None], "errors")
+    equal(re.findall(r"(?m)^many-\d+", run(cluster, "transaction", "list")), names)
+    with connect(cluster) as client:
+        equal([one.id for one in client.transactions()], names)
+
+
+if __name__ == "__main__":
+    checks.give_up_after(120)
+    with servers.Workspace() as workspace:
+        made = kafkas.cluster(workspace, rules="p, alice, own, transaction")
+        with made.raw() as connection:
+            sys.exit(check.run(made, connection, only=sys.argv[1:]))
