@@ -137,7 +137,7 @@ let node: [Target] = [
     "Node", "Joining",
     uses: "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "KafkaRecords", "RPC", "LogGroup",
     "Coordinators", "GroupAccess", "GroupRunner", "Settings",
-    products: logging),
+    products: nio + logging),
   layer(
     "Node", "Agent",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "TLS", "RPC",

@@ -5,6 +5,7 @@ import GroupAccess
 package import GroupRunner
 import LogGroup
 package import Logging
+import NIOCore
 import RPC
 package import Settings
 
@@ -72,24 +73,38 @@ package struct MembershipKeeper: Sendable {
   private func keepMembership() async {
     var wantsToJoin = folder.wantsToJoin
     var lastRefusal: Status?
+    // The log of a server that has left may still list it.
+    let wasListed: Bool = runner.status.members.contains { $0.id == own.id }
+    func noteJoined() {
+      guard exchange(&wantsToJoin, with: false) else { return }
+      forgetJoin()
+      logger.notice("this server is a member of the cluster now")
+    }
     await checkSeeds()
     while !Task.isCancelled {
       let status = runner.status
       if wantsToJoin || status.leader == nil || hasMoved(status) {
         let refusal = await ask(JoinRequest(own, isNew: wantsToJoin), status)
-        if refusal == nil, wantsToJoin {
-          wantsToJoin = false
-          forgetJoin()
-          logger.notice("this server is a member of the cluster now")
-        }
+        if refusal == nil { noteJoined() }
         if let refusal, refusal != lastRefusal, !refusal.mayPass {
           lastRefusal = refusal
           logger.warning(
             "the cluster refuses this server; retrying", metadata: ["why": "\(refusal.message)"])
         }
       }
-      try? await Task.sleep(for: Self.pause)
+      let next: ContinuousClock.Instant = .now + Self.pause
+      // An operator may add this server meanwhile. Another request to join would then undo its removal.
+      if wantsToJoin, !wasListed {
+        await runner.wait(within: TimeAmount(Self.pause), until: isCommittedMember)
+        if isCommittedMember(runner.status) { noteJoined() }
+      }
+      try? await Task.sleep(until: next)
     }
+  }
+
+  private func isCommittedMember(_ status: RaftStatus) -> Bool {
+    !status.isCutOffFromLeader && status.membershipIndex <= status.commitIndex
+      && status.members.contains { $0.id == own.id }
   }
 
   /// Reports seeds that belong to another cluster: somebody may have started this server without them before.
