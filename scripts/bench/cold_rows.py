@@ -201,12 +201,12 @@ def interleaved(names: list[str], values: list[bytes]) -> Iterator[bytes]:
             yield request.SerializeToString()
 
 
-def cold_times(folder: pathlib.Path, flags: list[str], names: list[str], requests: list[bytes]) -> list[float]:
+def cold_times(folder: pathlib.Path, flags: list[str], names: list[str], requests: list[bytes], passes: int) -> list[float]:
     """The milliseconds for reading each of some logs."""
     with started(folder, flags, count=1) as cluster:
         client: Client = Client(cluster.leader())
         send(client, "Logs/CreateLog", (pb.CreateLogRequest(name=name).SerializeToString() for name in names))
-        send(client, "Log/ProduceAll", requests)
+        send(client, "Log/ProduceAll", requests * passes)
         if flags:
             await_rest(cluster)
         restart(cluster, [])
@@ -219,8 +219,9 @@ def cold_times(folder: pathlib.Path, flags: list[str], names: list[str], request
                 with path.open("rb") as file:
                     os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
             begun: float = time.perf_counter()
-            checks.equal(len(client.read(name)), 100, f"the records of {name}")
+            answers: list[pb.ConsumeResponse] = list(client.stream(log=name, start=pb.START_EARLIEST, stop=pb.STOP_END))
             times.append((time.perf_counter() - begun) * 1000)
+            checks.equal(sum(len(answer.records) for answer in answers), 100 * passes, f"the records of {name}")
         checks.true(cluster.nodes[0].io()["read_bytes"] > 0, f"no read has reached a disk: is {folder} in memory?")
         return times
 
@@ -228,14 +229,15 @@ def cold_times(folder: pathlib.Path, flags: list[str], names: list[str], request
 def cold_reads(options: argparse.Namespace, scale: float) -> Figures:
     names: list[str] = [f"log-{number}" for number in range(round(10_000 * scale))]
     yield "cold read: logs", len(names)
-    for kind, values in ("128 B", [os.urandom(VALUE_BYTES) for _ in range(100_000)]), ("JSON", json_values()):
+    for kind, values, passes in ("128 B", [os.urandom(VALUE_BYTES) for _ in range(200_000)], 8), ("JSON", json_values(), 1):
         requests: list[bytes] = list(interleaved(names, values))
-        new: list[float] = cold_times(options.folder, PACK_SOON, names, requests)
+        new: list[float] = cold_times(options.folder, PACK_SOON, names, requests, passes)
         yield f"{kind}: first log after a start, ms", new[0]
         yield f"{kind}: one log, ms", statistics.median(new)
         if options.old:
-            with mock.patch.dict(os.environ, DISTLOG_BIN_DIR=str(options.old)):
-                old: float = statistics.median(cold_times(options.folder, [], names, requests))
+            with mock.patch.dict(os.environ, DISTLOG_BIN_DIR=str(options.old)), \
+                    mock.patch.object(servers, "POLICY", servers.OLD_POLICY):
+                old: float = statistics.median(cold_times(options.folder, [], names, requests, passes))
             yield f"**{kind}: times as fast as 1.1.0 (target: at least 5)**", old / statistics.median(new)
 
 

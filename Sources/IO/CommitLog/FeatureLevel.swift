@@ -44,4 +44,6 @@ package enum FeatureLevel {
   package static let compaction: UInt32 = 7
   /// The level from which packs have format 2: sorted by log, compressed, and without links.
   package static let sortedPacks: UInt32 = 7
+  /// The level that brings Kafka's transactions.
+  package static let transactions: UInt32 = 7
 }

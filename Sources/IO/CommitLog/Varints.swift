@@ -34,10 +34,12 @@ struct VarintReader {
     return 0
   }
 
+  @inline(__always)
   mutating func number(near base: UInt64) -> UInt64 {
     let stored: UInt64 = number(atMost: .max)
     return base &+ (stored >> 1 ^ (0 &- (stored & 1)))
   }
 
+  @inline(__always)
   mutating func number32() -> UInt32 { UInt32(number(atMost: 0xFFFF_FFFF)) }
 }

@@ -11,9 +11,11 @@ import Raft
 extension GroupRunner {
   func pack(_ run: PackingRun) {
     maintenanceThread.run { [disk = replica.disk, eventLoop, self] in
-      let result = disk.pack(run)
+      let pacer: Pacer = Pacer { disk.engine.tail.nextIndex }
+      var result: PackingResult = disk.pack(run, rest: pacer.rest)
+      result.rested = pacer.rested
       let space = disk.measureSpace()
-      eventLoop.execute { [self] in
+      eventLoop.execute { [self, result] in
         replica.measured(space)
         step { replica.packed(result, at: $0) }
       }

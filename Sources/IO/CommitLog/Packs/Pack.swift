@@ -82,10 +82,10 @@ final class Pack<File: DiskFile>: Sendable {
   }
 
   /// Verifies every byte, and throws the first fault.
-  func check(codec: (any BlockCodec)?) throws(CommitLogError) {
+  func check(codec: (any BlockCodec)?, rest: () -> Void = {}) throws(CommitLogError) {
     func fail(_ error: CommitLogError) throws(CommitLogError) { throw error }
     try header.isSorted
-      ? checkSections(codec, passesPieces: false, { _, _ in true }, fail)
+      ? checkSections(codec, passesPieces: false, { _, _ in true }, fail, rest: rest)
       : checkLinked({ _, _ in true }, fail)
   }
 }

@@ -11,6 +11,7 @@ final class PackOutput {
   private static let syncBytes: Int = 1 << 20
 
   var bytes: [UInt8] = []
+  var rest: () -> Void = {}
   /// Nil if only the size is wanted.
   private let file: (any DiskFile)?
   private var place: UInt64 = UInt64(PackHeader.size)
@@ -18,6 +19,7 @@ final class PackOutput {
   init(_ file: (any DiskFile)?) { self.file = file }
 
   func writeIfFull() throws(CommitLogError) {
+    rest()
     guard bytes.count >= Self.syncBytes else { return }
     try write()
     try file?.sync()
@@ -71,6 +73,9 @@ package final class PackWriter<D: Disk> {
   /// Whether the pack is as large as a segment, uncompressed.
   package var isFull: Bool { header.rawBytes >= UInt64(engine.options.segmentBytes) }
 
+  /// Has `rest` called between the steps of the work. It may sleep.
+  package func pace(by rest: @escaping () -> Void) { output.rest = rest }
+
   /// Verifies and appends pieces. Returns false, and changes nothing, if they are invalid or do not come next.
   package func add(_ pieces: Pieces) throws(CommitLogError) -> Bool {
     var new: PackHeader = header
@@ -117,6 +122,7 @@ package final class PackWriter<D: Disk> {
     through last: UInt64, _ read: (ClosedRange<UInt64>) throws(CommitLogError) -> Pieces
   ) throws(CommitLogError) {
     while nextIndex <= last {
+      output.rest()
       let pieces: Pieces = try read(nextIndex...last)
       guard try add(pieces) else {
         throw .corrupt(
@@ -137,7 +143,7 @@ package final class PackWriter<D: Disk> {
     try file.sync()
     file.dropCache()
     let pack: Pack<D.File> = try Pack(file, of: log)
-    try pack.check(codec: engine.options.codec)
+    try pack.check(codec: engine.options.codec, rest: output.rest)
     sections = pack.sections
   }
 

@@ -70,7 +70,7 @@ package final class LogReader<D: Disk> {
     let goesOn: Bool = cursor.entry > 0 && (filter != nil || cursor.inPart.size > 0)
     let most: Int =
       goesOn ? Self.preparedPackBytes : log.log == 0 ? 0 : min(maxBytes, Self.preparedBytes)
-    var prefetched: UInt64 = 0
+    var mayGather: Bool = true
     parts.loader.held = HeldValues()
     repeat {
       let outcome: ReadOutcome? = try? read(
@@ -81,9 +81,13 @@ package final class LogReader<D: Disk> {
         _ = withUnsafeTemporaryAllocation(byteCount: batch.byteCount, alignment: 1, batch.load)
       }
       guard outcome == .run else { break }
-      if cursor.entry > prefetched, bytes < most, cursor.nextOffset < limit {
-        let last: UInt64 = parts.loader.prefetch(log.log, after: cursor.entry, engine.currentView)
-        prefetched = last == 0 ? .max : last
+      if cursor.entry > 0, bytes < most, cursor.nextOffset < limit,
+        exchange(&mayGather, with: false),
+        parts.gather(
+          after: cursor, of: log.log, limit: limit,
+          maxBytes: max(most, min(maxBytes, Self.preparedPackBytes)))
+      {
+        break
       }
     } while bytes < most && parts.loader.held?.bytes ?? 0 < Self.maxHeldBytes
     return parts.loader.held.take() ?? HeldValues()

@@ -183,15 +183,15 @@ final class PartReader<D: Disk> {
   ) throws(CommitLogError) -> Location {
     if view.isClosed { throw .closed }
     let offset: UInt64 = cursor.nextOffset
-    if let (headers, content) = block, case let pieces = headers.pieces,
-      case let number = pieces.indices.firstMatch(where: {
-        (pieces[$0].part.log, pieces[$0].part.endOffset) > (tree.log, offset)
-      }),
-      number < pieces.count, pieces[number].part.log == tree.log,
-      pieces[number].part.baseOffset <= offset
-    {
-      cursor.entry = pieces[number].index
-      return .sorted(headers, number, content)
+    var place: Int? = block?.headers.number(of: offset, in: tree.log)
+    if place == nil, let gathered = gathered(offset, of: tree.log) {
+      (block, place) = (
+        (gathered.headers, gathered.content), gathered.headers.number(of: offset, in: tree.log)
+      )
+    }
+    if let place, let (headers, content) = block {
+      cursor.entry = headers.pieces[place].index
+      return .sorted(headers, place, content)
     }
     loader.mayBlock = mayBlock
     defer { loader.mayBlock = true }
@@ -220,6 +220,29 @@ final class PartReader<D: Disk> {
       guard error == .wouldBlock else { throw error }
       return .wouldBlock
     }
+  }
+
+  /// Puts a small log's next packed pieces into the cache. Returns whether it has. The cursor must come from a sorted pack.
+  @_specialize(where D == LinuxDisk)
+  func gather(after cursor: LogCursor, of log: UInt64, limit: UInt64, maxBytes: Int) -> Bool {
+    guard let cache = loader.cache, gathered(cursor.nextOffset, of: log) == nil else {
+      return false
+    }
+    var gatherer: PieceGatherer<D.File> = PieceGatherer(
+      cursor.nextOffset..<limit, of: log, codec: loader.codec)
+    guard let pieces = gatherer.gather(from: cursor.entry, maxBytes: maxBytes, engine.currentView)
+    else { return false }
+    cache.replace(.init(.gathered, log, 0), by: pieces)
+    loader.held?.add(pieces)
+    return true
+  }
+
+  private func gathered(_ offset: UInt64, of log: UInt64) -> GatheredPieces? {
+    guard let pieces: GatheredPieces = loader.cache?.value(.init(.gathered, log, 0)),
+      pieces.headers.number(of: offset, in: log) != nil
+    else { return nil }
+    loader.held?.add(pieces)
+    return pieces
   }
 
   /// The disk lacks the cursor's record. Moves on if a newer state than the reader's has removed it, and throws otherwise.

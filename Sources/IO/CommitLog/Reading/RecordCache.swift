@@ -38,6 +38,8 @@ package final class RecordCache: Sendable {
     enum Kind {
       /// Of a log and an offset.
       case part, entry
+      /// Of a log.
+      case gathered
       /// Of a pack and a place in it.
       case directory, headers, content, links, merged
     }
@@ -130,6 +132,15 @@ package final class RecordCache: Sendable {
       state.entries[key] = entry
       state.order.append(key)
       return value
+    }
+  }
+
+  func replace(_ key: Key, by value: CachedValue) {
+    let entry: Entry = Entry(value: value, bytes: value.memoryBytes + 256, isCostly: false)
+    state.withLock { state in
+      let old: Entry? = state.entries.updateValue(entry, forKey: key)
+      if old == nil { state.order.append(key) }
+      state.grow(by: entry.bytes - (old?.bytes ?? 0))
     }
   }
 

@@ -47,11 +47,15 @@ struct Census {
   var liveBytes: UInt64 { sum(others: true) { _, _ in 1 } }
 
   /// Adds the entries up to `last`.
-  mutating func count(through last: UInt64, _ reader: PieceReader<some Disk>, _ liveness: Liveness)
+  mutating func count(
+    through last: UInt64, _ reader: PieceReader<some Disk>, _ liveness: Liveness,
+    rest: () -> Void = {}
+  )
     throws(CommitLogError)
   {
     guard nextIndex <= last else { return }
     try reader.weigh(nextIndex...last, keeping: liveness.all) { part, bytes in
+      rest()
       guard logs.count < Self.maxLogs || part.log == 0 || logs[part.log] != nil else {
         return otherBytes += bytes
       }

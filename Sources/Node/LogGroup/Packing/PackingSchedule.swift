@@ -76,7 +76,7 @@ struct PackingSchedule {
     lost = result.lost
     lackingBytes = result.goesOn ? nil : result.lackingBytes
     isExhausted = !result.goesOn && result.failure == nil
-    pauseEnd = now + (isUrgent ? 0 : took)
+    pauseEnd = now + (isUrgent ? 0 : took - min(took, 2 * result.rested))
     if result.goesOn { next = min(next, pauseEnd) }
     if result.failure != nil, result.wanted != nil || damaged >= firstIndex { retry(after: now) }
   }

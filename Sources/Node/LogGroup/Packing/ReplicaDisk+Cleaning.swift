@@ -91,6 +91,8 @@ extension ReplicaDisk {
     if found == nil, !isDue, let oldest = closed.first {
       isDue = try self.isDue(oldest, pressure, run, live: live)
     }
+    // Dead segments have to go as fast as new ones come.
+    if isDue, !rests { packing.rest = {} }
     do throws(CommitLogError) {
       try moveFloor(ifDue: isDue, deadOneIn: found?.divisor ?? 2, run, &result)
     } catch {
@@ -264,7 +266,8 @@ extension ReplicaDisk {
       census = known
     }
     try census.count(
-      through: last, PieceReader(engine, prefersPacks: file.kind == .pack), run.liveness)
+      through: last, PieceReader(engine, prefersPacks: file.kind == .pack), run.liveness,
+      rest: file.kind == .pack ? packing.rest : {})
     packing.censuses[first] = census
     return census.liveBytes
   }

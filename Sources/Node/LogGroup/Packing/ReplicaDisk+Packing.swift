@@ -50,6 +50,8 @@ package struct PackingResult: Sendable {
   /// How much more free space it would take to copy a file that is worth it.
   var lackingBytes: UInt64?
   package internal(set) var failure: CommitLogError?
+  /// How long the run has slept, in nanoseconds.
+  package var rested: UInt64 = 0
 }
 
 extension CommitLogError {
@@ -76,6 +78,8 @@ struct PackingProgress<D: Disk> {
   var nextTidy: Instant = .zero
   var firstSortingRun: Instant?
   var hasCheckedStart = false
+  /// Of the current run.
+  var rest: () -> Void = {}
   /// The last entry of the oldest segment, and how much of the log was dead when that segment was not worth packing.
   var measured: (through: UInt64, deadBytes: UInt64)?
 }
@@ -83,7 +87,12 @@ struct PackingProgress<D: Disk> {
 /// Packing: the live records of old segments are copied to packs, so that a log that is kept long does not keep the dead
 /// records of others on disk (docs/storage.md#packs). One thread calls these methods, but not the disk thread.
 extension ReplicaDisk {
-  package func pack(_ run: PackingRun) -> PackingResult {
+  /// - Parameter rest: called often during work that can wait. It may sleep.
+  package func pack(_ run: PackingRun, rest: @escaping () -> Void = {}) -> PackingResult {
+    let isUrgent: Bool =
+      run.pressure > .none || packing.isSweeping || run.goal >= engine.firstIndex
+      || run.fetched != nil
+    packing.rest = isUrgent ? {} : rest
     defer { refillReserve() }
     var result = PackingResult()
     do throws(CommitLogError) {
@@ -151,6 +160,7 @@ extension ReplicaDisk {
     // The rest of a batch can take more space than the batch.
     for cutsBatches in hasRemovals ? [true, false] : [true] {
       func fill(_ writer: PackWriter<D>) throws(CommitLogError) -> UInt64 {
+        writer.pace(by: packing.rest)
         try writer.add(through: indexes.upperBound) { (next) throws(CommitLogError) in
           try reader.read(next, keeping: logs, cutsBatches: cutsBatches)
         }

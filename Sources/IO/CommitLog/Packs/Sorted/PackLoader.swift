@@ -5,9 +5,6 @@ extension CommitLogError {
 
 /// Loads, verifies and decompresses the chunks of sorted packs, through the cache. Belongs to one thread.
 final class PackLoader<File: DiskFile> {
-  private static var prefetchedSections: Int { 32 }
-  private static var leastInterleavedLogs: UInt64 { 256 }
-
   /// If false, only the cache is used.
   var mayBlock: Bool = true
   /// Nil if the disk is always read.
@@ -56,33 +53,6 @@ final class PackLoader<File: DiskFile> {
     return found
   }
 
-  /// Has the disk load a small log's blocks in the next sections all at once. A reader would wait for one after the other.
-  /// - Returns: the last entry of those sections; 0 if the log is not small.
-  func prefetch(_ log: UInt64, after index: UInt64, _ view: LogView<File>) -> UInt64 {
-    var next: [(pack: Pack<File>, section: PackSection, page: PackSection.Page)] = []
-    for pack in view.packs[view.packs.place(ofIndex: index)...].prefix(Self.prefetchedSections) {
-      for section in pack.sections(from: index)
-      where section.entries.lowerBound > index && next.count < Self.prefetchedSections {
-        guard section.logs.count >= Self.leastInterleavedLogs, section.logs.contains(log),
-          let page = section.page(of: log)
-        else { continue }
-        pack.file?.prefetch(page.chunk.place..<page.chunk.end)
-        next.append((pack, section, page))
-      }
-    }
-    var last: UInt64 = 0
-    for (pack, section, page) in next {
-      // The read reports any error.
-      guard
-        let own = try? blocks(on: page, of: section, in: pack).filter({ $0.logs.contains(log) }),
-        own.count <= 2
-      else { break }
-      for block in own { pack.file?.prefetch(block.headers.place..<block.content.end) }
-      last = section.entries.upperBound
-    }
-    return last
-  }
-
   func headers(of block: PackBlock, in pack: Pack<File>) throws(CommitLogError) -> BlockHeaders {
     // A block may have no bytes, and so no place of its own.
     guard block.headers.count > 0 else {
@@ -118,20 +88,29 @@ extension Pack {
       folder: file?.path ?? "", why: "its records are compressed, and only distlogd can read those")
   }
 
-  /// Reads and verifies a chunk. `make` returns nil if it is malformed.
+  /// Reads and verifies a chunk. The result is valid until `region` is used again.
+  /// - Parameter end: how far the same read goes on, for the next call.
+  func load(_ chunk: PackChunk, upTo end: UInt64 = 0, into region: ReadRegion)
+    throws(CommitLogError) -> UnsafeRawBufferPointer
+  {
+    guard chunk.count > 0 else { return UnsafeRawBufferPointer(start: nil, count: 0) }
+    guard
+      let stored = try load(
+        chunk.count + 4, at: chunk.place, into: region, want: Int(max(end, chunk.end) - chunk.place)
+      ),
+      stored.count >= chunk.count + 4,
+      case let content = UnsafeRawBufferPointer(rebasing: stored[..<chunk.count]),
+      stored.baseAddress?.little32(chunk.count) == chunk.checksum(content)
+    else { throw damaged(at: chunk.place, "the checksum of packed records is wrong") }
+    return content
+  }
+
+  /// The same into new memory. `make` returns nil if it is malformed.
   func parse<Value>(_ chunk: PackChunk, _ make: (RecordBuffer) -> Value?) throws(CommitLogError)
     -> Value
   {
     let region: ReadRegion = ReadRegion(capacity: 0)
-    var bytes: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
-    if chunk.count > 0 {
-      guard let stored = try load(chunk.count + 4, at: chunk.place, into: region),
-        stored.count == chunk.count + 4,
-        case let content = UnsafeRawBufferPointer(rebasing: stored[..<chunk.count]),
-        stored.baseAddress?.little32(chunk.count) == chunk.checksum(content)
-      else { throw damaged(at: chunk.place, "the checksum of packed records is wrong") }
-      bytes = content
-    }
+    let bytes: UnsafeRawBufferPointer = try load(chunk, into: region)
     guard let value = withExtendedLifetime(region, { make(RecordBuffer(bytes, in: region)) }) else {
       throw damaged(at: chunk.place, "packed records cannot be decoded")
     }

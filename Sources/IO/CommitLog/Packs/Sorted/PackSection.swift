@@ -128,6 +128,21 @@ struct PackBlock: Sendable {
   }
 }
 
+extension PackBlock {
+  init?(_ reader: inout VarintReader, after previous: Piece, at place: UInt64) {
+    guard let last = Piece(header: &reader, after: previous) else { return nil }
+    self.last = last
+    logs = last.part.log - reader.number(atMost: last.part.log)...last.part.log
+    let first: UInt64 = last.index - reader.number(atMost: last.index)
+    entries = first...last.index + reader.number()
+    maxTimestamp = last.part.maxTimestamp &+ reader.number(atMost: .max)
+    headers = PackChunk(place: place, count: Int(reader.number(atMost: Self.maxBytes)))
+    content = PackChunk(place: headers.end, count: Int(reader.number(atMost: Self.maxBytes)))
+    rawBytes = content.count + Int(reader.number(atMost: Self.maxBytes))
+    guard reader.isValid else { return nil }
+  }
+}
+
 /// The rows in one page of a directory.
 final class DirectoryPage: CachedValue, @unchecked Sendable {
   let blocks: [PackBlock]
@@ -139,24 +154,10 @@ final class DirectoryPage: CachedValue, @unchecked Sendable {
       VarintReader(bytes), [], page.place
     )
     while reader.hasMore {
-      guard let last = Piece(header: &reader, after: blocks.last?.last ?? section.last) else {
-        return nil
-      }
-      let logs: ClosedRange<UInt64> =
-        last.part.log - reader.number(atMost: last.part.log)...last.part.log
-      let first: UInt64 = last.index - reader.number(atMost: last.index)
-      let entries: ClosedRange<UInt64> = first...last.index + reader.number()
-      let highest: UInt64 = last.part.maxTimestamp &+ reader.number(atMost: .max)
-      let headers: PackChunk = PackChunk(
-        place: place, count: Int(reader.number(atMost: PackBlock.maxBytes)))
-      let content: PackChunk = PackChunk(
-        place: headers.end, count: Int(reader.number(atMost: PackBlock.maxBytes)))
-      blocks.append(
-        PackBlock(
-          last: last, logs: logs, entries: entries, maxTimestamp: highest, headers: headers,
-          content: content,
-          rawBytes: content.count + Int(reader.number(atMost: PackBlock.maxBytes))))
-      place = content.end
+      guard let block = PackBlock(&reader, after: blocks.last?.last ?? section.last, at: place)
+      else { return nil }
+      blocks.append(block)
+      place = block.content.end
     }
     guard reader.isValid, place == page.chunk.place else { return nil }
     self.blocks = blocks
@@ -171,8 +172,17 @@ final class BlockHeaders: CachedValue, @unchecked Sendable {
 
   override var memoryBytes: Int { pieces.capacity * (MemoryLayout<Piece>.stride + 8) }
 
-  init?(_ bytes: UnsafeRawBufferPointer, of block: PackBlock) {
-    var (reader, pieces, starts): (VarintReader, [Piece], [Int]) = (VarintReader(bytes), [], [0])
+  init(_ pieces: [Piece]) {
+    var starts: [Int] = [0]
+    starts.reserveCapacity(pieces.count + 1)
+    for number in pieces.indices {
+      starts.append(starts[number] + pieces[number].part.contentBytes)
+    }
+    (self.pieces, self.starts) = (pieces, starts)
+  }
+
+  convenience init?(_ bytes: UnsafeRawBufferPointer, of block: PackBlock) {
+    var (reader, pieces): (VarintReader, [Piece]) = (VarintReader(bytes), [])
     pieces.reserveCapacity(bytes.count / 20 + 1)
     var previous: Piece = block.last
     while reader.hasMore {
@@ -182,12 +192,19 @@ final class BlockHeaders: CachedValue, @unchecked Sendable {
       previous = piece
     }
     pieces.append(block.last)
-    starts.reserveCapacity(pieces.count + 1)
-    for number in pieces.indices {
-      starts.append(starts[number] + pieces[number].part.contentBytes)
-    }
+    self.init(pieces)
     guard starts.last == block.rawBytes else { return nil }
-    (self.pieces, self.starts) = (pieces, starts)
+  }
+
+  /// That of the piece with this offset.
+  func number(of offset: UInt64, in log: UInt64) -> Int? {
+    pieces.withUnsafeBufferPointer { pieces in
+      let number: Int = pieces.indices.firstMatch {
+        (pieces[$0].part.log, pieces[$0].part.endOffset) > (log, offset)
+      }
+      return number < pieces.count && pieces[number].part.log == log
+        && pieces[number].part.baseOffset <= offset ? number : nil
+    }
   }
 
   func content(of number: Int, in block: RecordBuffer) -> UnsafeRawBufferPointer {
@@ -220,7 +237,7 @@ extension Piece {
     bytes.addVarint(part.term, near: previous.part.term)
   }
 
-  fileprivate init?(header reader: inout VarintReader, after previous: Piece) {
+  init?(header reader: inout VarintReader, after previous: Piece) {
     self.init(
       index: reader.number(near: previous.index), storedBy: reader.number(near: previous.storedBy),
       recordsBefore: reader.number32(), part: PartHeader())

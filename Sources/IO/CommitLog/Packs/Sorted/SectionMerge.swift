@@ -151,7 +151,7 @@ extension Pack {
   /// As `check`. Only with `passesPieces` is a whole section in memory.
   func checkSections(
     _ codec: (any BlockCodec)?, passesPieces: Bool, _ body: (Piece, UnsafeRawBufferPointer) -> Bool,
-    _ failed: (CommitLogError) throws(CommitLogError) -> Void
+    _ failed: (CommitLogError) throws(CommitLogError) -> Void, rest: () -> Void = {}
   ) throws(CommitLogError) {
     let loader: PackLoader<File> = PackLoader(codec: codec, cache: nil)
     do { _ = try readSections() } catch { try failed(error) }
@@ -163,6 +163,7 @@ extension Pack {
         }
       }
       for block in blocks {
+        rest()
         do throws(CommitLogError) {
           let headers: BlockHeaders = try loader.headers(of: block, in: self)
           if codec == nil, block.isCompressed {
