@@ -1,3 +1,4 @@
+import Coordinators
 import LogState
 import Raft
 import CommitLog
@@ -253,7 +254,9 @@ package struct Simulation {
     if verdict.profile != .topics, !verdict.profile.hasKeyedLogs {
       settings.sequenceLimits = SequenceClients.limits
     }
-    settings.groupLimits.offsetRetention = KafkaBatchJob.retention
+    var groups: GroupLimits = GroupLimits()
+    groups.offsetRetention = KafkaBatchJob.retention
+    settings.useCoordinators(groups: groups)
     settings.packs = options.packs || hasFiniteDisks
     settings.packAfter = settings.packs ? options.packAfter : nil
     settings.compaction = compactionSettings

@@ -41,6 +41,18 @@ struct KeyedModel {
     return model
   }
 
+  /// For a history that begins after this entry.
+  func abortingOpen(asOf index: UInt64) -> KeyedModel {
+    var model: KeyedModel = self
+    for (id, log) in logs {
+      for (offset, each) in log.written.enumerated()
+      where each.entry <= index && index < each.endedBy {
+        model.logs[id]?.written[offset].removedBy = index
+      }
+    }
+    return model
+  }
+
   /// What `record` takes in place of the epoch for a transactional batch, which shares its epoch with others.
   static func label(of stamp: ProducerStamp) -> UInt32 {
     let mixed: UInt32 = UInt32(truncatingIfNeeded: stamp.id &* 1_000_003 &+ stamp.sequence)
@@ -166,11 +178,11 @@ struct KeyedModel {
       ? "the tombstone goes early" : nil
   }
 
-  /// Retention counts only remaining records. It may have counted before the latest removals.
+  /// Retention counts only remaining records, and no open ones. It may have counted before the latest removals.
   private func checkLimit(of log: KeyedLog, after lost: Int) throws {
     let later: ArraySlice<KeyedLog.Written> = log.written[(lost + 1)...]
-    for entry in later.reversed().map(\.entry) {
-      let count: Int = later.count { $0.isKept(asOf: entry) }
+    for entry in later.reversed().map({ min(index, max($0.entry, $0.endedBy)) }) {
+      let count: Int = later.count { $0.isKept(asOf: entry) && $0.endedBy <= entry }
       if count >= log.settings.retentionRecords { return }
     }
     throw Breach("below the limit: entry \(index) deletes offset \(lost) of \(log.name)")

@@ -167,11 +167,12 @@ extension Simulation {
       replica.engine.noteCommitted(replica.latest.position.index)
       let reader: KeyedReader = KeyedReader(
         replica.engine, replica.latest.logs, known: last.index...clients.model.index)
+      let model: KeyedModel = clients.model.abortingOpen(asOf: last.index)
       // Without packs there are no holes. What was deleted after a snapshot's entry is reported as lost.
-      if replica.engine.lastPacked == 0, reader.isOvertaken(clients.model) {
-        return try reader.readAll(clients.model)
+      if replica.engine.lastPacked == 0, reader.isOvertaken(model) {
+        return try reader.readAll(model)
       }
-      try reader.readAll(clients.model.withDeletionsAsRemovals)
+      try reader.readAll(model.withDeletionsAsRemovals)
     }
   }
 

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Coordinators
 import LogGroup
 import LogState
 import Raft
@@ -85,7 +86,7 @@ struct GroupClients {
   }
 
   mutating func answered(_ message: WorkerPool.Message, _ outcome: CommandOutcome, at now: UInt64) {
-    if case .group(let answer) = outcome, !answer.isDuplicate {
+    if let answer = outcome.answer(as: GroupOutcome.self), !answer.isDuplicate {
       checker.noteAcknowledged(message.call.invoices)
     }
     pool.send(

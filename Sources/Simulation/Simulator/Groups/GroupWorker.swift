@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Coordinators
 import LogGroup
 import LogState
 import Raft
@@ -67,16 +68,17 @@ struct GroupWorker {
   mutating func answered(_ call: Call, _ outcome: CommandOutcome) {
     guard call.member == member else { return }
     let isAwaited = call.number == unanswered?.call.number
-    switch outcome {
-    case .group(let answer):
+    if let answer = outcome.answer(as: GroupOutcome.self) {
       if member == 0 { (member, generation, nextContact) = (answer.member, 0, 0) }
       if isAwaited { unanswered = nil }
       if isAwaited, isInDoubt { dropWork() }
       if let group = answer.group { adopt(group) }
-    case .refused(.group(.fenced(nil))), .refused(.group(.notFound)):
+    }
+    switch outcome.answer(as: GroupRefusal.self) {
+    case .fenced(nil)?, .notFound?:
       member = 0
       dropWork()
-    case .refused(.group(.fenced)) where isAwaited: dropWork()
+    case .fenced? where isAwaited: dropWork()
     default: break
     }
   }

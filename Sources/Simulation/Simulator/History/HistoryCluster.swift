@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Coordinators
 import LogGroup
 import LogState
 import Raft
@@ -79,6 +80,7 @@ final class HistoryCluster {
 
   private func start(_ disk: SimulatedDisk) throws {
     var settings = Node.Settings()
+    settings.useCoordinators()
     settings.log = options()
     (settings.retentionInterval, settings.packAfter) = (0, nil)
     let folder = ClusterFolder(Self.path, disk: disk, options: settings.log)

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import Coordinators
 import LogGroup
 import Raft
 
@@ -73,8 +74,7 @@ struct KafkaConsumers {
 
   mutating func answered(_ call: Call, _ outcome: CommandOutcome, hasFaults: Bool, at now: UInt64) {
     guard call.request.name != KafkaBatchJob.group else { return }
-    let result: KafkaGroupOutcome? =
-      if case .kafkaGroup(let result) = outcome { result } else { nil }
+    let result: KafkaGroupOutcome? = outcome.answer(as: KafkaGroupOutcome.self)
     if let result { checker.answered(call, result) }
     if case .assigned? = result { former = former.suffix(11) + [call.request.claim] }
     guard let place = consumers.firstIndex(where: { $0.awaited == call.number }) else { return }

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import Coordinators
 import LogGroup
 import LogState
 import Raft
@@ -57,8 +58,7 @@ struct TopicClients {
 
   mutating func answered(_ number: UInt64, _ outcome: CommandOutcome, at now: UInt64) {
     guard let place = consumers.firstIndex(where: { $0.awaited == number }) else { return }
-    let result: KafkaGroupOutcome? =
-      if case .kafkaGroup(let result) = outcome { result } else { nil }
+    let result: KafkaGroupOutcome? = outcome.answer(as: KafkaGroupOutcome.self)
     consumers[place].answered(result, at: now)
   }
 
