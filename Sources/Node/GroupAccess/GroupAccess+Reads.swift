@@ -4,13 +4,6 @@ import LogState
 
 /// What readers ask about any log. Hides that the default log is stored differently.
 extension GroupAccess {
-  /// The offset of a log's next record; nil if it is closed or deleted.
-  package func nextOffset(of id: UInt64) -> UInt64? {
-    guard id != 0 else { return committedEnd }
-    guard let log = log(id: id), !log.isClosed else { return nil }
-    return log.offsets.upperBound
-  }
-
   /// What a scan may read of `logs` on this server.
   package func readable(_ logs: CommittedLogs) -> OrderReader<LinuxDisk>.Logs {
     .init(logs, firstStored: log.offsets.lowerBound)

@@ -141,6 +141,11 @@ def readers_go_on_after_a_commit_and_finish_after_an_abort(node):
 
 @check
 def a_committed_transaction_waits_for_an_older_one(node):
+    # With more open logs than its own, a reader looks at its own.
+    Client(node).create("crowd", partitions=4)
+    crowd = Producer(node.cluster.raw(), "crowd")
+    for partition in range(4):
+        crowd.write(b"open", partition=partition)
     topic = Topic(node, "two")
     follow(topic, [(topic.second.commit, "a"), (topic.first.abort, "acybz")])
 

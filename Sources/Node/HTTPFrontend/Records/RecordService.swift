@@ -143,7 +143,9 @@ extension HTTPFrontend {
     let lookup: KeyLookup = KeyLookup(
       GetLatestRequest(log: log, key: key), for: caller.subject,
       on: service.loop(on: reply.eventLoop), maxWait: .seconds(timeout)
-    ) { [gate] result in
+    ) {
+      reply.exchange.isLive = true
+    } then: { [gate] result in
       do throws(OperationError) {
         // The rules may have changed while the log was read.
         try gate.check(.getLatest, on: log, caller)

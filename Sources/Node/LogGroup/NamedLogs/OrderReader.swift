@@ -272,7 +272,9 @@ package final class OrderReader<D: Disk> {
   ) throws(CommitLogError) {
     guard position.neededIndex <= logs.index else { return }
     var last: UInt64 = min(last, logs.index)
-    if let open = logs.named.firstOpen(from: position.index, where: isWanted),
+    if let open = logs.named.firstOpen(
+      from: position.index, names: only?.names ?? [], prefixes: only?.prefixes ?? [""],
+      where: isWanted),
       mutant != .orderPassesOpen
     {
       guard position.index < open.index else { return }

@@ -3,8 +3,8 @@ package import LogState
 
 /// Names and prefixes that mean only named logs and their partitions, so that a scan can skip the entries of others.
 package struct TopicList: Sendable {
-  private let names: Set<String>
-  private let prefixes: [String]
+  let names: Set<String>
+  let prefixes: [String]
 
   /// Nil if they include the default log, which has no such search, or a prefix that any number of topics may have.
   package init?(names: Set<String>, prefixes: [String]) {

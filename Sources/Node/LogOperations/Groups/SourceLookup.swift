@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Coordinators
 import GroupAccess
 import LogGroup
 import LogState
@@ -37,9 +38,7 @@ struct SourceLookup {
   /// Where a read from `position` on has to stop.
   func stableEnd(from position: UInt64) -> UInt64 {
     guard source.log == nil else { return onlyLog?.stableEnd ?? 0 }
-    let open: UInt64? = state.named.firstOpen(from: GroupPosition.index(position)) {
-      source.contains($0.name)
-    }?.index
+    let open: UInt64? = state.named.firstOpen(from: position, in: source)?.index
     return GroupPosition.of(index: open ?? state.index + 1)
   }
 

@@ -13,6 +13,7 @@ package final class KeyLookup: TailWaiter, OpenCall {
 
   private let loop: ServiceLoop
   private let subject: String
+  private let onWait: () -> Void
   private let waitEnd: NIODeadline
   /// Set while it waits for a transaction.
   private var waiting: (log: UInt64, timer: Scheduled<Void>)?
@@ -24,14 +25,17 @@ package final class KeyLookup: TailWaiter, OpenCall {
 
   /// Starts the look-up. The caller checks the access rules.
   /// - Parameter maxWait: how long it may wait for open transactions.
+  /// - Parameter onWait: called when it begins to.
   package init(
     _ request: GetLatestRequest, for subject: String, on loop: ServiceLoop, maxWait: TimeAmount,
-    then done: @escaping Answer
+    onWait: @escaping () -> Void, then done: @escaping Answer
   ) {
     self.loop = loop
     self.subject = subject
     self.done = done
-    waitEnd = .now() + min(maxWait, TimeAmount(loop.core.limits.maxWait))
+    self.onWait = onWait
+    let asked: TimeAmount = request.waitMs == 0 ? maxWait : .milliseconds(Int64(request.waitMs))
+    waitEnd = .now() + min(asked, maxWait, TimeAmount(loop.core.limits.maxWait))
     guard !request.key.isEmpty else {
       finish(.failure(.invalid("key", "must not be empty")))
       return
@@ -114,6 +118,7 @@ package final class KeyLookup: TailWaiter, OpenCall {
     loop.opened(self)
     loop.blocked(self)
     loop.logWaiters.wait(self, for: open.log.id, past: open.stableEnd)
+    onWait()
   }
 
   /// Returns whether it was waiting.

@@ -279,10 +279,10 @@ package final class LogSource: ReadSource {
 
   @discardableResult
   package func refresh() throws(OperationError) -> Bool {
-    let before = end
+    let before: (UInt64, UInt64) = (log.stableEnd, end)
     try log.refresh()
-    // A new history begins at the log's end, so it changes nothing for the offsets up to there.
-    if end != before || next > end { histories = core.runner.histories }
+    // A new history changes nothing for the offsets up to the log's end, unless it aborts open records.
+    if (log.stableEnd, end) != before || next > end { histories = core.runner.histories }
     try checkHistory()
     return false
   }

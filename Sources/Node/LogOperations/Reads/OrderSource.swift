@@ -196,7 +196,9 @@ package final class OrderSource: ReadSource {
       return isOver ? .finished : .atEnd
     }
     if !hasNewRules,
-      let open = logs.named.firstOpen(from: position.index, where: { former.contains($0.name) }),
+      let open = logs.named.firstOpen(
+        from: position.index, names: scan.selection.names, prefixes: scan.selection.prefixes,
+        where: { former.contains($0.name) }),
       open.index <= position.index
     {
       transactionWait = TransactionWait(in: open.log, of: logs.named)

@@ -134,7 +134,7 @@ struct SlotScan: Sendable {
     guard !passed.isEmpty else { return [] }
     let trimmed = Set(logs.deletions.logs(trimmedAfter: key.startedAsOf))
     let deleted = Dictionary(
-      logs.deletions.logs(deletedAfter: key.startedAsOf).map { ($0.id, $0.name) }
+      logs.deletions.logs(deletedAfter: key.startedAsOf).map { ($0.id, $0) }
     ) { $1 }
     let forgotten = logs.deletions.forgotten(ofGroup: key.group)
     return passed.compactMap { id, positions in
@@ -143,9 +143,11 @@ struct SlotScan: Sendable {
           ? .init(positions: positions, log: name, cause: .truncated) : nil
       }
       let isLoss =
-        deleted[id].map(source.contains)
+        deleted[id].map { source.contains($0.name) && positions.lowerBound < $0.end }
         ?? (forgotten.index > key.startedAsOf && positions.lowerBound < forgotten.end)
-      return isLoss ? .init(positions: positions, log: deleted[id] ?? "", cause: .logDeleted) : nil
+      guard isLoss else { return nil }
+      let kept: Range<UInt64> = positions.clamped(to: 0..<(deleted[id]?.end ?? .max))
+      return .init(positions: kept, log: deleted[id]?.name ?? "", cause: .logDeleted)
     }
   }
 

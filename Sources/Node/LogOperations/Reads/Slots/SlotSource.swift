@@ -2,7 +2,6 @@ import CommitLog
 import GRPCWire
 import GroupAccess
 package import LogAPI
-import LogGroup
 import LogState
 import NIOCore
 import Protobuf
@@ -126,8 +125,7 @@ package final class SlotSource: ReadSource {
     let source = group.source
     guard let id = source.log else {
       let open: (index: UInt64, log: NamedLog)? = logs.named.firstOpen(
-        from: GroupPosition.index(picker.lowest)
-      ) { source.contains($0.name) }
+        from: picker.lowest, in: source)
       (end, openLog) = (SlotScan.position(open?.index ?? logs.index + 1), open?.log)
       isClosed = open == nil && source.isClosed(in: logs.named)
       return group
