@@ -88,9 +88,10 @@ test-long: deps-test release certs ## endurance runs, further variants of script
 test-go: deps-test release ## stock clients in Go and Python write through a follower while leaders are killed: ROUNDS (20)
 	@$(OPTIMIZED) scripts/test/go.sh --rounds $${ROUNDS:-20}
 
-test-kafka: deps-test release ## sarama, rsyslog and quixstreams on the Kafka port; its clients through ROUNDS (30) failovers
+test-kafka: deps-test release ## sarama, rsyslog and quixstreams on the Kafka port; its clients and transactions through ROUNDS (30) failovers
 	$(OPTIMIZED) scripts/test/kafka.sh
 	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/kafka/kafka_failover.py --rounds $${ROUNDS:-30}
+	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/kafka/kafka_bank.py --rounds $${ROUNDS:-30}
 
 test-kafka-java: deps-test release ## Kafka's Java client, Connect, tools, Streams and MirrorMaker, from the release in KAFKA; JARS: only the first two; CHECK: one check
 	@scripts/deps.sh java
@@ -148,11 +149,12 @@ sim: simulator ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated sec
 	@$(SIM_BUILD)/release/distlog-sim --seed $${SEED:-1} --seeds $${SEEDS:-100} \
 	  $${LENGTH:+--seconds $$LENGTH} $${PROFILE:+--profile $$PROFILE} $${NODES:+--nodes $$NODES} $${MUTANTS:+--mutants}
 
+TRANSACTION_ROWS := txn-rate,txn-end,txn-small
 bench: deps-test release certs ## measure three servers; PEERS=<folder>: other systems, too; KAFKA=<folder>: bench-kafka, too; AGAINST=<commit, version or folder>: is this build slower?
 	scripts/build/release.sh distlog-bench
 	@$(if $(AGAINST),scripts/bench/compare.sh '$(AGAINST)',scripts/bench/bench.sh $(if $(PEERS),'$(PEERS)'))
 	@$(if $(AGAINST)$(DISTLOG_BENCH_PARTS),,$(MAKE) bench-cold OLD= OPTIONS=)
-	@$(if $(KAFKA),$(MAKE) bench-kafka)
+	@$(if $(KAFKA),$(MAKE) bench-kafka,$(if $(AGAINST)$(DISTLOG_BENCH_PARTS),,$(MAKE) bench-kafka OLD= OPTIONS='--rows $(TRANSACTION_ROWS)'))
 
 bench-cold: deps-test release ## measure compaction, get and compressed history; OLD=<folder with distlogd of 1.1.0>; OPTIONS=--help
 	@$(OPTIMIZED) $(PYTHON) -B scripts/bench/cold_rows.py --old "$(or $(OLD),$$(scripts/build/old.sh 1.1.0))" $(OPTIONS)

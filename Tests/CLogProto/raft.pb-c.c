@@ -5388,7 +5388,7 @@ const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
   (ProtobufCMessageInit) raft__v1__checkpoint__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__history__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raft__v1__history__field_descriptors[6] =
 {
   {
     "id",
@@ -5438,17 +5438,43 @@ static const ProtobufCFieldDescriptor raft__v1__history__field_descriptors[4] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "stable_ends",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__History, n_stable_ends),
+    offsetof(Raft__V1__History, stable_ends),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "open_index",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__History, open_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__history__field_indices_by_name[] = {
   2,   /* field[2] = ends */
   0,   /* field[0] = id */
   1,   /* field[1] = index */
   3,   /* field[3] = leader_epoch */
+  5,   /* field[5] = open_index */
+  4,   /* field[4] = stable_ends */
 };
 static const ProtobufCIntRange raft__v1__history__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raft__v1__history__descriptor =
 {
@@ -5458,7 +5484,7 @@ const ProtobufCMessageDescriptor raft__v1__history__descriptor =
   "Raft__V1__History",
   "raft.v1",
   sizeof(Raft__V1__History),
-  4,
+  6,
   raft__v1__history__field_descriptors,
   raft__v1__history__field_indices_by_name,
   1,  raft__v1__history__number_ranges,
@@ -7901,7 +7927,7 @@ const ProtobufCMessageDescriptor raft__v1__producer_state__descriptor =
   (ProtobufCMessageInit) raft__v1__producer_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__producer_batches__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raft__v1__producer_batches__field_descriptors[8] =
 {
   {
     "producer",
@@ -7987,6 +8013,18 @@ static const ProtobufCFieldDescriptor raft__v1__producer_batches__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "renews",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ProducerBatches, renews),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__producer_batches__field_indices_by_name[] = {
   5,   /* field[5] = batches */
@@ -7995,12 +8033,13 @@ static const unsigned raft__v1__producer_batches__field_indices_by_name[] = {
   6,   /* field[6] = is_transactional */
   1,   /* field[1] = log */
   0,   /* field[0] = producer */
+  7,   /* field[7] = renews */
   2,   /* field[2] = subject */
 };
 static const ProtobufCIntRange raft__v1__producer_batches__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raft__v1__producer_batches__descriptor =
 {
@@ -8010,7 +8049,7 @@ const ProtobufCMessageDescriptor raft__v1__producer_batches__descriptor =
   "Raft__V1__ProducerBatches",
   "raft.v1",
   sizeof(Raft__V1__ProducerBatches),
-  7,
+  8,
   raft__v1__producer_batches__field_descriptors,
   raft__v1__producer_batches__field_indices_by_name,
   1,  raft__v1__producer_batches__number_ranges,

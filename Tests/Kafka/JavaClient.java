@@ -5,9 +5,7 @@ import java.util.concurrent.Future;
 import org.apache.kafka.clients.admin.*;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.producer.*;
-import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.config.ConfigResource;
-import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.serialization.*;
 
 /** Manages a topic, produces with each codec, and consumes in a group. Arguments: a file of properties, and the topic. */
@@ -70,13 +68,6 @@ public class JavaClient {
       var offsets = admin.listConsumerGroupOffsets(topic).partitionsToOffsetAndMetadata().get();
       equal(offsets.values().stream().mapToLong(each -> each.offset()).sum(), 250L);
       admin.deleteConsumerGroups(List.of(topic)).all().get();
-    }
-    try (var producer = producer("transactional.id", topic)) {
-      producer.initTransactions();
-      throw new AssertionError("transactions were accepted");
-    } catch (KafkaException refusal) {
-      if (refusal instanceof TimeoutException) throw refusal;
-      System.err.println("transactions: " + refusal);
     }
   }
 }

@@ -60,6 +60,13 @@ def the_client_produces_resumes_and_manages(cluster, jars):
 
 
 @check
+def transactions_commit_abort_and_fence(cluster, jars):
+    cluster.create("atomic", 2)
+    run(*java(jars), HERE / "JavaTransactions.java", properties(cluster, connection(cluster)), "atomic")
+    equal(values(cluster, "atomic", 2), [b"first", b"second"] * 2)
+
+
+@check
 def an_idempotent_producer_goes_on_in_a_recreated_topic(cluster, jars):
     run(*java(jars), HERE / "JavaRecreation.java", properties(cluster, connection(cluster)), "recreated")
 

@@ -1,5 +1,7 @@
 """sarama, rsyslog and quixstreams on the Kafka port. scripts/test/kafka.sh provides them. Usage: programs.py [CHECK ...]"""
 
+import collections
+import contextlib
 import json
 import pathlib
 import subprocess
@@ -12,7 +14,7 @@ import kafkas
 import servers
 from checks import equal, within
 from kafka_compaction import compact_with_trailing_gaps
-from kafkaclients import stored, values, write
+from kafkaclients import has_open_records, stored, values, write
 
 check = checks.Checks()
 HERE = pathlib.Path(__file__).resolve().parent
@@ -21,6 +23,14 @@ BUILD = servers.REPOSITORY / ".build" / "kafka"
 
 def run(*words):
     return subprocess.run(words, stdout=subprocess.PIPE, check=True, timeout=4 * checks.HANG).stdout
+
+
+def check_counted_once(cluster, totals):
+    """For each key, the topic `counts` must have 1, 2, 3 and so on, up to its total."""
+    found = collections.defaultdict(list)
+    for record in stored(cluster.leader(), "counts"):
+        found[record.key].append(int(record.value))
+    equal(found, {key: list(range(1, total + 1)) for key, total in totals.items()}, "the counts")
 
 
 @check
@@ -72,9 +82,45 @@ def quixstreams_counts_by_key_and_recovers_its_state(cluster):
         write(cluster, "words", [{"key": word, "value": b"{}"} for word in words])
         # Each run has an empty folder, so the later ones need the changelog topic.
         run(BUILD / "venv/bin/python", HERE / "word_count.py", json.dumps(cluster.librdkafka()),
-            cluster.workspace.path / f"state-{runs}", str(len(words)))
+            cluster.workspace.path / f"state-{runs}", str(len(words)), "at-least-once")
         counts = {record.key: int(record.value) for record in stored(cluster.leader(), "counts")}
         equal(counts, {word: runs * words.count(word) for word in words})
+
+
+@check
+def quixstreams_counts_exactly_once_through_kills(_):
+    words = b"to be or not to be that is the question".split() * 10
+    with servers.Workspace() as folder:
+        cluster = kafkas.cluster(folder, elections=True)
+        cluster.create("words", 3)
+        cluster.create("counts")
+        command = ["setpriv", "--pdeathsig", "KILL", BUILD / "venv/bin/python", HERE / "word_count.py",
+                   json.dumps(cluster.librdkafka()), folder.path / "state", "0", "exactly-once"]
+
+        @contextlib.contextmanager
+        def application():
+            with subprocess.Popen(command) as process:
+                try:
+                    yield
+                    equal(process.poll(), None, "the application's exit code")
+                finally:
+                    process.kill()
+
+        def open_transaction():
+            write(cluster, "words", [{"key": word, "value": b"{}"} for word in words], enable_idempotence=True)
+            within(30, lambda: has_open_records(cluster, "counts"), "quixstreams has uncommitted counts")
+
+        def await_counts(rounds):
+            within(45, lambda: not has_open_records(cluster, "counts") and len(values(cluster, "counts")) >= rounds * len(words),
+                   "all words are counted")
+        with application():
+            open_transaction()
+            cluster.leader().kill()
+            await_counts(1)
+            open_transaction()
+        with application():
+            await_counts(2)
+        check_counted_once(cluster, collections.Counter(words * 2))
 
 
 if __name__ == "__main__":

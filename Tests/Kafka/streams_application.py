@@ -6,6 +6,7 @@
 import collections
 import contextlib
 import pathlib
+import signal
 import subprocess
 import sys
 
@@ -18,8 +19,8 @@ import servers
 from checks import equal, true, within
 from java import connection, java, properties
 from kafka_compaction import compact_with_trailing_gaps
-from kafkaclients import stored, write
-from programs import HERE
+from kafkaclients import has_open_records, stored, write
+from programs import HERE, check_counted_once
 
 check = checks.Checks()
 SENTENCES = [b"to be or not to be", b"that is the question"] * 50
@@ -28,12 +29,12 @@ PARTITIONS = 3
 
 
 @contextlib.contextmanager
-def application(cluster, home, state):
+def application(cluster, home, state, **more):
     """Yields the process. `state` names the folder of its stores."""
     settings = {**connection(cluster), "application.id": "counter", "state.dir": cluster.workspace.path / state,
                 "commit.interval.ms": 200, "repartition.purge.interval.ms": 200,
                 # Streams does not leave its group, so the next process waits this long.
-                "session.timeout.ms": 6000, "heartbeat.interval.ms": 500}
+                "session.timeout.ms": 6000, "heartbeat.interval.ms": 500, **more}
     command = [*java(home / "libs"), HERE / "JavaWordCount.java", properties(cluster, settings)]
     with subprocess.Popen(command, stdout=sys.stderr) as process:
         try:
@@ -44,14 +45,22 @@ def application(cluster, home, state):
             process.kill()
 
 
+def exact(rounds):
+    return {word: rounds * each for word, each in WORDS.items()}
+
+
+def write_sentences(cluster):
+    write(cluster, "sentences", [{"value": sentence, "partition": number % PARTITIONS}
+                                 for number, sentence in enumerate(SENTENCES)], enable_idempotence=True)
+
+
 def count(cluster, process, rounds):
     """Writes the sentences once more. Returns the counts when none is below that of so many rounds."""
     def counts():
         equal(process.poll(), None, "the application's exit code")
         found = {record.key: int(record.value) for record in stored(cluster.leader(), "counts")}
         return all(found.get(word, 0) >= rounds * each for word, each in WORDS.items()) and found
-    write(cluster, "sentences", [{"value": sentence, "partition": number % PARTITIONS}
-                                 for number, sentence in enumerate(SENTENCES)], enable_idempotence=True)
+    write_sentences(cluster)
     return within(45, counts, f"the words of round {rounds} are counted")
 
 
@@ -64,8 +73,6 @@ def is_purged(cluster):
 
 @check
 def streams_counts_words_and_restores_its_state(home):
-    def exact(rounds):
-        return {word: rounds * each for word, each in WORDS.items()}
     with servers.Workspace() as workspace:
         cluster = kafkas.cluster(workspace, elections=True)
         cluster.create("sentences", PARTITIONS)
@@ -85,6 +92,36 @@ def streams_counts_words_and_restores_its_state(home):
             true(found.keys() == WORDS.keys(), f"the words are {list(found)}")
 
 
+@check
+def streams_counts_exactly_once_through_kills(home):
+    # Without a cache, each word has its own output.
+    settings = {"processing.guarantee": "exactly_once_v2", "statestore.cache.max.bytes": 0}
+    with servers.Workspace() as workspace:
+        cluster, rounds = kafkas.cluster(workspace, elections=True), 1
+        cluster.create("sentences", PARTITIONS)
+        cluster.create("counts")
+
+        def freezes_in_a_transaction():
+            nonlocal rounds
+            process.send_signal(signal.SIGCONT)
+            write_sentences(cluster)
+            rounds += 1
+            process.send_signal(signal.SIGSTOP)
+            return has_open_records(cluster, "counts")
+        with application(cluster, home, "state", **settings) as process:
+            equal(count(cluster, process, rounds), exact(rounds))
+            within(30, freezes_in_a_transaction, "Streams has uncommitted counts")
+            cluster.leader().kill()
+            process.send_signal(signal.SIGCONT)
+            rounds += 1
+            equal(count(cluster, process, rounds), exact(rounds))
+            within(30, freezes_in_a_transaction, "Streams has uncommitted counts")
+            process.kill()
+        with application(cluster, home, "state", **settings) as process:
+            count(cluster, process, rounds + 1)
+        check_counted_once(cluster, exact(rounds + 1))
+
+
 if __name__ == "__main__":
-    checks.give_up_after(200)
+    checks.give_up_after(300)
     sys.exit(check.run(release.named(sys.argv), only=sys.argv[2:]))

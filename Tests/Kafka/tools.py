@@ -11,13 +11,15 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
+import confluent_kafka as confluent
+
 import checks
 import kafkas
 import release
 import servers
 from checks import equal, true
 from java import connection, properties
-from kafkaclients import member, take, write
+from kafkaclients import member, take, values, write
 
 check = checks.Checks()
 RULES = "p, alice, orders-*, produce\np, alice, orders-audit, produce, deny"
@@ -145,12 +147,30 @@ def access_rules_are_listed_and_cannot_be_changed(_, tool):
 
 
 @check
+def transactions_are_listed_described_and_aborted(cluster, tool):
+    cluster.create("paid")
+    write(cluster, "paid", [{"value": b"plain"}] * 7)
+    producer = confluent.Producer(cluster.librdkafka(transactional_id="payer", transaction_timeout_ms=900_000))
+    producer.init_transactions(checks.HANG)
+    producer.begin_transaction()
+    producer.produce("paid", b"open")
+    equal(producer.flush(checks.HANG), 0, "records without a report")
+    broker, number = tool("transactions list", r"^payer \d+ \d+ Ongoing$").split()[-3:-1]
+    tool("transactions describe --transactional-id payer", rf"^{broker} payer {number} 0 Ongoing 900000 \d+ \d+ paid-0$")
+    tool("transactions describe-producers --topic paid --partition 0", rf"^{number} 0 .* 7$")
+    hanging = tool("transactions find-hanging --topic paid --max-transaction-timeout 0", "^Topic Partition ProducerId")
+    true("paid" not in hanging, f"a transaction counts as hanging: {hanging}")
+    tool("transactions abort --topic paid --partition 0 --start-offset 7")
+    tool("transactions list", f"^payer {broker} {number} CompleteAbort$")
+    equal(values(cluster, "paid"), [b"plain"] * 7)
+
+
+@check
 def features_that_distlog_lacks_are_empty_or_refused_with_a_reason(cluster, tool):
     cluster.create("led")
     tool("reassign-partitions --list", "^No partition reassignments found")
     tool("leader-election --election-type preferred --topic led --partition 0", "^Valid replica already elected")
     tool("leader-election --election-type preferred --all-topic-partitions")
-    equal(tool("transactions list").split(), ["TransactionalId", "Coordinator", "ProducerId", "TransactionState"])
     for kind in "clients", "users":
         equal(tool(f"configs --entity-type {kind} --describe"), "", f"the quotas of {kind}")
     tool("configs --client app --alter --add-config producer_byte_rate=1000", "distlog", code=1)

@@ -1,4 +1,7 @@
-"""A quixstreams application that counts the records of each key. Usage: word_count.py SETTINGS STATE-FOLDER RECORDS"""
+"""A quixstreams application that counts the records of each key.
+
+    word_count.py SETTINGS STATE-FOLDER RECORDS GUARANTEE
+"""
 
 import json
 import sys
@@ -13,6 +16,6 @@ def count(_, state):
 
 
 application = Application(ConnectionConfig.from_librdkafka_dict(json.loads(sys.argv[1])), consumer_group="counting",
-                          auto_offset_reset="earliest", state_dir=sys.argv[2])
+                          auto_offset_reset="earliest", state_dir=sys.argv[2], processing_guarantee=sys.argv[4])
 application.dataframe(application.topic("words")).apply(count, stateful=True).to_topic(application.topic("counts"))
 application.run(count=int(sys.argv[3]))

@@ -112,6 +112,30 @@ import Testing
         && group[1].engine.firstIndex > first + 2)
   }
 
+  @Test func `one of many interleaved logs is read from all sections after one preparation`() throws
+  {
+    let names = (0..<40).map { "many\($0)" }
+    for name in names { group.changeLog(name, .create(LogSettings(), ifNotExists: false)) }
+    for size in 20..<28 { group.append(to: names, bytes: size) }
+    let trees = try names.map { try #require(group[1].applied.logs[$0]).parts }
+    let expected = try trees.map(records)
+    try settle()
+    try #require(group[1].engine.firstIndex > trees[0].lastEntry ?? .max)
+    for (tree, expected) in zip(trees, expected) {
+      var (cursor, found, reader) = (
+        LogCursor(nextOffset: 0), [Record](), LogReader(group[1].engine)
+      )
+      _ = LogReader(group[1].engine).prepare(
+        cursor, of: tree, limit: 8, maxBytes: .max, taking: nil)
+      for _ in 0..<8 {
+        _ = try reader.read(
+          &cursor, of: tree, limit: 8, maxRecords: 8, maxBytes: .max, mayBlock: false
+        ) { found += $0.decoded }
+      }
+      #expect(found == expected && found.count == 8)
+    }
+  }
+
   @Test(arguments: [false, true])
   func `a pack that is missing, or has damaged headers, expires with later records`(
     _ isMissing: Bool

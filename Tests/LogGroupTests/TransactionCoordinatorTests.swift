@@ -66,6 +66,48 @@ import Testing
     #expect(results == [.tooMany("1 cursors (limits.cursorsPerSubject)")])
   }
 
+  @Test func `exactly the requests that end a transaction may use the reserve`() {
+    let actions: [TransactionRequest.Action] = [
+      .initialize(timeoutMs: 0), .initialize(timeoutMs: 1), .addGroup("g"), .end(commits: true),
+      .abort,
+    ]
+    for action in actions {
+      for claim in [nil, producer, ProducerClaim(id: producer?.id ?? 0, epoch: 9)] {
+        var writer = TransactionWriter(
+          after: state, ReplicaSettings(), limits: GroupLimits(), clock: 0, mutant: nil)
+        let request = TransactionRequest("t", subject: "s", as: claim, action)
+        _ = writer.handle(request)
+        let hasEnded = writer.entry.transactions.contains { $0.status != .open }
+        #expect(request.ends(state.transactions["t"]) == hasEnded)
+      }
+    }
+  }
+
+  @Test func `the sequences of an open transaction are not forgotten`() throws {
+    let id = try #require(producer).id
+    let stamps = [id, id + 1].map { (producer: UInt64) -> ProducerBatches in
+      var stamp = ProducerBatches(ProducerSequence.Key(log: 1, producer: producer, subject: "s"))
+      stamp.batches = [0, 1, 0]
+      return stamp
+    }
+    let check = TransactionCheck(state.logs, deletionVectorBytes: 0)
+    var writer = SequenceWriter(
+      SequenceTable(stamps), state.histories, check, SequenceLimits(), at: 1 << 60)
+    _ = writer.admit("s", nil)
+    #expect(writer.table.states.map(\.producer) == [id])
+  }
+
+  @Test func `timers pause after entries were withdrawn`() {
+    var settings = ReplicaSettings()
+    settings.fullDiskRetry = 60_000_000_000
+    let (coordinator, host) = (
+      TransactionCoordinator(GroupLimits(), settings), cluster[cluster.leader ?? 1]
+    )
+    coordinator.stop(on: host)
+    coordinator.updateTimers(on: host)
+    #expect(coordinator.due.since(host.now) == settings.fullDiskRetry)
+  }
+
   @Test func `a timeout in the last epoch leads to a new producer id, once`() throws {
     var head = try #require(state.transactions["t"]).head
     head.epoch = 32_766

@@ -62,6 +62,13 @@ def values(cluster, topic, partitions=1):
     return [record.value for partition in range(partitions) for record in stored(leader, topic, partition)]
 
 
+def has_open_records(cluster, topic):
+    """Whether an open transaction has written to partition 0."""
+    with cluster.raw() as raw:
+        answer = raw.fetch(topic, max_bytes=1)
+    return answer.last_stable_offset < answer.high_watermark
+
+
 class Session:
     """A fetch session for partitions of one topic, on a `rawkafka.Connection`."""
 

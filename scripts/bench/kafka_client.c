@@ -1,12 +1,14 @@
 // The client of kafka_rows.py, on librdkafka.
 //
-//   kafka_client produce|single|consume TOPIC PARTITIONS RECORDS VALUES [SETTING=VALUE]...
+//   kafka_client produce|paced|single|consume TOPIC PARTITIONS RECORDS VALUES [SETTING=VALUE]...
 //
 // Connects, prints "ready", and waits for a line of input. Then it works, prints its figures as JSON, and keeps its connections
-// until the input ends. `single` waits for each acknowledgement before it sends the next record.
+// until the input ends. `single` waits for each acknowledgement before it sends the next record. `paced` flushes every 100 ms.
+// With a transactional.id, a transaction ends wherever a producer has waited for all its records.
 //
 // Record n has line n of the file VALUES, cyclically, and belongs at offset n / PARTITIONS of partition n % PARTITIONS.
-// Any other outcome is an error. The records at offset 0 are not counted: a producer opens its connections with them.
+// Kafka's markers may add one offset for each commit. Any other outcome is an error.
+// The records at offset 0 are not counted: a producer opens its connections with them.
 #include <err.h>
 #include <librdkafka/rdkafka.h>
 #include <stdbool.h>
@@ -17,7 +19,9 @@
 // Values differ in their first bytes. Comparing all bytes would take CPU time from the servers.
 enum { MAX_VALUES = 1 << 14, MAX_PARTITIONS = 1024, COMPARED_BYTES = 32, POLLED_RECORDS = 1000, TIMEOUT_MS = 60000 };
 static struct value { char *bytes; size_t size; } values[MAX_VALUES];
-static long value_count, partitions, records, sent, verified, next_offsets[MAX_PARTITIONS];
+static long value_count, partitions, records, sent, verified, commits, next_offsets[MAX_PARTITIONS];
+static const double PACE_SECONDS = 0.1;
+static bool is_transactional, is_paced;
 static rd_kafka_t *client;
 static rd_kafka_topic_t *topic;
 
@@ -29,6 +33,10 @@ static double seconds(clockid_t clock) {
 
 static void require(rd_kafka_resp_err_t error, const char *what) {
   if (error) errx(1, "cannot %s: %s", what, rd_kafka_err2str(error));
+}
+
+static void require_done(rd_kafka_error_t *error, const char *what) {
+  if (error) errx(1, "cannot %s: %s", what, rd_kafka_error_string(error));
 }
 
 static void load_values(const char *path) {
@@ -45,7 +53,8 @@ static void load_values(const char *path) {
 static void verify(const rd_kafka_message_t *record) {
   if (record->err) errx(1, "partition %d: %s", record->partition, rd_kafka_message_errstr(record));
   long offset = next_offsets[record->partition]++;
-  if (record->offset != offset) errx(1, "partition %d: offset %ld instead of %ld", record->partition, record->offset, offset);
+  if (record->offset != offset && record->offset != offset + commits)
+    errx(1, "partition %d: offset %ld instead of %ld", record->partition, record->offset, offset);
   struct value value = values[(offset * partitions + record->partition) % value_count];
   if (record->len != value.size || memcmp(record->payload, value.bytes, COMPARED_BYTES))
     errx(1, "partition %d has a wrong value at offset %ld", record->partition, offset);
@@ -57,7 +66,8 @@ static void verify_ends(void) {
     int64_t first, end, expected = 1 + records / partitions + (partition < records % partitions);
     require(rd_kafka_query_watermark_offsets(client, rd_kafka_topic_name(topic), partition, &first, &end, TIMEOUT_MS),
             "list offsets");
-    if (first != 0 || end != expected) errx(1, "partition %d spans %ld to %ld, not 0 to %ld", partition, first, end, expected);
+    if (first != 0 || end < expected || end > expected + commits)
+      errx(1, "partition %d spans %ld to %ld, not 0 to %ld", partition, first, end, expected);
   }
 }
 
@@ -68,6 +78,7 @@ static void open_client(rd_kafka_type_t type, const char *name, char **settings)
   rd_kafka_conf_t *configuration = rd_kafka_conf_new();
   for (; *settings; settings++) {
     char *value = *settings, *key = strsep(&value, "=");
+    is_transactional |= !strcmp(key, "transactional.id");
     if (rd_kafka_conf_set(configuration, key, value, error, sizeof error)) errx(1, "%s", error);
   }
   if (type == RD_KAFKA_PRODUCER) rd_kafka_conf_set_dr_msg_cb(configuration, delivered);
@@ -76,9 +87,11 @@ static void open_client(rd_kafka_type_t type, const char *name, char **settings)
   const struct rd_kafka_metadata *metadata;
   require(rd_kafka_metadata(client, 0, topic, &metadata, TIMEOUT_MS), "get metadata");
   rd_kafka_metadata_destroy(metadata);
+  if (is_transactional) require_done(rd_kafka_init_transactions(client, TIMEOUT_MS), "initialize transactions");
 }
 
 static void produce(long count) {
+  if (is_transactional) require_done(rd_kafka_begin_transaction(client), "begin a transaction");
   for (long end = sent + count; sent < end; sent++) {
     struct value value = values[sent % value_count];
     while (rd_kafka_produce(topic, sent % partitions, 0, value.bytes, value.size, NULL, 0, NULL)) {
@@ -87,7 +100,28 @@ static void produce(long count) {
     }
     if (sent % POLLED_RECORDS == 0) rd_kafka_poll(client, 0);
   }
+  if (is_transactional) {
+    require_done(rd_kafka_commit_transaction(client, -1), "commit");  // flushes first, which ends linger.ms
+    commits++;
+  } else if (is_paced) {
+    require(rd_kafka_flush(client, TIMEOUT_MS), "flush");
+  }
   while (verified < sent) rd_kafka_poll(client, 100);  // message.timeout.ms bounds this
+}
+
+// Each step has as many records as took PACE_SECONDS so far. A timer would not do: in that time, the client can queue
+// several times as many records, and the flush waits for them all.
+static void produce_paced(void) {
+  double begun = seconds(CLOCK_MONOTONIC);
+  long steps = 0;
+  for (long done = 0, count = 10 * POLLED_RECORDS; done < records; steps++) {
+    if (count > records - done) count = records - done;
+    produce(count);
+    done += count;
+    count = done * PACE_SECONDS / (seconds(CLOCK_MONOTONIC) - begun);
+    if (count < MAX_PARTITIONS) count = MAX_PARTITIONS;  // reaches each partition, and ends where no commit fits the pace
+  }
+  printf("\"interval\": %f, ", (seconds(CLOCK_MONOTONIC) - begun) / steps);
 }
 
 static void consume(void) {
@@ -125,9 +159,10 @@ static void produce_singly(void) {
 }
 
 int main(int count, char **words) {
-  if (count < 6) errx(64, "expected: produce|single|consume TOPIC PARTITIONS RECORDS VALUES [SETTING=VALUE]...");
+  if (count < 6) errx(64, "expected: produce|paced|single|consume TOPIC PARTITIONS RECORDS VALUES [SETTING=VALUE]...");
   bool consumes = !strcmp(words[1], "consume"), is_single = !strcmp(words[1], "single");
-  if (!consumes && !is_single && strcmp(words[1], "produce")) errx(64, "unknown mode %s", words[1]);
+  is_paced = !strcmp(words[1], "paced");
+  if (!consumes && !is_single && !is_paced && strcmp(words[1], "produce")) errx(64, "unknown mode %s", words[1]);
   partitions = atol(words[3]);
   records = atol(words[4]);
   if (partitions < 1 || partitions > MAX_PARTITIONS || records < 1)
@@ -144,6 +179,7 @@ int main(int count, char **words) {
   printf("{");
   if (consumes) consume();
   else if (is_single) produce_singly();
+  else if (is_paced) produce_paced();
   else produce(records);
   printf("\"seconds\": %f, \"client\": %f}\n", seconds(CLOCK_MONOTONIC) - begun, seconds(CLOCK_PROCESS_CPUTIME_ID) - used);
   while (getchar() != EOF) {}

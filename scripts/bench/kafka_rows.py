@@ -25,6 +25,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Tests/Kafk
 import confluent_kafka
 
 import checks
+import kafka_requests
 import kafka_systems
 import release
 import servers
@@ -41,10 +42,16 @@ ROWS = {
     "json-consume": {"rate": "JSON: consumed a second", **CPU, "received": "bytes to a consumer"},
     "single": {"p50": "one record at a time: p50, ms", "p99": "p99, ms"},
     "memory": {"resident": "memory of the largest server after these rows, MiB"},
+    "txn-rate": {"rate": "128 B, a commit every 100 ms: produced a second", "interval": "measured time between commits, ms",
+                 "ratio": "to the idempotent rate", "flushed": "to the idempotent rate with a flush every 100 ms"},
+    "txn-end": {"write-1": "bare Produce of one record: p50, ms", "end-1": "bare EndTxn, 1 partition: p50, ms",
+                "ratio-1": "to the Produce beside it", "end-100": "bare EndTxn, 100 partitions: p50, ms",
+                "ratio-100": "to the Produce beside it", "all-1": "the three bare requests of a one-record transaction: p50, ms"},
+    "txn-small": {"rate": "one-record transactions a second", "p50": "p50, ms", "p99": "p99, ms"},
     "failover": {"max": "no writes after kill -9, default timeouts, ms"},
 }
 PRODUCER = {"enable.idempotence": "true", "acks": "all"}
-MODES = {"produce": PRODUCER, "single": PRODUCER | {"linger.ms": "0"},
+MODES = {"produce": PRODUCER, "paced": PRODUCER, "single": PRODUCER | {"linger.ms": "0"},
          "consume": {"fetch.queue.backoff.ms": "2", "auto.offset.reset": "error", "enable.auto.commit": "false"}}
 READ_FROM = "--kafka-read-from"
 VALUE_COUNT = 8191  # a prime, and more than fit in a batch: no batch repeats a value
@@ -104,6 +111,7 @@ class Bench:
             self._keep(name, "single", self._run(f"{name} single", system, "single", system.create_topic(1), 1, options.single))
         if "memory" in rows:
             self._keep(name, "memory", {"resident": system.most_resident_bytes() / 2**20})
+        self._transactions(name, system, rows)
         if "failover" in rows:
             figures = self._run(f"{name} failover", system, "single", system.create_topic(1), 1, 10, kills=True)
             self._keep(name, "failover", figures)
@@ -118,6 +126,21 @@ class Bench:
             for key, title in ROWS[row].items():
                 print(f"| {title} | " + " | ".join(self._cell(name, row, key) for name in names) + " |")
 
+    def _transactions(self, name: str, system: System, rows: list[str]) -> None:
+        def run(row: str, mode: str, partitions: int, count: int, commits: bool = False) -> dict[str, float]:
+            return self._run(f"{name} {row}", system, mode, system.create_topic(partitions), partitions, count, commits=commits)
+        if "txn-rate" in rows:
+            size: tuple[int, int] = self.options.partitions, (self.options.small + 1) // 2
+            flushed: float = run("txn-rate, flushes", "paced", *size)["rate"]
+            found: dict[str, float] = run("txn-rate", "paced", *size, commits=True)
+            plain: float = run("txn-rate, idempotent", "produce", *size)["rate"]
+            self._keep(name, "txn-rate", found | {"ratio": found["rate"] / plain, "flushed": found["rate"] / flushed})
+        if "txn-end" in rows:
+            note(f"{name} txn-end")
+            self._keep(name, "txn-end", kafka_requests.end_txn(system, self.options.transactions))
+        if "txn-small" in rows:
+            self._keep(name, "txn-small", run("txn-small", "single", 1, self.options.transactions, commits=True))
+
     def _cell(self, name: str, row: str, key: str) -> str:
         new, old = ([figures[key] for figures in self.results[side, row]] for side in (name, "old"))
         text = rounded(statistics.median(new)) if new else ""
@@ -129,8 +152,11 @@ class Bench:
         note("  " + "; ".join(f"{title}: {rounded(figures[key])}" for key, title in ROWS[row].items()))
 
     def _run(self, label: str, system: System, mode: str, topic: str, partitions: int, count: int, kind: str = "small",
-             kills: bool = False) -> dict[str, float]:
+             kills: bool = False, commits: bool = False) -> dict[str, float]:
         settings = system.settings() | MODES[mode]
+        if commits:
+            # The level is for the client's last look at the ends, which may precede Kafka's markers.
+            settings |= {"transactional.id": topic, "isolation.level": "read_uncommitted"}
         if (kind, mode) == ("json", "produce"):
             settings["compression.type"] = "zstd"
         command = [*release.BOUND, self.folder / "kafka_client", mode, topic, str(partitions), str(count), self.folder / kind,
@@ -151,7 +177,7 @@ class Bench:
         found = json.loads(line)
         return {"rate": count / found["seconds"], "servers": used * 1e6 / count, "client": found["client"] * 1e6 / count,
                 **{key: (after[key] - before[key]) / count for key in after},
-                **{key: found[key] * 1e3 for key in ("p50", "p99", "max") if key in found}}
+                **{key: found[key] * 1e3 for key in ("p50", "p99", "max", "interval") if key in found}}
 
 
 def turns(names: list[str], rounds: int) -> list[str]:
@@ -163,13 +189,15 @@ def measure_distlog(bench: Bench, options: argparse.Namespace) -> None:
     for name in turns([name for name in options.systems if not name.startswith("kafka")], options.rounds):
         programs = options.old if name == "old" else pathlib.Path(servers.program("distlogd")).parent
         rows, flags = options.rows, [] if name == "old" else shlex.split(options.flags)
+        if name == "old":
+            rows = [row for row in rows if not row.startswith("txn-")]  # 1.1.0 has no transactions
         if name == "followers":
             rows, flags = [row for row in rows if row.endswith("consume")], [*flags, READ_FROM, "any"]
             if rows and READ_FROM not in subprocess.check_output([programs / "distlogd", "serve", "--help"], text=True):
                 note(f"followers: skipped, because this distlogd has no {READ_FROM}")
                 continue
         if rows:
-            with kafka_systems.distlog(programs, bench.folder, flags) as system:
+            with kafka_systems.distlog(programs, bench.folder, flags, is_old=name == "old") as system:
                 bench.round(name, system, rows)
 
 
@@ -218,6 +246,7 @@ def parse_options() -> argparse.Namespace:
     for name, default, meaning in (
             ("rounds", 3, "rounds of each system"), ("reads", 1, "how often a round reads each topic"),
             ("small", 2_000_000, "records of 128 bytes"), ("json", 500_000, "records of JSON"),
+            ("transactions", 200, "transactions in txn-small, and of each size in txn-end"),
             ("single", 1000, "records sent one at a time"), ("partitions", 12, "partitions in the rows with rates")):
         add(f"--{name}", type=positive, default=default, metavar="N", help=f"{meaning} (default: {default})")
     add("--warm-up", type=float, default=240, metavar="SECONDS", help="Kafka first runs rounds for so long (default: 240)")

@@ -65,7 +65,7 @@ class System:
 
     def delete_topics(self) -> None:
         admin = AdminClient(self.settings())
-        for name in admin.list_topics(timeout=checks.HANG).topics:
+        for name in admin.list_topics(timeout=checks.HANG).topics.keys() - {"__transaction_state"}:
             admin.delete_topics([name])[name].result()
 
     def leader(self, topic: str) -> subprocess.Popen:
@@ -104,9 +104,10 @@ class System:
 
 
 @contextlib.contextmanager
-def distlog(programs: pathlib.Path, folder: pathlib.Path, flags: list[str]) -> Iterator[System]:
+def distlog(programs: pathlib.Path, folder: pathlib.Path, flags: list[str], is_old: bool = False) -> Iterator[System]:
     with servers.Workspace(folder) as workspace, mock.patch.dict(os.environ, DISTLOG_BIN_DIR=str(programs)):
-        cluster = kafkas.Cluster(workspace, flags=flags).start().await_brokers()
+        with mock.patch.object(servers, "POLICY", servers.OLD_POLICY if is_old else servers.POLICY):
+            cluster = kafkas.Cluster(workspace, flags=flags).start().await_brokers()
         try:
             yield System(workspace, {node.kafka_port: node.process for node in cluster.nodes}, "node?/**/*.store")
         except Exception:

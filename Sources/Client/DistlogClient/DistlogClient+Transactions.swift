@@ -15,7 +15,7 @@ public struct OpenTransaction: Sendable, Equatable {
   public var subject: String
   /// Number of logs that the producer has added to it.
   public var partitions: UInt32
-  /// The first ten topics of those logs that this client may describe.
+  /// The first ten topics of those logs that this client may write, read or describe.
   public var topics: [String]
   /// The first ten groups whose offsets it commits, and that this client may use.
   public var groups: [String]

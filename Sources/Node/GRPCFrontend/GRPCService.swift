@@ -182,6 +182,8 @@ package final class GRPCService: Sendable {
         request, for: call.subject, on: loop.operations,
         maxWait: .nanoseconds(left.nanoseconds / 8 * 7)
       ) {
+        call.waitsOnPurpose = true
+      } then: {
         done($0.mapError { Status($0) })
       }
       return lookup.cancel

@@ -19,6 +19,8 @@ extension GroupAccess {
       if case .delete = action, case let table = logs.named, let first = table[name] {
         for named in table.partitions(of: first) {
           change.lastKept[named.id] = log.engine.lastKept(of: named)
+          // Each may read from the disk, and other requests need this thread.
+          if !named.removed.isEmpty { await Task.yield() }
         }
       }
       return await request(.changeLog(change), by: rights)

@@ -2,6 +2,7 @@ import ClusterProtocol
 import CommitLog
 import GRPCWire
 import LogGroup
+import LogState
 import NIOCore
 import Protobuf
 import Raft
@@ -42,7 +43,9 @@ extension GroupRunner {
 
   /// Handles such a request. The caller learns the outcome from its log. Any thread.
   func repeatDeletions(_ request: [UInt8]) -> Result<ForwardedResponse, Status> {
-    guard let deletions = try? LogChanges(serialized: request) else {
+    guard let deletions = try? LogChanges(serialized: request),
+      deletions.changes.allSatisfy(\.hasValidRemoval)
+    else {
       return .failure(Status(.invalidArgument, "the deletions cannot be parsed"))
     }
     eventLoop.execute { [self] in step { replica.repeatDeletions(deletions.changes, at: $0) } }

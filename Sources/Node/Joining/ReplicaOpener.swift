@@ -1,5 +1,6 @@
 import ClusterProtocol
 package import CommitLog
+import Coordinators
 package import GroupRunner
 import KafkaRecords
 package import LogGroup
@@ -99,7 +100,7 @@ package struct ReplicaOpener: Sendable {
     settings.freeSpace = configuration.freeSpace
     settings.retainsForCursors = configuration.retainsForCursors
     settings.maxBytesForCursors = UInt64(configuration.maxBytesForCursors)
-    settings.groupLimits = configuration.groupLimits
+    settings.useCoordinators(groups: configuration.groupLimits)
     settings.mayCreate = configuration.createsLogs ? mayCreate : nil
     settings.subjectLimits = configuration.subjectLimits
     settings.promotionDelay = configuration.promotionDelay.nanoseconds

@@ -1,15 +1,15 @@
-import ClusterProtocol
+package import ClusterProtocol
 import CommitLog
-import LogState
+package import LogState
 import Protobuf
-import Raft
+package import Raft
 
 /// Builds log entries from the records in append requests, in the format in which they are stored and served.
 ///
 /// An entry holds requests of up to 256 KiB in total, or one larger request. This saves headers and checksums, and a
 /// single record is still fast to verify. The requests are all for the default log, or all for named logs. Only an atomic
 /// append, which has an entry of its own, can be for both.
-struct EntryBuilder {
+package struct EntryBuilder {
   static let maxBytes = 256 << 10
 
   /// What the next request must have to join the open entry.
@@ -42,18 +42,18 @@ struct EntryBuilder {
   /// The last request's `log`, and the id of that log, which takes records. Saves the search for the next request.
   private var lastTarget: (place: Int32?, log: UInt64)?
   /// The append time of this batch's entries, in nanoseconds since 1970. Never earlier than that of previous entries.
-  let logTime: UInt64
+  package let logTime: UInt64
   /// The cluster time, by which logs expire; 0 if it is unknown. `logTime` is later if a clock was wrong.
   let clock: UInt64
   /// The finished entries.
-  private(set) var entries: [PendingEntry] = []
+  package private(set) var entries: [PendingEntry] = []
   /// Whether a client, given by its subject, creates a log by appending to it.
-  var mayCreate: (_ subject: String, _ log: String) -> Bool = { _, _ in false }
+  package var mayCreate: (_ subject: String, _ log: String) -> Bool = { _, _ in false }
   var limits = SubjectLimits()
   /// Finds an entry before this batch.
   var earlierEntry: (_ index: UInt64) -> PendingEntry? = { _ in nil }
   /// A deliberate bug, set only by the simulator.
-  var mutant: RaftMutant?
+  package var mutant: RaftMutant?
 
   init(
     _ batch: FrameBatch, after state: ReplicatedState, term: UInt64, committed: UInt64,
@@ -261,22 +261,24 @@ struct EntryBuilder {
   // MARK: Consumer groups
 
   /// Index of the next entry, or of the open one.
-  var nextIndex: UInt64 { tail.nextIndex }
+  package var nextIndex: UInt64 { tail.nextIndex }
 
   /// Id and end offset of a log; nil if it does not exist.
-  func find(_ name: String) -> (id: UInt64, end: UInt64)? {
+  package func find(_ name: String) -> (id: UInt64, end: UInt64)? {
     (name == GroupSource.defaultLog ? 0 : logs[name]?.id).map { ($0, nextOffset(of: $0)) }
   }
 
-  func refusalOfNewLog(by subject: String) -> LogRefusal? {
+  package func refusalOfNewLog(by subject: String) -> LogRefusal? {
     limits.refusal(ofLogs: 1, in: logs, by: subject)
   }
 
   /// The log must be missing, and `refusalOfNewLog` nil.
-  mutating func createLog(_ name: String, by subject: String) { _ = create(name, by: subject) }
+  package mutating func createLog(_ name: String, by subject: String) {
+    _ = create(name, by: subject)
+  }
 
   /// Appends changes of groups and the records of these requests as one entry, or returns why it appends neither.
-  mutating func place(
+  package mutating func place(
     _ groups: [GroupChange], with requests: [AppendBatch.AtomicRequest], by subject: String
   ) -> LogFailure? {
     var changes = LogChanges()
@@ -292,17 +294,21 @@ struct EntryBuilder {
   }
 
   /// Appends validated records and the changes that belong to them as one entry.
-  mutating func append(_ runs: [(log: UInt64, records: BatchRecords)], with changes: LogChanges) {
+  mutating func append(
+    _ runs: [(log: UInt64, records: BatchRecords)], with changes: LogChanges,
+    transactional: [Bool] = []
+  ) {
     end()
     begin(Open(isNamed: true, stamp: nil, log: 0))
     for run in runs where run.log == 0 { _ = append(run.records, to: 0) }
     let body = changes.serialized()
     if !body.isEmpty { batch.append(control: body) }
-    // An abort subtracts the bytes of whole parts.
-    let sharesParts: Bool = !changes.sequences.contains { $0.isTransactional }
-    for (log, records) in runs where log != 0 {
+    for (place, (log, records)) in runs.enumerated() where log != 0 {
+      // An abort subtracts the bytes of whole parts.
+      let isAlone: Bool = place < transactional.count && transactional[place]
+      if isAlone { endPart() }
       if let sent = records.batch { append(sent, to: log) } else { _ = append(records, to: log) }
-      if !sharesParts { endPart() }
+      if isAlone { endPart() }
     }
     // Only now, so that it counts for the size of no log.
     control = body
@@ -315,7 +321,9 @@ struct EntryBuilder {
   mutating func ensureEntry() { if entries.isEmpty, open == nil { append(LogChanges()) } }
 
   /// A log's id and end offset, and why it takes no records; nil if it does not exist. `name` is nil for the default log.
-  mutating func existingLog(_ name: String?) -> (id: UInt64, end: UInt64, refusal: LogRefusal?)? {
+  package mutating func existingLog(_ name: String?) -> (
+    id: UInt64, end: UInt64, refusal: LogRefusal?
+  )? {
     guard let name else { return (0, tail.nextOffset, defaultRefusal) }
     return unexpired(name).map { ($0.id, nextOffset(of: $0.id), $0.settings.appendRefusal(name)) }
   }

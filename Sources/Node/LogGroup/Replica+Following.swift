@@ -16,7 +16,7 @@ extension Replica {
         guard let frames = try? StoredFrames(checking: packet.frames) else { return }
         // Entries of a deposed leader must not stop this replica.
         if request.term >= core.hard.term,
-          let error = frames.laterVersion(than: settings.featureLevel)
+          let error = frames.unreadableEntry(at: settings.featureLevel)
         {
           return fence(error)
         }

@@ -143,7 +143,9 @@ package struct CursorTable: Equatable, Sendable {
       return offsetUse.count < Self.maxOffsets
         && offsetBytes + cursor.bytes <= Self.maxOffsetBytes
     }
-    return offsetBytes + cursor.metadata.utf8.count - old.metadata.utf8.count <= Self.maxOffsetBytes
+    // The commit of a transaction may have passed the limit.
+    let growth: Int = cursor.metadata.utf8.count - old.metadata.utf8.count
+    return growth <= 0 || offsetBytes + growth <= Self.maxOffsetBytes
   }
 
   /// Removes the cursors of a named log. `sweep` frees their memory.

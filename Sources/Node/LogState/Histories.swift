@@ -16,6 +16,11 @@ package struct Histories: Equatable, Sendable {
     var ends: [UInt64: UInt64] = [:]
     /// The first one; 0 if the history ended before `beginLeaderEpochs`.
     var leaderEpoch: Int32 = 0
+    /// The history has aborted open records, whose commit a reader may have seen. So for readers it begins with them.
+    var stableEnds: [UInt64: UInt64] = [:]
+    var openIndex: UInt64?
+
+    func start(in log: UInt64) -> UInt64 { stableEnds[log] ?? ends[log] ?? 0 }
   }
 
   /// Stands for histories that a server no longer knows, and matches every id. Above all indexes, below all other ids.
@@ -34,13 +39,17 @@ package struct Histories: Equatable, Sendable {
 
   init(_ checkpoint: Checkpoint) {
     leaderEpoch = Int32(clamping: checkpoint.leaderEpoch)
+    func byLog(_ pairs: [UInt64]) -> [UInt64: UInt64] {
+      var ends: [UInt64: UInt64] = [:]
+      for place in stride(from: 1, to: pairs.count, by: 2) { ends[pairs[place - 1]] = pairs[place] }
+      return ends
+    }
     list = checkpoint.histories.map { state in
-      let ends = stride(from: 1, to: state.ends.count, by: 2).map {
-        (state.ends[$0 - 1], state.ends[$0])
-      }
-      return History(
-        id: state.id, index: state.index, ends: Dictionary(ends) { $1 },
-        leaderEpoch: Int32(clamping: state.leaderEpoch))
+      History(
+        id: state.id, index: state.index, ends: byLog(state.ends),
+        leaderEpoch: Int32(clamping: state.leaderEpoch),
+        stableEnds: byLog(state.stableEnds), openIndex: state.openIndex == 0 ? nil : state.openIndex
+      )
     }
     // Version 1.0 leaves the histories out of its checkpoints.
     if list.isEmpty, checkpoint.term >= Self.minJump { list = [History()] }
@@ -52,6 +61,10 @@ package struct Histories: Equatable, Sendable {
       (state.id, state.index) = (history.id, history.index)
       state.ends = history.ends.sorted { $0.key < $1.key }.flatMap { [$0.key, $0.value] }
       state.leaderEpoch = UInt32(history.leaderEpoch)
+      state.stableEnds = history.stableEnds.sorted { $0.key < $1.key }.flatMap {
+        [$0.key, $0.value]
+      }
+      state.openIndex = history.openIndex ?? 0
       return state
     }
   }
@@ -79,7 +92,11 @@ package struct Histories: Equatable, Sendable {
     let id = isTimeNew ? time : max(time, used) &+ (first.term - tail.lastTerm) &* 1_000_000
     var ends: [UInt64: UInt64] = [0: tail.nextOffset]
     for log in logs.all where log.offsets.upperBound > 0 { ends[log.id] = log.offsets.upperBound }
-    list.append(History(id: id, index: first.index, ends: ends, leaderEpoch: leaderEpoch))
+    var new: History = History(id: id, index: first.index, ends: ends, leaderEpoch: leaderEpoch)
+    let unstable: [NamedLog] = logs.all.filter { $0.firstOpenIndex != nil }
+    for log in unstable { new.stableEnds[log.id] = log.stableEnd }
+    new.openIndex = unstable.compactMap(\.firstOpenIndex).min()
+    list.append(new)
     if list.count > Self.limit {
       list.replaceSubrange(0..<2, with: [History(leaderEpoch: list[1].leaderEpoch)])
     }
@@ -110,19 +127,26 @@ package struct Histories: Equatable, Sendable {
   package func fences(producer: UInt64) -> Bool { producer < current }
 
   /// The history of an entry.
-  package func id(ofEntry index: UInt64) -> UInt64 { list.last { index >= $0.index }?.id ?? 0 }
+  package func id(ofEntry index: UInt64) -> UInt64 {
+    list.last { index >= $0.openIndex ?? $0.index }?.id ?? 0
+  }
 
   /// The history of the record before `offset`.
   /// - Parameter log: id of a named log; 0 for the default log.
   package func id(before offset: UInt64, of log: UInt64) -> UInt64 {
-    list.last { offset > $0.ends[log] ?? 0 }?.id ?? 0
+    list.last { offset > $0.start(in: log) }?.id ?? 0
+  }
+
+  /// Whether the record before `offset` was appended in an earlier history.
+  func isEarlier(before offset: UInt64, of log: UInt64) -> Bool {
+    list.last.map { offset <= $0.ends[log] ?? 0 } ?? false
   }
 
   /// - Parameter log: nil for the default log.
   package func leaderEpochs(of log: NamedLog?) -> LeaderEpochs {
     LeaderEpochs(
       cluster: leaderEpoch, created: log?.created ?? 0,
-      histories: list.map { ($0.leaderEpoch, $0.ends[log?.id ?? 0] ?? 0) })
+      histories: list.map { ($0.leaderEpoch, $0.start(in: log?.id ?? 0)) })
   }
 
   /// Whether a consumer has reached `offset` in a batch with records that were given up.

@@ -34,7 +34,7 @@ package enum TransactionalBatchRefusal: UInt64, Sendable, CustomStringConvertibl
     case .notTransactional: "a producer with a transactional id may send only transactional batches"
     case .defaultLog: "the log \"default\" takes no transactional records"
     case .tooManyRanges:
-      "an abort would make the deletion vectors outgrow limits.deletionVectorBytes"
+      "an abort would make the deletion vectors outgrow limits.deletionVectorBytes: raise it, or truncate logs with many removed records"
     }
   }
 }

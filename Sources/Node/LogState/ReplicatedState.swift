@@ -137,6 +137,7 @@ package struct ReplicatedState: Sendable {
     if hasSkippedParts {
       logs = other.logs
       deletions = other.deletions
+      // Commits were skipped, too. An id is forgotten only for another, so none can have come and gone.
       if logs.hasTransactionalIDs { cursors = other.cursors }
     } else {
       other.logs = logs
@@ -181,21 +182,18 @@ package struct ReplicatedState: Sendable {
   private mutating func applyTransaction(
     _ change: TransactionChange, in header: FrameHeader, _ mutant: RaftMutant?
   ) -> [UInt64]? {
-    let revision: UInt64 = histories.number(of: header.index)
-    func stamped(_ offset: CursorState) -> CursorState {
-      var cursor: CursorState = offset
-      (cursor.revision, cursor.updated) = (revision, header.logTime)
-      return cursor
-    }
     var change: TransactionChange = change
     change.started = header.logTime
     // A pending offset takes as much space as its cursor, so that a commit needs none.
-    change.offsets = change.offsets.map(stamped)
+    for place in change.offsets.indices { change.offsets[place].updated = header.logTime }
     guard let ended = logs.applyTransaction(change, mutant) else { return nil }
     guard change.status == .committed || mutant == .abortMovesOffsets else { return ended.logs }
-    for offset in ended.transaction.offsets
+    for var offset in ended.transaction.offsets
     where offset.log == 0 || logs.visit(offset.log, { _ in }) {
-      cursors.apply(stamped(offset))
+      // As in Kafka, the offset that was sent last counts. A removal has no revision.
+      let stored: UInt64 = cursors[offset.name, of: offset.log]?.revision ?? 0
+      offset.updated = header.logTime
+      if offset.revision == 0 || offset.revision >= stored { cursors.apply(offset) }
     }
     return ended.logs
   }

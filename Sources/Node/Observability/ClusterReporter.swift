@@ -101,6 +101,8 @@ package final class ClusterReporter: Sendable {
       logger.info(
         hasExpired ? "a log has expired and was deleted" : "a log was deleted",
         metadata: ["log": "\(name)", "records": .stringConvertible(records)])
+    case .warning(let text, let fields):
+      logger.warning("\(text)", metadata: fields.mapValues { Logger.MetadataValue.string($0) })
     case .cursorLoss(let loss):
       logger.warning(
         "records were deleted that a cursor had not passed",

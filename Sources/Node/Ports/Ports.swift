@@ -1,4 +1,5 @@
 package import AccessGate
+import Coordinators
 package import GroupRunner
 package import HTTP1
 import KafkaFrontend

@@ -1,3 +1,4 @@
+package import Coordinators
 import LogAPI
 package import CommitLog
 internal import Foundation

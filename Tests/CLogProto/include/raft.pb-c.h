@@ -918,10 +918,19 @@ struct  Raft__V1__History
    * its first one, for Kafka's clients; 0 if it ended below feature level 6
    */
   uint32_t leader_epoch;
+  /*
+   * id and stable end of each log that had open records; from feature level 7 on
+   */
+  size_t n_stable_ends;
+  uint64_t *stable_ends;
+  /*
+   * the first entry with one of those; 0 = none
+   */
+  uint64_t open_index;
 };
 #define RAFT__V1__HISTORY__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__history__descriptor) \
-    , 0, 0, 0,NULL, 0 }
+    , 0, 0, 0,NULL, 0, 0,NULL, 0 }
 
 
 /*
@@ -1659,13 +1668,16 @@ struct  Raft__V1__ProducerBatches
   uint64_t *batches;
   /*
    * Only in an entry, from feature level 7 on: the batch belongs to the producer's open transaction, and is a part of its own.
-   * Without a batch, the producer is not forgotten, and only idle_from changes.
    */
   protobuf_c_boolean is_transactional;
+  /*
+   * only in an entry, from feature level 7 on: without batches, the producer stays with a new idle_from
+   */
+  protobuf_c_boolean renews;
 };
 #define RAFT__V1__PRODUCER_BATCHES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__producer_batches__descriptor) \
-    , 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0 }
+    , 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, 0, 0 }
 
 
 struct  Raft__V1__AppendedRequest

@@ -1,5 +1,7 @@
 """What the command line, the Python library and the metrics say about open transactions, and how they abort them."""
 
+# long:
+
 import json
 import logging
 import os
@@ -8,6 +10,7 @@ import pty
 import re
 import subprocess
 import sys
+import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
@@ -79,9 +82,11 @@ def a_transaction_is_named_and_aborted(cluster, raw):
 def the_rules_decide_for_each_id_also_at_a_follower(cluster, raw):
     cluster.create("secret")
     own, other = (Producer(raw, name, "secret").write(b"open") for name in ("own", "other"))
+    cluster.create("known")
+    equal(own.add_all({"known": [0]}), [None], "errors")
     has(run(cluster, "transaction", "list", who="nobody", code=77), r"p, nobody, \*, transaction")
     listed = json.loads(run(cluster, "transaction", "list", "-o", "json", who="alice"))["transactions"]
-    equal([(one["id"], one["topics"]) for one in listed], [("own", [])])
+    equal([(one["id"], one["topics"]) for one in listed], [("own", ["known"])])
     has(run(cluster, "transaction", "abort", "other", "--dry-run", who="alice", code=77), "may not use the transactional id")
     follower = next(node for node in cluster.nodes if node is not cluster.leader())
 
@@ -119,7 +124,8 @@ def reads_say_what_they_wait_for_and_go_on_after_the_abort(cluster, raw):
         within(5, lambda: metric(cluster, "transaction_oldest_open_seconds") >= 1, "the age is reported")
         equal(metric(cluster, "transactions_open"), 1)
         client.abort_transaction("held")
-        equal([(reader.communicate(timeout=checks.HANG)[0], reader.returncode) for reader in readers], [("plain\n", 0)] * 4)
+        equal([(reader.communicate(timeout=checks.HANG)[0], reader.returncode) for reader in readers],
+              [(f"{prefix}plain\n", 0) for prefix in ("", "held\t", "", "")])
         equal(metric(cluster, "transaction_oldest_open_seconds"), 0)
 
 
@@ -136,14 +142,19 @@ def python_names_the_transaction_and_waits_for_it(cluster, raw):
         equal((log.stable_offset, log.open_transaction.id, log.open_transaction.timeout_seconds), (0, "py", 600))
         equal([record.value for record in client.consume(stop="end")], [b"open"])
         producer.write(b"next")
-        equal([work.record.value for work in client.group("py", "py", stop="end")], [b"open", b"next"])
+        commit = threading.Timer(1, producer.commit)  # after the first attempt
+        commit.start()
+        equal(client.latest("k"), None, "a look-up that has waited")
+        commit.join()
+        producer.write(b"last")
+        equal([work.value for work in client.group("py", "py", stop="end")], [b"open", b"next", b"last"])
         equal(said, [('waiting for the open transaction "py" to end', None)] * 2)
-        equal((client.describe_log().stable_offset, client.transactions()), (2, []))
+        equal((client.describe_log().stable_offset, client.transactions()), (3, []))
 
 
 @check
-def lists_go_on_after_the_first_page(cluster, raw):
-    names = [f"many-{number:03}" for number in range(201)]
+def lists_have_all_transactions(cluster, raw):
+    names = [f"many-{number:03}" for number in range(checks.scaled(3, 201))]  # a page has 200
     for producer in (Producer(raw, name) for name in names):
         equal([producer.init(), producer.add_group()], [None, None], "errors")
     equal(re.findall(r"(?m)^many-\d+", run(cluster, "transaction", "list")), names)
@@ -154,6 +165,6 @@ def lists_go_on_after_the_first_page(cluster, raw):
 if __name__ == "__main__":
     checks.give_up_after(120)
     with servers.Workspace() as workspace:
-        made = kafkas.cluster(workspace, rules="p, alice, own, transaction")
+        made = kafkas.cluster(workspace, rules="p, alice, own, transaction\np, alice, known, produce")
         with made.raw() as connection:
             sys.exit(check.run(made, connection, only=sys.argv[1:]))

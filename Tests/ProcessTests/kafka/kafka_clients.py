@@ -104,10 +104,49 @@ def confluent_kafka_signs_in_with_oauthbearer(cluster):
 
 
 @check
-def a_transactional_producer_gets_a_fatal_error(cluster):
-    producer = confluent.Producer(cluster.librdkafka(transactional_id="payments"))
-    error = failure(lambda: producer.init_transactions(HANG))
-    true(error.fatal() and "transaction" in error.str().lower(), str(error))
+def confluent_kafka_commits_aborts_and_fences_transactions(cluster):
+    def begin(producer, value, offset):
+        producer.begin_transaction()
+        for partition in 0, 1:
+            producer.produce("atomic", value, partition=partition)
+        equal(producer.flush(HANG), 0, "records without a report")
+        producer.send_offsets_to_transaction([confluent.TopicPartition("atomic", 0, offset)], group, HANG)
+    cluster.create("atomic", 2)
+    old, new = (confluent.Producer(cluster.librdkafka(transactional_id="payments")) for _ in range(2))
+    with contextlib.closing(confluent.Consumer(cluster.librdkafka(group_id="atomic"))) as consumer:
+        consumer.assign([confluent.TopicPartition("atomic", partition, 0) for partition in (0, 1)])
+        group = consumer.consumer_group_metadata()
+        for producer, value, offset in (old, b"fenced", 3), (new, b"committed", 1):
+            producer.list_topics("atomic", HANG)
+            producer.init_transactions(HANG)
+            begin(producer, value, offset)
+        equal(failure(lambda: old.commit_transaction(HANG)).name(), "_FENCED")
+        new.commit_transaction(HANG)
+        begin(new, b"aborted", 2)
+        new.abort_transaction(HANG)
+        equal(consumer.committed([confluent.TopicPartition("atomic", 0)], HANG)[0].offset, 1, "the group's offset")
+        equal([message.value() for message in take(consumer, 2)], [b"committed"] * 2)
+    equal(values(cluster, "atomic", 2), [b"committed"] * 2)
+
+
+@check
+def aiokafka_commits_and_aborts_transactions(cluster):
+    async def run():
+        partition, settings = aiokafka.TopicPartition("aio-atomic", 0), cluster.python(token=cluster.token())
+        async with aiokafka.AIOKafkaProducer(transactional_id="aio", **settings) as producer:
+            for offset, value in enumerate([b"committed", b"aborted"] * 2):
+                await producer.begin_transaction()
+                await producer.send_and_wait("aio-atomic", value)
+                await producer.send_offsets_to_transaction({partition: offset}, "aio-atomic")
+                await (producer.commit_transaction() if value == b"committed" else producer.abort_transaction())
+        async with aiokafka.AIOKafkaConsumer(group_id="aio-atomic", isolation_level="read_committed", **settings) as consumer:
+            consumer.assign([partition])
+            equal(await consumer.committed(partition), 2, "the group's offset")
+            consumer.seek(partition, 0)
+            equal([(await consumer.getone()).offset for _ in range(2)], [0, 2])
+    cluster.create("aio-atomic")
+    asyncio.run(asyncio.wait_for(run(), 2 * HANG))
+    equal(values(cluster, "aio-atomic"), [b"committed"] * 2)
 
 
 @check

@@ -1,5 +1,6 @@
 """Kafka's transactions, request by request. Usage: kafka_transactions.py [CHECK ...]"""
 
+import functools
 import pathlib
 import sys
 
@@ -15,7 +16,7 @@ from rawkafka import NEWEST, Record, batch, batches, error, header, records
 from rawtransactions import Producer
 
 check = checks.Checks()
-RULES = """p, alice, alice%20*, transaction
+RULES = """p, alice, alice*, transaction
 p, alice, rights, produce
 p, alice, rights, group"""
 UNCOMMITTED, COMMITTED = 0, 1
@@ -23,6 +24,16 @@ DENIED, FENCED, OLD_EPOCH = "TRANSACTIONAL_ID_AUTHORIZATION_FAILED", "PRODUCER_F
 STATE, MAPPING, UNKNOWN = "INVALID_TXN_STATE", "INVALID_PRODUCER_ID_MAPPING", "UNKNOWN_TOPIC_OR_PARTITION"
 SKIPPED, UNSTABLE = "OPERATION_NOT_ATTEMPTED", "UNSTABLE_OFFSET_COMMIT"
 MARKER = bytes(6)
+
+
+@functools.cache
+def leader(cluster):
+    """Each check ends with the same one."""
+    return cluster.leader()
+
+
+def follower(cluster):
+    return next(node for node in cluster.nodes if node is not leader(cluster))
 
 
 def producer(kafka, name, partitions=1):
@@ -38,7 +49,7 @@ def content(partition):
 
 def read(cluster, topic, level=COMMITTED, node=None, **options):
     """The first Fetch of a connection is never redirected."""
-    with cluster.raw(node) as kafka:
+    with cluster.raw(node or leader(cluster)) as kafka:
         return content(kafka.fetch(topic, isolation_level=level, **options))
 
 
@@ -76,14 +87,9 @@ def closes(request):
     raise AssertionError(f"the request got the answer {answer}")
 
 
-def follower(cluster):
-    leader = cluster.leader()
-    return next(node for node in cluster.nodes if node is not leader)
-
-
 @check
 def each_version_commits_records_and_offsets_and_names_a_fenced_producer(cluster, kafka):
-    one, port = producer(kafka, "versions"), cluster.leader().kafka_port
+    one, port = producer(kafka, "versions"), leader(cluster).kafka_port
     for version in range(1, NEWEST["FindCoordinator"] + 1):
         answer = kafka.ask("FindCoordinator", version, key_type=1, key="versions", coordinator_keys=["versions"])
         equal((answer if version < 4 else answer.coordinators[0]).port, port)
@@ -124,7 +130,7 @@ def readers_stop_at_the_oldest_open_record_and_skip_aborted_ones(cluster, kafka)
     equal(second.commit(), None)
     equal((read(cluster, "levels", node=other), offsets(COMMITTED)), (([b"a", b"c", b"d"], 4, 4), [4, 0, 3, 0, 2]))
     closes(lambda: read(cluster, "levels", 2))
-    closes(lambda: cluster.raw().list_offset("levels", isolation_level=-1))
+    closes(lambda: cluster.raw(leader(cluster)).list_offset("levels", isolation_level=-1))
 
 
 @check
@@ -265,9 +271,9 @@ def a_timeout_aborts_and_lets_the_producer_begin_again(cluster, kafka):
 @check
 def flink_commits_from_another_process_and_finds_what_it_has_left_open(cluster, kafka):
     producer(kafka, "sink")
-    with cluster.raw() as crashed:
+    with cluster.raw(leader(cluster)) as crashed:
         saved, *left = [Producer(crashed, f"sink-0-{number}", "sink").write(b"%d" % number) for number in range(3)]
-    equal([saved.but(connection=cluster.raw()).commit() for _ in range(2)], [None] * 2)
+    equal([saved.but(connection=cluster.raw(leader(cluster))).commit() for _ in range(2)], [None] * 2)
     found = writers(kafka, "sink")
     equal(found, {saved.id: (0, 0, -1), left[0].id: (0, 0, 1), left[1].id: (0, 0, 2)})
     equal(list(listed(kafka, producer_id_filters=list(found), state_filters=["Ongoing"])), ["sink-0-1", "sink-0-2"])
@@ -298,17 +304,17 @@ def tools_describe_a_transaction_and_abort_all_of_it(cluster, kafka):
 def a_delayed_request_does_not_reach_the_next_transaction(cluster, kafka):
     one = producer(kafka, "delayed")
     for end, opposite in (Producer.commit, Producer.abort), (Producer.abort, Producer.commit):
-        one.connection = cluster.raw()
+        one.connection = cluster.raw(leader(cluster))
         abandoned = one.write(b"first " + end.__name__.encode()).but()
         # The client has had no answer, and repeats its request on a new connection.
-        one.connection = cluster.raw()
+        one.connection = cluster.raw(leader(cluster))
         equal(end(one), None)
         one.write(b"next " + opposite.__name__.encode())
         closes(getattr(abandoned, end.__name__))
         equal(opposite(one), None)
     equal(read(cluster, "delayed"), ([b"first commit", b"next commit"], 4, 4))
     for step in Producer.add, Producer.add_group, lambda late: late.move(0):
-        abandoned, one.connection = one.but(), cluster.raw()
+        abandoned, one.connection = one.but(), cluster.raw(leader(cluster))
         equal([one.add(), one.add_group(), one.move(1), one.commit()], [None] * 4)
         closes(lambda: step(abandoned))  # noqa: B023
         equal((one.describe().transaction_state, position(kafka, "delayed", require_stable=True)), ("CompleteCommit", 1))
@@ -316,8 +322,8 @@ def a_delayed_request_does_not_reach_the_next_transaction(cluster, kafka):
 
 @check
 def a_transaction_outlasts_its_leader_but_a_connection_does_not(cluster, kafka):
-    first, second = cluster.leader(), follower(cluster)
-    one = producer(kafka, "moved").but(connection=cluster.raw()).write(b"a")
+    first, second = leader(cluster), follower(cluster)
+    one = producer(kafka, "moved").but(connection=cluster.raw(leader(cluster))).write(b"a")
     abandoned = one.but()
 
     def lead(node):

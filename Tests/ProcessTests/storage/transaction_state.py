@@ -10,19 +10,24 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import checks
+import grpc
 import kafkas
 import servers
 from checks import equal, true, within
 from consumer_groups import Group
 from group_faults import losses, pack, restore, stopped_around
+from kafkamembers import Member
 from logclient import Client
 from packing import distlogd
-from rawkafka import Record
+from rawkafka import Record, error
 from rawtransactions import Producer
 from reader_gaps import after
+from stubs import expect
 from stubs import log_pb2 as pb
 
 check = checks.Checks()
+FAILED = grpc.StatusCode.FAILED_PRECONDITION
+RULES = "p, alice, *, group\np, alice, *, consume"
 
 
 def begin(cluster, name, **config):
@@ -73,7 +78,10 @@ def retention_and_compaction_stop_at_the_stable_end(cluster):
         client.update(name, **config)
         within(60, lambda client=client, name=name: (info := client.describe(name)).start_offset + info.removed_records, name)
         if name == "short":
-            equal((ends(client, name), one.commit()), ((2, 2, 4), None))
+            equal(ends(client, name), (1, 2, 4), "open records displace none")
+            client.produce(name, b"4", b"5")
+            within(60, lambda client=client: ends(client, "short") == (2, 2, 6), "plain records do")
+            equal(one.commit(), None)
         else:
             equal((one.abort(), client.read(name)), (None, [b"1"]))
 
@@ -81,14 +89,67 @@ def retention_and_compaction_stop_at_the_stable_end(cluster):
 @check
 def a_full_deletion_vector_refuses_records_but_no_abort(cluster):
     client, one = begin(cluster, "gaps")
-    other = Producer(one.connection, "between", "gaps").write(b"kept")
     one.write(b"aborted")
-    refusal = next(filter(None, (each.send(b"x") for each in [other, one] * 200)))
-    equal((refusal, one.abort(), other.commit()), ("KAFKA_STORAGE_ERROR", None, None))
-    true(one.sequences[0] > 100, f"only {one.sequences[0]} runs fit")
-    equal(len(client.read("gaps")), other.sequences[0])
-    equal(other.write(b"the commit has made room").commit(), None)
+    for count in range(1, 400):
+        client.produce("gaps", b"kept")
+        if refusal := one.send(b"aborted"):
+            true(count > 200, f"only {count} runs fit")
+            break
+    equal((refusal, one.abort(), client.read("gaps")), ("KAFKA_STORAGE_ERROR", None, [b"kept"] * count))
+    equal(begin(cluster, "modest")[1].write(b"another log has its share").commit(), None)
+    client.truncate("gaps", count)
+    equal(one.write(b"there is room again").commit(), None)
     client.delete("gaps")
+
+
+@check
+def a_negative_offset_removes_the_cursor(cluster):
+    one = begin(cluster, "negative")[1].write(b"0")
+    for offset in 1, -1:
+        equal([one.add_group(), one.move(offset), one.commit()], [None] * 3)
+        equal(one.connection.committed("negative", "negative").committed_offset, offset)
+
+
+@check
+def the_offset_that_was_sent_last_counts(cluster):
+    one = begin(cluster, "last")[1].write(b"0", b"1")
+    kafka, other = one.connection, Producer(one.connection, "later", "last").write(b"2")
+    equal([one.add_group(), one.move(1), other.add_group(), other.move(2), one.commit(), other.commit()], [None] * 6)
+    equal(kafka.committed("last", "last").committed_offset, 2)
+    equal([one.add_group(), one.move(3), error(kafka.commit("last", "last", 2)), one.commit()], [None] * 4)
+    equal(kafka.committed("last", "last").committed_offset, 2)
+
+
+@check
+def a_consumer_may_have_another_subject(cluster):
+    one, member = begin(cluster, "split")[1].write(b"0"), Member(cluster, "split", who="alice").enter()
+    equal([one.add_group(), one.move(1, member_id=member.id, generation_id=member.generation), one.commit()], [None] * 3)
+
+
+@check
+def the_commit_of_a_forgotten_id_does_not_look_aborted(cluster):
+    one = Producer(cluster.raw(), "forgotten").but(id=1, epoch=0)
+    equal([one.commit(), one.abort()], ["PRODUCER_FENCED", "INVALID_PRODUCER_ID_MAPPING"])
+
+
+@check
+def a_log_with_open_records_is_not_idle(cluster):
+    client, one = begin(cluster, "idle-open")
+    one.write(b"0")
+    client.update("idle-open", expire_idle_ms=1000)
+    client.create("idle-witness", expire_idle_ms=1000)
+    within(60, lambda: "idle-witness" not in client.names()[0], "a younger log has expired")
+    equal((ends(client, "idle-open"), one.commit()), ((0, 0, 1), None))
+
+
+@check
+def a_transaction_has_a_largest_size(cluster):
+    one = begin(cluster, "large")[1].write(b"0")
+    equal([one.add_group(group=str(number)) for number in range(101)], [None] * 100 + ["POLICY_VIOLATION"])
+    offsets = [{"partition_index": 0, "committed_offset": 1, "committed_metadata": "m" * 4096}] * 1024
+    answer = one.connection.ask("TxnOffsetCommit", **one.claim, group_id="0", topics=[{"name": "large", "partitions": offsets}])
+    equal(set(map(error, answer.topics[0].partitions)), {"POLICY_VIOLATION"})
+    equal((one.commit(), one.connection.committed("0", "large").committed_offset), (None, -1))
 
 
 @check
@@ -97,13 +158,13 @@ def removed_records_at_the_end_of_a_deleted_log_are_no_loss(cluster):
     client.produce("tail", b"0")
     client.produce("tail", b"1")
     answers = client.in_order("tail*", start=pb.START_EARLIEST, max_records=1)[1]
-    first, last = (answer.position for answer in answers if answer.records)
+    first, last = (answer.position for answer in answers if answer.HasField("record"))
     groups = stopped_around(client, "tail", 1)
     equal(one.write(b"aborted").abort(), None)
     client.delete("tail")
     reports = [after(client, position, "tail*", heartbeat_ms=60_000) for position in (last, first)]
     equal(reports, [[("tail", "LOG_DELETED", 0)], [("tail", "LOG_DELETED", 1)]])
-    equal([Group(client, name).show().lost_records for name in groups], [0, 1])
+    equal([Group(client, name).show().lost for name in groups], [0, 1])
     equal(losses(client, groups), [[], [("tail", "LOG_DELETED")]])
 
 
@@ -120,9 +181,14 @@ def transactions_outlast_packing_and_a_crash_but_not_a_restore(cluster):
     equal(ends(Client(cluster.start().await_brokers().leader()), "kept"), (0, 2, 4))
     one.connection = other.connection = cluster.raw()
     equal([one.commit(), other.add_group(), other.move(3)], [None] * 3)
+    client.produce("kept", b"after")
+    passed = next(client.stream(logs=["kept*"], start=pb.START_NEXT, heartbeat_ms=60_000)).position
     client = restore(cluster, node)
+    equal(client.read("kept", start=pb.START_OFFSET, offset=3, history=0), [b"after"])
+    expect(lambda: client.read("kept", start=pb.START_OFFSET, offset=4, history=0), FAILED, "POSITION_MISMATCH")
+    expect(lambda: after(client, passed, "kept*"), FAILED, "POSITION_MISMATCH")
     one.connection = other.connection = cluster.await_brokers().raw()
-    equal((client.read("kept"), one.connection.committed("kept", "kept").committed_offset), ([b"0", b"2"], 1))
+    equal((client.read("kept"), one.connection.committed("kept", "kept").committed_offset), ([b"0", b"2", b"after"], 1))
     equal([one.commit(), other.commit(), other.send(b"late")], ["PRODUCER_FENCED"] * 2 + ["INVALID_PRODUCER_EPOCH"])
     equal([other.init(), other.write(b"4").commit()], [None] * 2)
 
@@ -131,4 +197,4 @@ if __name__ == "__main__":
     checks.give_up_after(120)
     with servers.Workspace() as folder:
         flags = ["--storage-segment-bytes", "1MiB", "--limits-deletion-vector-bytes", "1KiB"]
-        sys.exit(check.run(kafkas.cluster(folder, *flags, count=1), only=sys.argv[1:]))
+        sys.exit(check.run(kafkas.cluster(folder, *flags, count=1, rules=RULES), only=sys.argv[1:]))

@@ -24,7 +24,7 @@ class OpenTransaction:
     """This and the following are empty in a `LogInfo`."""
     partitions: int
     topics: list[str]
-    """The first ten that this client may describe."""
+    """The first ten that this client may write, read or describe."""
     groups: list[str]
     """The first ten that this client may use."""
 

@@ -9,6 +9,10 @@ package struct HistoryState: ProtobufMessage {
   package var ends: [UInt64] = []
   /// The first one, for Kafka's clients; 0 if the history ended below their feature level.
   package var leaderEpoch: UInt32 = 0
+  /// Id and stable end of each log that had open records.
+  package var stableEnds: [UInt64] = []
+  /// The first entry with one of those; 0 if there was none.
+  package var openIndex: UInt64 = 0
 
   package init() {}
 
@@ -18,6 +22,8 @@ package struct HistoryState: ProtobufMessage {
     FieldDescription(2, "index", .uint64),
     FieldDescription(3, "ends", .uint64, repeated: true),
     FieldDescription(4, "leader_epoch", .uint32),
+    FieldDescription(5, "stable_ends", .uint64, repeated: true),
+    FieldDescription(6, "open_index", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -29,6 +35,10 @@ package struct HistoryState: ProtobufMessage {
       case .length(3):
         try reader.packed { number throws(ProtobufError) in ends.append(try number.varint()) }
       case .varint(4): leaderEpoch = try reader.uint32()
+      case .varint(5): stableEnds.append(try reader.varint())
+      case .length(5):
+        try reader.packed { number throws(ProtobufError) in stableEnds.append(try number.varint()) }
+      case .varint(6): openIndex = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -39,5 +49,7 @@ package struct HistoryState: ProtobufMessage {
     writer.varint(2, index)
     writer.packed(3, ends) { $0.rawVarint($1) }
     writer.varint(4, leaderEpoch)
+    writer.packed(5, stableEnds) { $0.rawVarint($1) }
+    writer.varint(6, openIndex)
   }
 }

@@ -12,9 +12,10 @@ package struct ProducerBatches: ProtobufMessage, Equatable {
   package var idleFrom: UInt64 = 0
   /// Sequence number (not wrapped), record count and first offset of each batch, oldest first.
   package var batches: [UInt64] = []
-  /// Only in an entry: the batch belongs to the producer's open transaction, and is a part of its own. Without a batch, the
-  /// producer is not forgotten, and only `idleFrom` changes. Needs feature level 7.
+  /// Only in an entry: the batch belongs to the producer's open transaction, and is a part of its own. Needs feature level 7.
   package var isTransactional: Bool = false
+  /// Only in an entry, without batches: the producer stays, with a new `idleFrom`. Needs feature level 7.
+  package var renews: Bool = false
 
   package init() {}
 
@@ -27,6 +28,7 @@ package struct ProducerBatches: ProtobufMessage, Equatable {
     FieldDescription(5, "idle_from", .fixed64),
     FieldDescription(6, "batches", .uint64, repeated: true),
     FieldDescription(7, "is_transactional", .bool),
+    FieldDescription(8, "renews", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -41,6 +43,7 @@ package struct ProducerBatches: ProtobufMessage, Equatable {
       case .length(6):
         try reader.packed { number throws(ProtobufError) in batches.append(try number.varint()) }
       case .varint(7): isTransactional = try reader.bool()
+      case .varint(8): renews = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -54,5 +57,6 @@ package struct ProducerBatches: ProtobufMessage, Equatable {
     writer.fixed64(5, idleFrom)
     writer.packed(6, batches) { $0.rawVarint($1) }
     writer.bool(7, isTransactional)
+    writer.bool(8, renews)
   }
 }

@@ -20,6 +20,7 @@ package struct TransactionChange: ProtobufMessage, Equatable {
   package var previousEpoch: UInt32 = 0
   package var timeoutMs: UInt32 = 0
   private var rawStatus: UInt32 = 0
+  /// Also set by an operator's abort. No client has got `epoch` yet.
   package var hasTimedOut: Bool = false
   /// `CursorsEntry.idleTime` of the start while the transaction is open, and else of the last use.
   package var since: UInt64 = 0

@@ -169,7 +169,7 @@ struct KafkaGroupWriter {
         // The commit creates the cursor again if it was deleted in between.
         cursor.creator = request.subject
         let isNew: Bool = cursors[cursor.name, of: cursor.log] == nil
-        try requireRoom(for: cursor, isNew: isNew)
+        if offset.next != nil { try requireRoom(for: cursor, isNew: isNew) }
         if isNew, !state.transactions.hasPendingOffset(ofGroup: request.name, in: cursor.log) {
           cursors.apply(cursor)
         }
@@ -197,7 +197,9 @@ struct KafkaGroupWriter {
       guard groups[group.name] != nil else { throw .otherGeneration }
       var claim = request.claim
       if mutant == .offsetsIgnoreGeneration { claim.generation = group.generation }
-      _ = try group.currentMember(claim, of: request.subject)
+      // A producer may have other credentials than its consumer. It could also commit without naming a member.
+      let consumer: String? = isPending ? group.members[claim.id]?.subject : nil
+      _ = try group.currentMember(claim, of: consumer ?? request.subject)
       // While the group is joining, members commit what they are about to give up. For producers, this refusal is fatal.
       guard isPending || group.phase != .syncing else { throw .rebalancing }
       // Members that have joined below the feature level do not join again for it. No limit of this may refuse their offsets.
@@ -235,7 +237,10 @@ struct KafkaGroupWriter {
       let old: CursorState? = cursors[cursor.name, of: cursor.log]
       if let next = offset.next {
         // Idle consumers commit the same offsets every few seconds.
-        if let old, old.nextOffset == next, old.metadata.utf8.elementsEqual(offset.metadata.utf8) {
+        if let old, old.nextOffset == next, old.metadata.utf8.elementsEqual(offset.metadata.utf8),
+          !state.logs.hasOpenTransactions
+            || !state.transactions.hasPendingOffset(ofGroup: request.name, in: cursor.log)
+        {
           return nil
         }
         if old == nil { cursor.creator = request.subject }
@@ -285,14 +290,17 @@ struct KafkaGroupWriter {
     let left: Int = CursorTable.maxOffsets - cursors.offsetUse.count
     let leftOfSubject: Int =
       cursorsPerSubject == 0 ? Int.max : cursorsPerSubject - cursors.creators[cursor.creator]
-    if transactions.pendingOffsetCount < min(left, leftOfSubject) { return }
+    var tooManyOfSubject: KafkaGroupRefusal {
+      .tooMany("\(cursorsPerSubject) cursors (limits.cursorsPerSubject)")
+    }
+    guard leftOfSubject > 0 else { throw tooManyOfSubject }
+    let pending: TransactionTable.Usage = transactions.pendingOffsets
+    if pending.total < left, pending.subjects[cursor.creator] < leftOfSubject { return }
     let taken: CursorTable = reserved ?? newCursors(of: transactions)
     reserved = taken
     if taken[cursor.name, of: cursor.log]?.creator == cursor.creator { return }
     guard taken.offsetUse.count < left else { throw Self.tooManyOffsets }
-    guard taken.creators[cursor.creator] < leftOfSubject else {
-      throw .tooMany("\(cursorsPerSubject) cursors (limits.cursorsPerSubject)")
-    }
+    guard taken.creators[cursor.creator] < leftOfSubject else { throw tooManyOfSubject }
   }
 
   private func newCursors(of transactions: TransactionTable) -> CursorTable {

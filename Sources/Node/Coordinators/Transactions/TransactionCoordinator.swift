@@ -15,6 +15,8 @@ final class TransactionCoordinator: Coordinator {
   private static let maxEntries: Int = 64
 
   private(set) var due: Instant = .never
+  /// A timer whose entry was withdrawn is due again at once.
+  private var pauseEnd: Instant = .zero
   private var queue: [(id: UInt64, request: TransactionRequest)] = []
   private var connections: ConnectionOrder = ConnectionOrder(term: 0)
   private let limits: GroupLimits
@@ -51,7 +53,10 @@ final class TransactionCoordinator: Coordinator {
   func takeAll() -> [UInt64] { exchange(&queue, with: []).map(\.id) }
 
   /// Keeps `connections`: the term goes on if entries were withdrawn.
-  func stop(on host: any CoordinatorHost) { due = .never }
+  func stop(on host: any CoordinatorHost) {
+    due = .never
+    pauseEnd = host.now + settings.fullDiskRetry
+  }
 
   func updateTimers(on host: any CoordinatorHost) {
     due = .never
@@ -64,7 +69,7 @@ final class TransactionCoordinator: Coordinator {
       return
     }
     let left: UInt64 = next - min(next, host.idleTime)
-    due = host.now + left
+    due = max(host.now + left, pauseEnd)
   }
 
   func write(on host: any CoordinatorHost) {

@@ -1,5 +1,5 @@
 import ClusterProtocol
-import LogState
+package import LogState
 
 /// A request about one transactional id of Kafka's clients.
 package struct TransactionRequest: Sendable {
@@ -44,7 +44,17 @@ package struct TransactionRequest: Sendable {
     }
   }
 
-  func ends(_ transaction: Transaction?) -> Bool {
+  /// Set if this request alone is too much for a transaction. Then it must not reach the Raft group's event loop.
+  package var oversize: TransactionFailure? {
+    switch action {
+    case .addLogs(let logs): TransactionLimits.oversize(items: logs.count, bytes: stateBytes)
+    case .commitOffsets(let offsets, _, _):
+      TransactionLimits.oversize(items: offsets.count, bytes: stateBytes)
+    case .initialize, .addGroup, .end, .abort: nil
+    }
+  }
+
+  package func ends(_ transaction: Transaction?) -> Bool {
     guard let transaction, transaction.isOpen else { return false }
     let isOwner: Bool = producer == transaction.head.claim
     switch action {

@@ -16,6 +16,8 @@ struct TransactionWriter {
   /// About the size of the entry, and of the transactions that it ends: a measure of the work to apply it.
   private(set) var bytes: Int = 0
   private var changes: [TransactionChange] = []
+  /// What `changes` add to the deletion vector of each log.
+  private var abortedBytes: [UInt64: Int] = [:]
   /// With `changes`.
   private var table: TransactionTable
   private var groups: KafkaGroupWriter
@@ -24,7 +26,7 @@ struct TransactionWriter {
   private let newProducer: UInt64
   private let logs: LogTable
   private let histories: Histories
-  private let limits: SequenceLimits
+  private let limits: TransactionLimits
   /// From `IdleClock`.
   private let clock: UInt64
 
@@ -35,7 +37,7 @@ struct TransactionWriter {
     (table, logs, histories) = (state.transactions, state.logs, state.histories)
     groups = KafkaGroupWriter(after: state, settings, limits: limits, clock: clock, mutant: mutant)
     newProducer = state.histories.number(of: state.tail.nextIndex)
-    (self.limits, self.clock) = (settings.sequenceLimits, clock)
+    (self.limits, self.clock) = (TransactionLimits(times: settings.sequenceLimits), clock)
   }
 
   var isFull: Bool { hasNewProducer || bytes >= Self.maxBytes }
@@ -80,12 +82,23 @@ struct TransactionWriter {
 
   // MARK: Epochs
 
+  /// A lost history that began with a wrong clock may have higher ids than this one.
+  private func isOfOtherHistory(_ claim: ProducerClaim) -> Bool {
+    histories.fences(producer: claim.id) || histories.current > 0 && claim.id > newProducer
+  }
+
   /// Throws unless the request comes from the id's present producer.
   private func current(for request: TransactionRequest) throws(TransactionFailure) -> Transaction {
     guard let claim = request.producer else { throw .unknownProducer }
     guard let known = table[request.name], known.head.producer == claim.id else {
       // After `unknownProducer`, clients take their transaction for aborted and go on. In a lost history, it may have committed.
-      if histories.fences(producer: claim.id) { throw .fenced }
+      if isOfOtherHistory(claim) { throw .fenced }
+      // So may that of an id that is forgotten.
+      if case .end(commits: true) = request.action, claim.id < newProducer,
+        table[request.name] == nil, table[producer: claim.id] == nil
+      {
+        throw .fenced
+      }
       throw .unknownProducer
     }
     let isCurrent: Bool = claim.epoch == known.head.epoch && !known.head.hasTimedOut
@@ -106,7 +119,7 @@ struct TransactionWriter {
     } else {
       if let claim = request.producer {
         let isReplaced: Bool =
-          known == nil ? histories.fences(producer: claim.id) : claim != change.claim
+          known == nil ? isOfOtherHistory(claim) : claim != change.claim
         if isReplaced { throw .fenced }
       }
       change.previousClaim = request.producer
@@ -118,7 +131,7 @@ struct TransactionWriter {
     (change.timeoutMs, change.since, change.hasTimedOut) = (UInt32(timeoutMs), clock, false)
     change.status = .empty
     try admit(change)
-    bytes += known?.openBytes ?? 0
+    if let known { charge(forEndOf: known, aborts: true) }
     if isNew { hasNewProducer = true }
     return change.claim
   }
@@ -171,16 +184,8 @@ struct TransactionWriter {
   }
 
   private mutating func admit(_ change: TransactionChange) throws(TransactionFailure) {
-    do throws(TransactionLimit) {
-      let admitted: [TransactionChange] = try limits.admit(change, to: &table, at: clock)
-      changes += admitted
-    } catch {
-      var wanted: TransactionTable = table
-      wanted.apply(change)
-      let own: Int = wanted[change.id]?.openBytes ?? 0
-      if own > SequenceLimits.transactionBytes / 2 { throw .tooLarge(error.text) }
-      throw .tooMany(error.text)
-    }
+    let admitted: [TransactionChange] = try limits.admit(change, to: &table, at: clock)
+    changes += admitted
   }
 
   // MARK: Ending
@@ -207,8 +212,19 @@ struct TransactionWriter {
     var change: TransactionChange = head
     change.status = status
     change.since = clock
-    let ended: Transaction? = table.apply(change)
-    bytes += ended?.openBytes ?? 0
+    if let ended = table.apply(change) { charge(forEndOf: ended, aborts: status != .committed) }
     changes.append(change)
+  }
+
+  private mutating func charge(forEndOf transaction: Transaction, aborts: Bool) {
+    bytes += transaction.openBytes
+    for log in transaction.logs where aborts {
+      let runs: Int = logs.openRunBytes(of: transaction.head.producer, in: log)
+      guard runs > 0 else { continue }
+      abortedBytes[log, default: 0] += runs
+      let vector: Int = abortedBytes[log, default: 0] + (logs[id: log]?.removed.encodedBytes ?? 0)
+      // An abort visits all pages of the vector, and may rewrite one of 128 runs for each of its own.
+      bytes += vector / 64 + min(vector, 128 * runs)
+    }
   }
 }

@@ -21,7 +21,6 @@ enum TransactionListing {
     _ request: KafkaListTransactionsRequest, _ call: KafkaCall<KafkaListTransactionsResponse>
   ) {
     let wasLeader: Bool = call.loop.core.runner.isLeader
-    // A follower reads too: without a leader, the lists of all servers would be empty.
     call.respondFromRead(or: { _ in .init { $0.errorCode = .coordinatorLoadInProgress } }) {
       [core = call.loop.core, caller = call.requester] in
       let wanted: [String] = states.filter { state in
@@ -29,9 +28,14 @@ enum TransactionListing {
           || request.stateFilters.contains { $0.utf8.elementsEqual(state.utf8) }
       }
       let openOnly: Bool = request.durationFilter >= 0 || wanted == ["Ongoing"]
-      guard let all = try? await core.transactions.list(openOnly: openOnly, by: caller),
-        core.runner.isLeader == wasLeader
-      else { return nil }
+      var listed: [TransactionSummary]?
+      if wasLeader {
+        listed = try? await core.transactions.list(openOnly: openOnly, by: caller)
+      } else if await core.runner.linearizableEnd() != nil {
+        // A follower reads too: without a leader, the lists of all servers would be empty.
+        listed = []
+      }
+      guard let all = listed, core.runner.isLeader == wasLeader else { return nil }
       let producers: Set<Int64> = Set(request.producerIdFilters)
       let now: UInt64 = core.clock()
       var response: KafkaListTransactionsResponse = KafkaListTransactionsResponse()
@@ -39,7 +43,7 @@ enum TransactionListing {
         !states.contains { $0.utf8.elementsEqual(filter.utf8) }
       }
       var bytes: Int = 0
-      for found in all where wasLeader && wanted.contains(state(of: found)) {
+      for found in all where wanted.contains(state(of: found)) {
         let producer: Int64 = Int64(clamping: found.producerID)
         let age: UInt64 = now - min(now, found.startedUnixNano)
         guard producers.isEmpty || producers.contains(producer),

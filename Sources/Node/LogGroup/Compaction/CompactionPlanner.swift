@@ -114,11 +114,12 @@ struct CompactionPlanner {
     guard log.settings.retainsForCursors(orElse: run.retainsForCursors) else { return .max }
     disk.addGroupHold(on: log, to: &run)
     let needed: UInt64 = run.basis.members.holdsAll(of: log) ? 0 : run.firstNeeded[log.id] ?? .max
-    guard needed < log.offsets.upperBound, log.bytes > run.maxBytesForCursors else {
+    let open: UInt64 = min(log.bytes, run.logs.openRecords(in: log.id).bytes)
+    guard needed < log.offsets.upperBound, log.bytes - open > run.maxBytesForCursors else {
       return max(needed, log.offsets.lowerBound)
     }
     // A consumer that never comes back keeps only so much.
-    let least: UInt64 = log.totalBytes - run.maxBytesForCursors
+    let least: UInt64 = log.totalBytes - open - run.maxBytesForCursors
     let part: PartHeader? = try reader.first(of: log.parts, from: log.offsets.lowerBound) {
       part, _ in
       part.bytesBefore + part.bytes > least

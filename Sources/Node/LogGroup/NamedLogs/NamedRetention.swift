@@ -28,10 +28,14 @@ extension ReplicaDisk {
   func trims(_ run: RetentionRun) throws(CommitLogError) -> [LogTrim] {
     let ofServer = engine.options.retention
     let limited: [NamedLog] = run.logs.limited
-    // Membership is stored as a read, so that a log has its whole idle time after the last member.
+    // Membership and open records are stored as a read, so that a log has its whole idle time after them.
+    let unread: [NamedLog] = limited.filter {
+      run.mayExpireIdleLogs && run.now.map($0.needsReport) == true
+    }
     let used: Set<UInt64> = run.basis.members.used(
-      of: limited.filter { run.mayExpireIdleLogs && run.now.map($0.needsReport) == true },
-      retainsForCursors: run.retainsForCursors)
+      of: unread, retainsForCursors: run.retainsForCursors
+    )
+    .union(unread.filter { $0.firstOpenIndex != nil }.map(\.id))
     func needsChange(_ log: NamedLog) -> Bool { isDue(log, run) || used.contains(log.id) }
     var due =
       ofServer.bytes > 0 || ofServer.age > 0
@@ -49,7 +53,7 @@ extension ReplicaDisk {
       change.isRead = used.contains(log.id)
       var isIdle =
         run.mayExpireIdleLogs && !change.isRead && log.isIdle(at: run.now)
-        && log.firstOpenIndex == nil
+
       if isIdle { isIdle = try log.lastUse.index <= lastIndex(log.idleTime, run, &lastOld) }
       change.deletes = isIdle || log.hasExpired(at: run.now)
       if change.deletes { change.lastKept = engine.lastKept(of: log) }
@@ -137,11 +141,16 @@ extension ReplicaDisk {
   /// The first offset that a log's limits keep. As with the default log, at least the bytes of the limit are kept.
   /// - Parameter lastOld: the last entry that may expire.
   func firstKept(
-    of log: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: LogReader<D>
+    of whole: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: LogReader<D>
   ) throws(CommitLogError) -> UInt64 {
+    var log: NamedLog = whole
     let (limits, end) = (retention(log.settings), log.offsets.upperBound)
     let oldestTime = limits.oldestTime(at: run.now)
     let missing = try missing(of: log, reader)
+    // Open records may be aborted, so they must not displace others.
+    if log.firstOpenIndex != nil, mutant != .retentionPassesOpen {
+      log.remove(run.logs.openRecords(in: log.id))
+    }
     func first(
       _ isKept: (_ bytesAfter: UInt64, _ time: UInt64, _ index: UInt64) -> Bool
     ) throws(CommitLogError) -> UInt64 {

@@ -31,7 +31,7 @@ extension StoredFrames {
   }
 
   /// The error for entries that only a later version supports, or that cannot be decoded; nil if there are none.
-  func laterVersion(than featureLevel: UInt32) -> CommitLogError? {
+  func unreadableEntry(at featureLevel: UInt32) -> CommitLogError? {
     for (place, header) in headers.enumerated() where header.kind != .data {
       if let error = header.unknownKind { return error }
       if header.kind == .logs,

@@ -69,9 +69,9 @@ package final class AppendBatch: @unchecked Sendable {
   /// One of the requests of an atomic append.
   package struct AtomicRequest {
     /// Nil for the default log.
-    let log: String?
-    let condition: Condition?
-    let records: BatchRecords
+    package let log: String?
+    package let condition: Condition?
+    package let records: BatchRecords
   }
 
   /// The result of appending one request.

@@ -47,7 +47,7 @@ package struct RetentionRun: Sendable {
 }
 
 extension LogSettings {
-  func retainsForCursors(orElse configured: Bool) -> Bool {
+  package func retainsForCursors(orElse configured: Bool) -> Bool {
     retainForCursors == 0 ? configured : retainForCursors > 0
   }
 }

@@ -10,14 +10,9 @@ package struct SequenceLimits: Sendable {
   package var window: UInt64 = 15 * 60 * 1_000_000_000
   /// The same while the table is small.
   package var lifetime: UInt64 = 7 * 24 * 3_600 * 1_000_000_000
-  /// Transactional ids have the same `window` and `lifetime`. Their table is small while it is half full at most.
-  package var transactionalIDs: Int = 100_000
-  package var transactionalIDsOfSubject: Int = 50_000
-  package var openTransactions: Int = 10_000
-  package var openTransactionsOfSubject: Int = 2_500
 
   /// How many idle items a new one may remove. More than one, so that a table shrinks after a burst.
-  static let forgottenAtOnce: Int = 8
+  package static let forgottenAtOnce: Int = 8
 
   package init() {}
 

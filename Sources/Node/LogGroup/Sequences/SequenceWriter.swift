@@ -10,7 +10,7 @@ struct SequenceWriter {
   private static let bytesOfBatch = 256
 
   /// Includes the collected batches.
-  private var table: SequenceTable
+  private(set) var table: SequenceTable
   private let histories: Histories
   private var transactions: TransactionCheck
   private let limits: SequenceLimits
@@ -18,6 +18,8 @@ struct SequenceWriter {
   private let now: UInt64
   private var changes = LogChanges()
   private var batches: [(log: UInt64, records: BatchRecords)] = []
+  /// For each of `batches`, up to the last transactional one.
+  private var transactional: [Bool] = []
   /// The number of collected records of each log.
   private var counts: [UInt64: UInt64] = [:]
   private var bytes = 0
@@ -53,7 +55,7 @@ struct SequenceWriter {
   /// Appends the collected batches. Must be called before `builder` gets other records.
   mutating func flush(to builder: inout EntryBuilder) {
     if !batches.isEmpty {
-      builder.append(batches, with: changes)
+      builder.append(batches, with: changes, transactional: exchange(&transactional, with: []))
     } else if !changes.sequences.isEmpty {
       builder.append(changes, as: .groups)
     }
@@ -96,7 +98,11 @@ struct SequenceWriter {
       change.idleFrom = limits.idleFrom(after: now)
       change.batches = [sequence, count, offset]
       change.isTransactional = id != nil
-      if change.isTransactional { transactions.reserveRun() }
+      if change.isTransactional {
+        transactions.reserveRun()
+        transactional += repeatElement(false, count: batches.count - transactional.count)
+        transactional.append(true)
+      }
       add(change)
     } else if id != nil {
       return .refused(.producer(.transaction(.unknownID)))
@@ -109,7 +115,7 @@ struct SequenceWriter {
   }
 
   /// Forgets idle producers for a new one. If it has to wait, forgets none and returns the limit that is reached.
-  private mutating func admit(_ subject: String, _ mutant: RaftMutant?) -> Int? {
+  mutating func admit(_ subject: String, _ mutant: RaftMutant?) -> Int? {
     let window = mutant == .sequencesForgottenEarly ? 0 : limits.window
     if table.subjects[subject] >= limits.producersOfSubject {
       guard forgetIdlest(of: subject, idleFor: window) else {
@@ -133,13 +139,13 @@ struct SequenceWriter {
       guard let producer = table.idlest(of: subject), now - min(now, producer.idleFrom) >= time
       else { break }
       var change: ProducerBatches = ProducerBatches(producer.key)
-      change.isTransactional = transactions.isOpen(producer.key.producer)
-      if change.isTransactional {
+      change.renews = transactions.isOpen(producer.key.producer)
+      if change.renews {
         (change.epoch, change.idleFrom) = (producer.epoch, limits.idleFrom(after: now))
       }
       add(change)
       bytes += producer.key.subject.utf8.count + Self.bytesOfBatch
-      if !change.isTransactional { return true }
+      if !change.renews { return true }
     }
     return false
   }

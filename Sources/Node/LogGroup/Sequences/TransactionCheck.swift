@@ -1,4 +1,5 @@
 import ClusterProtocol
+import CommitLog
 import LogState
 
 /// Checks the batches of one write against the transactions at the log's end (rule 56).
@@ -10,8 +11,13 @@ struct TransactionCheck {
   private let table: TransactionTable?
   /// By how many bytes the deletion vectors may still grow.
   private var room: Int = 0
+  /// The last part of that room. Each log has an even share of it, so that the aborts in some do not stop the others.
+  private let spare: Int
+  private let logs: LogTable
 
   init(_ logs: LogTable, deletionVectorBytes: Int) {
+    self.logs = logs
+    spare = deletionVectorBytes / 8
     table = logs.hasTransactionalIDs ? logs.transactions : nil
     if logs.hasOpenTransactions { room = deletionVectorBytes - logs.reservedVectorBytes }
   }
@@ -32,7 +38,14 @@ struct TransactionCheck {
     guard id != nil else { return .transaction(.notTransactional) }
     guard log != 0 else { return .transaction(.defaultLog) }
     guard known.logs.contains(log) else { return .transaction(.notInTransaction) }
-    return room < Self.bytesOfRun ? .transaction(.tooManyRanges) : nil
+    return hasRoom(for: stamp.id, in: log) ? nil : .transaction(.tooManyRanges)
+  }
+
+  private func hasRoom(for producer: UInt64, in log: UInt64) -> Bool {
+    if room >= spare + Self.bytesOfRun { return true }
+    let removed: Int = logs[id: log]?.removed.encodedBytes ?? 0
+    let used: Int = removed + logs.openRunBytes(of: producer, in: log)
+    return room >= Self.bytesOfRun && used * logs.count <= spare
   }
 
   /// Call for each transactional batch that is appended.

@@ -1,3 +1,4 @@
+import Coordinators
 import GroupAccess
 package import LogAPI
 import LogGroup

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Coordinators
 import GroupAccess
 import LogAPI
 import LogGroup
@@ -359,13 +360,12 @@ package struct GroupChanges {
       core.groupRate.count(caller.subject, textBytes: name.utf8.count + bytes, entry: nil)
     }
     let outcome = await core.runner.request(.group(request), by: rights)
-    switch outcome {
-    case .group(let result): return result
-    case .refused(.group(let refusal)): throw OperationError(refusal, of: name)
-    default:
-      throw OperationError(
-        core.runner.failure(of: outcome) ?? .noLeader, isIdempotent: action.mayBeRepeated)
+    if let result = outcome.answer(as: GroupOutcome.self) { return result }
+    if let refusal = outcome.answer(as: GroupRefusal.self) {
+      throw OperationError(refusal, of: name)
     }
+    throw OperationError(
+      core.runner.failure(of: outcome) ?? .noLeader, isIdempotent: action.mayBeRepeated)
   }
 
   private func assignment(_ outcome: GroupOutcome) throws(OperationError) -> GroupAssignment {

@@ -1,4 +1,5 @@
 import CommitLog
+import Coordinators
 import LogGroup
 
 /// The records that a group has not handled: all from its highest position on, and before that, those of the slots that are behind.

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import Coordinators
 import LogAPI
 import LogGroup
 import LogState

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Coordinators
 import GroupAccess
 import LogAPI
 import LogGroup

@@ -1,4 +1,5 @@
 import CommitLog
+import Coordinators
 import GroupAccess
 import LogGroup
 import LogState

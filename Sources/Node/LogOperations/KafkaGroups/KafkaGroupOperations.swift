@@ -1,8 +1,9 @@
 import ClusterProtocol
+package import Coordinators
 import GroupAccess
 import KafkaWire
 import LogAPI
-package import LogGroup
+import LogGroup
 import LogState
 
 /// The operations on groups of Kafka clients. Names are escaped by `KafkaGroupName`. Any thread.
@@ -67,7 +68,7 @@ package struct KafkaGroupOperations: Sendable {
     // Without rights to check, it does not wait behind queued commands while its session runs out.
     let isUrgent = await isValidHeartbeat(request)
     let outcome = await core.runner.request(.kafkaGroup(request), by: isUrgent ? nil : rights)
-    guard case .kafkaGroup(let result) = outcome else {
+    guard let result = outcome.answer(as: KafkaGroupOutcome.self) else {
       throw OperationError(core.runner.failure(of: outcome) ?? .noLeader)
     }
     switch result {

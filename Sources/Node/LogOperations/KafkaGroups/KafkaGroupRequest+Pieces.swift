@@ -1,3 +1,4 @@
+import Coordinators
 import LogGroup
 
 extension KafkaGroupRequest.Action {
@@ -15,7 +16,7 @@ extension KafkaGroupRequest.Action {
     }
   }
 
-  static func split<Item>(_ items: [Item], bytes: (Item) -> Int) -> [[Item]] {
+  private static func split<Item>(_ items: [Item], bytes: (Item) -> Int) -> [[Item]] {
     var pieces: [[Item]] = [[]]
     var sum: Int = 0
     for item in items {

@@ -10,8 +10,6 @@ import Synchronization
 /// The operations on Kafka's transactions. Ids and groups are escaped by `KafkaGroupName`. Any thread.
 package struct TransactionOperations: Sendable {
   private static let action: String = "transaction"
-  /// A longer list is freed of duplicates, so that the number of logs limits the work of the Raft group's event loop.
-  private static let fewLogs: Int = 1_000
   private static let connections: Atomic<UInt64> = Atomic<UInt64>(0)
 
   let core: LogServiceCore
@@ -30,20 +28,14 @@ package struct TransactionOperations: Sendable {
     on connection: ConnectionStamp, by caller: Requester
   ) async throws(OperationError) -> TransactionOutcome {
     let rights: CallRights = try caller.require(Self.rights(of: action, for: name))
-    var results: [KafkaGroupRefusal?] = []
-    for piece in Self.pieces(of: action, by: caller.subject) {
-      let request: TransactionRequest = TransactionRequest(
-        name, subject: caller.subject, as: producer, on: connection, piece)
-      // A client that may write records could fill the log with those as well.
-      if !caller.permits("produce", nil) {
-        try await core.kafkaGroups.limit(name.utf8.count + request.stateBytes, of: caller)
-      }
-      let outcome: TransactionOutcome = try await submit(request, rights)
-      // After a failure, clients repeat all offsets or abort. So the earlier pieces do no harm.
-      guard case .each(let more) = outcome else { return outcome }
-      results += more
+    let request: TransactionRequest = TransactionRequest(
+      name, subject: caller.subject, as: producer, on: connection, action)
+    if let failure = request.oversize { return reported(.failed(failure), of: request) }
+    // A client that may write records could fill the log with those as well.
+    if !caller.permits("produce", nil), !request.ends(core.runner.logs.named.transactions[name]) {
+      try await core.kafkaGroups.limit(name.utf8.count + request.stateBytes, of: caller)
     }
-    return .each(results)
+    return try await submit(request, rights)
   }
 
   /// Aborts the open transaction and fences its producer, if this server leads. Returns whether one was open.
@@ -63,14 +55,8 @@ package struct TransactionOperations: Sendable {
   {
     let table: TransactionTable = try await current().transactions
     guard caller.permits(Self.action, nil) else { return [] }
-    var found: [TransactionSummary] = []
-    table.forEach("", after: "") { (transaction: Transaction) -> Bool in
-      if transaction.isOpen || !openOnly, caller.permits(Self.action, transaction.id) {
-        found.append(TransactionSummary(transaction))
-      }
-      return true
-    }
-    return found
+    let found: [Transaction] = openOnly ? table.open.sorted { $0.id < $1.id } : table.all
+    return found.compactMap { caller.permits(Self.action, $0.id) ? TransactionSummary($0) : nil }
   }
 
   /// Nil for an id that is unknown, or that the caller may not use.
@@ -82,9 +68,7 @@ package struct TransactionOperations: Sendable {
     return names.map { (name: String) -> TransactionSummary? in
       guard let found = table[name], caller.permits(Self.action, name) else { return nil }
       let all: [String] = found.logs.sorted().compactMap { logs[id: $0]?.name }
-      let visible: [String] = all.filter { (log: String) -> Bool in
-        ["produce", "consume", "describe"].contains { caller.permits($0, log) }
-      }
+      let visible: [String] = all.filter(caller.knows(log:))
       return TransactionSummary(found, logs: visible)
     }
   }
@@ -99,6 +83,13 @@ package struct TransactionOperations: Sendable {
       }
       throw OperationError(core.runner.failure(of: outcome) ?? .noLeader)
     }
+    return reported(result, of: request)
+  }
+
+  /// Logs the limit that a request has reached.
+  private func reported(_ result: TransactionOutcome, of request: TransactionRequest)
+    -> TransactionOutcome
+  {
     switch result {
     case .failed(.tooMany(let limit)), .failed(.tooLarge(let limit)),
       .failed(.group(.tooMany(let limit))):
@@ -129,22 +120,6 @@ package struct TransactionOperations: Sendable {
     case .initialize, .end, .abort: break
     }
     return needed
-  }
-
-  /// The action as one or several that fit into an entry each.
-  private static func pieces(of action: TransactionRequest.Action, by subject: String)
-    -> [TransactionRequest.Action]
-  {
-    switch action {
-    case .addLogs(let logs) where logs.count > fewLogs: return [.addLogs(Set(logs).sorted())]
-    case .commitOffsets(let offsets, let group, let claim):
-      let names: Int = group.utf8.count + subject.utf8.count
-      let parts: [[KafkaOffset]] = KafkaGroupRequest.Action.split(offsets) {
-        names + $0.metadata.utf8.count
-      }
-      return parts.map { .commitOffsets($0, group: group, claim) }
-    default: return [action]
-    }
   }
 }
 

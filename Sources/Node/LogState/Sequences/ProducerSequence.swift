@@ -77,7 +77,7 @@ package struct ProducerSequence: Equatable, Sendable, Keyed {
   package func sequence(afterForgotten stamp: ProducerStamp, _ histories: Histories) -> UInt64? {
     guard let last = batches.last else { return stamp.sequence }
     guard stamp.epoch >= epoch,
-      histories.id(before: last.offset + last.count, of: key.log) != histories.current
+      histories.isEarlier(before: last.offset + last.count, of: key.log)
     else { return nil }
     let next: UInt64 = next(in: stamp.epoch)
     guard stamp.epoch == epoch else { return stamp.sequence }

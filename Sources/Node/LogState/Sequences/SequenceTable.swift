@@ -59,7 +59,7 @@ package struct SequenceTable: Sendable {
   package mutating func apply(_ change: ProducerBatches) {
     let key = ProducerSequence.Key(
       log: change.log, producer: change.producer, subject: change.subject)
-    guard !change.batches.isEmpty || change.isTransactional && self[key].isKnown else {
+    guard !change.batches.isEmpty || change.renews && self[key].isKnown else {
       return remove(key)
     }
     // The result must not depend on how far this server has swept.

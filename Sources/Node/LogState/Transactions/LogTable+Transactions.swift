@@ -33,6 +33,11 @@ extension LogTable {
     allOpen.share(of: producer, in: log)?.firstOffset
   }
 
+  /// The most that the abort of a producer's transaction adds to a log's deletion vector.
+  package func openRunBytes(of producer: UInt64, in log: UInt64) -> Int {
+    allOpen.share(of: producer, in: log)?.bytes ?? 0
+  }
+
   package func openRecords(in log: UInt64) -> DeletionVector { allOpen.all(in: log) }
 
   // MARK: Applying entries
@@ -45,7 +50,8 @@ extension LogTable {
       guard table[producer: state.producer]?.isOpen == true, let log = self[id: state.log],
         let runs = DeletionVector(encoded: state.runs), runs.count(in: log.offsets) == runs.count
       else { return false }
-      addOpen(runs, of: state.producer, to: state.log, in: state.index)
+      transactional[0].records.add(runs, of: state.producer, to: state.log, in: state.index)
+      updateStableEnd(of: state.log)
     }
     return true
   }
@@ -57,10 +63,9 @@ extension LogTable {
       guard let offset = stamp.batches.last else { continue }
       parts = parts.drop { $0.log != stamp.log || $0.baseOffset != offset }
       guard let part = parts.first else { return }
-      let run: DeletionVector.Run = DeletionVector.Run(part.offsets, bytes: part.bytes)
-      addOpen(
-        DeletionVector(CollectionOfOne(run)), of: stamp.producer, to: part.log,
-        in: entry.header.index)
+      if transactional[0].records.append(part, of: stamp.producer, in: entry.header.index) {
+        updateStableEnd(of: part.log)
+      }
     }
   }
 
@@ -77,7 +82,13 @@ extension LogTable {
   /// Aborts all open transactions and forgets all ids. Returns the logs that had open records.
   mutating func abandonTransactions(keepingRecords: Bool = false) -> [UInt64] {
     let ids: [UInt64] = idsWithOpenRecords
-    for item in transactions.open { _ = endRecords(of: item.key, aborts: !keepingRecords, nil) }
+    for id in ids {
+      let records: DeletionVector = openRecords(in: id)
+      updateWithVector(id) { log in
+        if !keepingRecords { log.remove(records) }
+        log.setFirstOpen(nil)
+      }
+    }
     transactional = []
     return ids
   }
@@ -89,14 +100,6 @@ extension LogTable {
     guard first.offset < start else { return }
     transactional[0].records.trim(id, before: start)
     updateStableEnd(of: id)
-  }
-
-  private mutating func addOpen(
-    _ runs: DeletionVector, of producer: UInt64, to log: UInt64, in index: UInt64
-  ) {
-    if transactional[0].records.add(runs, of: producer, to: log, in: index) {
-      updateStableEnd(of: log)
-    }
   }
 
   private mutating func endRecords(of producer: UInt64, aborts: Bool, _ mutant: RaftMutant?)

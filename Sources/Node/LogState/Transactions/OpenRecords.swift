@@ -20,9 +20,49 @@ struct OpenRecords: Sendable {
     /// Producer id and log.
     let key: NumberPair
     let firstOffset: UInt64
-    var runs: DeletionVector
+    /// At least the encoded size of `runs`.
+    private(set) var bytes: Int
+    private var earlier: DeletionVector
+    /// The last runs. Adding each to the vector would copy its pages.
+    private var recent: [DeletionVector.Run] = []
+    private static let maxRecent: Int = 128
+
+    init(_ key: NumberPair, firstOffset: UInt64, _ runs: DeletionVector = DeletionVector()) {
+      self.key = key
+      self.firstOffset = firstOffset
+      (earlier, bytes) = (runs, runs.encodedBytes)
+    }
 
     var log: UInt64 { key.minor }
+
+    var runs: DeletionVector {
+      var all: DeletionVector = earlier
+      all.add(DeletionVector(recent), in: 0..<UInt64.max)
+      return all
+    }
+
+    mutating func append(_ run: DeletionVector.Run) {
+      var new: DeletionVector.Run = run
+      let distance: UInt64 = run.offsets.lowerBound - (recent.last?.offsets.upperBound ?? 0)
+      if distance == 0, let last = recent.popLast() {
+        new = DeletionVector.Run(
+          last.offsets.lowerBound..<run.offsets.upperBound, bytes: last.bytes + run.bytes)
+        bytes -= Self.size(of: last)
+      } else {
+        bytes += Self.varintSize(distance)
+      }
+      if recent.count == Self.maxRecent { (earlier, recent) = (runs, []) }
+      recent.append(new)
+      bytes += Self.size(of: new)
+    }
+
+    private static func size(of run: DeletionVector.Run) -> Int {
+      varintSize(run.offsets.upperBound - run.offsets.lowerBound) + varintSize(run.bytes)
+    }
+
+    private static func varintSize(_ number: UInt64) -> Int {
+      (70 - (number | 1).leadingZeroBitCount) / 7
+    }
   }
 
   /// Invariant: has one element for each of `shares`.
@@ -53,6 +93,10 @@ struct OpenRecords: Sendable {
     }
   }
 
+  var shareCount: Int { shares.count }
+
+  func scanFirsts(_ body: (UnsafePointer<First>) -> Void) { firsts.scan(body) }
+
   func first(in log: UInt64) -> First? {
     firsts.first(from: NumberPair(log, 0)).flatMap { $0.log == log ? $0 : nil }
   }
@@ -67,22 +111,26 @@ struct OpenRecords: Sendable {
     return DeletionVector(runs.sorted { $0.offsets.lowerBound < $1.offsets.lowerBound })
   }
 
-  /// Adds records that follow the transaction's others in the log. Returns whether they are its first ones there.
-  mutating func add(_ runs: DeletionVector, of producer: UInt64, to log: UInt64, in index: UInt64)
-    -> Bool
-  {
-    var growth: Int?
-    shares.change(NumberPair(producer, log)) { share in
-      let before: Int = share.runs.encodedBytes
-      share.runs.add(runs, in: 0..<UInt64.max)
-      growth = share.runs.encodedBytes - before
+  /// Adds a part of the entry `index`. Returns whether it is the transaction's first in its log.
+  mutating func append(_ part: PartHeader, of producer: UInt64, in index: UInt64) -> Bool {
+    let key: NumberPair = NumberPair(producer, part.log)
+    let isFirst: Bool = shares.find(key, { _ in true }) == nil
+    if isFirst { insert(Share(key, firstOffset: part.baseOffset), in: index) }
+    var growth: Int = 0
+    shares.change(key) { share in
+      growth -= share.bytes
+      share.append(DeletionVector.Run(part.offsets, bytes: part.bytes))
+      growth += share.bytes
     }
-    bytes += growth ?? runs.encodedBytes
+    bytes += growth
+    return isFirst
+  }
+
+  /// Adds all records of a transaction in a log.
+  mutating func add(_ runs: DeletionVector, of producer: UInt64, to log: UInt64, in index: UInt64) {
     var ascending: DeletionVector.Runs = runs.runs()
-    guard growth == nil, let offset = ascending.next()?.offsets.lowerBound else { return false }
-    shares.insert(Share(key: NumberPair(producer, log), firstOffset: offset, runs: runs))
-    firsts.insert(First(key: NumberPair(log, offset), producer: producer, index: index))
-    return true
+    guard let offset = ascending.next()?.offsets.lowerBound else { return }
+    insert(Share(NumberPair(producer, log), firstOffset: offset, runs), in: index)
   }
 
   mutating func removeAll(of producer: UInt64) -> [Share] {
@@ -95,10 +143,11 @@ struct OpenRecords: Sendable {
   mutating func trim(_ log: UInt64, before start: UInt64) {
     let end: NumberPair = NumberPair(log, start)
     for first in firsts.elements(from: NumberPair(log, 0), while: { $0.key < end }) {
-      guard var rest = share(of: first.producer, in: log) else { continue }
-      remove(rest)
-      rest.runs.trim(before: start)
-      _ = add(rest.runs, of: first.producer, to: log, in: first.index)
+      guard let old = share(of: first.producer, in: log) else { continue }
+      remove(old)
+      var rest: DeletionVector = old.runs
+      rest.trim(before: start)
+      add(rest, of: first.producer, to: log, in: first.index)
     }
   }
 
@@ -106,9 +155,16 @@ struct OpenRecords: Sendable {
     firsts.change(first.key) { $0.index = index }
   }
 
+  private mutating func insert(_ share: Share, in index: UInt64) {
+    shares.insert(share)
+    firsts.insert(
+      First(key: NumberPair(share.log, share.firstOffset), producer: share.key.major, index: index))
+    bytes += share.bytes
+  }
+
   private mutating func remove(_ share: Share) {
     shares.remove(share.key)
     firsts.remove(NumberPair(share.log, share.firstOffset))
-    bytes -= share.runs.encodedBytes
+    bytes -= share.bytes
   }
 }

@@ -18,7 +18,7 @@ package struct Transaction: Sendable, Keyed {
   /// What a log or a group counts for in `openBytes`, without its name.
   private static let bytesOfItem: Int = 32
 
-  /// The change that changes nothing.
+  /// Producer, epoch, status and times. Each change replaces them, so it starts as a copy of this.
   package private(set) var head: TransactionChange = TransactionChange()
   /// Some may have been deleted since.
   package private(set) var logs: Set<UInt64> = []
@@ -32,8 +32,9 @@ package struct Transaction: Sendable, Keyed {
   package var isOpen: Bool { head.status == .open }
   /// When the open transaction times out, by the leaders' `IdleClock`.
   package var deadline: UInt64 { head.since &+ UInt64(head.timeoutMs) * 1_000_000 }
-  /// The cursors that a commit stores.
+  /// The cursors that a commit stores, or removes if their revision is 0.
   package var offsets: [CursorState] { pending.values }
+  package var offsetCount: Int { pending.count }
   /// At least the serialized size of `head`.
   var headBytes: Int { 80 + id.utf8.count + head.subject.utf8.count }
 
@@ -61,8 +62,7 @@ package struct Transaction: Sendable, Keyed {
     guard isOpen else { return }
     head.started = started
     let known: Int = logs.count
-    logs.reserveCapacity(change.logs.count)
-    logs.formUnion(change.logs)
+    if known == 0 { logs = Set(change.logs) } else { logs.formUnion(change.logs) }
     openBytes += (logs.count - known) * Self.bytesOfItem
     for group in change.groups where groups.insert(group).inserted {
       openBytes += Self.bytesOfItem + group.utf8.count

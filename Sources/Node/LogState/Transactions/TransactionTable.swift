@@ -30,13 +30,15 @@ package struct TransactionTable: Sendable {
   package private(set) var usage: (ids: Usage, idBytes: Usage, open: Usage, openBytes: Usage) = (
     Usage(), Usage(), Usage(), Usage()
   )
+  package private(set) var pendingOffsets: Usage = Usage()
 
   package init(_ states: [TransactionChange] = []) { for state in states { apply(state) } }
 
   package var count: Int { items.count }
   package var isEmpty: Bool { items.count == 0 }
   package var openCount: Int { deadlines.count }
-  package var pendingOffsetCount: Int { pending.count }
+  /// By their ids.
+  package var all: [Transaction] { names.all.compactMap { items[$0.producer] } }
   /// By their deadlines.
   package var open: [Transaction] { deadlines.all.compactMap { items[$0.minor] } }
   package var nextToTimeOut: Transaction? {
@@ -54,13 +56,6 @@ package struct TransactionTable: Sendable {
 
   package subscript(id: String) -> Transaction? { names[id].flatMap { items[$0.producer] } }
   package subscript(producer producer: UInt64) -> Transaction? { items[producer] }
-
-  /// Passes the ids after `after` that start with `prefix` to `body`, until it returns false.
-  package func forEach(_ prefix: String, after: String, while body: (Transaction) -> Bool) {
-    names.forEach(from: max(prefix, after)) { name in
-      name.key == after || name.key.hasPrefix(prefix) && items[name.producer].map(body) == true
-    }
-  }
 
   /// The id without an open transaction that is idle for longest: of a subject, or of all.
   package func idlest(of subject: String = "") -> Transaction? {
@@ -128,6 +123,7 @@ package struct TransactionTable: Sendable {
     usage.idBytes.add(times * item.headBytes, to: subject)
     usage.open.add(item.isOpen ? times : 0, to: subject)
     usage.openBytes.add(times * item.openBytes, to: subject)
+    pendingOffsets.add(times * item.offsetCount, to: subject)
     switch (item.isOpen, times > 0) {
     case (true, true): deadlines.insert(NumberPair(item.deadline, item.key))
     case (true, false): deadlines.remove(NumberPair(item.deadline, item.key))

@@ -97,15 +97,15 @@ package struct TransactionAdministration: Sendable {
   }
 
   private func details(of transaction: Transaction, in table: LogTable) -> TransactionInfo {
-    func first(of names: Set<String>, _ action: String) -> [String] {
-      Array(names.filter { caller.permits(action, $0) }.sorted().prefix(Self.namesPerTransaction))
+    func first(of names: Set<String>, where isShown: (String) -> Bool) -> [String] {
+      Array(names.filter(isShown).sorted().prefix(Self.namesPerTransaction))
     }
     let logs: [String] = transaction.logs.compactMap { table[id: $0]?.name }
     var info: TransactionInfo = TransactionInfo(transaction, at: core.clock())
     info.subject = transaction.head.subject
     info.partitions = UInt32(clamping: logs.count)
-    info.topics = first(of: Set(logs.map { LogName.split($0).topic }), "describe")
-    info.groups = first(of: transaction.groups, "group")
+    info.topics = first(of: Set(logs.map { LogName.split($0).topic }), where: caller.knows(log:))
+    info.groups = first(of: transaction.groups) { caller.permits("group", $0) }
     return info
   }
 
@@ -113,6 +113,13 @@ package struct TransactionAdministration: Sendable {
     OperationError(
       .failedPrecondition, "no transaction \"\(id)\" is open", reason: "TRANSACTION_NOT_OPEN",
       metadata: [("transaction", id)])
+  }
+}
+
+extension Requester {
+  /// Whether the description of a transaction may name this log.
+  func knows(log: String) -> Bool {
+    permits("produce", log) || permits("consume", log) || permits("describe", log)
   }
 }
 

@@ -1,0 +1,106 @@
+"""A worker of kafka_bank.py: books each transfer as a debit and a credit, in one transaction. It ends when it is fenced.
+
+    teller.py SETTINGS NAME FOLDER
+
+It appends the fate of each attempt to FOLDER/journal. If FOLDER has a file named after one of STEPS, the first teller at that
+step removes the file and freezes.
+"""
+
+import contextlib
+import json
+import os
+import pathlib
+import random
+import signal
+import sys
+import threading
+import uuid
+
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+
+PARTITIONS = 12
+TIMEOUT = 10  # seconds, of a transaction and of a session
+STEPS = ["after-offsets", "after-debit", "during-commit"]
+FENCED = 75  # the exit code
+FENCES = KafkaError._FENCED, KafkaError.PRODUCER_FENCED, KafkaError.INVALID_PRODUCER_EPOCH, KafkaError.FENCED_INSTANCE_ID
+
+
+def retry(call, *arguments):
+    while True:
+        try:
+            return call(*arguments)
+        except KafkaException as failure:
+            if not failure.args[0].retriable():
+                raise
+
+
+class Teller:
+    def __init__(self, settings, name, folder):
+        self.folder, self.chance = folder, random.Random(name)
+        self.journal = (folder / "journal").open("ab", buffering=0)
+        self.producer = Producer(settings | {"transactional.id": name, "transaction.timeout.ms": TIMEOUT * 1000})
+        self.consumer = Consumer(settings | {
+            "group.id": "tellers", "group.instance.id": name, "enable.auto.commit": False, "auto.offset.reset": "earliest",
+            "session.timeout.ms": TIMEOUT * 1000, "heartbeat.interval.ms": 300, "fetch.wait.max.ms": 100})
+
+    def run(self):
+        retry(self.producer.init_transactions)
+        self.consumer.subscribe(["transfers"])
+        while True:
+            if (message := self.consumer.poll(1)) is not None:
+                if message.error():
+                    raise KafkaException(message.error())
+                if self.chance.random() < 0.2:
+                    self._attempt(message, commits=False)
+                if not self._attempt(message, commits=True):
+                    self.consumer.seek(TopicPartition("transfers", message.partition(), message.offset()))
+
+    def _attempt(self, message, commits):
+        """Returns whether it has committed."""
+        attempt, (number, payer, payee, amount) = uuid.uuid4().hex, json.loads(message.value())
+        self.producer.begin_transaction()
+        try:
+            self._book(attempt, number, payer, -amount)
+            self._freeze_if_asked("after-debit")
+            self._book(attempt, number, payee, amount)
+            following = [TopicPartition("transfers", message.partition(), message.offset() + 1)]
+            retry(self.producer.send_offsets_to_transaction, following, self.consumer.consumer_group_metadata())
+            if commits:
+                self._freeze_if_asked("after-offsets")
+                self._note(attempt, "committing")
+                self._freeze_if_asked("during-commit", delay=self.chance.uniform(0.0001, 0.003))
+                retry(self.producer.commit_transaction)
+                self._note(attempt, "committed")
+                return True
+        except KafkaException as failure:
+            # `produce` reports only the state. The abort then succeeds, or raises the cause.
+            if not (failure.args[0].txn_requires_abort() or failure.args[0].code() in (KafkaError._STATE, KafkaError._FATAL)):
+                raise
+        retry(self.producer.abort_transaction)
+        self._note(attempt, "aborted")
+        return False
+
+    def _book(self, attempt, number, account, amount):
+        self.producer.produce("ledger", json.dumps([attempt, number, account, amount]), partition=account % PARTITIONS)
+        self.producer.flush()
+
+    def _note(self, attempt, fate):
+        self.journal.write(f"{attempt} {fate}\n".encode())
+
+    def _freeze_if_asked(self, step, delay=0):
+        with contextlib.suppress(FileNotFoundError):
+            (self.folder / step).unlink()
+            if delay:
+                threading.Timer(delay, signal.raise_signal, [signal.SIGSTOP]).start()
+            else:
+                signal.raise_signal(signal.SIGSTOP)
+
+
+if __name__ == "__main__":
+    try:
+        Teller(json.loads(sys.argv[1]), sys.argv[2], pathlib.Path(sys.argv[3])).run()
+    except KafkaException as failure:
+        error = failure.args[0]
+        print(f"  {sys.argv[2]}: {error}", file=sys.stderr, flush=True)
+        is_fenced = error.code() in FENCES or (error.code() == KafkaError._FATAL and "fenced" in error.str())
+        os._exit(FENCED if is_fenced else 1)
