@@ -17,7 +17,7 @@ OPTIMIZED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
 # AREA and ONLY select tests.
 RUN_TESTS = $(PYTHON) Tests/Python/run.py $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
-.PHONY: help deps deps-run deps-test build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-cold bench-kafka bench-stalls bench-logs old dist install \
+.PHONY: help deps deps-run deps-test build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-cold bench-kafka bench-stalls bench-counts bench-logs old dist install \
 	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Where the simulator is built.
@@ -168,6 +168,11 @@ bench-stalls: deps-test release certs ## hold stalls, latencies and CPU costs to
 	$(OPTIMIZED) $(RUN_TESTS) --tier bench
 	$(if $(AREA)$(ONLY),,$(QUICK_BUILD) FuzzTests CodecTests --build-tests && \
 	  DISTLOG_STRICT=1 .build/debug/distlogPackageTests.xctest --no-parallel --filter 'KeptInputTests|MergeTests')
+
+bench-counts: deps-test release certs ## count instructions, system calls, wake-ups and messages for one write; OLD=<folder with distlogd>: ratios
+	@scripts/deps.sh bench-counts
+	scripts/build/release.sh distlog-bench
+	@scripts/bench/counts.sh $(if $(OLD),'$(OLD)')
 
 bench-logs: release certs ## measure three servers with 100,000 named logs
 	scripts/build/release.sh distlog-bench

@@ -117,6 +117,9 @@ run_part() { # <part>; in a subshell, with servers and a folder of its own
   pair-*)
     rm -f "$out"/{old,new}-"${1#pair-}"-*
     measure_pair "$out" "${1#pair-}" all logs
+    cc -O2 -Wall -o "$work/bare" scripts/bench/bare.c
+    "$work/bare" "$work" "$seconds" >"$work/bare.json"
+    mv "$work/bare.json" "$out/bare-${1#pair-}.json"
     ;;
   peer-*) peer "${1#peer-}" ;;
   groups) lines groups groups --peers "$out" ;;

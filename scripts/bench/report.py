@@ -116,6 +116,9 @@ def lines(results):
         # The CPU time of other systems includes the handshakes of their callers.
         ahead = {} if (name, key) == (CALLERS, CPU) else results.ahead(name, theirs, ours)
         yield compared(title, form.format(ours), results.pairs.ratios(name, key), target, key == RATE, ahead)
+        if name == ALONE and results.read("bare"):
+            limit: float = statistics.median(results.read("bare").values())
+            yield Line("the machine's limit for that: a bare program", form.format(limit), "", None)
     for part in PARTS:
         path = results.folder / f"{part}.json"
         for each in path.exists() and json.loads(path.read_text()) or [[part, "not measured", "", None]]:

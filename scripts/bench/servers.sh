@@ -5,6 +5,7 @@
 
 ready_within=30 # seconds
 host=127.0.0.1
+wrapper=()            # a command that runs each server
 declare -A running=() # process ids of what this script has started
 
 fail() {
@@ -60,7 +61,7 @@ launch() { # <folder of distlogd> <number> <port> <servers expected> <option>...
   shift 4
   rm -rf "$work/node$number"
   : >"$work/node$number.log"
-  "$programs/distlogd" serve --id "node$number" --data "$work/node$number" --listen "$host:$port" \
+  "${wrapper[@]}" "$programs/distlogd" serve --id "node$number" --data "$work/node$number" --listen "$host:$port" \
     --expect "$expected" "$@" --tls-peer-names 'node*' --tls-cert "certs/node$number.pem" \
     --tls-key "certs/node$number-key.pem" --tls-ca certs/ca.pem --acl-policy "${policy:-certs/policy.csv}" </dev/null >>"$work/node$number.log" 2>&1 &
   launched=$!

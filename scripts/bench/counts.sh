@@ -1,0 +1,103 @@
+#!/usr/bin/env bash
+# Counts the work of three servers for one write, with callgrind. The profiles stay in bench/out/counts.
+#
+#   scripts/bench/counts.sh [OLD]      OLD: a folder with another optimized distlogd, for ratios
+#
+#   DISTLOG_BENCH_SECONDS   how long to count each of a load's two runs (default 10)
+#   DISTLOG_BENCH_PARTS     counts only these loads: one-caller, 256-callers, pipelined
+#   DISTLOG_BIN_DIR         where the programs are (default: the release build)
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+source scripts/bench/servers.sh
+
+tools=${DISTLOG_BIN_DIR:-$(swift build -c release --show-bin-path)}
+seconds=${DISTLOG_BENCH_SECONDS:-10}
+declare -A builds=([new]=$tools [old]=${1:-})
+declare -A rows=([one-caller]='128 B, 1 in flight' [256-callers]='128 B, 256 in flight' [pipelined]='128 B, 8 connections')
+read -ra loads <<<"${DISTLOG_BENCH_PARTS:-one-caller 256-callers pipelined}"
+for load in "${loads[@]}"; do [ -n "${rows[$load]:-}" ] || fail "there is no load \"$load\"; there are: ${!rows[*]}"; done
+[ $# = 0 ] || [ -x "$1/distlogd" ] || fail "there is no $1/distlogd"
+credentials=(--ca certs/ca.pem --cert certs/root.pem --key certs/root-key.pem)
+policy=Tests/Python/policy-1.0.csv
+ready_within=300
+clean_up_at_exit
+make_work_folder 4
+out=bench/out/counts
+rm -rf "$out"
+mkdir "$out"
+wrapper=(valgrind --tool=callgrind --instr-atstart=no --collect-systime=yes "--callgrind-out-file=$work/profile.%p" "--vgdb-prefix=$work/vgdb")
+
+tell_callgrind() { # <command>...
+  local process
+  for process in "${cluster[@]}"; do
+    vgdb "--vgdb-prefix=$work/vgdb" "--pid=$process" "$@" >"$work/vgdb.log" 2>&1 || fail "vgdb $*: $(cat "$work/vgdb.log")"
+  done
+}
+
+log_end() {
+  local began=$SECONDS
+  # The first handshakes time out while callgrind translates their code.
+  until "$tools/distlog-client" --servers "$leader" "${credentials[@]}" log show -o json >"$work/log.json" 2>"$work/error"; do
+    [ $((SECONDS - began)) -lt 90 ] || fail "the leader does not answer: $(cat "$work/error")"
+    sleep 1
+  done
+  python3 -c 'import json, sys; print(json.load(sys.stdin)["endOffset"])' <"$work/log.json"
+}
+
+# Lets the load run, suspends it, and waits until the servers have done all that it has sent.
+write_for() { # <seconds>
+  local idle=0
+  kill -CONT "$client" || fail 'distlog-bench has ended'
+  sleep "$1"
+  kill -STOP "$client" || fail 'distlog-bench has ended'
+  while [ $idle -lt 4 ]; do
+    if [[ $(ps -L -o state= -p "${cluster[*]}") = *[RD]* ]]; then idle=0; else idle=$((idle + 1)); fi
+    sleep 0.02
+  done
+}
+
+# Writes until the servers keep their connections, which can time out while callgrind translates code.
+warm_up() {
+  local lines
+  for _ in $(seq 15); do
+    lines=$(cat "$work"/node?.log | grep -c connection || true)
+    write_for 4
+    [ "$(cat "$work"/node?.log | grep -c connection)" != "$lines" ] || return 0
+  done
+  fail 'the servers keep losing their connections under callgrind: use an idle machine'
+}
+
+count() { # <name> <row>
+  local client before place run
+  before=$(log_end)
+  "$tools/distlog-bench" node --server "$leader" --server-pid "${cluster[0]}" "${credentials[@]}" --folder "$work" \
+    --only "$2" --seconds 3600 --quiet </dev/null &
+  client=$!
+  running[$client]=1
+  for _ in $(seq 30); do if [ "$(log_end)" = "$before" ]; then sleep 1; else break; fi; done
+  warm_up
+  # Not before the servers are connected: their handshakes would time out.
+  tell_callgrind instrumentation on
+  warm_up
+  for run in "$out/$1"-{1,2}; do
+    before=$(log_end)
+    tell_callgrind zero
+    write_for "$seconds"
+    tell_callgrind dump
+    for place in 0 1 2; do mv "$work/profile.${cluster[place]}".* "$run.$place"; done
+    echo $(($(log_end) - before)) >"$run.writes"
+  done
+  stop "$client"
+}
+
+for build in new ${1:+old}; do
+  # Valgrind would take minutes to read the debug information.
+  objcopy --strip-debug "${builds[$build]}/distlogd" "$work/distlogd"
+  launch_cluster "$work" --raft-election-timeout 5s
+  for load in "${loads[@]}"; do
+    echo "$build: $load" >&2
+    count "$build-$load" "${rows[$load]}"
+  done
+  stop "${cluster[@]}"
+done
+python3 -B scripts/bench/counts.py "$out" "${loads[@]}"
