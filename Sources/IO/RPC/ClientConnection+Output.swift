@@ -15,7 +15,6 @@ extension ClientConnection {
     sendPendingTLS()
     if tls == nil || tls?.state == .established { pump(context) }
     isFlushing = false
-    context.flush()
     // Streams may have ended in `pump`, too, so that more waiting calls can start.
     serveWaiting()
     if phase == .draining, session.streamCount == 0 { close() }
@@ -41,7 +40,9 @@ extension ClientConnection {
           if hadDrained { session.takeDrained { Self.call(of: $0)?.readyToSend() } }
         } while hadDrained
         if output.count == 0 { return }
+        let isAll: Bool = output.count < Self.pieceBytes
         try send(output.bytes, context)
+        if isAll { return }
       }
       isFlushing = false
       outputAdded()

@@ -130,7 +130,7 @@ package final class TLSSession {
     _ scratch: UnsafeMutableRawBufferPointer, _ deliver: (UnsafeRawBufferPointer) -> Void
   ) throws(TLSError) {
     var filled = 0
-    ERR_clear_error()
+    clearErrors()
     while true {
       var count = 0
       let result = SSL_read_ex(
@@ -166,6 +166,9 @@ package final class TLSSession {
     }
   }
 
+  /// `SSL_get_error` needs an empty queue. Clearing one takes longer than looking at it.
+  private func clearErrors() { if ERR_peek_error() != 0 { ERR_clear_error() } }
+
   private func countEmptyRecord() {
     emptyRecordsLeft = min(
       Self.maxEmptyRecords,
@@ -190,7 +193,7 @@ package final class TLSSession {
     wire.pointee.output = output.baseAddress.map { $0 + drained }
     wire.pointee.outputCount = output.count - drained
     var taken = 0
-    ERR_clear_error()
+    clearErrors()
     let result = SSL_write_ex(ssl, plaintext.baseAddress, plaintext.count, &taken)
     let written = output.count - wire.pointee.outputCount
     wire.pointee.output = nil
