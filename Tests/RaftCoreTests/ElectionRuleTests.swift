@@ -126,7 +126,7 @@ import Testing
       lab.propose(leader)
       lab.deliver()
     }
-    var core = RaftCore(
+    let core = RaftCore(
       n1, start: start(log: LogPosition(term: 2, index: 3)), random: SeededRandom(seed: 1),
       at: lab.now)
     let actions =
@@ -266,7 +266,7 @@ import Testing
   @Test func `rule 31: a server that lacks known committed entries neither campaigns nor votes`() {
     var start = start(log: LogPosition(term: 2, index: 3), isInDoubt: true)
     start.floor = LogPosition(term: 2, index: 8)
-    var core = RaftCore(n1, start: start, random: SeededRandom(seed: 1), at: .zero)
+    let core = RaftCore(n1, start: start, random: SeededRandom(seed: 1), at: .zero)
     #expect(core.handle(.tick, at: core.deadline).isEmpty)
     let request = VoteRequest(term: 9, last: LogPosition(term: 2, index: 9), isSurveyed: false)
     let actions =

@@ -11,7 +11,7 @@ import Testing
   @Test func `rule 15: the pre-vote of a voter that is still in term 0 counts`() throws {
     var log = LogTerms()
     log.append(count: 7, term: 3)
-    var core = RaftCore(
+    let core = RaftCore(
       n1,
       start: RaftCore.Start(
         hard: HardState(term: 3), log: log,

@@ -18,7 +18,7 @@ package final class Replica<D: Disk> {
   package let loss: TailLoss?
   package let disk: ReplicaDisk<D>
   package let keyIndexBudget: KeyIndexBudget
-  package internal(set) var core: RaftCore
+  package let core: RaftCore
 
   /// Called for each entry when it is added to the log, and again when it is applied. It must not read `applied` or `latest`.
   package var onEntry: ((_ entry: PendingEntry, _ isApplied: Bool) -> Void)?

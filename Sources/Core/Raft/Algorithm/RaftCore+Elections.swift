@@ -50,7 +50,7 @@ extension RaftCore {
   /// The log end that this server reports to candidates; nil if its log lacks entries known to be committed.
   private var reportedEnd: LogPosition? { log.last >= floor ? log.last : nil }
 
-  mutating func electionTimedOut() {
+  func electionTimedOut() {
     // If the timer is long overdue, the process was suspended. Read pending heartbeats before campaigning (rule 17).
     if now.since(electionDeadline) > settings.electionTimeout.lowerBound / 2 {
       electionDeadline = now + settings.heartbeatInterval
@@ -63,7 +63,7 @@ extension RaftCore {
   }
 
   /// Asks the voters whether they would vote for this server. `surveyed` is nil in the first round, as in `Election`.
-  private mutating func startPreVote(
+  private func startPreVote(
     surveyed: [(node: NodeID, incarnation: UInt64)]? = nil
   ) {
     if role != .preCandidate {
@@ -82,7 +82,7 @@ extension RaftCore {
     countPreVotes()
   }
 
-  mutating func receivedPreVote(_ request: VoteRequest, from node: NodeID) {
+  func receivedPreVote(_ request: VoteRequest, from node: NodeID) {
     let isGranted = !hasActiveLeader && request.term > hard.term && approves(request)
     let response = VoteResponse(
       term: hard.term, electionTerm: request.term, isGranted: isGranted, last: reportedEnd,
@@ -104,7 +104,7 @@ extension RaftCore {
     return request.isSurveyed && request.incarnation == incarnation
   }
 
-  mutating func receivedPreVoteResponse(_ response: VoteResponse, from node: NodeID) {
+  func receivedPreVoteResponse(_ response: VoteResponse, from node: NodeID) {
     if mutant == .preVotesCountedAsVotes, role == .candidate {
       return receivedVoteResponse(response, from: node)
     }
@@ -116,7 +116,7 @@ extension RaftCore {
     if role == .preCandidate, !response.isGranted { preVoteDenied() }
   }
 
-  private mutating func countPreVotes() {
+  private func countPreVotes() {
     let others = membership.voters.filter { $0 != id }
     let granted = others.count { election.response(of: $0)?.isGranted == true }
     let isSurveyed =
@@ -137,7 +137,7 @@ extension RaftCore {
     }
   }
 
-  private mutating func becomeCandidate(
+  private func becomeCandidate(
     isTransfer: Bool, surveyed: [(node: NodeID, incarnation: UInt64)]? = nil
   ) {
     role = .candidate
@@ -159,13 +159,13 @@ extension RaftCore {
   }
 
   /// Counts the candidate's vote for itself, which must be durable first (rule 1).
-  mutating func countOwnVote() {
+  func countOwnVote() {
     guard role == .candidate, hard.vote == id else { return }
     election.hasOwnVote = true
     countVotes()
   }
 
-  mutating func receivedVote(_ request: VoteRequest, from node: NodeID) {
+  func receivedVote(_ request: VoteRequest, from node: NodeID) {
     // While a leader is active, ignore vote requests (thesis section 4.2.3), except from a member that takes over in a
     // leadership transfer.
     let isTransfer = request.isTransfer && !isNonMember(node)
@@ -189,7 +189,7 @@ extension RaftCore {
     send(.voteResponse(response), to: node)
   }
 
-  mutating func receivedVoteResponse(_ response: VoteResponse, from node: NodeID) {
+  func receivedVoteResponse(_ response: VoteResponse, from node: NodeID) {
     guard role == .candidate else { return }
     let isCurrent =
       response.electionTerm == hard.term || mutant == .staleVotesCounted
@@ -199,14 +199,14 @@ extension RaftCore {
     countVotes()
   }
 
-  private mutating func countVotes() {
+  private func countVotes() {
     let granted = membership.voters.count { voter in
       voter == id ? election.hasOwnVote : election.response(of: voter)?.isGranted == true
     }
     if granted >= membership.quorum { lead() }
   }
 
-  private mutating func lead() {
+  private func lead() {
     role = .leader
     leader = id
     ledTerm = hard.term
@@ -232,21 +232,21 @@ extension RaftCore {
     for follower in progress { actions.append(.replicate(to: follower.node)) }
   }
 
-  mutating func nextSession() -> UInt64 {
+  func nextSession() -> UInt64 {
     lastSession += 1
     return lastSession
   }
 
   // MARK: Leadership transfer
 
-  mutating func beginTransfer(to node: NodeID) {
+  func beginTransfer(to node: NodeID) {
     guard role == .leader, node != id, membership.isVoter(node) else { return }
     transfer = (node, now + settings.electionTimeout.lowerBound)
     finishTransfer()
   }
 
   /// Sends TimeoutNow to the transfer target once its log matches the leader's.
-  mutating func finishTransfer() {
+  func finishTransfer() {
     guard let transfer, let follower = progress.first(where: { $0.node == transfer.to }),
       follower.match == log.lastIndex
     else { return }
@@ -254,13 +254,13 @@ extension RaftCore {
   }
 
   /// Sends TimeoutNow to the most up-to-date voter at once. For a leader that must step down.
-  mutating func transferImmediately() {
+  func transferImmediately() {
     let voters = progress.filter { membership.isVoter($0.node) }
     guard let best = voters.max(by: { $0.match < $1.match }), best.match >= commit else { return }
     send(.timeoutNow(term: hard.term), to: best.node)
   }
 
-  mutating func receivedTimeoutNow(from node: NodeID) {
+  func receivedTimeoutNow(from node: NodeID) {
     guard role == .follower, mayCampaign, !isInDoubt else { return }
     becomeCandidate(isTransfer: true)
   }

@@ -9,7 +9,7 @@ extension RaftCore {
   /// Whether others may still think that the leader is active, so that a denied pre-vote is soon repeated.
   private var isQuick: Bool { now < quickUntil }
 
-  mutating func processEnded(_ node: NodeID) {
+  func processEnded(_ node: NodeID) {
     guard role == .follower, leader == node else { return }
     follow(nil, in: hard.term)
     quickUntil = now + settings.electionTimeout.lowerBound
@@ -19,11 +19,11 @@ extension RaftCore {
   }
 
   /// Lets another server, which has asked for a pre-vote, campaign first.
-  mutating func letOtherCampaign() {
+  func letOtherCampaign() {
     if isQuick { electionDeadline = max(electionDeadline, now + 2 * Self.stagger) }
   }
 
-  mutating func preVoteDenied() {
+  func preVoteDenied() {
     if isQuick { electionDeadline = min(electionDeadline, now + Self.retry) }
   }
 }

@@ -1,6 +1,6 @@
 extension RaftCore {
   /// Accepts `node` as the leader of the current term. Returns false if this server itself leads the term.
-  mutating func acceptLeader(_ node: NodeID) -> Bool {
+  func acceptLeader(_ node: NodeID) -> Bool {
     guard role != .leader else {
       actions.append(.refused(.secondLeader, from: node))
       return false
@@ -12,7 +12,7 @@ extension RaftCore {
     return true
   }
 
-  mutating func receivedHeartbeat(_ heartbeat: Heartbeat, from node: NodeID) {
+  func receivedHeartbeat(_ heartbeat: Heartbeat, from node: NodeID) {
     guard acceptLeader(node) else { return }
     commit(upTo: heartbeat.commit, known: verified)
     if heartbeat.complete == incarnation { confirmLog() }
@@ -21,7 +21,7 @@ extension RaftCore {
       .heartbeatResponse(HeartbeatResponse(term: hard.term, round: heartbeat.round)), to: node)
   }
 
-  mutating func receivedAppend(_ request: AppendRequest, from node: NodeID) {
+  func receivedAppend(_ request: AppendRequest, from node: NodeID) {
     guard acceptLeader(node), !isFenced, !isInstalling else { return }
     // An AppendEntries of an earlier session is still valid. The response must have the number of the latest session,
     // because the leader ignores responses to earlier ones.
@@ -49,7 +49,7 @@ extension RaftCore {
     position.index <= log.before.index || log.contains(position)
   }
 
-  private mutating func reject(_ request: AppendRequest, from node: NodeID) {
+  private func reject(_ request: AppendRequest, from node: NodeID) {
     let previous = request.previous
     let limit = min(previous.index, log.lastIndex)
     let index = log.lastIndex(upTo: limit, ofTermAtMost: previous.term)
@@ -80,7 +80,7 @@ extension RaftCore {
     return index
   }
 
-  private mutating func appendNew(_ request: AppendRequest, from first: UInt64) {
+  private func appendNew(_ request: AppendRequest, from first: UInt64) {
     if first <= log.lastIndex { truncate(from: first) }
     var index = request.previous.index + 1
     for run in request.runs {
@@ -97,7 +97,7 @@ extension RaftCore {
   }
 
   /// Removes entries that conflict with the leader's (rule 11). Stops the process if one is committed (rule 13).
-  private mutating func truncate(from index: UInt64) {
+  private func truncate(from index: UInt64) {
     require(
       index > commit || mutant != nil,
       "\(id) cannot remove entry \(index): entries up to \(commit) are committed")
@@ -115,7 +115,7 @@ extension RaftCore {
   }
 
   /// Raises the commit index to the leader's, but at most to `known`, up to which both logs match (rule 12).
-  private mutating func commit(upTo leaderCommit: UInt64, known: UInt64) {
+  private func commit(upTo leaderCommit: UInt64, known: UInt64) {
     let index = min(leaderCommit, known)
     guard index > commit else { return }
     commit = index
@@ -124,7 +124,7 @@ extension RaftCore {
   }
 
   /// Reports to the leader the last index that matches its log and is on this server's disk (rule 6).
-  mutating func acknowledge() {
+  func acknowledge() {
     guard let leader, role == .follower, session > 0 else { return }
     let match = mutant == .acknowledgedBeforeSync ? verified : min(durable, verified)
     send(

@@ -1,7 +1,7 @@
 extension RaftCore {
   // MARK: Time
 
-  mutating func leaderTick() {
+  func leaderTick() {
     if now >= nextHeartbeat { sendHeartbeats() }
     guard now >= nextCheck else { return }
     nextCheck = now + settings.heartbeatInterval
@@ -23,14 +23,14 @@ extension RaftCore {
     return heard >= membership.quorum
   }
 
-  mutating func sendHeartbeats() {
+  func sendHeartbeats() {
     round += 1
     nextHeartbeat = now + settings.heartbeatInterval
     for follower in progress { sendHeartbeat(to: follower, round: round) }
     if membership.voters == [id] { confirmReads() }
   }
 
-  private mutating func sendHeartbeat(to follower: Progress, round: UInt64) {
+  private func sendHeartbeat(to follower: Progress, round: UInt64) {
     let isComplete = hasCommittedInTerm && follower.match >= follower.completeFrom
     let heartbeat = Heartbeat(
       term: hard.term, commit: min(commit, follower.match), round: round,
@@ -39,7 +39,7 @@ extension RaftCore {
   }
 
   /// Resumes replication to a follower that has not responded for some time: messages may have been lost.
-  private mutating func resumeIfStalled(_ place: Int) {
+  private func resumeIfStalled(_ place: Int) {
     let waited = now.since(progress[place].lastAdvance)
     switch progress[place].state {
     case .probing:
@@ -61,13 +61,13 @@ extension RaftCore {
 
   // MARK: Sending
 
-  private mutating func restart(_ place: Int, next: UInt64) {
+  private func restart(_ place: Int, next: UInt64) {
     let session = nextSession()
     let first = next - min(next, settings.repeatedEntries)
     progress[place].restart(next: max(1, first), session: session, at: now)
   }
 
-  mutating func disconnected(_ node: NodeID) {
+  func disconnected(_ node: NodeID) {
     guard role == .leader, let place = place(of: node) else { return }
     let isWhole = mutant == .resendsWholeLog && progress[place].state != .receivingSnapshot
     restart(place, next: isWhole ? progress[place].match + 1 : progress[place].resumeIndex)
@@ -79,7 +79,7 @@ extension RaftCore {
     progress.indices.first { progress[$0].node == node }
   }
 
-  private mutating func requestReplication(_ place: Int) {
+  private func requestReplication(_ place: Int) {
     let follower = progress[place]
     guard follower.hasCapacity(settings),
       follower.state == .probing || follower.next <= log.lastIndex
@@ -89,7 +89,7 @@ extension RaftCore {
 
   /// The entries to send to `node` next. nil if there are none, if the window is full, or if the follower needs a
   /// snapshot, which the returned actions then send.
-  package mutating func appendPlan(to node: NodeID) -> (plan: AppendPlan?, actions: [Action]) {
+  package func appendPlan(to node: NodeID) -> (plan: AppendPlan?, actions: [Action]) {
     guard role == .leader, let place = place(of: node) else { return (nil, []) }
     let follower = progress[place]
     guard follower.hasCapacity(settings) else { return (nil, []) }
@@ -138,7 +138,7 @@ extension RaftCore {
     return progress[place].session == plan.session && progress[place].next == plan.first
   }
 
-  mutating func sent(_ plan: AppendPlan, through last: UInt64, bytes: Int) {
+  func sent(_ plan: AppendPlan, through last: UInt64, bytes: Int) {
     guard isCurrent(plan), let place = place(of: plan.to) else { return }
     if progress[place].state == .probing {
       // While probing, wait for the response before sending more, even if this message was empty.
@@ -150,7 +150,7 @@ extension RaftCore {
     }
   }
 
-  mutating func proposed(_ count: UInt64, _ entries: [StoredMembership]) {
+  func proposed(_ count: UInt64, _ entries: [StoredMembership]) {
     require(role == .leader, "\(id) proposes entries but is not the leader")
     log.append(count: count, term: hard.term)
     _ = nextTicket(last: log.lastIndex)
@@ -168,7 +168,7 @@ extension RaftCore {
     role == .leader && progress.isEmpty && membership.all == [id] && durable >= firstOfTerm
   }
 
-  mutating func withdraw(from index: UInt64) {
+  func withdraw(from index: UInt64) {
     require(
       canWithdraw && index > durable && index > commit, "\(id) cannot withdraw entry \(index)")
     log.truncate(from: index)
@@ -178,7 +178,7 @@ extension RaftCore {
 
   // MARK: Responses
 
-  mutating func receivedAppendResponse(_ response: AppendResponse, from node: NodeID) {
+  func receivedAppendResponse(_ response: AppendResponse, from node: NodeID) {
     guard role == .leader, let place = place(of: node) else { return }
     progress[place].lastResponse = now
     if response.session != progress[place].session {
@@ -209,7 +209,7 @@ extension RaftCore {
   }
 
   /// Whether the follower has not restarted since its first response in this session.
-  private mutating func isSameProcess(_ response: AppendResponse, _ place: Int) -> Bool {
+  private func isSameProcess(_ response: AppendResponse, _ place: Int) -> Bool {
     if progress[place].incarnation == 0 {
       progress[place].incarnation = response.incarnation
       // Earlier processes of the follower can have helped to commit entries up to this index at most. The present
@@ -219,7 +219,7 @@ extension RaftCore {
     return progress[place].incarnation == response.incarnation
   }
 
-  private mutating func handleConflict(_ place: Int, previous: UInt64, hint: LogPosition) {
+  private func handleConflict(_ place: Int, previous: UInt64, hint: LogPosition) {
     let follower = progress[place]
     guard follower.state != .receivingSnapshot, previous >= 1 else { return }
     if follower.state == .probing, !follower.isPaused || previous != follower.next - 1 { return }
@@ -228,7 +228,7 @@ extension RaftCore {
     restart(place, next: agreed + 1)
   }
 
-  mutating func receivedHeartbeatResponse(_ response: HeartbeatResponse, from node: NodeID) {
+  func receivedHeartbeatResponse(_ response: HeartbeatResponse, from node: NodeID) {
     guard role == .leader, let place = place(of: node) else { return }
     progress[place].lastResponse = now
     if response.round > progress[place].round {
@@ -246,7 +246,7 @@ extension RaftCore {
   }
 
   /// Commits the highest index that a majority has on disk, if its entry is of the current term (rules 7 and 9).
-  mutating func advanceCommit() {
+  func advanceCommit() {
     guard role == .leader else { return }
     let membership = membership
     let counted = mutant == .learnersCounted ? membership.all : membership.voters
@@ -263,7 +263,7 @@ extension RaftCore {
   }
 
   /// Once a membership change is committed: ends replication to removed members, and steps down if this leader is one.
-  private mutating func afterCommit() {
+  private func afterCommit() {
     guard membershipIndex <= commit else { return }
     let membership = membership
     progress.removeAll { !membership.contains($0.node) }
@@ -276,7 +276,7 @@ extension RaftCore {
 
   /// Sends the new commit index at once to followers that have all entries, so that their readers need not wait for the
   /// next heartbeat. They do not respond: they have just acknowledged these entries.
-  mutating func notifyCommit() {
+  func notifyCommit() {
     for place in progress.indices where progress[place].needsCommitIndex {
       guard progress[place].state == .replicating, progress[place].next > log.lastIndex,
         progress[place].match >= commit

@@ -13,7 +13,7 @@ extension RaftCore {
   }
 
   /// Starts replication to members that were just added.
-  mutating func addNewFollowers() {
+  func addNewFollowers() {
     for node in membership.all where node != id && place(of: node) == nil {
       progress.append(
         Progress(node, next: log.lastIndex + 1, session: nextSession(), at: now))

@@ -22,7 +22,7 @@ struct ForwardedReads: Sendable {
 }
 
 extension RaftCore {
-  mutating func read(_ id: UInt64) {
+  func read(_ id: UInt64) {
     if role == .leader {
       add(PendingRead(requester: nil, id: id))
     } else if leader != nil,
@@ -38,46 +38,46 @@ extension RaftCore {
     }
   }
 
-  mutating func receivedReadIndex(_ request: ReadIndexRequest, from node: NodeID) {
+  func receivedReadIndex(_ request: ReadIndexRequest, from node: NodeID) {
     let read = PendingRead(requester: node, id: request.id)
     if role == .leader { add(read) } else { fail(read) }
   }
 
-  mutating func receivedReadIndexResponse(_ response: ReadIndexResponse) {
+  func receivedReadIndexResponse(_ response: ReadIndexResponse) {
     guard response.id == forwardedReads.pending.first else { return }
     finishForwardedReads(response.index)
   }
 
   /// Completes the reads of the pending request. They fail if `index` is nil: the leader confirmed no read index.
-  private mutating func finishForwardedReads(_ index: UInt64?) {
+  private func finishForwardedReads(_ index: UInt64?) {
     for id in forwardedReads.pending {
       actions.append(index.map { .readReady(id: id, index: $0) } ?? .readFailed(id: id))
     }
     forwardedReads.pending.removeAll()
   }
 
-  mutating func failForwardedReads() {
+  func failForwardedReads() {
     forwardedReads.pending += forwardedReads.waiting
     forwardedReads.waiting.removeAll()
     finishForwardedReads(nil)
   }
 
   /// Sends one request for all waiting reads, unless an earlier request is still pending.
-  mutating func requestReadIndex() {
+  func requestReadIndex() {
     guard forwardedReads.pending.isEmpty, !forwardedReads.waiting.isEmpty else { return }
     swap(&forwardedReads.pending, &forwardedReads.waiting)
     forwardedReads.firstSent = now
     sendReadIndexRequest()
   }
 
-  private mutating func sendReadIndexRequest() {
+  private func sendReadIndexRequest() {
     guard let leader, let id = forwardedReads.pending.first else { return }
     forwardedReads.lastSent = now
     send(.readIndex(ReadIndexRequest(term: hard.term, id: id)), to: leader)
   }
 
   /// Repeats a read index request that got no response. Gives up after two maximum election timeouts.
-  mutating func retryReadIndex() {
+  func retryReadIndex() {
     guard now >= readIndexRetry else { return }
     if now.since(forwardedReads.firstSent) < 2 * settings.electionTimeout.upperBound {
       sendReadIndexRequest()
@@ -91,14 +91,14 @@ extension RaftCore {
       ? .never : forwardedReads.lastSent + settings.electionTimeout.lowerBound
   }
 
-  private mutating func add(_ read: PendingRead) {
+  private func add(_ read: PendingRead) {
     guard reads.count < settings.pendingReads else { return fail(read) }
     reads.append(read)
     if mutant == .readsWithoutQuorum { confirmReads() }
   }
 
   /// Starts one heartbeat round for all reads that arrived since the previous round started (rule 18).
-  mutating func beginReadRound() {
+  func beginReadRound() {
     guard hasCommittedInTerm || mutant == .readsBeforeNoOperation else { return }
     // The reads that have no round yet are at the end of the array.
     var place = reads.count
@@ -111,7 +111,7 @@ extension RaftCore {
   }
 
   /// Completes the reads whose heartbeat round a majority has confirmed.
-  mutating func confirmReads() {
+  func confirmReads() {
     guard !reads.isEmpty else { return }
     let rounds = membership.voters.map { voter in
       voter == id ? round : progress.first { $0.node == voter }?.round ?? 0
@@ -133,7 +133,7 @@ extension RaftCore {
     reads.removeFirst(count)
   }
 
-  private mutating func complete(_ read: PendingRead, index: UInt64) {
+  private func complete(_ read: PendingRead, index: UInt64) {
     if let requester = read.requester {
       let response = ReadIndexResponse(term: hard.term, id: read.id, index: index)
       send(.readIndexResponse(response), to: requester)
@@ -142,7 +142,7 @@ extension RaftCore {
     }
   }
 
-  mutating func fail(_ read: PendingRead) {
+  func fail(_ read: PendingRead) {
     if let requester = read.requester {
       let response = ReadIndexResponse(term: hard.term, id: read.id, index: nil)
       send(.readIndexResponse(response), to: requester)

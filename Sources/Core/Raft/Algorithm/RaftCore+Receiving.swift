@@ -1,5 +1,5 @@
 extension RaftCore {
-  mutating func received(_ message: Message, from node: NodeID) {
+  func received(_ message: Message, from node: NodeID) {
     guard !isFenced, node != id else { return }
     if let reason = rejection(of: message, from: node) {
       return actions.append(.refused(reason, from: node))
@@ -33,7 +33,7 @@ extension RaftCore {
 
   /// Handles a message from a lower term: answers requests with the current term, and ignores responses (rule 4).
   /// Pre-vote responses still count, because a voter with a lower term must be able to help elect a leader.
-  private mutating func receivedOutdated(_ message: Message, from node: NodeID) {
+  private func receivedOutdated(_ message: Message, from node: NodeID) {
     switch message {
     case .append(let request) where mutant == .entriesFromThePast:
       receivedAppend(request, from: node)

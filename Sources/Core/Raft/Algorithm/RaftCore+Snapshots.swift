@@ -3,7 +3,7 @@
 extension RaftCore {
   // MARK: Follower
 
-  mutating func receivedSnapshot(_ chunk: SnapshotChunk, from node: NodeID) {
+  func receivedSnapshot(_ chunk: SnapshotChunk, from node: NodeID) {
     guard acceptLeader(node), !isFenced else { return }
     session = max(session, chunk.session)
     // Ignore the snapshot if this log already has the snapshot's last entry or a later committed one (rule 21).
@@ -23,7 +23,7 @@ extension RaftCore {
   /// Whether a snapshot that was received earlier may replace the log now.
   package var mayInstallSnapshot: Bool { role == .follower && !isFenced && !isInstalling }
 
-  mutating func snapshotChunkStored(_ session: UInt64, _ received: UInt64) {
+  func snapshotChunkStored(_ session: UInt64, _ received: UInt64) {
     guard let leader, role == .follower, session == self.session else { return }
     send(
       .snapshotResponse(SnapshotResponse(term: hard.term, session: session, received: received)),
@@ -31,7 +31,7 @@ extension RaftCore {
   }
 
   /// Continues after a snapshot has durably replaced the log. `position` is the last entry that the snapshot covers.
-  mutating func snapshotInstalled(_ position: LogPosition, _ entry: StoredMembership) {
+  func snapshotInstalled(_ position: LogPosition, _ entry: StoredMembership) {
     isInstalling = false
     firstLeaderCommit = nil
     log = LogTerms(before: position)
@@ -48,7 +48,7 @@ extension RaftCore {
 
   // MARK: Leader
 
-  mutating func receivedSnapshotResponse(_ response: SnapshotResponse, from node: NodeID) {
+  func receivedSnapshotResponse(_ response: SnapshotResponse, from node: NodeID) {
     guard role == .leader, let place = place(of: node) else { return }
     progress[place].lastResponse = now
     guard response.session == progress[place].session, progress[place].state == .receivingSnapshot

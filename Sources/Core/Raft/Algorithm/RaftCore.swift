@@ -8,8 +8,8 @@
 /// entries (docs/raft-rules.md, rules 31 and 32).
 ///
 /// The caller must carry out the actions of each event in order, and must report completed writes in the order in which
-/// they were requested.
-package struct RaftCore: Sendable {
+/// they were requested. A class, because each call from another module would copy a struct.
+package final class RaftCore {
   /// The persistent state that a server starts with.
   package struct Start: Sendable {
     package var hard: HardState
@@ -154,7 +154,7 @@ package struct RaftCore: Sendable {
   /// Whether an entry of the current term is committed. All entries before it are then committed as well.
   package var hasCommittedInTerm: Bool { log.term(at: commit) == hard.term }
 
-  package mutating func handle(_ event: Event, at now: Instant) -> [Action] {
+  package func handle(_ event: Event, at now: Instant) -> [Action] {
     self.now = max(self.now, now)
     switch event {
     case .tick: tick()
@@ -182,7 +182,7 @@ package struct RaftCore: Sendable {
   }
 
   /// Takes back a result of `handle`, so that the next one needs no allocation.
-  package mutating func reuse(_ done: consuming [Action]) {
+  package func reuse(_ done: consuming [Action]) {
     guard actions.isEmpty, done.capacity > actions.capacity else { return }
     actions = done
     actions.removeAll(keepingCapacity: true)
@@ -193,7 +193,7 @@ package struct RaftCore: Sendable {
     return min(electionDeadline, readIndexRetry)
   }
 
-  private mutating func tick() {
+  private func tick() {
     if role == .leader {
       leaderTick()
     } else {
@@ -202,7 +202,7 @@ package struct RaftCore: Sendable {
     }
   }
 
-  mutating func send(_ message: Message, to node: NodeID) {
+  func send(_ message: Message, to node: NodeID) {
     guard savesPending > 0 else { return actions.append(.send(message, to: node)) }
     // Drop the oldest messages if the disk does not respond, to limit memory. Raft tolerates lost messages.
     if heldMessages.count >= 1024 { heldMessages.removeFirst(512) }
@@ -210,7 +210,7 @@ package struct RaftCore: Sendable {
   }
 
   /// Saves term and vote. This server's messages wait until both are durable (rule 1).
-  mutating func save(_ state: HardState) {
+  func save(_ state: HardState) {
     hard = state
     if mutant == .voteNotPersisted { return }
     savesPending += 1
@@ -218,7 +218,7 @@ package struct RaftCore: Sendable {
     actions.append(.saveHardState(saved))
   }
 
-  private mutating func hardStateSaved() {
+  private func hardStateSaved() {
     require(savesPending > 0, "hardStateSaved without saveHardState")
     savesPending -= 1
     guard savesPending == 0 else { return }
@@ -227,13 +227,13 @@ package struct RaftCore: Sendable {
     countOwnVote()
   }
 
-  mutating func nextTicket(last: UInt64) -> UInt64 {
+  func nextTicket(last: UInt64) -> UInt64 {
     lastTicket += 1
     writes.append((lastTicket, last))
     return lastTicket
   }
 
-  private mutating func written(_ ticket: UInt64) {
+  private func written(_ ticket: UInt64) {
     var done = 0
     while done < writes.count, writes[done].ticket <= ticket {
       durable = max(durable, writes[done].last)
@@ -246,7 +246,7 @@ package struct RaftCore: Sendable {
   }
 
   /// Reports newly committed entries that are on this server's disk, so that they are applied.
-  mutating func reportCommit() {
+  func reportCommit() {
     let ready = mutant == .uncommittedApplied ? durable : min(commit, durable)
     if ready > reportedCommit {
       reportedCommit = ready
@@ -260,14 +260,14 @@ package struct RaftCore: Sendable {
   }
 
   /// Records that this log is complete: it has all entries that this server acknowledged before its start (rule 32).
-  mutating func confirmLog() {
+  func confirmLog() {
     guard isInDoubt, log.lastIndex >= floor.index else { return }
     isInDoubt = false
     actions.append(.logConfirmed)
   }
 
   /// Becomes or stays a follower of `leader`; nil = unknown. A higher `term` is saved together with `vote`.
-  mutating func follow(_ leader: NodeID?, in term: UInt64, vote: NodeID? = nil) {
+  func follow(_ leader: NodeID?, in term: UInt64, vote: NodeID? = nil) {
     let before = (role, self.leader, hard.term)
     if term > hard.term {
       save(HardState(term: term, vote: vote))
@@ -283,7 +283,7 @@ package struct RaftCore: Sendable {
     if before != (role, leader, hard.term) { actions.append(.roleChanged) }
   }
 
-  private mutating func stepDown() {
+  private func stepDown() {
     for read in reads { fail(read) }
     reads.removeAll()
     progress.removeAll()
@@ -296,12 +296,12 @@ package struct RaftCore: Sendable {
     resetElectionTimer()
   }
 
-  mutating func resetElectionTimer() {
+  func resetElectionTimer() {
     let (low, high) = (settings.electionTimeout.lowerBound, settings.electionTimeout.upperBound)
     electionDeadline = now + (low + random.below(high - low + 1))
   }
 
-  private mutating func diskFailed() {
+  private func diskFailed() {
     if mutant == .leadsWithFailedDisk { return }
     isFenced = true
     if role == .leader {
@@ -310,7 +310,7 @@ package struct RaftCore: Sendable {
     }
   }
 
-  private mutating func diskStalled(_ isStalled: Bool) {
+  private func diskStalled(_ isStalled: Bool) {
     self.isStalled = isStalled
     if isStalled, role == .leader {
       transferImmediately()
@@ -318,7 +318,7 @@ package struct RaftCore: Sendable {
     }
   }
 
-  private mutating func turnEnded() {
+  private func turnEnded() {
     guard role == .leader else { return requestReadIndex() }
     beginReadRound()
     notifyCommit()
