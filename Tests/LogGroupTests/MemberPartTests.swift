@@ -83,7 +83,7 @@ import Testing
     settings.log.clock = { 7 }
     settings.wallClock = { 1 << 60 }
     let (one, two) = ([node(1)], [node(1), node(2)])
-    var clock = ReplicaClock(of: node(1), voters: one, settings)
+    let clock = ReplicaClock(of: node(1), voters: one, settings)
     clock.note(1 << 60, of: node(2), voters: one, at: .zero)
     expect([one, two].map { clock.time(at: .zero, voters: $0) }, [7, nil])
     clock.votersChanged(to: two, at: .zero)

@@ -9,7 +9,7 @@ import Testing
 
   /// The view of the leader n1, after n2 and n3 have reported this much room.
   private func space(_ rooms: [UInt64]) -> SpaceControl {
-    var space = SpaceControl(ReplicaSettings())
+    let space = SpaceControl(ReplicaSettings())
     for (number, bytes) in zip(UInt64(2)..., rooms) {
       let report = SpaceReport(
         room: Room(records: bytes, commands: bytes), window: 100, isExhausted: bytes == 0,
@@ -30,7 +30,7 @@ import Testing
   }
 
   @Test func `a full leader hands over to the roomiest voter, and pauses between attempts`() {
-    var (roomy, tight) = (space([500, 900]), space([0, 900]))
+    let (roomy, tight) = (space([500, 900]), space([0, 900]))
     let steps = [ms(0), ms(1_799), ms(1_800)].map {
       roomy.handOver(nextBytes: 1, isBlocked: false, at: $0) { _ in true }
     }
@@ -40,7 +40,7 @@ import Testing
   }
 
   @Test func `holds end for one retention run after a majority was full for a minute`() {
-    var space = space([0, 0])
+    let space = space([0, 0])
     expect([ms(59_999), ms(60_000)].map { space.bytesToRelease(at: $0) > 0 }, [false, true])
     space.retentionBegan(at: ms(60_000))
     expect(space.bytesToRelease(at: ms(60_001)), 0)
@@ -51,7 +51,7 @@ import Testing
     throws
   {
     let state = try Group(1)[1].applied
-    var schedule = RetentionSchedule(every: 1_000_000_000, from: .zero, lastIndex: 0)
+    let schedule = RetentionSchedule(every: 1_000_000_000, from: .zero, lastIndex: 0)
     schedule.begin(state, writableTerm: nil, at: .zero)
     schedule.wait(7, at: ms(1))
     expect(schedule.due, .never)
@@ -68,7 +68,7 @@ import Testing
 
   @Test func `idle logs expire only after five writable seconds in one term`() throws {
     let state = try Group(1)[1].applied
-    var schedule = RetentionSchedule(every: 0, from: .zero, lastIndex: 0)
+    let schedule = RetentionSchedule(every: 0, from: .zero, lastIndex: 0)
     let terms: [UInt64?] = [1, 1, 2, nil, 2, 2]
     let mayExpire = zip(UInt64(0)..., terms).map { step, term in
       schedule.begin(state, writableTerm: term, at: ms(5_000 * step))
@@ -79,7 +79,7 @@ import Testing
 
   @Test(arguments: [false, true])
   func `packing pauses for as long as it ran, unless it is urgent`(isUrgent: Bool) {
-    var schedule = PackingSchedule(hasFaults: false)
+    let schedule = PackingSchedule(hasFaults: false)
     schedule.begin(at: ms(100))
     schedule.end(PackingResult(goesOn: true), isUrgent: isUrgent, firstIndex: 1, at: ms(130))
     schedule.runAfterPause(at: ms(131))
@@ -87,7 +87,7 @@ import Testing
   }
 
   @Test func `packing reports failures and faults when they change`() {
-    var schedule = PackingSchedule(hasFaults: false)
+    let schedule = PackingSchedule(hasFaults: false)
     expect(
       [failure, failure, nil, failure].map { schedule.note(failure: $0) },
       [.packingFailed(failure), nil, nil, .packingFailed(failure)])
@@ -116,7 +116,7 @@ import Testing
   }
 
   @Test func `a full disk saves only votes until its next attempt, and a slow one stalls once`() {
-    var queue = DiskQueue(ReplicaSettings())
+    let queue = DiskQueue(ReplicaSettings())
     queue.add(.confirmTail)
     queue.retryLater(at: .zero)
     queue.add(.save(HardState(term: 2)))

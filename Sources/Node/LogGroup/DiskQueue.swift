@@ -2,7 +2,7 @@ import Raft
 import CommitLog
 
 /// The queue of jobs for the disk thread. The thread takes all waiting jobs at once when it is free.
-struct DiskQueue {
+final class DiskQueue {
   private var jobs: [DiskJob] = []
   /// When the disk thread started its current jobs; nil while it is idle.
   private var began: Instant?
@@ -32,10 +32,10 @@ struct DiskQueue {
   /// Time at which the disk counts as stalled if its jobs are not done by then.
   private var stall: Instant { isStalled ? .never : began.map { $0 + slowDisk } ?? .never }
 
-  mutating func add(_ job: DiskJob) { jobs.append(job) }
+  func add(_ job: DiskJob) { jobs.append(job) }
 
   /// Returns whether the disk counts as stalled from now on.
-  mutating func tick(at now: Instant) -> Bool {
+  func tick(at now: Instant) -> Bool {
     if retry ?? .never <= now { retry = nil }
     guard stall <= now else { return false }
     isStalled = true
@@ -43,22 +43,22 @@ struct DiskQueue {
   }
 
   /// Returns whether this is the first failure, which is the one that is kept.
-  mutating func fail(_ error: CommitLogError) -> Bool {
+  func fail(_ error: CommitLogError) -> Bool {
     guard failure == nil else { return false }
     failure = error
     return true
   }
 
   /// Holds back the jobs that have found the disk full, and those behind them.
-  mutating func retryLater(at now: Instant) { retry = retry ?? now + fullDiskRetry }
+  func retryLater(at now: Instant) { retry = retry ?? now + fullDiskRetry }
 
-  mutating func dropEntries() { jobs.removeAll(where: \.isForEntries) }
+  func dropEntries() { jobs.removeAll(where: \.isForEntries) }
 
   /// The entries that have found the disk full are withdrawn.
-  mutating func unblock() { isBlocked = false }
+  func unblock() { isBlocked = false }
 
   /// Removes and returns the jobs that the disk thread can do now; nil if it is busy or there are none.
-  mutating func takeReady(at now: Instant) -> [DiskJob]? {
+  func takeReady(at now: Instant) -> [DiskJob]? {
     guard began == nil, !jobs.isEmpty else { return nil }
     let ready = retry == nil ? jobs : jobs.filter(\.isSave)
     guard !ready.isEmpty else { return nil }
@@ -68,7 +68,7 @@ struct DiskQueue {
   }
 
   /// Records the results of the disk thread. Jobs that were not done because the disk was full are the next ones again.
-  mutating func done(_ turn: DiskTurn) {
+  func done(_ turn: DiskTurn) {
     (began, isStalled) = (nil, false)
     if let why = turn.diskFullError {
       (diskFullError, isBlocked) = (why, true)
@@ -80,9 +80,9 @@ struct DiskQueue {
   }
 
   /// An empty batch. Reuses the memory of a written one if nothing else refers to it.
-  mutating func emptyBatch() -> FrameBatch { spareBatch() ?? FrameBatch() }
+  func emptyBatch() -> FrameBatch { spareBatch() ?? FrameBatch() }
 
-  mutating func spareBatch() -> FrameBatch? {
+  func spareBatch() -> FrameBatch? {
     for place in spares.indices where isKnownUniquelyReferenced(&spares[place]) {
       let batch = spares.remove(at: place)
       batch.reset()

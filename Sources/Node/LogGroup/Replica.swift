@@ -25,8 +25,8 @@ package final class Replica<D: Disk> {
 
   /// For frequent reads by other modules, where `applied` and `latest` would copy the whole state.
   package internal(set) var states: ReplicaStates
-  var diskQueue: DiskQueue
-  var clock: ReplicaClock
+  let diskQueue: DiskQueue
+  let clock: ReplicaClock
   var idleClock = IdleClock(electedAt: .zero)
 
   // Clients' requests that are not answered yet.
@@ -44,10 +44,10 @@ package final class Replica<D: Disk> {
   var snapshotReceiver = SnapshotReceiver()
 
   // Disk space.
-  var space: SpaceControl
+  let space: SpaceControl
   var ahead = StateAhead()
-  var retention: RetentionSchedule
-  var packing: PackingSchedule
+  let retention: RetentionSchedule
+  let packing: PackingSchedule
   var compaction: CompactionSchedule
   var fetcher: PackFetcher
 

@@ -3,7 +3,7 @@ import Raft
 
 /// A replica's time of day, which stamps entries and determines when records expire (rule 44): the `ClusterTime`, or the
 /// log's clock on a server that has been the only voter since its start. Times are nanoseconds since 1970.
-struct ReplicaClock {
+final class ReplicaClock {
   private let id: NodeID
   private let logClock: @Sendable () -> UInt64
   private let machineClock: @Sendable () -> UInt64
@@ -29,7 +29,7 @@ struct ReplicaClock {
   }
 
   /// If this server was the only voter, the cluster time continues from the log's clock.
-  mutating func votersChanged(to voters: [NodeID], at now: Instant) {
+  func votersChanged(to voters: [NodeID], at now: Instant) {
     defer { wasOnlyVoter = isOnly(among: voters) }
     guard wasOnlyVoter, !isOnly(among: voters), cluster.distance == nil else { return }
     cluster.follow(logClock(), at: now)
@@ -45,7 +45,7 @@ struct ReplicaClock {
   }
 
   /// Records the clock that a server sent with its reply, and this server's own clock.
-  mutating func note(_ clock: UInt64, of node: NodeID, voters: [NodeID], at now: Instant) {
+  func note(_ clock: UInt64, of node: NodeID, voters: [NodeID], at now: Instant) {
     // The only voter records no clocks. Otherwise, the cluster time would jump ahead whenever its wall clock does.
     guard clock > 0, voters.count > 1 else { return }
     cluster.note(machineClock(), of: id, voters: voters, at: now)
@@ -53,7 +53,7 @@ struct ReplicaClock {
   }
 
   /// Adopts the time in the leader's heartbeat, if it has one.
-  mutating func follow(_ time: UInt64, at now: Instant) {
+  func follow(_ time: UInt64, at now: Instant) {
     if time > 0 { cluster.follow(time, at: now) }
   }
 

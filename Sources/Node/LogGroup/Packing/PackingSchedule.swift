@@ -2,7 +2,7 @@ import CommitLog
 import Raft
 
 /// Schedules packing runs, one at a time, and keeps what they have found out about this server's disk.
-struct PackingSchedule {
+final class PackingSchedule {
   /// Pause after a failed request, or a failed run, in nanoseconds.
   static let retryDelay: UInt64 = 200_000_000
 
@@ -37,28 +37,28 @@ struct PackingSchedule {
 
   // MARK: Requests for a run
 
-  mutating func runNow(_ now: Instant) { next = now }
+  func runNow(_ now: Instant) { next = now }
 
-  mutating func runAfterPause(at now: Instant) { next = min(next, max(now, pauseEnd)) }
+  func runAfterPause(at now: Instant) { next = min(next, max(now, pauseEnd)) }
 
-  mutating func retry(after now: Instant) { next = min(next, now + Self.retryDelay) }
+  func retry(after now: Instant) { next = min(next, now + Self.retryDelay) }
 
-  mutating func fetchEnded(hasPieces: Bool, at now: Instant) {
+  func fetchEnded(hasPieces: Bool, at now: Instant) {
     next = min(next, now + (hasPieces ? 0 : Self.retryDelay))
   }
 
-  mutating func replaceSegment(endingAt index: UInt64, at now: Instant) {
+  func replaceSegment(endingAt index: UInt64, at now: Instant) {
     (damaged, next) = (max(damaged, index), now)
   }
 
-  mutating func cancel() { next = .never }
+  func cancel() { next = .never }
 
   // MARK: A run
 
-  mutating func begin(at now: Instant) { (began, next) = (now, .never) }
+  func begin(at now: Instant) { (began, next) = (now, .never) }
 
   /// Records how the run has ended, and returns the effect that reports a failure. The caller handles a poisoned log.
-  mutating func note(failure new: CommitLogError?) -> ReplicaEffect? {
+  func note(failure new: CommitLogError?) -> ReplicaEffect? {
     defer { failure = new }
     switch new {
     case nil, .incomplete, .poisoned: return nil
@@ -68,10 +68,10 @@ struct PackingSchedule {
   }
 
   /// Ends a run without using its result.
-  mutating func abandon() { began = nil }
+  func abandon() { began = nil }
 
   /// Ends a run, and schedules the next one. Packing takes at most half of the time, unless it `isUrgent`.
-  mutating func end(_ result: PackingResult, isUrgent: Bool, firstIndex: UInt64, at now: Instant) {
+  func end(_ result: PackingResult, isUrgent: Bool, firstIndex: UInt64, at now: Instant) {
     let took = now.since(began.take() ?? now)
     lost = result.lost
     lackingBytes = result.goesOn ? nil : result.lackingBytes
@@ -82,11 +82,11 @@ struct PackingSchedule {
   }
 
   /// Takes the entries of the first pack that is missing or damaged. Reports when such faults begin and end.
-  mutating func note(firstFault: ClosedRange<UInt64>?) -> ReplicaEffect? {
+  func note(firstFault: ClosedRange<UInt64>?) -> ReplicaEffect? {
     guard hasFaults != (firstFault != nil) else { return nil }
     hasFaults.toggle()
     return .packFaults(firstFault)
   }
 
-  mutating func note(mayLackRecords: Bool) { self.mayLackRecords = mayLackRecords }
+  func note(mayLackRecords: Bool) { self.mayLackRecords = mayLackRecords }
 }

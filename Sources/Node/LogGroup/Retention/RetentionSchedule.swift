@@ -3,7 +3,7 @@ import LogState
 import Raft
 
 /// Schedules retention runs. Only one runs at a time.
-struct RetentionSchedule {
+final class RetentionSchedule {
   /// How long clients get to report their reads to a leader that takes writes again, in nanoseconds.
   private static let reportTime: UInt64 = 5_000_000_000
 
@@ -33,16 +33,16 @@ struct RetentionSchedule {
     writableSince.map { now.since($0.time) >= Self.reportTime } ?? false
   }
 
-  mutating func runNow(_ now: Instant) { next = now }
+  func runNow(_ now: Instant) { next = now }
 
   /// Resolves the command `id` when a run that begins from now on has nothing left to remove.
-  mutating func wait(_ id: UInt64, at now: Instant) {
+  func wait(_ id: UInt64, at now: Instant) {
     waiting.next.append(id)
     next = now
   }
 
   /// - Parameter writableTerm: nil unless this server leads and takes writes.
-  mutating func begin(_ applied: ReplicatedState, writableTerm: UInt64?, at now: Instant) {
+  func begin(_ applied: ReplicatedState, writableTerm: UInt64?, at now: Instant) {
     (isRunning, next) = (true, .never)
     waiting = (waiting.now + waiting.next, [])
     if writableSince?.term != writableTerm { writableSince = writableTerm.map { ($0, now) } }
@@ -50,12 +50,12 @@ struct RetentionSchedule {
   }
 
   /// Keeps the state of the current run for the next one.
-  mutating func remember(_ applied: ReplicatedState) {
+  func remember(_ applied: ReplicatedState) {
     if applied.logs.wasUsed { lastState = applied }
   }
 
   /// Ends a run and schedules the next one. Returns its report, and the answers to the commands that have waited.
-  mutating func end(_ result: Result<RetentionResult, CommitLogError>, at now: Instant)
+  func end(_ result: Result<RetentionResult, CommitLogError>, at now: Instant)
     -> [ReplicaEffect]
   {
     isRunning = false
@@ -83,7 +83,7 @@ struct RetentionSchedule {
     }
   }
 
-  private mutating func finish(_ outcome: CommandOutcome, at now: Instant) -> [ReplicaEffect] {
+  private func finish(_ outcome: CommandOutcome, at now: Instant) -> [ReplicaEffect] {
     if interval > 0 { next = min(next, now + interval) }
     defer { waiting.now = [] }
     return waiting.now.map { .resolved(id: $0, outcome) }

@@ -5,7 +5,7 @@ import Protobuf
 import Raft
 
 /// Decisions about disk space (rule 39): what the leader admits and sends, and who leads.
-struct SpaceControl {
+final class SpaceControl {
   enum HandOver: Equatable {
     /// The others cannot get the entries that wait for this disk, so none of them can catch up.
     case stepDown
@@ -41,7 +41,7 @@ struct SpaceControl {
 
   // MARK: This server's disk
 
-  mutating func measured(_ measurement: SpaceMeasurement?) {
+  func measured(_ measurement: SpaceMeasurement?) {
     if let new = measurement?.free, let old = budget.last?.free, new > old {
       compactionDebt -= min(compactionDebt, new - old)
     }
@@ -51,15 +51,15 @@ struct SpaceControl {
   }
 
   /// Returns whether to measure again.
-  mutating func add(_ entry: PendingEntry, logs: Int) -> Bool {
+  func add(_ entry: PendingEntry, logs: Int) -> Bool {
     queuedState -= min(queuedState, StateGrowth.most(by: entry))
     return budget.add(entry, logs: logs)
   }
 
-  mutating func withdraw(_ entry: PendingEntry) { budget.withdraw(UInt64(entry.header.frameBytes)) }
+  func withdraw(_ entry: PendingEntry) { budget.withdraw(UInt64(entry.header.frameBytes)) }
 
   /// Returns whether to measure again.
-  mutating func note(reserveUses: Int) -> Bool { budget.note(reserveUses: reserveUses) }
+  func note(reserveUses: Int) -> Bool { budget.note(reserveUses: reserveUses) }
 
   func report(isBlocked: Bool, isExhausted: Bool) -> SpaceReport {
     SpaceReport(
@@ -70,7 +70,7 @@ struct SpaceControl {
   // MARK: The other servers
 
   /// - Parameter uncommitted: bytes of entries that the report may not include yet.
-  mutating func heard(
+  func heard(
     _ report: SpaceReport?, from node: NodeID, uncommitted: UInt64, at now: Instant
   ) {
     let ofOldVersion = SpaceReport(
@@ -80,21 +80,21 @@ struct SpaceControl {
       appended: budget.appended - min(budget.appended, uncommitted), at: now)
   }
 
-  mutating func update(_ membership: Membership, isExhausted: Bool, at now: Instant) {
+  func update(_ membership: Membership, isExhausted: Bool, at now: Instant) {
     cluster.update(membership, isExhausted: isExhausted, timeout: timeout, at: now)
   }
 
-  mutating func compareDefaults(after report: SpaceReport?, of members: [Member]) {
+  func compareDefaults(after report: SpaceReport?, of members: [Member]) {
     guard report?.defaults ?? defaults != defaults || !otherDefaults.isEmpty else { return }
     otherDefaults = members.filter { cluster.hasOtherDefaults(than: defaults, $0.id) }.map(\.name)
   }
 
-  mutating func roleChanged() {
+  func roleChanged() {
     otherDefaults = []
     cluster.restartExhaustion()
   }
 
-  mutating func sent(_ bytes: Int, to node: NodeID) { cluster.sent(bytes, to: node) }
+  func sent(_ bytes: Int, to node: NodeID) { cluster.sent(bytes, to: node) }
 
   /// Whether a follower is sent entries. A full one is, if an entry that may use its reserve has waited long for a commit.
   func maySend(to node: NodeID, pending: [PendingEntry], waited: UInt64) -> Bool {
@@ -123,7 +123,7 @@ struct SpaceControl {
 
   /// Admits a command if the reserves can grow by what it may add to the state.
   /// - Parameter expires: whether only a timer removes that state. Timers need room, so some is left for them.
-  mutating func admit(state bytes: UInt64, expires: Bool, own: Room) -> Bool {
+  func admit(state bytes: UInt64, expires: Bool, own: Room) -> Bool {
     let margin: UInt64 = expires ? (budget.last?.plan.allowance ?? 0) / 2 : 0
     // Of `unmeasuredState`, entries that only add have added about half.
     let cost: UInt64 = (bytes + queuedState + budget.unmeasuredState / 2) * SpacePlan.costOfState
@@ -132,7 +132,7 @@ struct SpaceControl {
     return true
   }
 
-  mutating func queuesEmptied() { queuedState = 0 }
+  func queuesEmptied() { queuedState = 0 }
 
   /// Whether a write has to wait: for the commit of earlier ones, or until a majority with room has caught up.
   func delays(records bytes: UInt64, uncommitted: UInt64, isCurrent: (NodeID) -> Bool) -> Bool {
@@ -170,7 +170,7 @@ struct SpaceControl {
   }
 
   /// Call before each entry of compaction. Holds do not end while it frees space.
-  mutating func compacted(_ changes: [LogChange], own: Room) {
+  func compacted(_ changes: [LogChange], own: Room) {
     cluster.restartExhaustion()
     guard !admits(records: 0, own: own) else { return compactionDebt = 0 }
     var cost: UInt64 = UInt64(FrameHeader.size)
@@ -184,7 +184,7 @@ struct SpaceControl {
   // MARK: A full disk
 
   /// How this full leader lets another server lead; nil unless a majority has room without it.
-  mutating func handOver(
+  func handOver(
     nextBytes: UInt64, isBlocked: Bool, at now: Instant, hasCaughtUp: (NodeID) -> Bool
   ) -> HandOver? {
     guard now >= nextHandOver else { return nil }
@@ -207,7 +207,7 @@ struct SpaceControl {
   }
 
   /// Cleaning gets time to free what this run deletes, before more holds end.
-  mutating func retentionBegan(at now: Instant) {
+  func retentionBegan(at now: Instant) {
     if bytesToRelease(at: now) > 0 { cluster.restartExhaustion() }
   }
 }
