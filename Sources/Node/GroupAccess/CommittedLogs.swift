@@ -30,7 +30,7 @@ package struct CommittedLogs: Sendable {
     named = state.logs
     deletions = state.deletions
     groups = state.groups
-    index = state.position.index
+    index = state.tail.nextIndex - 1
     defaultStart = state.start.offset
     defaultEnd = state.tail.nextOffset
     featureLevel = state.featureLevel

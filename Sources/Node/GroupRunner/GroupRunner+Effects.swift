@@ -9,9 +9,10 @@ import RPC
 
 extension GroupRunner {
   func carryOut(_ effects: consuming [ReplicaEffect]) {
+    var effects: [ReplicaEffect] = consume effects
     guard !effects.isEmpty else { return }
     carryOutInOrder(effects)
-    replica.reuse(effects)
+    replica.reuse(&effects)
   }
 
   private func carryOutInOrder(_ effects: [ReplicaEffect]) {

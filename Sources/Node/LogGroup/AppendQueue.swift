@@ -127,7 +127,7 @@ struct AppendQueue {
       }
       queued[place].batches.removeAll { !$0.mayBeForwarded }
     }
-    queued.removeAll(where: \.batches.isEmpty)
+    queued.removeAll { $0.batches.isEmpty }
     return taken
   }
 

@@ -76,7 +76,7 @@ final class DiskQueue {
       (diskFullError, isBlocked) = (nil, false)
     }
     if case .written(_, let batch)? = turn.results.last, spares.count < 2 { spares.append(batch) }
-    jobs = turn.left + jobs
+    if !turn.left.isEmpty { jobs = turn.left + jobs }
   }
 
   /// An empty batch. Reuses the memory of a written one if nothing else refers to it.

@@ -51,7 +51,7 @@ extension Replica {
     case .written(let ticket, _):
       perform(core.handle(.written(ticket: ticket), at: now))
       // The written entries can now be read from disk, for followers that need them.
-      for follower in core.followers { sender.schedule(follower.node) }
+      for node in core.waitingFollowers { sender.schedule(node) }
     case .failed: perform(core.handle(.diskFailed, at: now))
     }
   }

@@ -26,7 +26,7 @@ extension Replica {
         (message, incoming, entries) = (.append(described), frames, parsed)
       }
       noteReports(in: packet, from: node)
-      let actions = core.handle(.received(message, from: node), at: now)
+      var actions: [Action] = core.handle(.received(message, from: node), at: now)
       for action in actions {
         switch action {
         case .write(let first, _, let ticket):
@@ -37,7 +37,7 @@ extension Replica {
         default: perform(action)
         }
       }
-      core.reuse(actions)
+      core.reuse(&actions)
       if case .heartbeat = message, core.leader == node { clock.follow(packet.clock, at: now) }
     }
   }

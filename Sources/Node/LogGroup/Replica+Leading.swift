@@ -67,12 +67,12 @@ extension Replica {
     effects.append(.send(Packet(.append(request), frames: frames.bytes), to: node))
     space.sent(frames.bytes.count, to: node)
     let event = Event.sent(plan, through: frames.last, bytes: frames.bytes.count)
-    let next = core.handle(event, at: now)
+    var next: [Action] = core.handle(event, at: now)
     for action in next {
       if case .replicate = action { continue }
       perform(action)
     }
-    core.reuse(next)
+    core.reuse(&next)
     return true
   }
 

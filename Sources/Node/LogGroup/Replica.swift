@@ -150,9 +150,11 @@ package final class Replica<D: Disk> {
   package var committedEnd: UInt64 { applied.tail.nextOffset }
   /// `tick`, and then `endTurn`, must be called by this time.
   package var deadline: Instant {
-    min(
-      min(core.deadline, appendsDue, min(diskQueue.deadline, reads.deadline, coordinatorsDue)),
-      min(leaderSearch.due, min(packing.due, compactionDue), retention.due))
+    // With more than two arguments, `min` takes an array.
+    let requests: Instant = min(appendsDue, min(reads.deadline, coordinatorsDue))
+    let storage: Instant = min(
+      min(diskQueue.deadline, retention.due), min(packing.due, compactionDue))
+    return min(min(core.deadline, leaderSearch.due), min(requests, storage))
   }
   /// The error of the last write that found the disk full; nil once a write has succeeded.
   package var diskFullError: CommitLogError? { diskQueue.diskFullError }
@@ -238,15 +240,17 @@ package final class Replica<D: Disk> {
   func takeEffects() -> [ReplicaEffect] { effects.isEmpty ? [] : exchange(&effects, with: []) }
 
   /// Takes back effects that are carried out, so that the next ones need no allocation.
-  package func reuse(_ done: consuming [ReplicaEffect]) {
+  package func reuse(_ done: inout [ReplicaEffect]) {
     guard effects.isEmpty, done.capacity > effects.capacity, done.count <= 256 else { return }
-    effects = done
-    effects.removeAll(keepingCapacity: true)
+    done.removeAll(keepingCapacity: true)
+    swap(&effects, &done)
   }
 
   func perform(_ actions: consuming [Action]) {
+    var actions: [Action] = consume actions
+    guard !actions.isEmpty else { return }
     for place in actions.indices { perform(actions[place]) }
-    core.reuse(actions)
+    core.reuse(&actions)
   }
 
   func perform(_ action: Action) {

@@ -83,6 +83,7 @@ extension RaftCore {
   /// The index of the uncommitted membership, if this server was the only voter before it. Every later leader needs this
   /// server's vote, so once that entry is durable here, it is never replaced.
   package var changeByOnlyVoter: UInt64? {
-    memberships.entries.dropLast().last?.membership.voters == [id] ? membershipIndex : nil
+    guard memberships.entries.count > 1 else { return nil }
+    return memberships.entries.dropLast().last?.membership.voters == [id] ? membershipIndex : nil
   }
 }

@@ -80,11 +80,10 @@ extension RaftCore {
   }
 
   private func requestReplication(_ place: Int) {
-    let follower = progress[place]
-    guard follower.hasCapacity(settings),
-      follower.state == .probing || follower.next <= log.lastIndex
+    guard progress[place].state == .probing || progress[place].next <= log.lastIndex,
+      progress[place].hasCapacity(settings)
     else { return }
-    actions.append(.replicate(to: follower.node))
+    actions.append(.replicate(to: progress[place].node))
   }
 
   /// The entries to send to `node` next. nil if there are none, if the window is full, or if the follower needs a
@@ -121,6 +120,14 @@ extension RaftCore {
     return AppendRequest(
       term: hard.term, session: plan.session, previous: plan.previous,
       runs: log.runs(from: plan.first, through: last), memberships: entries, commit: commit)
+  }
+
+  /// The followers for which `appendPlan` may have something.
+  package var waitingFollowers: [NodeID] {
+    progress.indices.compactMap {
+      progress[$0].state == .replicating && progress[$0].next > log.lastIndex
+        ? nil : progress[$0].node
+    }
   }
 
   /// Whether `node` is known to have all committed entries.
@@ -250,10 +257,14 @@ extension RaftCore {
     guard role == .leader else { return }
     let membership = membership
     let counted = mutant == .learnersCounted ? membership.all : membership.voters
-    // Fast path: most responses do not complete a majority for a new entry.
-    guard counted.count(where: { match(of: $0) > commit }) >= membership.quorum else { return }
-    let matches = counted.map(match).sorted()
-    let index = matches[matches.count - membership.quorum]
+    var index: UInt64 = commit
+    for member in counted {
+      let last: UInt64 = match(of: member)
+      if last > index, counted.count(where: { match(of: $0) >= last }) >= membership.quorum {
+        index = last
+      }
+    }
+    guard index > commit else { return }
     guard log.term(at: index) == hard.term || mutant == .oldTermCommittedByCount
     else { return }
     commit = index

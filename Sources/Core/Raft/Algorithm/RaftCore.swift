@@ -182,10 +182,10 @@ package final class RaftCore {
   }
 
   /// Takes back a result of `handle`, so that the next one needs no allocation.
-  package func reuse(_ done: consuming [Action]) {
+  package func reuse(_ done: inout [Action]) {
     guard actions.isEmpty, done.capacity > actions.capacity else { return }
-    actions = done
-    actions.removeAll(keepingCapacity: true)
+    done.removeAll(keepingCapacity: true)
+    swap(&actions, &done)
   }
 
   private var nextDeadline: Instant {

@@ -29,6 +29,7 @@ struct CommandWaiters {
   private mutating func resolve(
     _ entries: ClosedRange<UInt64>, _ outcome: (Waiter) -> CommandOutcome
   ) -> [ReplicaEffect] {
+    guard !waiters.isEmpty else { return [] }
     defer { waiters.removeAll { entries.contains($0.index) } }
     return waiters.compactMap {
       entries.contains($0.index) ? .resolved(id: $0.id, outcome($0)) : nil

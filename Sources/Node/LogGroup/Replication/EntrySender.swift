@@ -12,7 +12,7 @@ struct EntrySender {
   private var diskReads = 0
   private var batch: FrameBatch?
   /// Entries of `batch` that one follower was sent. The others usually get the same.
-  private var copies: [ClosedRange<UInt64>: ArraySlice<UInt8>] = [:]
+  private var copies: [(first: UInt64, bytes: ArraySlice<UInt8>)] = []
 
   init(maxBytes: Int) { self.maxBytes = maxBytes }
 
@@ -30,7 +30,7 @@ struct EntrySender {
   /// Sets the entries that are about to be written; nil before the disk thread gets them.
   mutating func offer(_ batch: FrameBatch?) {
     self.batch = batch
-    copies.removeAll(keepingCapacity: true)
+    if !copies.isEmpty { copies.removeAll(keepingCapacity: true) }
   }
 
   /// The frames for one message, from the first of `indexes` on; nil if they cannot be sent yet.
@@ -40,8 +40,9 @@ struct EntrySender {
     let first = indexes.lowerBound
     if let batch, let offered = batch.firstIndex, first >= offered {
       let last = batch.lastIndex(from: first, maxBytes: maxBytes)
-      let bytes = copies[first...last] ?? batch.copy(from: first, through: last)
-      copies[first...last] = bytes
+      if let known = copies.first(where: { $0.first == first }) { return (known.bytes, last) }
+      let bytes: ArraySlice<UInt8> = batch.copy(from: first, through: last)
+      copies.append((first, bytes))
       return (bytes, last)
     }
     let end = min(indexes.upperBound, durable)

@@ -35,6 +35,7 @@ struct ReadQueue {
   mutating func takeExpired(at now: Instant) -> [UInt64] { take { $0.deadline <= now } }
 
   private mutating func take(while isOver: (Read) -> Bool) -> [UInt64] {
+    guard !reads.isEmpty else { return [] }
     let ids = reads.prefix(while: isOver).map(\.id)
     reads.removeFirst(ids.count)
     return ids

@@ -97,7 +97,7 @@ extension Replica {
   /// Called at the end of each turn.
   func checkSpace() {
     // Cleaning comes first: it needs the reserve for this server's own state.
-    if case let index = ahead.state?.position.index, index != space.plannedAhead,
+    if case let index = ahead.index, index != space.plannedAhead,
       index == nil || packing.isExhausted || packing.awaitsSpace || !mayPack
     {
       space.plannedAhead = index
@@ -135,7 +135,7 @@ extension Replica {
     guard let leader = core.leader, core.mutant != .fullFollowerWaits, ahead.ask(at: now) else {
       return
     }
-    let known = max(committedIndex, ahead.state?.position.index ?? 0)
+    let known = max(committedIndex, ahead.index ?? 0)
     effects.append(
       .askForState(
         StateRequest(engine.identity, firstIndex: known + 1, lastIndex: .max), from: leader))

@@ -4,7 +4,9 @@ import Raft
 /// A state that the leader has committed, and that a follower has no room to reach by entries. The follower frees what is
 /// deleted in it, and then catches up.
 struct StateAhead {
-  private(set) var state: ReplicatedState?
+  private(set) var state: ReplicatedState? { didSet { index = state?.position.index } }
+  /// The last entry of `state`, which is slow to copy.
+  private(set) var index: UInt64?
   private var asked: Instant?
   private var next = Instant.zero
 
@@ -19,10 +21,10 @@ struct StateAhead {
   mutating func answered(_ new: ReplicatedState?, pause: UInt64, at now: Instant) {
     next = now + max(pause, new == nil ? 0 : min(30 * pause, 10 * now.since(asked ?? now)))
     asked = nil
-    if let new, new.position.index > state?.position.index ?? 0 { state = new }
+    if let new, new.position.index > index ?? 0 { state = new }
   }
 
   mutating func applied(through index: UInt64) {
-    if state?.position.index ?? .max <= index { state = nil }
+    if self.index ?? .max <= index { state = nil }
   }
 }
