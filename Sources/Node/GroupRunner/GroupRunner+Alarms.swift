@@ -8,7 +8,7 @@ import LogGroup
 extension GroupRunner {
   /// The current alarms of this server. Call on the event loop.
   func alarms() -> [ServerAlarm] {
-    // This runs after each turn, so it allocates nothing unless there is an alarm.
+    // This can run after each turn, so it allocates nothing unless there is an alarm.
     var found: [ServerAlarm] = []
     func add(_ alarm: ServerAlarm?) { if let alarm { found.append(alarm) } }
     add(diskAlarm())

@@ -66,9 +66,11 @@ package final class GroupRunner: @unchecked Sendable {
   let view: CommittedView
   let forwarded = ForwardedProgress()
   let expiringLogs = ExpiringLogs()
-  var damagedFiles = DamagedFiles()
-  var raisedAlarms = RaisedAlarms()
+  var damagedFiles = DamagedFiles() { didSet { steadyState = nil } }
+  var raisedAlarms = RaisedAlarms() { didSet { steadyState = nil } }
   private let published = PublishedStatus()
+  /// As of the published status; nil if the next turn must publish all of it.
+  private var steadyState: SteadyState?
   private let timer: DeadlineTimer
 
   /// Hash of the access rules in force, which should be the same on all servers.
@@ -224,7 +226,7 @@ package final class GroupRunner: @unchecked Sendable {
   }
 
   private func settleDrain() {
-    if !replica.hasAppends { drained?.succeed() }
+    if let drained, !replica.hasAppends { drained.succeed() }
   }
 
   /// Ends all pending requests, then closes the log. Commands that have started get the outcome "unknown".
@@ -303,7 +305,7 @@ package final class GroupRunner: @unchecked Sendable {
     carryOut(replica.endTurn(at: began))
     lastTurnWasLong = Self.now().since(began) > 5_000_000
     settleDrain()
-    publish()
+    publishTurn()
     arm()
   }
 
@@ -313,6 +315,17 @@ package final class GroupRunner: @unchecked Sendable {
     guard !isStopping else { return }
     guard Self.now() >= replica.deadline else { return arm() }
     step { replica.tick(at: $0) }
+  }
+
+  /// Most turns change only indexes. Compaction's alarm may wait for `maintainLinks`.
+  private func publishTurn() {
+    guard let steadyState, links.hasReachedAll, steadyState == replica.steadyState else {
+      return publish()
+    }
+    published.advance(
+      last: replica.core.log.lastIndex, commit: replica.core.commit,
+      applied: replica.states.applied.tail.nextIndex - 1, end: replica.committedEnd)
+    published.wakeWaiters(all: false)
   }
 
   /// Cheaper to copy than to build, which looks up generic types.
@@ -346,6 +359,7 @@ package final class GroupRunner: @unchecked Sendable {
       now.members = members
       now.leader = members[0].id
     }
+    steadyState = replica.steadyState
     let before = published.replace(with: now, of: id)
     if (before.role, before.term, before.leader) != (now.role, now.term, now.leader)
       || before.members != now.members || before.featureLevel != now.featureLevel

@@ -26,6 +26,7 @@ final class DiskQueue {
     (slowDisk, fullDiskRetry) = (settings.slowDisk, settings.fullDiskRetry)
   }
 
+  var isHealthy: Bool { !isStalled && diskFullError == nil && failure == nil }
   var isBusy: Bool { began != nil }
   /// Time at which `tick` must be called next.
   var deadline: Instant { min(stall, retry ?? .never) }

@@ -13,6 +13,8 @@ package struct ReplicaStates {
   package private(set) var latest: ReplicatedState
   /// The entries after the last applied one: headers, and for entries without client records also bodies.
   private(set) var pending: [PendingEntry]
+  /// Grows whenever members, settings, the feature level or the start may have changed in either state.
+  private(set) var revision: Int = 0
 
   init(applied: ReplicatedState, pending: [PendingEntry] = []) {
     self.applied = applied
@@ -23,6 +25,7 @@ package struct ReplicaStates {
 
   mutating func append(_ entry: PendingEntry, _ mutant: RaftMutant? = nil) {
     pending.append(entry)
+    revise(for: entry.header.kind)
     if let ended = latest.apply(entry, mutant) { pending[pending.count - 1].endedLogs = ended }
     if mutant == .logStartBeforeCommit || mutant == .compactsByUncommitted {
       applied.damage(by: mutant, latest: latest)
@@ -30,12 +33,23 @@ package struct ReplicaStates {
   }
 
   mutating func truncate(from index: UInt64, _ mutant: RaftMutant? = nil) {
+    revision += 1
     pending.removeAll { $0.header.index >= index }
     if mutant != .offsetsOutliveTruncation { latest = applied }
     for entry in pending { latest.apply(entry, mutant) }
   }
 
-  mutating func replace(with snapshot: ReplicatedState) { self = ReplicaStates(applied: snapshot) }
+  mutating func replace(with snapshot: ReplicatedState) {
+    (applied, latest, pending) = (snapshot, snapshot, [])
+    revision += 1
+  }
+
+  private mutating func revise(for kind: FrameKind) {
+    switch kind {
+    case .data, .parts, .cursors, .groups: break
+    default: revision += 1
+    }
+  }
 
   /// Applies committed entries, and adds the effects that report what they have changed.
   mutating func apply(
@@ -58,6 +72,7 @@ package struct ReplicaStates {
         noteChangedLogs(by: pending[count], in: &changed, oldStarts: &oldStarts, &effects)
       }
       applied.apply(pending[count], mutant, skipsParts: catchesUp)
+      revise(for: pending[count].header.kind)
       onEntry?(pending[count], true)
       if pending[count].header.kind == .logStart { found.movesStart = true }
       if pending[count].header.kind == .logs { found.changesLogs = true }

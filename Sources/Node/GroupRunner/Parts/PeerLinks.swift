@@ -8,7 +8,7 @@ final class PeerLinks {
   /// The feature level that was last set on all links.
   private var announcedLevel: UInt32?
   private var reached: Set<NodeID> = [] { didSet { hasReachedAll = false } }
-  private var hasReachedAll = false
+  private(set) var hasReachedAll = false
 
   subscript(node: NodeID) -> PeerLink? { links[node] }
 

@@ -34,6 +34,13 @@ final class PublishedStatus {
     }
   }
 
+  func advance(last: UInt64, commit: UInt64, applied: UInt64, end: UInt64) {
+    latest.withLock { status in
+      (status.lastIndex, status.commitIndex) = (last, commit)
+      (status.appliedIndex, status.committedEnd) = (applied, end)
+    }
+  }
+
   /// Succeeds when `wakeWaiters` finds the condition met, or after `limit`.
   func wait(
     on eventLoop: any EventLoop, within limit: TimeAmount?,
