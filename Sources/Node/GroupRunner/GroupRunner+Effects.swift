@@ -30,6 +30,9 @@ extension GroupRunner {
     switch effect {
     case .send(let packet, let node):
       links[node]?.send(packet, traces: writeTracer?.contexts(for: packet.message, to: node) ?? [])
+    case .disk(let jobs) where replica.core.role == .leader && !links.isEmpty:
+      // After the links have sent the entries: the followers have the longer way.
+      eventLoop.assumeIsolated().execute { self.perform(jobs) }
     case .disk(let jobs): perform(jobs)
     case .readSnapshot(let node, let session): readSnapshot(for: node, session)
     case .proposed(let batch, let index):

@@ -12,6 +12,7 @@ final class PeerLinks {
 
   subscript(node: NodeID) -> PeerLink? { links[node] }
 
+  var isEmpty: Bool { links.isEmpty }
   var reportedAddresses: [PeerAddress] { directory.reportedAddresses }
 
   func isConnected(_ node: NodeID) -> Bool { links[node]?.isConnected == true }
