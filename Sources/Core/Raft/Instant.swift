@@ -1,13 +1,17 @@
 /// A point in time of a monotonic clock, in nanoseconds. `RaftCore` gets it with each event and never reads a clock.
 /// The operators are inlinable because every message compares instants.
-package struct Instant: Hashable, Comparable, Sendable {
-  package var nanoseconds: UInt64
+@usableFromInline package struct Instant: Hashable, Comparable, Sendable {
+  @usableFromInline package var nanoseconds: UInt64
 
   @inlinable package init(nanoseconds: UInt64) { self.nanoseconds = nanoseconds }
 
-  package static let zero = Instant(nanoseconds: 0)
+  @inlinable package static var zero: Instant { Instant(nanoseconds: 0) }
   /// An instant later than every real one, for timers that are not set.
-  package static let never = Instant(nanoseconds: .max)
+  @inlinable package static var never: Instant { Instant(nanoseconds: .max) }
+
+  @inlinable package static func == (left: Instant, right: Instant) -> Bool {
+    left.nanoseconds == right.nanoseconds
+  }
 
   @inlinable package static func < (left: Instant, right: Instant) -> Bool {
     left.nanoseconds < right.nanoseconds

@@ -1,8 +1,8 @@
 /// Permanent identity of a server, also called data folder id: created with the data folder. A server whose disk was
 /// wiped gets a new id, even under its old name, because its votes and acknowledgements are lost (rule 20).
-package struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
-  package let high: UInt64
-  package let low: UInt64
+@usableFromInline package struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
+  @usableFromInline package let high: UInt64
+  @usableFromInline package let low: UInt64
 
   /// Written out instead of synthesized, so that it can be inlined: every message compares ids.
   @inlinable
@@ -15,12 +15,12 @@ package struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
     self.low = low
   }
 
-  package static func < (left: NodeID, right: NodeID) -> Bool {
+  @usableFromInline package static func < (left: NodeID, right: NodeID) -> Bool {
     left.high == right.high ? left.low < right.low : left.high < right.high
   }
 
   /// Formatted as a UUID. Ids below 1000, which only tests use, are formatted as "n" and the number, such as "n7".
-  package var description: String {
+  @usableFromInline package var description: String {
     guard high != 0 || low > 999 else { return "n\(low)" }
     let digits = NodeID.hexadecimal(high) + NodeID.hexadecimal(low)
     var text = ""
