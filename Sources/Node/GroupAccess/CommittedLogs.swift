@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import LogGroup
+package import LogGroup
 package import LogState
 import Raft
 
@@ -37,4 +37,9 @@ package struct CommittedLogs: Sendable {
     histories = state.histories
     term = state.tail.lastTerm
   }
+}
+
+extension Replica {
+  /// A call of the initializer from another module would copy the whole state.
+  package var committedLogs: CommittedLogs { CommittedLogs(states.applied) }
 }

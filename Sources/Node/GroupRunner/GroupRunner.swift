@@ -158,7 +158,7 @@ package final class GroupRunner: @unchecked Sendable {
 
   func committed(end: UInt64) {
     // The replica reports only changes of named logs.
-    if view.publish(CommittedLogs(replica.states.applied), end: end) { onLogsChange([0]) }
+    if view.publish(replica.committedLogs, end: end) { onLogsChange([0]) }
   }
 
   /// Returns when `status` meets the condition, after `limit`, or when this server stops. Any thread.

@@ -55,6 +55,7 @@ package struct EntryBuilder {
   /// A deliberate bug, set only by the simulator.
   package var mutant: RaftMutant?
 
+  @inline(__always)
   init(
     _ batch: FrameBatch, after state: ReplicatedState, term: UInt64, committed: UInt64,
     clock: UInt64

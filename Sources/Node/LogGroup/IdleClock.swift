@@ -14,6 +14,7 @@ struct IdleClock {
 
   /// In nanoseconds; never 0.
   /// - Parameter state: that of the log's end.
+  @inline(__always)
   mutating func time(
     at now: Instant, after state: ReplicatedState, _ limits: SequenceLimits
   ) -> UInt64 {
