@@ -106,6 +106,8 @@ def streams_counts_exactly_once_through_kills(home):
             process.send_signal(signal.SIGCONT)
             write_sentences(cluster)
             rounds += 1
+            with cluster.raw() as raw:
+                within(30, lambda: raw.list_offset("counts").offset > (rounds - 1) * WORDS.total(), "Streams counts")
             process.send_signal(signal.SIGSTOP)
             return has_open_records(cluster, "counts")
         with application(cluster, home, "state", **settings) as process:

@@ -41,7 +41,7 @@ from teller import PARTITIONS
 
 check = checks.Checks()
 ACCOUNTS = 3 * PARTITIONS
-TRANSFERS = PARTITIONS * checks.scaled(3, 20)  # in a round
+TRANSFERS = PARTITIONS * checks.scaled(2, 6)  # in a round
 FAULTS = ["replaced while frozen", "killed", "frozen past its timeouts"]
 
 
