@@ -185,13 +185,17 @@ class AnyKafkaCall {
   }
 
   /// Runs `work` in a task that is cancelled when the call ends, then `done` unless the call is over.
+  /// - Parameter isLight: whether `work` computes so little that the event loop can do it.
   func run<Value: Sendable>(
+    isLight: Bool = false,
     _ work: @escaping @Sendable () async -> Value, then done: @escaping (Value) -> Void
   ) {
     guard !isOver else { return }
     let result = loop.eventLoop.makePromise(of: Value.self)
     result.futureResult.assumeIsolated().whenSuccess { if !self.isOver { done($0) } }
-    let task = Task { result.succeed(await work()) }
+    let task = Task(executorPreference: isLight ? loop.executor : nil) {
+      result.succeed(await work())
+    }
     cancellations.append { task.cancel() }
   }
 

@@ -50,7 +50,13 @@ extension KafkaCall {
     _ action: TransactionRequest.Action, for name: String, as producer: ProducerClaim?,
     _ response: @escaping (KafkaErrorCode, TransactionOutcome?) -> Response
   ) {
-    run {
+    let partitions: Int =
+      switch action {
+      case .addLogs(let logs): logs.count
+      case .commitOffsets(let offsets, _, _): offsets.count
+      case .initialize, .addGroup, .end, .abort: 0
+      }
+    run(isLight: partitions <= 100) {
       [transactions = loop.core.transactions, connectionStamp, requester] () -> Result<
         TransactionOutcome, OperationError
       > in
