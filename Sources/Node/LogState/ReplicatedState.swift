@@ -190,10 +190,11 @@ package struct ReplicatedState: Sendable {
     guard change.status == .committed || mutant == .abortMovesOffsets else { return ended.logs }
     for var offset in ended.transaction.offsets
     where offset.log == 0 || logs.visit(offset.log, { _ in }) {
-      // As in Kafka, the offset that was sent last counts. A removal has no revision.
+      // As in Kafka, the offset that was sent last counts. A removal has its revision in `nextOffset`.
       let stored: UInt64 = cursors[offset.name, of: offset.log]?.revision ?? 0
       offset.updated = header.logTime
-      if offset.revision == 0 || offset.revision >= stored { cursors.apply(offset) }
+      let revision: UInt64 = offset.revision == 0 ? offset.nextOffset : offset.revision
+      if revision >= stored { cursors.apply(offset) }
     }
     return ended.logs
   }

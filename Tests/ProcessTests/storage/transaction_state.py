@@ -116,8 +116,9 @@ def the_offset_that_was_sent_last_counts(cluster):
     kafka, other = one.connection, Producer(one.connection, "later", "last").write(b"2")
     equal([one.add_group(), one.move(1), other.add_group(), other.move(2), one.commit(), other.commit()], [None] * 6)
     equal(kafka.committed("last", "last").committed_offset, 2)
-    equal([one.add_group(), one.move(3), error(kafka.commit("last", "last", 2)), one.commit()], [None] * 4)
-    equal(kafka.committed("last", "last").committed_offset, 2)
+    for earlier in 3, -1:
+        equal([one.add_group(), one.move(earlier), error(kafka.commit("last", "last", 2)), one.commit()], [None] * 4)
+        equal(kafka.committed("last", "last").committed_offset, 2)
 
 
 @check

@@ -173,6 +173,9 @@ struct KafkaGroupWriter {
         if isNew, !state.transactions.hasPendingOffset(ofGroup: request.name, in: cursor.log) {
           cursors.apply(cursor)
         }
+        if offset.next == nil {
+          cursor.nextOffset = state.histories.number(of: state.tail.nextIndex)
+        }
         pending.append(cursor)
         results.append(nil)
       } catch {

@@ -146,11 +146,11 @@ extension ReplicaDisk {
     var log: NamedLog = whole
     let (limits, end) = (retention(log.settings), log.offsets.upperBound)
     let oldestTime = limits.oldestTime(at: run.now)
-    let missing = try missing(of: log, reader)
     // Open records may be aborted, so they must not displace others.
     if log.firstOpenIndex != nil, mutant != .retentionPassesOpen {
       log.remove(run.logs.openRecords(in: log.id))
     }
+    let missing = try missing(of: log, reader)
     func first(
       _ isKept: (_ bytesAfter: UInt64, _ time: UInt64, _ index: UInt64) -> Bool
     ) throws(CommitLogError) -> UInt64 {
@@ -194,7 +194,7 @@ extension ReplicaDisk {
       .header
     let endOffset = first?.baseOffset ?? log.offsets.upperBound
     guard endOffset > log.removed.firstKept(from: log.offsets.lowerBound) else { return nil }
-    let bytesAfter = first.map { log.totalBytes - $0.bytesBefore } ?? 0
+    let bytesAfter = first.map { log.bytes(from: $0.baseOffset, after: $0.bytesBefore) } ?? 0
     guard let first else { return (endOffset, bytesAfter, log.lastTime, firstIndex - 1) }
     var time = first.logTime
     if firstIndex == engine.firstIndex {

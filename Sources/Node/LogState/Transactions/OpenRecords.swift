@@ -135,7 +135,11 @@ struct OpenRecords: Sendable {
 
   mutating func removeAll(of producer: UInt64) -> [Share] {
     let found: [Share] = shares.elements(from: NumberPair(producer, 0)) { $0.key.major == producer }
-    for share in found.reversed() { remove(share) }
+    if found.count == shares.count {
+      self = OpenRecords()
+    } else {
+      for share in found.reversed() { remove(share) }
+    }
     return found
   }
 
