@@ -1465,7 +1465,7 @@ struct  Log__V1__TransactionInfo
    */
   uint32_t partitions;
   /*
-   * of those logs: the first 10 that the caller may describe
+   * of those logs: the first 10 that the caller may write, read or describe
    */
   size_t n_topics;
   char **topics;
