@@ -1,4 +1,4 @@
-"""A worker of kafka_bank.py: books each transfer as a debit and a credit, in one transaction. It ends when it is fenced.
+"""A worker of kafka_bank.py: books each transfer as a debit and a credit, in one transaction.
 
     teller.py SETTINGS NAME FOLDER
 
@@ -21,7 +21,7 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 PARTITIONS = 12
 TIMEOUT = 10  # seconds, of a transaction and of a session
 STEPS = ["after-offsets", "after-debit", "during-commit"]
-FENCED = 75  # the exit code
+FENCED, NEVER_OPENED = 75, 76  # exit codes
 FENCES = KafkaError._FENCED, KafkaError.PRODUCER_FENCED, KafkaError.INVALID_PRODUCER_EPOCH, KafkaError.FENCED_INSTANCE_ID
 
 
@@ -37,6 +37,7 @@ def retry(call, *arguments):
 class Teller:
     def __init__(self, settings, name, folder):
         self.folder, self.chance = folder, random.Random(name)
+        self.last_written = None  # the last attempt with an acknowledged record
         self.journal = (folder / "journal").open("ab", buffering=0)
         self.producer = Producer(settings | {"transactional.id": name, "transaction.timeout.ms": TIMEOUT * 1000})
         self.consumer = Consumer(settings | {
@@ -76,12 +77,26 @@ class Teller:
             # `produce` reports only the state. The abort then succeeds, or raises the cause.
             if not (failure.args[0].txn_requires_abort() or failure.args[0].code() in (KafkaError._STATE, KafkaError._FATAL)):
                 raise
-        retry(self.producer.abort_transaction)
-        self._note(attempt, "aborted")
+        self._abort(attempt)
         return False
 
+    def _abort(self, attempt):
+        try:
+            retry(self.producer.abort_transaction)
+        except KafkaException as failure:
+            # If only a frozen leader got AddPartitionsToTxn, this abort looks like the opposite of the previous commit.
+            if failure.args[0].code() == KafkaError.INVALID_TXN_STATE and self.last_written != attempt:
+                print("  a teller has aborted a transaction that never opened", file=sys.stderr, flush=True)
+                os._exit(NEVER_OPENED)
+            raise
+        self._note(attempt, "aborted")
+
     def _book(self, attempt, number, account, amount):
-        self.producer.produce("ledger", json.dumps([attempt, number, account, amount]), partition=account % PARTITIONS)
+        def report(error, _):
+            if not error:
+                self.last_written = attempt
+        self.producer.produce("ledger", json.dumps([attempt, number, account, amount]), partition=account % PARTITIONS,
+                              on_delivery=report)
         self.producer.flush()
 
     def _note(self, attempt, fate):

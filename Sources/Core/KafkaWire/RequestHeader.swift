@@ -19,4 +19,6 @@ package struct RequestHeader: Equatable, Sendable {
   package var api: APIKey? { APIKey(rawValue: apiKey) }
 
   package var isSupported: Bool { api?.versions.contains(apiVersion) ?? false }
+  /// A version that only Kafka's brokers send. It is not advertised, but declined.
+  package var isOfBroker: Bool { api == .addPartitionsToTxn && (4...5).contains(apiVersion) }
 }

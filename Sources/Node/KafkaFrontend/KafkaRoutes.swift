@@ -22,7 +22,12 @@ struct KafkaRoutes {
     TransactionHandlers.add(to: &self)
   }
 
-  subscript(api: APIKey) -> Route { routes[api] ?? decline }
+  /// Nil for an unknown request or version.
+  subscript(header: RequestHeader) -> Route? {
+    if let api = header.api, header.isSupported { return routes[api] ?? decline }
+    guard header.isOfBroker else { return nil }
+    return decline
+  }
 
   mutating func add<Request: KafkaRequest>(
     _ handler: @escaping (Request, KafkaCall<Request.Response>) -> Void

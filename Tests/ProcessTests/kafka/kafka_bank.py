@@ -111,10 +111,10 @@ class Tellers:
             json.dumps(settings(self._cluster)), name, self._cluster.workspace.path]))
         self._stack.callback(self.current[name].kill)
 
-    def restart_fenced(self):
+    def restart_ended(self):
         for name, process in self.current.items():
             if process.poll() is not None:
-                equal(process.returncode, teller.FENCED, f"the exit code of {name}")
+                true(process.returncode in (teller.FENCED, teller.NEVER_OPENED), f"{name} ends with {process.returncode}")
                 self.start(name)
 
     def frozen(self):
@@ -143,7 +143,7 @@ class Bank:
 
     def until(self, holds, what):
         def step():
-            self.tellers.restart_fenced()
+            self.tellers.restart_ended()
             return any(job.result() for job in self._jobs if job.done()) or holds()
         return within(30, step, what)
 

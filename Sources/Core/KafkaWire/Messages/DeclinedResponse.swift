@@ -32,6 +32,8 @@ package struct DeclinedResponse: KafkaResponse {
     throws(KafkaWireError) -> DeclinedResponse?
   {
     switch api {
+    case .addPartitionsToTxn where version >= 4:
+      return Row(throttle, KafkaErrorCode.clusterAuthorizationFailed, empty)
     case .produce, .fetch, .listOffsets, .metadata, .offsetCommit, .offsetFetch, .findCoordinator,
       .joinGroup, .heartbeat, .leaveGroup, .syncGroup,
       .describeGroups, .listGroups, .saslHandshake, .apiVersions, .createTopics, .deleteTopics,

@@ -65,7 +65,7 @@ extension RaftCore {
   /// Sends one request for all waiting reads, unless an earlier request is still pending.
   func requestReadIndex() {
     guard forwardedReads.pending.isEmpty, !forwardedReads.waiting.isEmpty else { return }
-    swap(&forwardedReads.pending, &forwardedReads.waiting)
+    forwardedReads.pending = exchange(&forwardedReads.waiting, with: [])
     forwardedReads.firstSent = now
     sendReadIndexRequest()
   }

@@ -226,7 +226,7 @@ final class KafkaConnection: ChannelDuplexHandler {
     } catch {
       throw CloseReason(.malformed, "a request is malformed: \(error)")
     }
-    guard let api = header.api, header.isSupported, let route = port.routes?[api] else {
+    guard let api = header.api, let route = port.routes?[header] else {
       let name = header.api?.name ?? "the request with the key \(header.apiKey)"
       throw CloseReason(.unsupported, "version \(header.apiVersion) of \(name) is not supported")
     }
