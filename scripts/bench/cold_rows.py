@@ -6,6 +6,7 @@ docs/performance.md has the method. Each single result goes to standard error.
 import argparse
 import collections
 import contextlib
+import functools
 import hashlib
 import itertools
 import json
@@ -226,19 +227,20 @@ def cold_times(folder: pathlib.Path, flags: list[str], names: list[str], request
         return times
 
 
-def cold_reads(options: argparse.Namespace, scale: float) -> Figures:
+def cold_reads(options: argparse.Namespace, scale: float, kind: str) -> Figures:
     names: list[str] = [f"log-{number}" for number in range(round(10_000 * scale))]
-    yield "cold read: logs", len(names)
-    for kind, values, passes in ("128 B", [os.urandom(VALUE_BYTES) for _ in range(200_000)], 8), ("JSON", json_values(), 1):
-        requests: list[bytes] = list(interleaved(names, values))
-        new: list[float] = cold_times(options.folder, PACK_SOON, names, requests, passes)
-        yield f"{kind}: first log after a start, ms", new[0]
-        yield f"{kind}: one log, ms", statistics.median(new)
-        if options.old:
-            with mock.patch.dict(os.environ, DISTLOG_BIN_DIR=str(options.old)), \
-                    mock.patch.object(servers, "POLICY", servers.OLD_POLICY):
-                old: float = statistics.median(cold_times(options.folder, [], names, requests, passes))
-            yield f"**{kind}: times as fast as 1.1.0 (target: at least 5)**", old / statistics.median(new)
+    yield f"cold read of {kind}: logs", len(names)
+    values: list[bytes] = json_values() if kind == "JSON" else [os.urandom(VALUE_BYTES) for _ in range(200_000)]
+    passes: int = 1 if kind == "JSON" else 8
+    requests: list[bytes] = list(interleaved(names, values))
+    new: list[float] = cold_times(options.folder, PACK_SOON, names, requests, passes)
+    yield f"{kind}: first log after a start, ms", new[0]
+    yield f"{kind}: one log, ms", statistics.median(new)
+    if options.old:
+        with mock.patch.dict(os.environ, DISTLOG_BIN_DIR=str(options.old)), \
+                mock.patch.object(servers, "POLICY", servers.OLD_POLICY):
+            old: float = statistics.median(cold_times(options.folder, [], names, requests, passes))
+        yield f"**{kind}: times as fast as 1.1.0 (target: at least 5)**", old / statistics.median(new)
 
 
 def latency(options: argparse.Namespace, scale: float) -> Figures:
@@ -280,7 +282,8 @@ def latency(options: argparse.Namespace, scale: float) -> Figures:
 
 
 ROWS: dict[str, Callable[[argparse.Namespace, float], Figures]] = {
-    "compaction": compaction, "json": compression, "cold-read": cold_reads, "latency": latency}
+    "compaction": compaction, "json": compression, "cold-read": functools.partial(cold_reads, kind="128 B"),
+    "cold-json": functools.partial(cold_reads, kind="JSON"), "latency": latency}
 
 
 def main() -> None:

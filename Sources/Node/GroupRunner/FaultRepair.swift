@@ -2,6 +2,7 @@ import ClusterProtocol
 import GroupAccess
 import LogState
 import Raft
+import Synchronization
 package import CommitLog
 import GRPCWire
 import NIOCore
@@ -225,7 +226,9 @@ extension GroupRunner {
     on thread: DiskThread,
     _ body: @escaping @Sendable (ReplicaDisk<LinuxDisk>) throws(CommitLogError) -> Value
   ) async -> Result<Value, CommitLogError> {
-    await withCheckedContinuation { continuation in
+    awaitedJobs.add(1, ordering: .relaxed)
+    defer { awaitedJobs.subtract(1, ordering: .relaxed) }
+    return await withCheckedContinuation { continuation in
       eventLoop.execute { [self] in
         guard !isStopping else { return continuation.resume(returning: .failure(.closed)) }
         thread.run { [disk = replica.disk] in

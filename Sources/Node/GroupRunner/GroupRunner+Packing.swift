@@ -6,13 +6,16 @@ import LogState
 import NIOCore
 import Protobuf
 import Raft
+import Synchronization
 
 /// Packing: `maintenanceThread` writes the packs, and reads their records for other servers.
 extension GroupRunner {
   func pack(_ run: PackingRun) {
     maintenanceThread.run { [disk = replica.disk, eventLoop, self] in
-      let pacer: Pacer = Pacer { disk.engine.tail.nextIndex }
-      var result: PackingResult = disk.pack(run, rest: pacer.rest)
+      let pacer: Pacer = Pacer { [engine = disk.engine] in engine.tail.nextIndex }
+      var result: PackingResult = disk.pack(run) { [unowned self] in
+        if awaitedJobs.load(ordering: .relaxed) == 0 { pacer.rest() }
+      }
       result.rested = pacer.rested
       let space = disk.measureSpace()
       eventLoop.execute { [self, result] in

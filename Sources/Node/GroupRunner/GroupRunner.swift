@@ -54,6 +54,8 @@ package final class GroupRunner: @unchecked Sendable {
   let diskThread: DiskThread
   /// Thread for checkpoints and retention, so that votes and appends do not wait for them. `stop` ends it.
   package let maintenanceThread = DiskThread()
+  /// Those for which a repair or another server waits. Packing makes no pauses then.
+  let awaitedJobs: Atomic<Int> = Atomic<Int>(0)
   /// Nil until this server first compacts a log.
   var compactionThread: DiskThread?
 

@@ -5,10 +5,10 @@ import Raft
 /// or the disk for half a second. Belongs to one thread. Times are in nanoseconds.
 final class Pacer {
   private static let slice: UInt64 = 2_000_000
-  private static let pauseFactor: UInt64 = 6
-  private static let maxPause: UInt64 = 40_000_000
+  private static let pauseFactor: UInt64 = 12
+  private static let maxPause: UInt64 = 60_000_000
   /// Retention and checkpoints wait for the same thread.
-  private static let maxRested: UInt64 = 4_000_000_000
+  private static let maxRested: UInt64 = 10_000_000_000
 
   private(set) var rested: UInt64 = 0
   private let nextIndex: () -> UInt64

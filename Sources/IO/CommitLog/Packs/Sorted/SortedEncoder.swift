@@ -1,6 +1,8 @@
 /// Turns pieces into the bytes that follow the header of a sorted pack. Holds one section in memory.
 struct SortedEncoder: PackEncoder {
-  private static let maxSectionPieces: Int = 128 << 10
+  private static let maxSectionPieces: Int = 160 << 10
+  /// A section with so many pieces is larger by a third: the reader of a small log needs two disk reads for each section.
+  private static let manyPieces: Int = 32 << 10
   private static let maxBlockPieces: Int = 512
   private static let sharedBlockBytes: Int = 6 << 10
 
@@ -24,14 +26,15 @@ struct SortedEncoder: PackEncoder {
   mutating func add(_ piece: Piece, _ bytes: UnsafeRawBufferPointer, _ output: PackOutput)
     throws(CommitLogError)
   {
-    if contents.count >= sectionBytes || pieces.count >= Self.maxSectionPieces,
+    let most: Int = pieces.count < Self.manyPieces ? sectionBytes : sectionBytes + sectionBytes / 3
+    if contents.count >= most || pieces.count >= Self.maxSectionPieces,
       piece.index != pieces.last?.piece.index
     {
       try closeSection(output)
     }
     // Doubling would take twice the memory of a section.
     if contents.count > sectionBytes / 16 {
-      contents.reserveCapacity(sectionBytes + sectionBytes / 8)
+      contents.reserveCapacity(sectionBytes + sectionBytes / 2)
     }
     pieces.append((piece, contents.count))
     pieces[pieces.count - 1].piece.part.detach()
