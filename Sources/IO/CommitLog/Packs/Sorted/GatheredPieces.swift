@@ -71,7 +71,8 @@ struct PieceGatherer<File: DiskFile> {
         (try? view.checkReadable(CollectionOfOne(pack))) != nil
       else { break }
       for section in pack.sections(from: index) where section.logs.contains(log) {
-        guard pages.count < min(Self.maxSections, offsets.count),
+        guard pages.count < Self.maxSections,
+          pages.count <= offsets.upperBound - offsets.lowerBound,
           section.logs.count >= Self.leastLogs,
           let page = section.page(of: log)
         else { return pages }
