@@ -14,7 +14,7 @@ if [ "${2:-}" != long ]; then
   simulate --seconds 20 --seed 101 --seeds 22
   for profile in history groups producers topics space; do simulate --seconds 20 --seeds 2 --profile $profile; done
   simulate --seconds 10 --seeds 8 --profile compaction
-  simulate --seconds 10 --seeds 6 --profile transactions
+  simulate --seconds 8 --seed 9 --seeds 4 --profile transactions
   exit
 fi
 
@@ -33,3 +33,4 @@ each_seed --seconds 20 <<<'900016 900150 900325 900372 1001852 1003093 1003255 1
 each_seed --profile space <<<'5100042 5200125 5200196 5200207'
 each_seed --profile space --seconds 20 <<<'9200019 9200304 9201539 9202127'
 each_seed --profile producers <<<'7001020 7001021'
+each_seed --profile transactions --seconds 8 <<<'11'

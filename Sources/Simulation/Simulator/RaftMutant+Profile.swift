@@ -17,6 +17,7 @@ extension MutantName {
   /// For a mutant that few runs detect: a seed whose run of 20 s does. It only saves time, and may become outdated.
   package var likelySeed: UInt64? {
     switch self {
+    case .transactionsJudgedByApplied: 2
     case .historyKeepsTransactions: 4
     case .cursorsJudgedByApplied, .removesWhatOtherLogsNeed, .atomicAppendInPieces,
       .fetchedCountsAsCurrent, .snapshotBeforeFetch:
@@ -28,6 +29,7 @@ extension MutantName {
     case .resendsWholeLog: 26
     case .confirmedByFirstAppend: 30
     case .packsByUncommitted, .incompleteCountsAsUp: 36
+    case .endNeedsSpace: 45
     case .lateSurveyCounted: 58
     case .startsAtUncommitted: 68
     default: nil

@@ -91,7 +91,8 @@ struct KeyedConsumer {
     for log in wanted {
       let all: KeyedLog = model[log]
       if let lastEntry, let open = all.written.dropFirst(Int(all.stableEnd(asOf: index))).first,
-        open.entry <= lastEntry
+        // A consumer that has begun after all records of a log does not wait for them.
+        open.entry <= lastEntry, all.offset(at: from.index, 0) < log.offsets.upperBound
       {
         throw Breach(
           "not stable: a reader of several logs passes offset \(open.record.offset) of \(log.name)")

@@ -12,6 +12,8 @@ final class KeyedReader {
   private(set) var table: LogTable
   /// From the entry of `table` to the last one that the server knows to be committed.
   private(set) var known: ClosedRange<UInt64>
+  /// The entry of the state by which the server cleans. A full follower has the leader's.
+  private var cleanedAsOf: UInt64 = 0
   private let mutant: RaftMutant?
   private let budget: KeyIndexBudget = KeyIndexBudget(CompactionSettings())
   private var cursors: [UInt64: LogCursor] = [:]
@@ -31,6 +33,7 @@ final class KeyedReader {
     let applied: UInt64 = replica.applied.position.index
     if !keepsState { table = replica.applied.logs }
     known = (keepsState ? known.lowerBound : applied)...max(applied, replica.core.commit)
+    cleanedAsOf = replica.engine.liveLogs?.asOfIndex ?? 0
   }
 
   /// Whether whole entries have left the disk, with records that were deleted after the reader's state.
@@ -118,7 +121,10 @@ final class KeyedReader {
     }
     // A batch may begin before the cursor.
     let first: UInt64 = maxRecords == nil ? min(from, records.first?.offset ?? from) : from
-    try model.check(records, in: first..<end, known: known)
+    // Where whole entries have left the disk, that state tells removed records from lost ones.
+    let isGone: Bool = model.written[Int(from)].entry < reader.firstKeptEntry
+    let last: UInt64 = max(known.upperBound, isGone ? cleanedAsOf : 0)
+    try model.check(records, in: first..<end, known: known.lowerBound...last)
     return true
   }
 
