@@ -26,7 +26,9 @@ func lines(of message: any ProtobufMessage, path: String = "") -> [String] {
   return type(of: message).fields.flatMap { field -> [String] in
     let name = path + field.name
     let property = renamed[field.name] ?? field.name.filter { $0 != "_" }
-    guard let value = properties[property] else { return ["\(name)?=no such property"] }
+    guard let value = properties[property] ?? properties["raw" + property] else {
+      return ["\(name)?=no such property"]
+    }
     return lines(of: value, name: name)
   }
 }

@@ -6,6 +6,7 @@ In each round, a teller freezes inside a transaction, and the leader fails. A re
 """
 
 # test:
+# long: --rounds 18
 
 import argparse
 import collections
