@@ -266,7 +266,7 @@ def latency(options: argparse.Namespace, scale: float) -> Figures:
         before: list[float] = [p99() for _ in range(7)]
         client.update("table", **COMPACT)
         during: list[float] = []
-        while len(during) < 30:
+        while len(during) < 180:
             earlier: tuple[int, int] = progress()
             found: float = p99()
             if during and earlier[0] == 9 * keys and progress() == earlier:
@@ -291,7 +291,7 @@ def main() -> None:
     parser.add_argument("--rows", nargs="+", choices=ROWS, default=list(ROWS), help="compaction includes `get`")
     parser.add_argument("--scales", nargs="+", type=float, default=[0.1, 1], help="1 is ten million updates, and 10,000 logs")
     parser.add_argument("--old", type=pathlib.Path, help="a folder with distlogd of 1.1.0, to compare the cold read")
-    parser.add_argument("--folder", type=pathlib.Path, help="for the data, on the disk to measure; needs about 20 GB",
+    parser.add_argument("--folder", type=pathlib.Path, help="for the data, on the disk to measure; needs about 30 GB",
                         default=os.environ.get("DISTLOG_BENCH_FOLDER", servers.REPOSITORY / "bench/data"))
     options: argparse.Namespace = parser.parse_args()
     if not all(0.001 <= scale <= 10 for scale in options.scales):
