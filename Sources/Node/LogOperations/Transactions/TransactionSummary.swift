@@ -1,7 +1,7 @@
 import ClusterProtocol
 import LogState
 
-/// What Kafka's tools are told of a transactional id.
+/// The description of a transactional id for Kafka's tools.
 package struct TransactionSummary: Sendable {
   package enum Phase: Sendable {
     case empty, open, committed, aborted

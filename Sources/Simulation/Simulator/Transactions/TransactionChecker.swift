@@ -3,7 +3,7 @@ import Coordinators
 import LogState
 import Raft
 
-/// Compares what transactional producers mean and are told with the committed entries (rule 56). `KeyedModel` checks the readers.
+/// Compares the intentions and responses of transactional producers with the committed entries (rule 56). `KeyedModel` checks the readers.
 struct TransactionChecker {
   /// The latest job of each producer id and epoch.
   var jobs: [ProducerStamp: TransactionJob] = [:]
