@@ -79,8 +79,8 @@ def retention_reads_nothing_for_a_stopped_group(server, client):
 def main():
     checks.give_up_after(400)
     with servers.Workspace() as workspace:
-        # One segment: the checkpoint of a closed one is read in the background.
-        server = kafkas.cluster(workspace, "--storage-segment-bytes", "128MiB", count=1).leader()
+        # No reads in the background: of the checkpoint of a closed segment, or by the daily check.
+        server = kafkas.cluster(workspace, "--storage-segment-bytes", "128MiB", "--storage-scrub-rate", "0", count=1).leader()
         return check.run(server, Client(server), only=sys.argv[1:])
 
 

@@ -84,7 +84,11 @@ def dump_omits_removed_records_whose_bytes_remain(cluster):
 
 @check
 def a_backup_of_compressed_packs_restores_whole(cluster):
+    # A killed server may pack before it knows again that the removals are committed.
+    cluster.start().leader()
+    within(30, lambda: all(served(node) == EXPECTED for node in cluster.nodes), "the removals are applied")
     for node in cluster.nodes:
+        equal(node.terminate(), 0)
         node.flags += PACK_SOON
     cluster.start().leader()
     within(30, lambda: all(map(is_converted, cluster.nodes)), "the segments are packed")
