@@ -40,6 +40,8 @@ public enum CommitLogError: Error, Equatable, Sendable {
   case emptyBatch
   /// The entries to write do not continue the log: the first one has the index `index` instead of `expected`.
   case notNext(index: UInt64, expected: UInt64)
+  /// A server cannot read `object` from its cluster's bucket. Unless it `isLost`, a later attempt may succeed.
+  case remote(object: String, isLost: Bool, why: String)
 }
 
 extension CommitLogError {
@@ -122,6 +124,7 @@ extension CommitLogError: CustomStringConvertible {
     case .incomplete(let entries):
       "this server cannot serve the records of the entries \(entries.lowerBound) to \(entries.upperBound) until it has "
         + "caught up with another server; without one, restore a backup"
+    case .remote(let object, _, let why): "cannot read \(object) from the bucket: \(why)"
     case .closed: "the log is closed"
     case .changedDuringBackup:
       "the log's end was truncated during the backup; start the backup again"

@@ -46,4 +46,6 @@ package enum FeatureLevel {
   package static let sortedPacks: UInt32 = 7
   /// The level that brings Kafka's transactions.
   package static let transactions: UInt32 = 7
+  /// The level from which history goes to a bucket.
+  package static let bucket: UInt32 = 7
 }

@@ -44,6 +44,14 @@ package struct LittleEndianWriter {
     withUnsafeBytes(of: number.littleEndian) { bytes.append(contentsOf: $0) }
   }
 
+  /// The bytes, after a magic number and their checksum.
+  func sealed(magic: UInt32) -> [UInt8] {
+    var start: LittleEndianWriter = LittleEndianWriter()
+    start.add(magic)
+    start.add(CRC32C.checksum(bytes))
+    return start.bytes + bytes
+  }
+
   package mutating func add(_ id: UniqueID) {
     // Most significant byte first, as in the text of a UUID.
     withUnsafeBytes(of: id.high.bigEndian) { bytes.append(contentsOf: $0) }

@@ -33,6 +33,7 @@ extension LogWriter {
       var view = LogView(segments: [segment], startOffset: tail.nextOffset, tail: tail)
       if let start = restart.packedStart {
         view.packs = writer.view.packs
+        view.evicted = writer.view.evicted
         view.packs.extend(to: tail.nextIndex - 1)
         view.startOffset = max(start, view.firstOffset)
       }
@@ -53,7 +54,7 @@ extension LogWriter {
     _ folder: String, _ options: CommitLog.Options, _ reserve: Reserve<D>
   ) throws(CommitLogError) -> (Segment<D.File>, MetaFile<D.File>) {
     let tail = restart.tail
-    if restart.packedStart == nil { try disk.removePacks(in: folder) }
+    if restart.packedStart == nil { try disk.removeAllPacks(in: folder) }
     for name in try disk.names(in: folder)
     where [".store", ".index", ".store.new"].contains(where: { name.hasSuffix($0) }) {
       try disk.remove(folder + "/" + name)

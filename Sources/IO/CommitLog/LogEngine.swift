@@ -6,7 +6,8 @@ package final class LogEngine<D: Disk>: Sendable {
   package let options: CommitLog.Options
   package let disk: D
   package let reserve: Reserve<D>
-  package let cache: RecordCache = RecordCache()
+  package let cache: RecordCache
+  let bucket: ReadAhead
   /// How many read calls it took to open the log, and how many bytes they read.
   package let openStatistics: ReadStatistics
   private let writer: Mutex<LogWriter<D>>
@@ -62,7 +63,11 @@ package final class LogEngine<D: Disk>: Sendable {
     }
     var recovery = try Recovery(
       disk, folder: logFolder, identity: identity, options: options, reserve: reserve)
-    let writer = try recovery.run(lock: lock)
+    // A simulation has to be repeatable.
+    let bucket: ReadAhead = ReadAhead(options.store, hasThreads: D.self == LinuxDisk.self)
+    let writer = try recovery.run(lock: lock, bucket: bucket)
+    self.bucket = bucket
+    cache = RecordCache(beside: bucket)
     let after = disk.readCounter.statistics
     openStatistics = ReadStatistics(
       reads: after.reads - before.reads, bytes: after.bytes - before.bytes)
@@ -244,6 +249,7 @@ package final class LogEngine<D: Disk>: Sendable {
   }
 
   package func close() throws(CommitLogError) {
+    defer { bucket.stop() }
     try writer.withLock { (writer) throws(CommitLogError) in try writer.close() }
   }
 
@@ -302,9 +308,16 @@ extension LogView {
   fileprivate func firstBatch(reaching timestamp: UInt64, _ loader: PackLoader<File>)
     throws(CommitLogError) -> Range<UInt64>?
   {
-    let packed = try firstPiece(ofDefault: true, loader) {
-      $0.part.maxTimestamp >= timestamp && $0.part.endOffset > startOffset
-    }
+    // A recent time needs no bucket.
+    let isRecent: Bool =
+      lastEvicted > 0 && firstIndex < tail.nextIndex
+      ? try header(at: firstIndex).maxTimestamp < timestamp : false
+    let packed: Piece? =
+      isRecent
+      ? nil
+      : try firstPiece(ofDefault: true, loader) {
+        $0.part.maxTimestamp >= timestamp && $0.part.endOffset > startOffset
+      }
     if let part = packed?.part { return part.baseOffset..<part.endOffset }
     guard let frame = try firstFrame(where: { $0.maxTimestamp >= timestamp }) else { return nil }
     guard frame.header.nextOffset <= startOffset else { return frame.header.offsets }

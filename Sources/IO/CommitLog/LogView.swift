@@ -35,12 +35,20 @@ struct LogView<File: DiskFile>: Sendable {
   /// What is kept of earlier entries: nothing, or packs and gaps from the entry 1 to at least the one before the segments.
   var packs: [Pack<File>] = [] {
     didSet {
+      if packs.first?.isRemote != true { evicted = nil }
       placesOfDefault = packs.indices.filter { packs[$0].header.defaultCount > 0 }
       let rest: ArraySlice<Pack<File>> = packs[
         (packs.lastIndex { $0.header.isSorted } ?? packs.count)...]
-      lastSorted = rest.prefix { $0.header.isSorted || $0.file == nil }.last?.header.lastIndex ?? 0
+      lastSorted = rest.prefix { $0.header.isSorted || $0.isGap }.last?.header.lastIndex ?? 0
     }
   }
+  /// Invariant: the packs of exactly these entries are remote.
+  var evicted: EvictedEntries? {
+    get { evictedBox?.entries }
+    set { evictedBox = newValue.map { EvictedEntries.Box($0) } }
+  }
+  var evictedBox: EvictedEntries.Box?
+  var lastEvicted: UInt64 { evictedBox?.entries.last ?? 0 }
   /// The end of the last sorted pack, or of the gaps after it.
   var lastSorted: UInt64 = 0
   /// Where in `packs` those with records of the default log are.

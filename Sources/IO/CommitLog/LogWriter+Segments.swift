@@ -212,7 +212,7 @@ extension LogWriter {
       for segment in dropped { try writer.removeSegment(segment) }
       if !dropped.isEmpty { try writer.disk.syncFolder(writer.folder) }
       if writer.view.packs.count < before.packs.count {
-        try writer.disk.removePacks(in: writer.folder, into: writer.reserve)
+        try writer.disk.removeAllPacks(in: writer.folder, into: writer.reserve)
       }
     }
   }

@@ -21,6 +21,8 @@ extension CommitLog {
     package var decoder: (any BatchDecoder)?
     /// Without one, packs are written uncompressed, and compressed records cannot be read.
     package var codec: (any BlockCodec)?
+    /// Without one, evicted records cannot be read.
+    package var store: (any ObjectStore)?
     /// Generates the ids of a new data folder.
     package var newIdentity: @Sendable () -> LogIdentity = {
       LogIdentity(clusterID: .random(), storageID: .random(), logInstanceID: .random())

@@ -41,6 +41,12 @@ final class ReadRegion {
     return mayBlock || count >= min(need, wanted)
   }
 
+  /// Empties the buffer, and lends `count` bytes of its memory.
+  func scratch(_ count: Int) -> UnsafeMutableRawBufferPointer {
+    moveToFront(UnsafeRawBufferPointer(start: nil, count: 0), capacity: count)
+    return UnsafeMutableRawBufferPointer(rebasing: memory[..<count])
+  }
+
   private func moveToFront(_ bytes: UnsafeRawBufferPointer, capacity: Int) {
     if capacity > memory.count {
       let larger = UnsafeMutableRawBufferPointer.allocate(byteCount: capacity, alignment: 16)

@@ -41,7 +41,7 @@ struct Recovery<D: Disk> {
   }
 
   /// Returns the writer of the recovered log. From then on, the meta file says that the log was not closed.
-  mutating func run(lock: D.Lock) throws(CommitLogError) -> LogWriter<D> {
+  mutating func run(lock: D.Lock, bucket: ReadAhead) throws(CommitLogError) -> LogWriter<D> {
     let found = try findSegments()
     var segments: [Segment<D.File>] = []
     var tail = LogTail()
@@ -57,7 +57,7 @@ struct Recovery<D: Disk> {
     tail.commitMark = min(tail.commitMark, tail.nextIndex - 1)
     if options.acknowledgesOnWrite { tail.commitMark = tail.nextIndex - 1 }
     var view = LogView(segments: segments, startOffset: 0, tail: tail)
-    view.packs = try openPacks(floor: view.firstIndex)
+    try openPacks(&view, bucket)
     let start = max(meta.current.startOffset, view.firstOffset)
     guard start <= tail.nextOffset else {
       throw damage(
@@ -75,23 +75,30 @@ struct Recovery<D: Disk> {
   }
 
   /// Opens the packs, and removes those that a crash has left. One that cannot be read becomes a gap.
-  private func openPacks(floor: UInt64) throws(CommitLogError) -> [Pack<D.File>] {
+  private func openPacks(_ view: inout LogView<D.File>, _ bucket: ReadAhead) throws(CommitLogError)
+  {
     guard meta.current.hasPacks else {
-      try disk.removePacks(in: folder, into: reserve)
-      return []
+      return try disk.removeAllPacks(in: folder, into: reserve)
     }
     // An earlier process may have renamed a pack without a sync. The files that it replaces must not go before it is durable.
     try disk.syncFolder(folder)
-    let packs = try Pack.all(disk, in: folder, of: identity.logInstanceID, floor: floor) {
+    let (packs, evicted): ([Pack<D.File>], EvictedEntries?) = try Pack<D.File>.all(
+      disk, in: folder, of: identity.logInstanceID, floor: view.firstIndex, bucket
+    ) {
       options.note("\($0)")
     }
+    // An unreadable manifest must not count again after local packs have filled its gap.
+    if evicted == nil { try disk.removeManifest(in: folder) }
     try disk.removePacks(in: folder, beside: packs, into: reserve) { indexes in
+      if let evicted, indexes.upperBound <= evicted.last { return true }
       let place = packs.place(ofIndex: indexes.lowerBound)
       return place < packs.count && packs[place].file != nil
         && packs[place].header.indexes != indexes
         && packs[place].header.lastIndex >= indexes.upperBound
     }
-    return packs.map { (try? $0.reindexed(of: identity.logInstanceID, disk)) ?? $0 }
+    view.packs = packs.map { (try? $0.reindexed(of: identity.logInstanceID, disk)) ?? $0 }
+    view.evicted = evicted
+    bucket.reader.adopt(evicted)
   }
 
   /// Sets `tail` to the log's start, before the first entry of the first segment.
@@ -150,9 +157,10 @@ struct Recovery<D: Disk> {
   ) throws(CommitLogError) {
     var removed = false
     for name in names {
-      let isDraft = [".store.new", ".pack.new", ".checkpoint.new", "identity.new"].contains {
-        name.hasSuffix($0)
-      }
+      let isDraft = [".store.new", ".pack.new", ".checkpoint.new", "identity.new", "manifest.new"]
+        .contains {
+          name.hasSuffix($0)
+        }
       let isLoneIndex = name.hasSuffix(".index") && !stores.contains(String(name.dropLast(6)))
       guard isDraft || isLoneIndex else { continue }
       try reserve.remove(folder + "/" + name)

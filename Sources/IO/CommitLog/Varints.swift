@@ -27,6 +27,13 @@ struct VarintReader {
 
   var hasMore: Bool { isValid && position < bytes.count }
 
+  /// The next bytes as they are; nil if there are fewer.
+  mutating func take(_ count: Int) -> UnsafeRawBufferPointer? {
+    guard isValid, count <= bytes.count - position else { return nil }
+    position += count
+    return UnsafeRawBufferPointer(rebasing: bytes[position - count..<position])
+  }
+
   @inline(__always)
   mutating func number(atMost most: UInt64 = CountLimit.end) -> UInt64 {
     if let value = RecordFormat.readVarint(bytes, &position), value <= most { return value }

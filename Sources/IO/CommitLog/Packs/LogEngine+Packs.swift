@@ -5,8 +5,11 @@ package struct PackSummary: Sendable {
   package static let headerBytes = UInt64(PackHeader.size)
 
   package let indexes: ClosedRange<UInt64>
-  /// Size of the file without its header.
+  /// Size of the file without its header; 0 for a remote pack.
   package let bytes: UInt64
+  package let isRemote: Bool
+  /// The size of a remote pack's object, which may have later entries, too.
+  package let remoteBytes: UInt64
   package let isGap: Bool
   /// False for a gap, and after a read has found damage.
   package let isSound: Bool
@@ -19,6 +22,18 @@ package struct PackSummary: Sendable {
   /// The first offset of the default log's records, and the one after the last.
   package let defaultStart: UInt64
   package let defaultEnd: UInt64
+
+  init(
+    _ header: PackHeader, _ sections: [PackSection], isGap: Bool = false, isSound: Bool = true,
+    isRemote: Bool = false
+  ) {
+    (self.sections, self.isGap, self.isSound, self.isRemote) = (sections, isGap, isSound, isRemote)
+    (indexes, isSegment, isSorted) = (header.indexes, header.isSegment, header.isSorted)
+    (defaultStart, defaultEnd) = (header.defaultStart, header.defaultEnd)
+    bytes = isRemote ? 0 : header.fileBytes - Self.headerBytes
+    rawBytes = isRemote ? 0 : header.rawBytes - Self.headerBytes
+    remoteBytes = isRemote ? header.fileBytes : 0
+  }
 
   /// The most logs in one section of a sorted pack.
   package var logCount: UInt64 { sections.reduce(0) { max($0, $1.logs.count) } }
@@ -36,11 +51,7 @@ extension LogEngine {
   package var packs: [PackSummary] {
     currentView.packs.map {
       PackSummary(
-        indexes: $0.header.indexes, bytes: $0.header.fileBytes - UInt64(PackHeader.size),
-        isGap: $0.file == nil, isSound: $0.isSound, isSegment: $0.header.isSegment,
-        isSorted: $0.header.isSorted, rawBytes: $0.header.rawBytes - UInt64(PackHeader.size),
-        sections: $0.sections, defaultStart: $0.header.defaultStart,
-        defaultEnd: $0.header.defaultEnd)
+        $0.header, $0.sections, isGap: $0.isGap, isSound: $0.isSound, isRemote: $0.isRemote)
     }
   }
 
@@ -49,7 +60,7 @@ extension LogEngine {
 
   /// The packs that are missing or damaged.
   package var packFaults: [(indexes: ClosedRange<UInt64>, isGap: Bool)] {
-    currentView.packs.filter { !$0.isSound }.map { ($0.header.indexes, $0.file == nil) }
+    currentView.packs.filter { !$0.isSound }.map { ($0.header.indexes, $0.isGap) }
   }
 
   /// The last entry that packs cover; 0 if there are none.
@@ -130,14 +141,26 @@ extension LogEngine {
 extension LogEngine {
   /// Makes a finished pack part of the log, in place of those that it covers; durable on return. Returns false if it
   /// neither continues the packs nor replaces whole ones, because the log has changed since it was begun.
+  /// It may also replace the last evicted entries.
   package func install(_ new: PackWriter<D>) throws(CommitLogError) -> Bool {
     let (old, header) = (currentView.packs, new.header)
+    if let evicted = currentView.evicted, header.firstIndex <= evicted.last {
+      guard header.lastIndex == evicted.last else { return false }
+      // What an earlier attempt has left must not count when these entries are local again.
+      try disk.removePacks(in: folder, into: reserve) { $0.lowerBound <= evicted.last }
+      let rest: EvictedEntries? = evicted.before(
+        header.firstIndex, offset: header.defaultCount > 0 ? header.defaultStart : .max)
+      try replaceEvicted(by: rest) { () throws(CommitLogError) -> [Pack<D.File>] in
+        [try publish(new)] + old.filter { !$0.isRemote }
+      }
+      return true
+    }
     let (first, last) = (
       old.place(ofIndex: header.firstIndex), old.place(ofIndex: header.lastIndex)
     )
     guard
       header.firstIndex == (first < old.count ? old[first].header.firstIndex : old.lastIndex + 1),
-      last == old.count || old[last].header.lastIndex == header.lastIndex || old[last].file == nil
+      last == old.count || old[last].header.lastIndex == header.lastIndex || old[last].isGap
     else { return false }
     var packs = old[..<first] + [try publish(new)] as [Pack]
     if last < old.count {
@@ -203,6 +226,10 @@ extension LogEngine {
   package func cutPacksAtFloor() throws(CommitLogError) {
     let view = currentView
     guard view.packs.lastIndex >= view.firstIndex else { return }
+    if let evicted = view.evicted, evicted.last >= view.firstIndex {
+      try replaceEvicted(by: evicted.before(view.firstIndex, offset: view.floorOffset)) { [] }
+      return try disk.removePacks(in: folder, into: reserve)
+    }
     var packs = Array(view.packsBelowFloor)
     if let last = packs.last, last.header.lastIndex >= view.firstIndex {
       packs.removeLast()
@@ -280,11 +307,13 @@ extension LogEngine {
 }
 
 extension LogWriter {
-  fileprivate mutating func replacePacks(
-    by packs: [Pack<D.File>], servingFrom offset: UInt64 = .max
+  /// - Parameter evicted: given if the remote packs are new.
+  mutating func replacePacks(
+    by packs: [Pack<D.File>], of evicted: EvictedEntries? = nil, servingFrom offset: UInt64 = .max
   ) throws(CommitLogError) {
     let before = view
     view.packs = packs
+    if let evicted { view.evicted = evicted }
     view.packs.extend(to: view.firstIndex - 1)
     view.startOffset = max(min(offset, view.startOffset), view.firstOffset)
     do throws(CommitLogError) {
@@ -302,6 +331,19 @@ extension LogWriter {
 }
 
 extension Disk {
+  /// Also the remote ones; durable on return.
+  func removeAllPacks(in folder: String, into reserve: Reserve<Self>? = nil) throws(CommitLogError)
+  {
+    try removeManifest(in: folder)
+    try removePacks(in: folder, into: reserve)
+  }
+
+  func removeManifest(in folder: String) throws(CommitLogError) {
+    guard case let path = folder + "/" + EvictedEntries.fileName, exists(path) else { return }
+    try remove(path)
+    try syncFolder(folder)
+  }
+
   /// Removes the packs for whose entries `isObsolete` is true; durable on return.
   /// - Parameter packs: the log's packs. One that has replaced a whole segment of the same name needs no index.
   func removePacks(

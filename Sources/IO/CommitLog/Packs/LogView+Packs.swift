@@ -15,7 +15,7 @@ extension LogView {
   /// False for a gap, and for a pack that lacks records of whose deletion this server does not know yet: a reader would
   /// take them for lost, or not notice them at all.
   func mayRead(_ pack: Pack<File>) -> Bool {
-    pack.file != nil && pack.header.asOfIndex <= tail.commitMark
+    !pack.isGap && pack.header.asOfIndex <= tail.commitMark
   }
 
   func checkReadable(_ packs: some Sequence<Pack<File>>) throws(CommitLogError) {
@@ -42,14 +42,14 @@ extension LogView {
 
   /// The same for the offsets of the default log.
   var firstOffset: UInt64 {
-    let pack = packs.first { $0.file == nil || $0.header.defaultCount > 0 }
+    let pack = packs.first { $0.isGap || $0.header.defaultCount > 0 }
     return min(floorOffset, pack?.header.defaultStart ?? .max)
   }
 
   /// The packs with records of the default log that are neither deleted nor in a segment.
   var defaultPacks: [Pack<File>] {
     guard startOffset < floorOffset else { return [] }
-    return packsBelowFloor.filter { $0.file == nil || $0.header.defaultEnd > startOffset }
+    return packsBelowFloor.filter { $0.isGap || $0.header.defaultEnd > startOffset }
   }
 
   /// The first pack with the default log's record `offset` or a later one.
@@ -100,7 +100,30 @@ extension LogView {
   /// may use only the entry and the times.
   func firstPiece(
     ofDefault: Bool, _ loader: PackLoader<File>, skipsFaults: Bool = false,
+    searchesBucket: Bool = true,
     where fits: (Piece) -> Bool
+  )
+    throws(CommitLogError) -> Piece?
+  {
+    var packs = ofDefault ? defaultPacks : Array(packsBelowFloor)
+    if skipsFaults { packs.removeAll { !$0.isSound || !mayRead($0) } }
+    try checkReadable(packs)
+    var isLocal: Bool = false
+    let local: Piece? = try firstPiece(
+      in: packs.filter { !$0.isRemote }, ofDefault: ofDefault, loader
+    ) { piece in
+      if fits(piece) { return true }
+      isLocal = true
+      return false
+    }
+    guard !isLocal, searchesBucket else { return local }
+    let remote: Piece? = try firstPiece(
+      in: packs.filter(\.isRemote), ofDefault: ofDefault, loader, where: fits)
+    return remote?.index ?? .max <= lastEvicted ? remote : local
+  }
+
+  private func firstPiece(
+    in packs: [Pack<File>], ofDefault: Bool, _ loader: PackLoader<File>, where fits: (Piece) -> Bool
   )
     throws(CommitLogError) -> Piece?
   {
@@ -114,10 +137,7 @@ extension LogView {
       if ofDefault { return try firstDefault(in: pack, loader, where: fits) }
       return onlyLast ? (fits(last) ? last : nil) : try loader.first(in: pack, where: fits)
     }
-    var packs = ofDefault ? defaultPacks : Array(packsBelowFloor)
-    if skipsFaults { packs.removeAll { !$0.isSound || !mayRead($0) } }
-    try checkReadable(packs)
-    packs.removeAll { rows($0).isEmpty }
+    let packs: [Pack<File>] = packs.filter { !rows($0).isEmpty }
     let place: Int = try packs.indices.firstMatch { (place) throws(CommitLogError) in
       try first(in: packs[place], onlyLast: true) != nil
     }
@@ -127,16 +147,26 @@ extension LogView {
     return piece.index < firstIndex ? piece : nil
   }
 
-  /// The last piece that was stored before `time`, among those in the sound packs before the floor.
+  /// The last piece that was stored before `time`, among those in the sound packs before the floor. Among evicted entries
+  /// it may be an earlier one, so that an outage of the bucket is no error.
   func lastPiece(ofDefault: Bool, storedBefore time: UInt64, _ loader: PackLoader<File>)
     throws(CommitLogError) -> Piece?
   {
     // The times come from several clocks, so they may go back. But what precedes an old piece is old.
     var last: Piece?
-    _ = try firstPiece(ofDefault: ofDefault, loader, skipsFaults: true) { piece in
+    func isYoung(_ piece: Piece) -> Bool {
       guard piece.storedBy < time, piece.index < firstIndex else { return true }
       if piece.index >= last?.index ?? 0 { last = piece }
       return false
+    }
+    if !ofDefault {
+      for pack in packs.prefix(while: \.isRemote) { _ = pack.sections.first { isYoung($0.last) } }
+    }
+    do throws(CommitLogError) {
+      _ = try firstPiece(
+        ofDefault: ofDefault, loader, skipsFaults: true, searchesBucket: ofDefault, where: isYoung)
+    } catch {
+      guard error.isRemote else { throw error }
     }
     return last
   }
@@ -147,13 +177,17 @@ extension LogView {
     _ retention: Retention, now: UInt64?, laterBytes: UInt64, _ loader: PackLoader<File>
   ) throws(CommitLogError) -> [ExpiredRecords] {
     // The records of a missing pack expire together with the next ones. Those that a segment still has are counted for it.
-    let packs = defaultPacks.filter { $0.file != nil && $0.header.lastIndex < firstIndex }
+    let packs = defaultPacks.filter { !$0.isGap && $0.header.lastIndex < firstIndex }
     guard !packs.isEmpty else { return [] }
     var oldEnd: UInt64 = 0
     if retention.age > 0, let now, now > retention.age {
       oldEnd =
         try lastPiece(ofDefault: true, storedBefore: now - retention.age, loader)?.part.endOffset
         ?? 0
+      for pack in packs
+      where pack.isRemote && pack.sections.last?.storedBy ?? .max < now - retention.age {
+        oldEnd = max(oldEnd, pack.header.defaultEnd)
+      }
     }
     var kept = packs.reduce(laterBytes) { $0 + $1.header.defaultBytes }
     var expired: [ExpiredRecords] = []

@@ -2,25 +2,28 @@ import Synchronization
 
 private let lastPackID: Atomic<UInt64> = Atomic(0)
 
-/// A file with the live records of entries that are no longer in the log. Its records never change; another pack replaces it.
+/// A file or object with the live records of entries that are no longer in the log. Its records never change; another pack replaces it.
 final class Pack<File: DiskFile>: Sendable {
   let header: PackHeader
-  /// Nil for a gap: entries whose pack this server lacks.
   let file: File?
+  /// Set instead of `file` for an object. Its last section may have entries after those of `header`, which the next pack serves.
+  let remote: RemoteObject?
   /// Set if `file` is the store of a segment.
   let segment: Segment<File>?
   /// Empty unless the pack is sorted.
   let sections: [PackSection]
   /// Names the pack in the cache.
-  let id: UInt64 = lastPackID.add(1, ordering: .relaxed).newValue
+  let id: UInt64
   private let hasDamage = Atomic(false)
   /// The logs that a pack with links has; nil until its `LinkTable` was made. Outlives that table in the cache.
   private let linkedLogs: Mutex<LogSet?> = Mutex(nil)
 
   init(
     _ header: PackHeader, _ file: File?, _ segment: Segment<File>? = nil,
-    sections: [PackSection] = []
+    sections: [PackSection] = [], remote: RemoteObject? = nil, id: UInt64? = nil
   ) {
+    self.remote = remote
+    self.id = id ?? lastPackID.add(1, ordering: .relaxed).newValue
     self.sections = sections
     self.segment = segment
     self.header = header
@@ -37,13 +40,18 @@ final class Pack<File: DiskFile>: Sendable {
     self.init(header, file, sections: header.isSorted ? try Pack(header, file).readSections() : [])
   }
 
+  var isRemote: Bool { remote != nil }
+  /// Whether this stands for entries whose pack this server lacks.
+  var isGap: Bool { file == nil && remote == nil }
+
   func mayHave(_ log: UInt64) -> Bool { linkedLogs.withLock { $0?.contains(log) != false } }
   func note(logs: LogSet) { linkedLogs.withLock { $0 = logs } }
 
-  /// False for a gap, and after a read has found damage. Another server has to send these entries again.
-  var isSound: Bool { file != nil && !hasDamage.load(ordering: .relaxed) }
+  /// False for a gap, and after a read has found damage in a file. Another server has to send these entries again.
+  var isSound: Bool { !isGap && !hasDamage.load(ordering: .relaxed) }
 
   func damaged(at place: UInt64, _ what: String) -> CommitLogError {
+    if let remote { return remote.damaged(at: place, what) }
     hasDamage.store(true, ordering: .relaxed)
     return .corrupt(
       file: file?.path ?? "", position: place, offset: header.defaultStart, what: what)
@@ -53,6 +61,12 @@ final class Pack<File: DiskFile>: Sendable {
   func load(
     _ count: Int, at place: UInt64, into region: ReadRegion, want: Int = 0, mayBlock: Bool = true
   ) throws(CommitLogError) -> UnsafeRawBufferPointer? {
+    if let remote {
+      guard mayBlock else { return nil }
+      let target: UnsafeMutableRawBufferPointer = region.scratch(count)
+      try remote.read(into: target, at: place)
+      return UnsafeRawBufferPointer(target)
+    }
     guard let file else { throw .incomplete(entries: header.indexes) }
     do throws(CommitLogError) {
       let isThere = try region.load(
@@ -97,9 +111,25 @@ extension Pack {
     _ disk: D, in folder: String, of log: UniqueID, floor: UInt64,
     failed: (CommitLogError) -> Void
   ) throws(CommitLogError) -> [Pack] where D.File == File {
-    var found: [Pack] = []
+    try all(disk, in: folder, of: log, floor: floor, ReadAhead(nil), failed: failed).packs
+  }
+
+  /// The same with remote packs that can be read.
+  static func all<D: Disk>(
+    _ disk: D, in folder: String, of log: UniqueID, floor: UInt64, _ bucket: ReadAhead,
+    failed: (CommitLogError) -> Void
+  ) throws(CommitLogError) -> (packs: [Pack], evicted: EvictedEntries?) where D.File == File {
+    var evicted: EvictedEntries?
+    do throws(CommitLogError) {
+      evicted = try EvictedEntries.read(disk, in: folder)
+    } catch {
+      guard !error.isOfLaterVersion, !error.isRetryable else { throw error }
+      failed(error)
+    }
+    var found: [Pack] = evicted?.packs(bucket) ?? []
     for name in try disk.names(in: folder) {
-      guard let indexes = PackHeader.indexes(named: name) else { continue }
+      guard let indexes = PackHeader.indexes(named: name), indexes.lowerBound > evicted?.last ?? 0
+      else { continue }
       let file = try disk.open(folder + "/" + name)
       do throws(CommitLogError) {
         found.append(try open(file, indexes, of: log, disk))
@@ -118,7 +148,7 @@ extension Pack {
       packs.append(pack)
     }
     packs.extend(to: floor - 1)
-    return packs
+    return (packs, evicted)
   }
 }
 

@@ -76,31 +76,33 @@ struct PackHeader: Sendable, Equatable {
       firstIndex, lastIndex, asOfIndex, firstKept, end, count, defaultCount, defaultBytes,
       defaultStart, defaultEnd, pieceBytes, tableBytes,
     ] { covered.add(number) }
-    var start = LittleEndianWriter()
-    start.add(Self.magic)
-    start.add(CRC32C.checksum(covered.bytes))
-    return start.bytes + covered.bytes
+    return covered.sealed(magic: Self.magic)
   }
 }
 
 extension PackHeader {
   /// Reads and verifies the header of the pack `file`, which belongs to the log `log`.
   init(of file: some DiskFile, log: UniqueID) throws(CommitLogError) {
+    try self.init(
+      try file.readBytes(Self.size, at: 0), path: file.path, size: try file.size(), log: log)
+  }
+
+  /// - Parameter log: nil for an object, whose log id and name do not count.
+  init(_ bytes: [UInt8], path: String, size: UInt64, log: UniqueID?) throws(CommitLogError) {
     func damaged(_ what: String) -> CommitLogError {
-      .corrupt(file: file.path, position: 0, offset: 0, what: what)
+      .corrupt(file: path, position: 0, offset: 0, what: what)
     }
-    let bytes = try file.readBytes(Self.size, at: 0)
     var reader = LittleEndianReader(bytes[...])
     guard reader.number() == Self.magic, reader.number() == CRC32C.checksum(Array(bytes[8...]))
     else { throw damaged("the header of the pack is damaged") }
     let (format, flags): (UInt32, UInt32) = (reader.number(), reader.number())
     guard (1...Self.sortedFormat).contains(format) else {
       throw .unsupportedFormat(
-        file: file.path, found: Int(clamping: format), supported: Int(Self.sortedFormat))
+        file: path, found: Int(clamping: format), supported: Int(Self.sortedFormat))
     }
     let found = reader.id()
-    guard found == log else {
-      throw .foreign(file: file.path, expected: "\(log)", found: "\(found)")
+    if let log, found != log {
+      throw .foreign(file: path, expected: "\(log)", found: "\(found)")
     }
     let numbers: [UInt64] = (0..<12).map { _ in reader.number() }
     self.init(
@@ -108,9 +110,9 @@ extension PackHeader {
       end: numbers[4], count: numbers[5], defaultCount: numbers[6], defaultBytes: numbers[7],
       defaultStart: numbers[8], defaultEnd: numbers[9], pieceBytes: numbers[10],
       tableBytes: numbers[11], isSorted: format == Self.sortedFormat, lacksRemoved: flags & 1 != 0)
-    let size = try file.size()
     guard numbers.allSatisfy({ $0 < CountLimit.end }), max(count, defaultCount) <= size,
-      fileBytes == size, file.path.hasSuffix(name) || file.path.hasSuffix(".new")
+      isSorted || log != nil, fileBytes == size,
+      log == nil || path.hasSuffix(name) || path.hasSuffix(".new")
     else { throw damaged("the pack does not have the size or the name that its header says") }
   }
 }

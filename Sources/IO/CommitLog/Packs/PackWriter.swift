@@ -12,6 +12,8 @@ final class PackOutput {
 
   var bytes: [UInt8] = []
   var rest: () -> Void = {}
+  /// Whether `bytes` keeps the whole pack, with room for its header.
+  var isInMemory: Bool = false
   /// Nil if only the size is wanted.
   private let file: (any DiskFile)?
   private var place: UInt64 = UInt64(PackHeader.size)
@@ -20,7 +22,7 @@ final class PackOutput {
 
   func writeIfFull() throws(CommitLogError) {
     rest()
-    guard bytes.count >= Self.syncBytes else { return }
+    guard !isInMemory, bytes.count >= Self.syncBytes else { return }
     try write()
     try file?.sync()
   }
@@ -55,6 +57,15 @@ package final class PackWriter<D: Disk> {
     self.init(engine, from: index, to: file)
   }
 
+  /// For an object, which `finish(as:)` returns.
+  package convenience init(inMemory engine: LogEngine<D>, from index: UInt64) {
+    self.init(engine, from: index, to: nil)
+    header.isSorted = true
+    encoder = SortedEncoder(engine.options)
+    output.isInMemory = true
+    output.bytes = [UInt8](repeating: 0, count: PackHeader.size)
+  }
+
   /// Without a file, the writer only finds the size that the pack would have.
   package init(_ engine: LogEngine<D>, from index: UInt64, to file: D.File?) {
     (self.engine, self.file, output) = (engine, file, PackOutput(file))
@@ -67,6 +78,8 @@ package final class PackWriter<D: Disk> {
   package var isSorted: Bool { header.isSorted }
   /// After `finish`: the size of the file without its header.
   package var bytes: UInt64 { header.fileBytes - UInt64(PackHeader.size) }
+  /// The size so far, without compression.
+  package var rawBytes: UInt64 { header.rawBytes }
   package var firstIndex: UInt64 { header.firstIndex }
   /// The entry with which the next pieces must begin.
   package var nextIndex: UInt64 { header.lastIndex + 1 }
@@ -145,6 +158,24 @@ package final class PackWriter<D: Disk> {
     let pack: Pack<D.File> = try Pack(file, of: log)
     try pack.check(codec: engine.options.codec, rest: output.rest)
     sections = pack.sections
+  }
+
+  /// Completes and verifies a pack in memory.
+  package func finish(as name: ObjectName) throws(CommitLogError) -> (
+    object: PackObject, bytes: [UInt8]
+  ) {
+    precondition(output.isInMemory, "\(name) was not written into memory")
+    try encoder.finish(&header, output)
+    output.bytes.replaceSubrange(
+      0..<PackHeader.size, with: header.encoded(for: engine.identity.logInstanceID))
+    let bytes: [UInt8] = exchange(&output.bytes, with: [])
+    let remote: RemoteObject = RemoteObject(name: name, source: .memory(bytes))
+    sections = try Pack<D.File>(header, nil, remote: remote).readSections()
+    try Pack<D.File>(header, nil, sections: sections, remote: remote).check(
+      codec: engine.options.codec, rest: output.rest)
+    return (
+      PackObject(stored: StoredObject(name, bytes), header: header, sections: sections), bytes
+    )
   }
 
   /// Gives back the space of a pack that will not be installed. What is left after an error goes at the next start.

@@ -30,12 +30,25 @@ package struct PieceReader<D: Disk> {
     if prefersPacks { lastPacked = max(lastPacked, view.packs.lastIndex) }
   }
 
+  /// Reads the entries of one downloaded object, and keeps no file open.
+  package init(_ engine: LogEngine<D>, object: PackObject, bytes: [UInt8]) throws(CommitLogError) {
+    try object.stored.check(bytes)
+    var view: LogView<D.File> = LogView(segments: [], startOffset: 0, tail: LogTail())
+    view.packs.extend(to: object.header.firstIndex - 1)
+    view.packs.append(
+      Pack(
+        object.header, nil, sections: object.sections,
+        remote: RemoteObject(name: object.name, source: .memory(bytes))))
+    view.packs.extend(to: CountLimit.end)
+    self.init(engine, view: view)
+  }
+
   init(_ engine: LogEngine<D>, view: LogView<D.File>, now: UInt64? = nil) {
     self.view = view
     self.now = now ?? .max
     (sorts, decoder) = (engine.featureLevel >= FeatureLevel.sortedPacks, engine.options.decoder)
     loader = PackLoader(codec: engine.options.codec, cache: RecordCache())
-    lastPacked = view.firstIndex - 1
+    lastPacked = view.segments.isEmpty ? view.packs.lastIndex : view.firstIndex - 1
   }
 
   /// The wanted records of the first of these entries, and of those after it up to about `maxBytes`. A log without packs

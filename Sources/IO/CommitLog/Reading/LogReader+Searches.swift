@@ -24,7 +24,8 @@ extension LogReader {
       return offset < offsets.upperBound ? (offset, try engine.lastIndex(before: offset) + 1) : nil
     }
     guard entry <= log.lastEntry ?? 0 else { return nil }
-    return try first(of: log, from: offsets.lowerBound) { $1 >= entry }
+    let near: UInt64 = engine.evictedThrough > 0 ? entry : 0
+    return try PartSearch(log, parts).first(from: offsets.lowerBound, near: near) { $1 >= entry }
       .map {
         (log.removed.firstKept(from: max(offsets.lowerBound, $0.header.baseOffset)), $0.index)
       }

@@ -62,7 +62,7 @@ package final class LogReader<D: Disk> {
     ) { body(.records($0)) }
   }
 
-  /// Loads and decodes what a read on another thread would have blocked for. That read reports any error.
+  /// Loads and decodes what a read on another thread would have blocked for. That read reports any error but the bucket's.
   package func prepare(
     _ cursor: LogCursor, of log: PartTree, limit: UInt64, maxBytes: Int, taking filter: BatchFilter?
   ) -> HeldValues {
@@ -72,24 +72,32 @@ package final class LogReader<D: Disk> {
       goesOn ? Self.preparedPackBytes : log.log == 0 ? 0 : min(maxBytes, Self.preparedBytes)
     var mayGather: Bool = true
     parts.loader.held = HeldValues()
-    repeat {
-      let outcome: ReadOutcome? = try? read(
+    func readNext() throws(CommitLogError) -> Bool {
+      let outcome: ReadOutcome = try read(
         &cursor, of: log, limit: limit, maxBytes: maxBytes, taking: filter, mayBlock: true
       ) {
         bytes += $0.byteCount
         guard case .batch(let batch) = $0 else { return }
         _ = withUnsafeTemporaryAllocation(byteCount: batch.byteCount, alignment: 1, batch.load)
       }
-      guard outcome == .run else { break }
+      guard outcome == .run else { return false }
       if cursor.entry > 0, bytes < most, cursor.nextOffset < limit,
         exchange(&mayGather, with: false),
         parts.gather(
           after: cursor, of: log.log, limit: limit,
           maxBytes: max(most, min(maxBytes, Self.preparedPackBytes)))
       {
-        break
+        return false
       }
-    } while bytes < most && parts.loader.held?.bytes ?? 0 < Self.maxHeldBytes
+      return bytes < most && parts.loader.held?.bytes ?? 0 < Self.maxHeldBytes
+    }
+    do throws(CommitLogError) {
+      if try readNext() {
+        _ = RemoteReads.refusing { () -> Void in while (try? readNext()) == true {} }
+      }
+    } catch {
+      if error.isRemote { parts.loader.held?.failure = error }
+    }
     return parts.loader.held.take() ?? HeldValues()
   }
 

@@ -11,7 +11,7 @@ final class PartReader<D: Disk> {
     case wouldBlock
   }
 
-  /// The result of a long search, for the thread that must not make it.
+  /// The result of a long search, or of one past a failed request, for the thread that must not make it.
   private final class FoundEntry: CachedValue, @unchecked Sendable {
     let index: UInt64
 
@@ -205,7 +205,7 @@ final class PartReader<D: Disk> {
       let next: UInt64 = found?.piece.part.baseOffset ?? last.endOffset
       try search.confirm(0..<next)
       guard let found, next <= offset else { return .missing(before: next) }
-      if search.passed > PackSearch<D.File>.maxPassed {
+      if search.passed > PackSearch<D.File>.maxPassed || search.fault?.isRemote == true {
         _ = try loader.value(key) { () throws(CommitLogError) in FoundEntry(found.piece.index) }
       }
       cursor.entry = found.piece.index
@@ -213,6 +213,7 @@ final class PartReader<D: Disk> {
         return try slots.load(found.piece.link, of: tree.log, for: offset, view, mayBlock: mayBlock)
           .map { .linked($0, found.piece.link) } ?? .wouldBlock
       }
+      loader.readAhead(of: tree, at: offset, blocks, headers, in: found.pack, view)
       let content: RecordBuffer = try loader.content(of: blocks[blocks.startIndex], in: found.pack)
       block = content.bytes.count <= 2 << 20 ? (headers, content) : nil
       return .sorted(headers, number, content)

@@ -31,14 +31,18 @@ struct PartSearch<D: Disk> {
 
   /// The first part on this disk that matches `fits` and has a record from `start` on that is not removed. All such parts after a
   /// match must match, too.
-  func first(from start: UInt64, where fits: (PartHeader, _ index: UInt64) -> Bool)
+  /// - Parameter near: as in `PackSearch`.
+  func first(
+    from start: UInt64, near: UInt64 = 0, where fits: (PartHeader, _ index: UInt64) -> Bool
+  )
     throws(CommitLogError) -> Match?
   {
     var next: UInt64 = tree.removed.firstKept(from: start)
     while true {
       var (found, rest): (Match?, PartLink?) = try firstLinked(from: next, where: fits)
       if let rest,
-        let piece = try firstPacked(from: next, through: rest, where: { fits($0.part, $0.index) })?
+        let piece = try firstPacked(
+          from: next, near: near, through: rest, where: { fits($0.part, $0.index) })?
           .piece
       {
         found = (piece.part, piece.index)

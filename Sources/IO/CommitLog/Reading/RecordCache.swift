@@ -9,6 +9,8 @@ class CachedValue: @unchecked Sendable {
 package struct HeldValues: Sendable {
   private var values: [ObjectIdentifier: CachedValue] = [:]
   private(set) var bytes: Int = 0
+  /// Why `prepare` got nothing from the bucket. A read that must not wait cannot find that out.
+  package var failure: CommitLogError?
 
   mutating func add(_ value: CachedValue) {
     if values.updateValue(value, forKey: ObjectIdentifier(value)) == nil {
@@ -37,7 +39,7 @@ package final class RecordCache: Sendable {
   struct Key: Hashable {
     enum Kind {
       /// Of a log and an offset.
-      case part, entry
+      case part, entry, streak
       /// Of a log.
       case gathered
       /// Of a pack and a place in it.
@@ -92,6 +94,9 @@ package final class RecordCache: Sendable {
   }
 
   private let state: Mutex<State> = Mutex(State())
+  private let readAhead: ReadAhead?
+
+  init(beside readAhead: ReadAhead? = nil) { self.readAhead = readAhead }
 
   /// - Parameter report: gets each new size, before the memory is allocated. It must not use the cache.
   package func limit(to bytes: Int, report: @escaping @Sendable (_ bytes: Int) -> Void) {
@@ -100,6 +105,7 @@ package final class RecordCache: Sendable {
 
   /// Frees the values that no reader has used since the last call.
   package func evictIdle() {
+    readAhead?.evictIdle()
     state.withLock { state in
       guard !state.order.isEmpty else { return }
       for _ in 0..<state.order.count {

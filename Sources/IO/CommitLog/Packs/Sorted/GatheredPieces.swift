@@ -67,7 +67,7 @@ struct PieceGatherer<File: DiskFile> {
   private func pages(from index: UInt64, _ view: LogView<File>) -> [Page] {
     var pages: [Page] = []
     for pack in view.packs[view.packs.place(ofIndex: index)...].prefix(Self.maxSections) {
-      guard pack.header.isSorted, view.isUnlinked(pack.header.lastIndex),
+      guard pack.header.isSorted, !pack.isRemote, view.isUnlinked(pack.header.lastIndex),
         (try? view.checkReadable(CollectionOfOne(pack))) != nil
       else { break }
       for section in pack.sections(from: index) where section.logs.contains(log) {

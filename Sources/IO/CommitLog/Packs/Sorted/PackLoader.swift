@@ -43,9 +43,12 @@ final class PackLoader<File: DiskFile> {
     throws(CommitLogError) -> [PackBlock]
   {
     var (found, first): ([PackBlock], UInt64) = ([], 0)
-    for page in section.pages {
+    let pages: [PackSection.Page] = section.pages.filter { page in
       defer { first = page.lastLog + 1 }
-      guard logs?.overlaps(min(first, page.lastLog)...page.lastLog) != false else { continue }
+      return logs?.overlaps(min(first, page.lastLog)...page.lastLog) != false
+    }
+    expect(pages: pages, in: pack)
+    for page in pages {
       found += try blocks(on: page, of: section, in: pack).filter {
         logs?.overlaps($0.logs) != false
       }
@@ -58,8 +61,14 @@ final class PackLoader<File: DiskFile> {
     guard block.headers.count > 0 else {
       return try pack.parse(block.headers) { BlockHeaders($0.bytes, of: block) }
     }
-    return try value(.init(.headers, pack.id, block.headers.place)) { () throws(CommitLogError) in
-      try pack.parse(block.headers) { BlockHeaders($0.bytes, of: block) }
+    return try value(.init(.headers, pack.id, block.headers.place)) {
+      () throws(CommitLogError) -> BlockHeaders in
+      // The same request brings the content.
+      if let remote = pack.remote, block.content.count < ReadAhead.leastBytes {
+        remote.readAhead?.expect(
+          block.headers.place..<block.content.end, of: remote.name, starts: false)
+      }
+      return try pack.parse(block.headers) { BlockHeaders($0.bytes, of: block) }
     }
   }
 
@@ -98,9 +107,7 @@ extension Pack {
       let stored = try load(
         chunk.count + 4, at: chunk.place, into: region, want: Int(max(end, chunk.end) - chunk.place)
       ),
-      stored.count >= chunk.count + 4,
-      case let content = UnsafeRawBufferPointer(rebasing: stored[..<chunk.count]),
-      stored.baseAddress?.little32(chunk.count) == chunk.checksum(content)
+      let content = chunk.content(checking: stored)
     else { throw damaged(at: chunk.place, "the checksum of packed records is wrong") }
     return content
   }

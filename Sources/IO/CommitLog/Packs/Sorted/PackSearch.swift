@@ -14,7 +14,9 @@ struct PackSearch<File: DiskFile> {
   private(set) var endBefore: UInt64
   private(set) var passed: Int = 0
   /// Why some entries could not be searched.
-  private var fault: CommitLogError?
+  private(set) var fault: CommitLogError?
+  /// How many more sections of damaged or lost objects the search may pass.
+  private var remoteFaults: Int = 16
   private let tree: PartTree
   private let view: LogView<File>
   private let loader: PackLoader<File>
@@ -40,12 +42,20 @@ struct PackSearch<File: DiskFile> {
       return false
     }
     while low < high, found?.piece.part.baseOffset ?? .max > tree.removed.firstKept(from: end) {
-      let middle: UInt64 = tries > 0 ? low : low + (high - low) / 2
+      // Local records must not need the bucket.
+      let local: UInt64 = view.lastEvicted + 1
+      let middle: UInt64 =
+        tries > 0 ? low : low < local && local < high ? local : low + (high - low) / 2
       tries -= 1
-      switch try probe(middle..<high, matches) {
-      case nil: high = middle
-      case (let entries, nil)?: low = entries.upperBound + 1
-      case (let entries, let match?)?: (found, high) = (match, min(middle, entries.lowerBound))
+      do throws(CommitLogError) {
+        switch try probe(middle..<high, matches) {
+        case nil: high = middle
+        case (let entries, nil)?: low = entries.upperBound + 1
+        case (let entries, let match?)?: (found, high) = (match, min(middle, entries.lowerBound))
+        }
+      } catch {
+        guard error.isRemote else { throw error }
+        (fault, low) = (error, local)
       }
     }
     return found?.piece.index ?? .max <= last ? found : nil
@@ -86,14 +96,25 @@ struct PackSearch<File: DiskFile> {
           if section.logs.contains(tree.log) {
             var hasLog: Bool = false
             let found: Found? = try first(in: section, of: pack) {
+              guard $0.index <= pack.header.lastIndex else { return true }
               hasLog = true
               return fits($0)
             }
-            if hasLog { return (section.entries, found) }
+            if hasLog {
+              let isServed: Bool = found?.piece.index ?? 0 <= pack.header.lastIndex
+              return (section.entries.clamped(to: pack.header.indexes), isServed ? found : nil)
+            }
           }
           passed += 1
           guard loader.mayBlock || passed <= Self.maxPassed else { throw .wouldBlock }
         } catch {
+          if error.isRemote {
+            // In an outage, each further request would wait as long.
+            remoteFaults -= 1
+            guard error != .needsStore, remoteFaults > 0, pack.remote?.hasFault == true else {
+              throw error
+            }
+          }
           try note(error)
         }
       }

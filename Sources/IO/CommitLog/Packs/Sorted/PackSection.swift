@@ -12,6 +12,13 @@ struct PackChunk: Sendable, Equatable {
   func checksum(_ bytes: UnsafeRawBufferPointer) -> UInt32 {
     CRC32C.checksum(bytes, continuing: UInt32(truncatingIfNeeded: place))
   }
+
+  /// Nil unless `stored` begins with this chunk, undamaged.
+  func content(checking stored: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer? {
+    guard stored.count >= count + 4 else { return nil }
+    let content: UnsafeRawBufferPointer = UnsafeRawBufferPointer(rebasing: stored[..<count])
+    return stored.baseAddress?.little32(count) == checksum(content) ? content : nil
+  }
 }
 
 /// The pieces of consecutive entries, sorted by log and offset. This much of it is always in memory.

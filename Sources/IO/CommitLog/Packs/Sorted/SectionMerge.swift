@@ -109,6 +109,7 @@ extension PackLoader {
     _ bytes: Int, into merge: inout SectionMerge
   ) throws(CommitLogError) -> UInt64 {
     let blocks: [PackBlock] = try blocks(of: section, in: pack, with: logs)
+    readAhead(entries, blocks, of: section, in: pack)
     let first: UInt64 = entries.lowerBound
     var last: UInt64 = min(
       entries.upperBound, first + section.entryCount(withBytes: bytes, of: blocks))
@@ -118,7 +119,7 @@ extension PackLoader {
           block, try headers(of: block, in: pack), in: first...last,
           of: block.logs.count > 1 ? logs : nil)
       } catch {
-        guard block.entries.lowerBound > first else { throw error }
+        guard block.entries.lowerBound > first, !error.isRemote else { throw error }
         last = block.entries.lowerBound - 1
       }
     }
@@ -129,7 +130,10 @@ extension PackLoader {
   func first(in pack: Pack<File>, where fits: (Piece) -> Bool) throws(CommitLogError) -> Piece? {
     guard let section = pack.sections.first(where: { fits($0.last) }) else { return nil }
     var found: Piece = section.last
-    for block in try blocks(of: section, in: pack)
+    let blocks: [PackBlock] = try blocks(of: section, in: pack)
+    // With few logs, the search needs only a few blocks.
+    if section.logs.count > 8 { expect(blocks, in: pack) }
+    for block in blocks
     where block.entries.lowerBound < found.index {
       if block.last.index == block.entries.upperBound, !fits(block.last) { continue }
       for piece in try headers(of: block, in: pack).pieces

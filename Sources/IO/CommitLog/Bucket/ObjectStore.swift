@@ -1,0 +1,58 @@
+/// The objects under one prefix of a bucket. Calls block, and come from several threads at once.
+package protocol ObjectStore: Sendable {
+  /// Never overwrites: fails with `exists` instead.
+  func put(_ name: String, _ bytes: [UInt8]) throws(ObjectStoreError)
+  /// - Parameter range: not empty, and cut at the object's end; nil for all.
+  func get(_ name: String, range: Range<UInt64>?) throws(ObjectStoreError) -> [UInt8]
+  /// One page of the names with this prefix, in ascending order.
+  func list(_ prefix: String, after: String?) throws(ObjectStoreError) -> ObjectList
+  /// A missing object is no error.
+  func delete(_ name: String) throws(ObjectStoreError)
+}
+
+/// A page of a listing.
+package struct ObjectList: Sendable {
+  package struct Item: Sendable, Equatable {
+    package var name: String
+    package var size: UInt64
+
+    package init(name: String, size: UInt64) { (self.name, self.size) = (name, size) }
+  }
+
+  package var items: [Item]
+  package var hasMore: Bool
+
+  package init(items: [Item], hasMore: Bool) { (self.items, self.hasMore) = (items, hasMore) }
+}
+
+/// A failed request. Its text has no secrets.
+package struct ObjectStoreError: Error, Equatable, CustomStringConvertible {
+  package enum Kind: Sendable {
+    /// The bucket exists, but not the object.
+    case missing
+    case exists
+    /// Settings, credentials or rights are wrong.
+    case denied
+    /// The request may have taken effect, or still do so.
+    case unavailable
+  }
+
+  package let kind: Kind
+  package let description: String
+
+  package init(_ kind: Kind, _ description: String) {
+    (self.kind, self.description) = (kind, description)
+  }
+}
+
+extension CommitLogError {
+  /// Thrown within `RemoteReads.refusing`.
+  package static let needsStore: CommitLogError = .remote(
+    object: "records", isLost: false, why: "this operation cannot wait for it")
+
+  package init(_ error: ObjectStoreError, object: ObjectName) {
+    self = object.failure(error.description)
+  }
+
+  package var isRemote: Bool { if case .remote = self { true } else { false } }
+}
